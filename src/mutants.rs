@@ -101,6 +101,8 @@ mutants! {
     LateCapture "late-capture" "A hold is open for two seconds after its end."
     VoidKeepsMoney "void-keeps-money" "A void ends a hold and does not release its money."
     RefundBeyondPayment "refund-beyond-payment" "More is refunded than was paid."
+    OldPairFound "old-pair-found" "A search finds an account by metadata that was changed since."
+    ClosedAccountPays "closed-account-pays" "A closed account is debited."
     PastOffByOne "past-off-by-one" "A past balance includes the entry after its moment."
     ItemLostAtRestart "item-lost-at-restart" "A node that restarts does not know what is due."
     RowSurvivesChain "row-survives-chain" "Small rows stay as a chain left them that failed."

@@ -157,6 +157,81 @@ fn changed_metadata_is_found_under_its_new_value_only() {
     });
 }
 
+/// `QUORATE_CASES` sets the number of changes, for a long run.
+#[test]
+fn searches_and_closed_accounts_follow_random_changes() {
+    run(async {
+        let mut nodes = Nodes::formed(1).await;
+        fill(&nodes, None, 0).await;
+        let mut random = 1_usize;
+        let mut below = |bound: usize| {
+            random = random
+                .wrapping_mul(6_364_136_223_846_793_005)
+                .wrapping_add(1);
+            (random >> 33) % bound
+        };
+        // The id and the value of `tag` of each account and each posted transfer, in the order of their lists.
+        let untagged = |id: &str| (id.to_owned(), Value::Null);
+        let mut accounts = ["alice:usd", "bank:usd", "shop:usd"].map(untagged);
+        let (mut transfers, mut closed) = (Vec::<(String, Value)>::new(), [false; 3]);
+        let rounds = std::env::var("QUORATE_CASES").map_or(200, |count| count.parse().unwrap());
+        for round in 1..=rounds {
+            let tag = [json!("a"), json!("b"), json!("c"), Value::Null][below(4)].clone();
+            let change = json!({ "metadata": { "tag": tag } });
+            let patch = async |target: String, change| {
+                let answer = ask(&nodes, 1, None, "PATCH", &target, change).await;
+                assert_eq!(answer.status, 200, "{answer:?}");
+            };
+            let (one, step) = (below(3), below(4));
+            let of_account = format!("/v1/accounts/{}", accounts[one].0);
+            match step {
+                0 => {
+                    closed[one] = below(4) == 0;
+                    patch(of_account, json!({ "closed": closed[one] })).await;
+                }
+                1 => {
+                    patch(of_account, change).await;
+                    accounts[one].1 = tag;
+                }
+                2 if !transfers.is_empty() => {
+                    let which = below(transfers.len());
+                    patch(format!("/v1/transfers/{}", transfers[which].0), change).await;
+                    transfers[which].1 = tag;
+                }
+                _ => {
+                    let (id, other) = (format!("t{round}"), (one + 1) % 3);
+                    let transfer = json!({
+                        "id": id, "debit_account": accounts[one].0, "credit_account": accounts[other].0,
+                        "amount": "1", "metadata": (!tag.is_null()).then(|| &change["metadata"]),
+                    });
+                    let answer = nodes.post(1, "/v1/transfers", &transfer).await;
+                    if closed[one] || closed[other] {
+                        assert_eq!(answer.problem(), (422, "account_closed".to_owned()));
+                    } else {
+                        assert_eq!(answer.status, 201, "{answer:?}");
+                        transfers.push((id, tag));
+                    }
+                }
+            }
+            if round % 100 == 50 {
+                nodes.restart(1).await;
+            }
+            let wanted = ["a", "b", "c"][below(3)];
+            for (list, objects) in [("accounts", &accounts[..]), ("transfers", &transfers)] {
+                let scanned = objects.iter().filter(|(_, tag)| tag == wanted);
+                let scanned: Vec<&str> = scanned.map(|(id, _)| &**id).collect();
+                let target = format!("/v1/{list}?metadata.tag={wanted}&limit=5");
+                assert_eq!(
+                    all(&nodes, &target).await,
+                    scanned,
+                    "{target} in round {round}"
+                );
+            }
+        }
+        nodes.end().await;
+    });
+}
+
 #[test]
 fn a_search_that_cannot_be_answered_is_refused_with_the_reason() {
     run(async {

@@ -308,6 +308,7 @@ struct Seen(RefCell<BTreeMap<&'static str, u32>>);
 impl Seen {
     fn add(&self, replies: &[Reply]) {
         for reply in replies {
+            self.count("commands");
             match reply {
                 Reply::Rejected(rejection) => self.count(rejection.code()),
                 Reply::Transfers(results) => results
@@ -412,10 +413,11 @@ fn any_history_gives_what_the_model_gives() {
             .collect();
         check_retries(&mut store, &mut model, &batches)
     });
+    let seen = seen.0.into_inner();
+    println!("{seen:?}");
     if std::env::var_os("QUORATE_CASES").is_some() {
         return;
     }
-    let seen = seen.0.into_inner();
     let names = [
         "created",
         "exists",

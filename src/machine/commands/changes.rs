@@ -48,6 +48,7 @@ use crate::machine::id::{self, AccountNumber};
 use crate::machine::metadata::pairs;
 use crate::machine::store::{CLOSED, HAS_CHANGES, HAS_METADATA, mark_key};
 use crate::machine::{Fault, Position, Record, Rejection, Reply, RowChange, Store};
+use crate::mutants::{self, Mutant};
 
 /// A change of an account or a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -354,7 +355,8 @@ impl<'a> ChangeRecord<'a> {
             Changed::Account { id, .. } => account_pair_key(pair, id),
             Changed::Transfer { at, .. } => changed_pair_key(pair, at),
         };
-        let removed = pairs(self.old).map(|pair| (key(pair), None));
+        let removed = pairs(self.old).filter(|_| !mutants::on(Mutant::OldPairFound));
+        let removed = removed.map(|pair| (key(pair), None));
         let set = pairs(self.new).map(|pair| (key(pair), Some(Vec::new())));
         let mut rows: Vec<RowChange> = removed.chain(set).collect();
         let new = self.new.as_bytes().to_vec();
@@ -385,8 +387,8 @@ impl<'a> ChangeRecord<'a> {
 mod tests {
     use super::*;
     use crate::machine::entry::{LEVEL, RULES};
-    use crate::machine::testing::{account, ledger};
-    use crate::machine::{Command, Limits, Memory, entry};
+    use crate::machine::testing::{account, ledger, transfer};
+    use crate::machine::{AccountRef, Command, Limits, Memory, TransferResult, entry};
 
     fn set(metadata: &str) -> Command<'_> {
         let of = ChangeOf::Account {
@@ -404,6 +406,44 @@ mod tests {
             new.metadata = "{}";
         }
         assert_eq!(new.level(), LEVEL);
+    }
+
+    #[test]
+    fn a_closed_account_neither_pays_nor_is_paid_until_it_is_opened_again() {
+        let close = |closed| {
+            let (id, closed) = ("a", Some(closed));
+            let of = ChangeOf::Account { id, closed };
+            Command::Change(Change { of, metadata: "" })
+        };
+        let [a, b] = ["a", "b"].map(AccountRef::Id);
+        let pay =
+            |from, to| Command::Transfers(vec![transfer(from, a, b, 1), transfer(to, b, a, 1)]);
+        let commands = [
+            ledger("l"),
+            account("a", "l", Limits::default()),
+            account("b", "l", Limits::default()),
+            close(true),
+            pay("t1", "t2"),
+            close(false),
+            pay("t3", "t4"),
+        ];
+        let entry = entry::assemble(&commands, 0);
+        let replies = Memory::new().apply(1, &entry).unwrap().replies;
+        let refused = |is_debit| TransferResult::Refused(Rejection::AccountClosed { is_debit });
+        assert_eq!(
+            replies[4],
+            Reply::Transfers([true, false].map(refused).into())
+        );
+        let Reply::Transfers(later) = &replies[6] else {
+            panic!("{replies:?}");
+        };
+        assert!(
+            matches!(
+                later[..],
+                [TransferResult::Created(_), TransferResult::Created(_)]
+            ),
+            "{later:?}"
+        );
     }
 
     #[test]

@@ -168,6 +168,7 @@ pub(super) fn plan<S: Store>(
         account.is_some_and(|account| account.marks & CLOSED != 0)
     };
     let closed = accounts.iter().position(|number| is_closed(*number));
+    let closed = closed.filter(|side| *side > 0 || !mutants::on(Mutant::ClosedAccountPays));
     let closed = closed.map(|side| Rejection::AccountClosed {
         is_debit: side == 0,
     });

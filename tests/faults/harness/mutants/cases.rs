@@ -268,6 +268,20 @@ pub(super) const CASES: &[Case] = &[
         &[FAILED],
     ),
     case(
+        Mutant::OldPairFound,
+        By::Test(
+            "storage::state::tests::reads::reads_give_what_was_applied_before_and_after_seals_of_both_kinds",
+        ),
+        &[FAILED],
+    ),
+    case(
+        Mutant::ClosedAccountPays,
+        By::Test(
+            "machine::commands::changes::tests::a_closed_account_neither_pays_nor_is_paid_until_it_is_opened_again",
+        ),
+        &[FAILED],
+    ),
+    case(
         Mutant::PastOffByOne,
         By::Run("ledger", "none", 5),
         &["witness"],
