@@ -50,6 +50,12 @@ pub struct Shape {
         value_parser = clap::value_parser!(u64).range(1..=BATCH_LEN_MAX as u64)
     )]
     pub batch: u64,
+    /// Hold the money for a week, instead of moving it.
+    #[arg(long)]
+    pub hold: bool,
+    /// Give each transfer a pair of metadata with a value of its own, such as the number of an order.
+    #[arg(long)]
+    pub metadata: bool,
     /// Query string of a read, including the question mark.
     #[arg(skip)]
     pub query: String,
@@ -158,18 +164,29 @@ impl Maker {
         let amount = 1 + self.below(1000);
         let body = &mut self.body;
         body.extend_from_slice(b"{\"id\":\"");
+        let start = body.len();
         body.extend_from_slice(self.shape.run.as_bytes());
         body.push(b'-');
         digits(body, self.client, 5);
         body.push(b'-');
         digits(body, self.made, 10);
+        let id = start..body.len();
         body.extend_from_slice(b"\",\"debit_account\":\"bench:");
         digits(body, debit, 8);
         body.extend_from_slice(b"\",\"credit_account\":\"bench:");
         digits(body, credit, 8);
         body.extend_from_slice(b"\",\"amount\":\"");
         digits(body, amount, 4);
-        body.extend_from_slice(b"\",\"code\":1}");
+        if self.shape.hold {
+            body.extend_from_slice(b"\",\"kind\":\"hold\",\"expires_in\":\"168h");
+        }
+        body.push(b'"');
+        if self.shape.metadata {
+            body.extend_from_slice(b",\"metadata\":{\"order\":\"");
+            body.extend_from_within(id);
+            body.extend_from_slice(b"\"}");
+        }
+        body.extend_from_slice(b",\"code\":1}");
         self.made += 1;
     }
 }

@@ -9,6 +9,8 @@ fn shape(workload: Workload) -> Shape {
         value_bytes: 7,
         accounts: 2,
         batch: 3,
+        hold: false,
+        metadata: false,
         query: "?consistency=lease".to_owned(),
         ack: "?ack=all",
         run: "r".to_owned(),
@@ -23,6 +25,26 @@ fn request(workload: Workload) -> (String, Vec<u8>) {
         String::from_utf8(out[..head].to_vec()).unwrap(),
         out[head + 4..].to_vec(),
     )
+}
+
+#[test]
+fn a_transfer_can_be_a_hold_and_can_have_metadata() {
+    for (hold, metadata) in [(true, false), (false, true), (true, true)] {
+        let shape = Shape {
+            hold,
+            metadata,
+            ..shape(Workload::Transfer)
+        };
+        let mut maker = Maker::new(&shape, "", 0);
+        maker.next(&mut Vec::new());
+        let transfer: Value = serde_json::from_slice(&maker.body).unwrap();
+        assert_eq!(transfer["kind"] == "hold", hold, "{transfer}");
+        assert_eq!(
+            transfer["metadata"]["order"] == transfer["id"],
+            metadata,
+            "{transfer}"
+        );
+    }
 }
 
 #[test]
