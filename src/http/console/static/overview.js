@@ -50,7 +50,7 @@ function tolerance() {
   // A node that receives a snapshot cannot store writes yet.
   const left = voters.filter(({ id }) => stateOf(id) !== 'snapshot').length - cluster.quorum;
   if (left <= 0) return ['0', 'warn', 'Writes stop if one more node fails'];
-  return [left, 'good', `${left} more ${left === 1 ? 'node' : 'nodes'} can fail`];
+  return [left, 'good', `more ${left === 1 ? 'node' : 'nodes'} can fail`];
 }
 
 function Summary() {
