@@ -566,22 +566,20 @@ pub async fn list(
     amount: Length,
     unit: Option<&Unit>,
 ) -> Result {
-    let printed = list_with(global, ask, columns, Csv::default(), amount, unit, |row| {
-        row
-    });
+    let printed = list_with(global, ask, columns, Csv::default(), amount, unit, Some);
     printed.await.map(drop)
 }
 
-/// Prints a list as [`list`] does, but writes CSV with the columns of `csv`, and replaces each row by the result of `change`. Returns the
-/// log index of the last page.
-pub async fn list_with(
+/// Prints a list as [`list`] does, but writes CSV with the columns of `csv`, and replaces each row by the rows that `change` returns.
+/// Returns the log index of the last page.
+pub async fn list_with<R: IntoIterator<Item = Value>>(
     global: &Global,
     ask: &Ask,
     columns: &[(&str, &str)],
     mut csv: Csv,
     amount: Length,
     unit: Option<&Unit>,
-    mut change: impl FnMut(Value) -> Value,
+    mut change: impl FnMut(Value) -> R,
 ) -> Result<u64> {
     let mut left = amount.rows_max(std::io::stdout().is_terminal());
     let mut table = Table::default();
@@ -600,7 +598,12 @@ pub async fn list_with(
                 "the answer is not a list: is the node of another version?",
             ));
         };
-        let mut rows: Vec<Value> = rows.into_iter().map(&mut change).collect();
+        let mut rows: Vec<Value> = rows.into_iter().flat_map(&mut change).collect();
+        cursor = page["next_cursor"].as_str().map(str::to_owned);
+        // The headings of a table wait for the first rows, which decide the widths of the columns.
+        if rows.is_empty() && cursor.is_some() {
+            continue;
+        }
         left = left.saturating_sub(rows.len() as u64);
         print(&match global.output {
             Format::Jsonl => rows.iter().map(|row| format!("{row}\n")).collect(),
@@ -622,7 +625,6 @@ pub async fn list_with(
                 table.rows_of(columns, &rows)
             }
         });
-        cursor = page["next_cursor"].as_str().map(str::to_owned);
         let index = answer.index().unwrap_or(0);
         if is_lost() {
             return Ok(index);

@@ -27,7 +27,7 @@ use crate::interchange::{self, Format, Options, Problem, Remedy, Transfer, Unrea
 use crate::machine::{BATCH_LEN_MAX, SCALE_MAX};
 pub use journal::{ImportJournal, name_of, remove_reversed};
 pub use post::CreateAll;
-pub use whole::books;
+pub use whole::{books, list as whole_list};
 
 /// Post the transfers in a file, in batches.
 #[derive(Debug, Args)]
@@ -39,7 +39,7 @@ pub use whole::books;
 
 A CSV file has a heading with the columns id, debit_account, credit_account and amount, and optionally code, linked and
 metadata.NAME. Each line of a JSONL file is a transfer as the API takes it. Files from `transfer list -o csv` and `-o jsonl` can be
-posted too.
+posted too, unless they contain transactions.
 
 Nothing is sent if a row cannot be read or an account does not exist. Batches follow each other in order, and linked transfers stay
 in one batch. The command stops at the first batch that fails. It is safe to run it again: transfers that were posted are found by

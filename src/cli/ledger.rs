@@ -14,11 +14,12 @@ use super::format::{
     ACCOUNT, Csv, Format, LEDGER, Length, Lines, NEW_ACCOUNT, NEW_LEDGER, POSTED, SENT, TRANSFER,
     Unit, footer, list, list_with, table_of, text,
 };
-use super::import::{CreateAll, Import};
+use super::import::{CreateAll, Import, whole_list};
 use super::output::{Failure, Result, print};
+use super::statement::Statement;
 use crate::client::ledgers::{
     Limits, Moment, NewAccount, NewDescribedAccount, NewLedger, NewStep, NewTransfer, Order,
-    StatementLine, StepKind, TransferFilter, path,
+    StepKind, TransferFilter, path,
 };
 use crate::client::request::new_key;
 use crate::client::{Answer, Ask, Error, Level, Problem, Repeat};
@@ -177,20 +178,15 @@ pub enum Account {
         past: Past,
     },
     /// Print the statement of an account: its balance at first, each transfer, and its balance at last.
-    #[command(after_help = "Example:
-  quorate account statement users:alice --from 2026-01-01 --to 2026-02-01 -o csv >january.csv")]
+    #[command(after_help = "Examples:
+  quorate account statement users:alice --from 2026-01-01 --to 2026-02-01 -o csv >january.csv
+  quorate account statement users:alice --from 2026-01-01 --to 2026-02-01 --by date")]
     Statement {
         /// Id of the account.
         #[arg(value_parser = checked_id)]
         id: String,
-        /// Time or date of the beginning [default: the beginning of the ledger].
-        #[arg(long, value_name = "TIME")]
-        from: Option<String>,
-        /// Time or date of the end, which is excluded [default: now].
-        #[arg(long, value_name = "TIME")]
-        to: Option<String>,
         #[command(flatten)]
-        length: Length,
+        statement: Statement,
     },
 }
 
@@ -266,23 +262,7 @@ impl Account {
                 let ask = global.read(&format!("/v1/accounts/{id}"));
                 global.show(&past.of(ask), ACCOUNT).await.map(drop)
             }
-            Account::Statement {
-                id,
-                from,
-                to,
-                length,
-            } => {
-                let ask = global
-                    .read(&format!("/v1/accounts/{id}/statement"))
-                    .param("from", from.as_deref())
-                    .param("to", to.as_deref());
-                let csv = Csv::of(&StatementLine::NAMES);
-                let printed =
-                    list_with(global, &ask, STATEMENT_COLUMNS, csv, length, None, |row| {
-                        row
-                    });
-                printed.await.map(drop)
-            }
+            Account::Statement { id, statement } => statement.run(global, &id).await,
         }
     }
 }
@@ -296,19 +276,6 @@ const ACCOUNT_COLUMNS: &[(&str, &str)] = &[
     ("ASSET", "/balance/asset"),
     ("DEBITS", "/balance/debits_posted"),
     ("CREDITS", "/balance/credits_posted"),
-];
-
-/// Columns of the table that `quorate account statement` prints.
-const STATEMENT_COLUMNS: &[(&str, &str)] = &[
-    ("TYPE", "/type"),
-    ("TIME", "/time"),
-    ("ID", "/id"),
-    ("OTHER ACCOUNT", "/other_account"),
-    ("DEBIT", "/debit"),
-    ("CREDIT", "/credit"),
-    ("BALANCE", "/balance"),
-    ("ASSET", "/asset"),
-    ("FINAL", "/final"),
 ];
 
 pub fn accounts(global: &Global, ledger: Option<&str>, prefix: Option<&str>) -> Ask {
@@ -770,6 +737,9 @@ impl Transfer {
                 let ledger = filter.ledger.map(|id| format!("/v1/ledgers/{id}"));
                 let unit = match (global.output, account.or(ledger)) {
                     (Format::Table, Some(path)) => global.unit_at(&path).await,
+                    (Format::Table, None) => {
+                        return list_of_all_ledgers(global, &ask, length).await;
+                    }
                     _ => None,
                 };
                 let columns = if held { HOLD_COLUMNS } else { TRANSFER_COLUMNS };
@@ -781,6 +751,33 @@ impl Transfer {
             }
         }
     }
+}
+
+/// Prints a table of transfers that can belong to several ledgers. Each amount therefore names its unit.
+async fn list_of_all_ledgers(global: &Global, ask: &Ask, length: Length) -> Result {
+    // A token for only some accounts cannot list the ledgers.
+    let ledgers = whole_list::<Value>(global, &global.client()?, "/v1/ledgers").await;
+    let (ledgers, _) = ledgers.unwrap_or_default();
+    let with_unit = |mut row: Value| {
+        let ledger = ledgers.iter().find(|ledger| ledger["id"] == row["ledger"]);
+        let minor = row["amount"].as_str().unwrap_or_default();
+        let text = match (ledger.and_then(Unit::of), minor.parse()) {
+            (Some(unit), Ok(minor)) => unit.text(minor),
+            _ => format!("{minor} minor units"),
+        };
+        row["amount"] = text.into();
+        Some(row)
+    };
+    let printed = list_with(
+        global,
+        ask,
+        TRANSFER_COLUMNS,
+        Csv::default(),
+        length,
+        None,
+        with_unit,
+    );
+    printed.await.map(drop)
 }
 
 impl Send {

@@ -19,6 +19,7 @@ mod kv;
 mod ledger;
 mod output;
 mod serve;
+mod statement;
 mod status;
 mod trial_balance;
 

@@ -59,13 +59,13 @@ impl TrialBalance {
                 *sum = sum.saturating_add(amount.unwrap_or_default());
             }
             unit.convert(&mut row);
-            json!({
+            Some(json!({
                 "account": row["id"],
                 "debits": row["balance"]["debits_posted"],
                 "credits": row["balance"]["credits_posted"],
                 "balance": row["balance"]["display"],
                 "asset": row["balance"]["asset"],
-            })
+            }))
         };
         let ask = moment.of(accounts(global, Some(&self.ledger), None));
         let columns = Csv::of(&["account", "debits", "credits", "balance", "asset"]);

@@ -154,7 +154,12 @@ impl<'a, R: Row> Draft<'a, R> {
 
     /// Parses an id. Adds a problem if it is not valid.
     fn id(&mut self, name: &str, text: &str) -> String {
-        if !id::is_valid(text) {
+        if name == "id" && id::is_posting(text) && id::is_transfer(text) {
+            self.refuse(format!(
+                "{} is a posting of a transaction, which a file of transfers cannot contain: use `quorate journal export`",
+                shown(text)
+            ));
+        } else if !id::is_valid(text) {
             self.refuse(format!(
                 "{name} {} is not an id: 1 to 128 letters, digits or : _ . @ -, the first a letter or digit",
                 shown(text)

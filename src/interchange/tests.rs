@@ -106,6 +106,7 @@ fn a_problem_has_a_line_a_value_and_a_remedy() {
     for (row, expected) in [
         ("t,a,b", "3 values under 4 columns"),
         ("t t,a,b,1", "id \"t t\" is not an id: "),
+        ("o1/2,a,b,1", "\"o1/2\" is a posting of a transaction"),
         ("t,a,b,", "no amount"),
         ("Total,,,5", "no debit_account, no credit_account"),
         ("t,a,b,12.50", "of minor units: write 1250 for 12.50"),

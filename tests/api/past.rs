@@ -118,6 +118,11 @@ fn a_past_balance_is_the_sum_of_all_transfers_before_that_moment() {
                 let shown = nodes.get(1, &target).await;
                 if time == "2001-01-31" {
                     assert_eq!(shown.problem(), (404, "account_not_found".to_owned()));
+                    assert!(
+                        shown.json()["detail"]
+                            .to_string()
+                            .contains("did not exist yet")
+                    );
                     assert_eq!(list["data"], json!([]));
                     continue;
                 }
@@ -140,6 +145,7 @@ fn a_past_balance_is_the_sum_of_all_transfers_before_that_moment() {
     });
 }
 
+/// `QUORATE_CASES` sets the number of periods, for a long run.
 #[test]
 fn a_statement_leads_from_the_opening_to_the_closing_balance() {
     run(async {
@@ -147,7 +153,8 @@ fn a_statement_leads_from_the_opening_to_the_closing_balance() {
         let payments = with_payments(&nodes).await;
         let moments = moments(&payments);
         let mut random = 1_usize;
-        for round in 0..200 {
+        let rounds = std::env::var("QUORATE_CASES").map_or(200, |count| count.parse().unwrap());
+        for round in 0..rounds {
             let mut period = [0, 1].map(|_| {
                 random = random
                     .wrapping_mul(6_364_136_223_846_793_005)
@@ -362,6 +369,76 @@ fn a_past_trial_balance_lists_all_accounts_and_their_sums() {
         assert_eq!(last, expected);
         let unknown = quorate(&url, &["trial-balance", "eur", "--at", time]).await;
         assert_ne!(unknown.code, 0, "{unknown:?}");
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn a_statement_by_date_counts_each_transfer_on_the_day_in_its_metadata() {
+    run(async {
+        let nodes = Nodes::formed(1).await;
+        let url = format!("http://{}", nodes.addresses[0]);
+        let ledger = json!({ "id": "usd", "asset": "USD", "scale": 2 });
+        assert_eq!(nodes.post(1, "/v1/ledgers", &ledger).await.status, 201);
+        for (id, is_loan) in [("bank", false), ("loan", true)] {
+            let limits = json!({ "credits_must_not_exceed_debits": is_loan });
+            let account = json!({ "id": id, "ledger": "usd", "limits": limits });
+            assert_eq!(nodes.post(1, "/v1/accounts", &account).await.status, 201);
+        }
+        let transfer = |id: &str, [debit, credit]: [&str; 2], amount: &str, date: &str| json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": amount, "metadata": { "date": date } });
+        let (lent, paid) = (["loan", "bank"], ["bank", "loan"]);
+        // The first page of the whole statement has nothing of the period.
+        let old = (0..1200).map(|n| transfer(&format!("old{n}"), lent, "1", "2019-12-31"));
+        let transfers = Value::from_iter(old.chain([
+            transfer("february", lent, "7", "2020-02-01"),
+            transfer("last", lent, "500", "2020-01-31"),
+            transfer("today", lent, "9", "soon"),
+            transfer("first", paid, "1250", "2020-01-01"),
+        ]));
+        let batch = json!({ "transfers": transfers });
+        let posted = nodes.post(1, "/v1/transfers/batch", &batch).await;
+        assert_eq!(posted.status, 200, "{posted:?}");
+        let statement = async |more: &str| {
+            let args = format!("account statement loan --by date {more}");
+            quorate(&url, &args.split(' ').collect::<Vec<_>>()).await
+        };
+        let january = statement("--from 2020-01-01 --to 2020-02-01").await;
+        assert_eq!(
+            january.out.lines().collect::<Vec<_>>(),
+            [
+                "TYPE      DATE        ID     OTHER ACCOUNT  DEBIT  CREDIT  BALANCE  ASSET  FINAL",
+                "opening   2020-01-01  -      -              -      -       12.00    USD    -",
+                "transfer  2020-01-01  first  bank           -      12.50   -0.50    USD    -",
+                "transfer  2020-01-31  last   bank           5.00   -       4.50     USD    -",
+                "closing   2020-02-01  -      -              -      -       4.50     USD    false",
+            ]
+        );
+        assert!(
+            january.err.contains("today counts on the day of posting"),
+            "{january:?}"
+        );
+        let rest = statement("--from 2020-02-01 -o json").await.json();
+        let [_, february, today, closing] = &rest["data"].as_array().unwrap()[..] else {
+            panic!("{rest}")
+        };
+        assert_eq!(
+            [&february["balance"], &closing["balance"]],
+            ["4.57", "4.66"]
+        );
+        assert_eq!(today["date"], today["time"].as_str().unwrap()[..10]);
+        for wrong in [
+            "--from 2020-01-01T10:00:00Z",
+            "--to 20-01-01",
+            "--from 2020-01-02 --to 2020-01-01",
+            "--limit 3",
+        ] {
+            let ran = statement(wrong).await;
+            assert_eq!((ran.code, &*ran.out), (2, ""), "{ran:?}");
+        }
+        let huge = transfer("huge", lent, &(1_u128 << 127).to_string(), "2020-03-01");
+        assert_eq!(nodes.post(1, "/v1/transfers", &huge).await.status, 201);
+        let ran = statement("-o csv").await;
+        assert!(ran.code != 0 && ran.err.contains("2^127"), "{ran:?}");
         nodes.end().await;
     });
 }

@@ -99,6 +99,11 @@ fn a_payment_and_its_fee_are_one_transaction() {
             ids(&nodes, "/v1/accounts/shop/transfers").await,
             ["o77", "o77/2"]
         );
+        let of_order = ids(&nodes, "/v1/transfers?metadata.order=77").await;
+        assert_eq!(of_order, ["o77", "o77/2"]);
+        let url = format!("http://{}", nodes.addresses[0]);
+        let table = quorate(&url, &["transfer", "list", "--metadata", "order=77"]).await;
+        assert!(table.out.contains(" 3.00 USD "), "{table:?}");
         // Each posting is a transfer, which can be read and refunded.
         let fee = nodes.get(1, "/v1/transfers/o77%2F2").await.json();
         assert_eq!(fee["credit_account"], "fees");
@@ -543,6 +548,106 @@ fn a_transaction_has_up_to_1000_postings() {
 }
 
 #[test]
+fn each_transaction_of_a_batch_has_its_own_result() {
+    run(async {
+        let nodes = shop(3).await;
+        assert_eq!(send(&nodes, &hold("h1", "1000")).await.status, 201);
+        let (pay, fee) = (
+            posting("alice", "shop", "100"),
+            posting("shop", "fees", "3"),
+        );
+        let paid = transaction(
+            "o1",
+            &[json!({ "kind": "capture", "of": "h1" }), fee.clone()],
+        );
+        let all = [
+            paid.clone(),
+            transaction(
+                "o2",
+                &[pay.clone(), fee.clone(), posting("alice", "shop", "99999")],
+            ),
+            transaction("o3", std::slice::from_ref(&pay)),
+            paid,
+            transaction("o3", &[pay.clone(), fee.clone()]),
+        ];
+        let post = async |query: &str, all: &[Value]| {
+            let target = format!("/v1/transactions/batch{query}");
+            nodes
+                .post(2, &target, &json!({ "transactions": all }))
+                .await
+        };
+        for (first, earlier) in [("created", ""), ("exists", "true")] {
+            let answer = post("", &all).await;
+            assert_eq!(answer.status, 207, "{answer:?}");
+            assert_eq!(answer.header("quorate-refused-earlier"), earlier);
+            let results = answer.json()["results"].take();
+            let brief =
+                |row: &Value| json!([row["id"], row["result"], row["code"], row["posting"]]);
+            assert_eq!(
+                Value::from_iter(results.as_array().unwrap().iter().map(brief)),
+                json!([
+                    ["o1", first, null, null],
+                    ["o2", "refused", "exceeds_credits", 2],
+                    ["o3", first, null, null],
+                    ["o1", "exists", null, null],
+                    ["o3", "refused", "exists_with_different_fields", null],
+                ])
+            );
+            assert_eq!(answer.json()["summary"]["refused"], 2);
+            let found = ids(&nodes, "/v1/transfers?metadata.order=77").await;
+            assert_eq!(found, ["o1", "o1/2", "o3"]);
+            assert!(
+                results[1]["detail"].to_string().contains("999.99 USD"),
+                "{results}"
+            );
+            assert_eq!(balances(&nodes).await, ["13900", "1097", "3"]);
+        }
+        assert_eq!(post("", &all[..1]).await.status, 200);
+        let nothing = post("?on_refusal=error", &all[1..2]).await;
+        assert_eq!(nothing.problem(), (422, "nothing_posted".to_owned()));
+
+        let good = transaction("x", &[pay.clone(), fee.clone()]);
+        let wrong = |last| [good.clone(), transaction("y", &[fee.clone(), last])];
+        for (all, pointer) in [
+            (&[][..], "/transactions"),
+            (
+                &wrong(posting("alice", "shop", "1.5")),
+                "/transactions/1/postings/1/amount",
+            ),
+            (
+                &wrong(json!({ "kind": "refund", "of": "o1" })),
+                "/transactions/1/postings/1/of",
+            ),
+        ] {
+            let answer = post("", all).await;
+            assert_eq!(answer.status, 400, "{answer:?}");
+            assert_eq!(answer.json()["errors"][0]["pointer"], pointer);
+        }
+        let large = |number| {
+            transaction(
+                &format!("z{number}"),
+                &vec![posting("fees", "alice", "1"); 910],
+            )
+        };
+        let mut most: Vec<Value> = (0..9).map(large).collect();
+        most.push(good);
+        assert_eq!(post("", &most).await.problem().1, "too_many_items");
+        let mut described = large(0);
+        described["metadata"] =
+            Value::from_iter((0..10).map(|name| (name.to_string(), "x".repeat(500))));
+        let copied = post("", &[described]).await;
+        assert_eq!(copied.problem(), (413, "body_too_large".to_owned()));
+        assert!(
+            copied.json()["detail"].to_string().contains("metadata"),
+            "{copied:?}"
+        );
+        assert_eq!(balances(&nodes).await, ["13900", "1097", "3"]);
+        assert_eq!(post("", &most[..9]).await.json()["summary"]["created"], 9);
+        nodes.end().await;
+    });
+}
+
+#[test]
 fn invalid_input_changes_nothing() {
     run(async {
         let nodes = shop(1).await;
@@ -618,6 +723,9 @@ fn a_token_must_permit_writes_to_every_account() {
         let foreign = transaction("o2", &[sale, posting("shop:cash", "fees", "1")]);
         let post = |token, body: &Value| ask(token, "POST", "/v1/transactions", body.clone());
         let refused = post(Some(&*token), &foreign).await;
+        assert_eq!(refused.problem(), (403, "forbidden".to_owned()));
+        let both = json!({ "transactions": [own, foreign] });
+        let refused = ask(Some(&*token), "POST", "/v1/transactions/batch", both).await;
         assert_eq!(refused.problem(), (403, "forbidden".to_owned()));
         let shown = ask(Some(&*admin), "GET", "/v1/transactions/o2", Value::Null).await;
         assert_eq!(shown.status, 404);

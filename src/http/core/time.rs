@@ -43,5 +43,10 @@ pub fn parse_time(text: &str) -> Option<u64> {
     u64::try_from(since.ok()?.as_nanos()).ok()
 }
 
+/// Returns true if `text` is a date such as `2026-02-01`.
+pub fn is_date(text: &str) -> bool {
+    text.len() == 10 && parse_time(text).is_some()
+}
+
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,8 @@
 //! Batches of transfers, in JSON, CSV or JSON Lines. The state machine applies the transfers of a batch in order, as a single command. Each
-//! transfer is independent, unless it is linked with others into a chain.
+//! transfer is independent, unless it is linked with others into a chain. A batch of transactions is such a command too, with one chain
+//! and one result for each transaction.
 
+use std::ops::Range;
 use std::time::Instant;
 
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -18,20 +20,23 @@ use crate::http::core::{
     Answer, ApiError, BodyLimit, ClientRequest, Code, Limits, Place, Problem, Problems, Repeat,
     Result, Rules, ValidationErrors, too_many,
 };
-use crate::http::data::idempotency::{WRITE_PARAMS, write};
+use crate::http::data::idempotency::{Terms, WRITE_PARAMS, write};
 use crate::http::data::steps::find_earlier_transfers;
+use crate::http::data::transactions::{self, OTHER_POSTINGS};
 use crate::http::data::transfers::{
     Draft, Earlier, REFUSALS, REFUSED_EARLIER, TAKEN, example, find_earlier, find_units,
 };
 use crate::http::doc::Operation;
 use crate::http::input::fields::{self, Fields};
-use crate::http::input::json::{Value, read_list};
+use crate::http::input::json::{Value, read_list, read_object};
 use crate::http::routes::Routes;
 use crate::interchange;
 use crate::interchange::{Format, Options, Transfer, Unreadable};
-use crate::machine::{Command, Fault, NewTransfer, Rejection, Reply, TransferResult};
-use crate::raft::{ReadLevel, View};
+use crate::machine::{Command, Fault, NewTransfer, Rejection, Reply, TransferResult, reply};
+use crate::raft::{ReadLevel, View, Written};
 
+const TRANSFERS: &str = "POST /v1/transfers/batch";
+const TRANSACTIONS: &str = "POST /v1/transactions/batch";
 const LIST: &str = "transfers";
 
 /// Valid values of the parameter `on_refusal`.
@@ -47,24 +52,50 @@ pub fn routes(limits: &Limits) -> Routes {
     let mut linked = example("t2");
     linked["linked"] = true.into();
     let example = json!({ LIST: [linked, example("t3")] });
-    Routes::default().route(
-        "POST /v1/transfers/batch",
-        Rules::write(WRITE_LEDGER, Repeat::ById).large(BodyLimit::Batch, 3),
-        create,
-        Operation::new("createTransfers", "transfers", "Post many transfers", about)
-            .writes()
-            .query(
-                "on_refusal",
-                "The answer if the ledger refuses all transfers. `result`, the default: status 207 with the results. `error`: \
-                 status 422 with the code `nothing_posted` and the same `summary` and `results`.",
-                schema::one_of(ON_REFUSAL),
-            )
-            .takes(body(limits.batch_transfers_max), example)
-            .takes_also(&MEDIA.map(|(media, _)| media), &schema::text())
-            .sends(&["Quorate-Refused-Earlier"])
-            .answers::<Results<'_>>(200, "All transfers were posted, now or earlier.")
-            .answers::<Results<'_>>(207, "Some or all transfers were refused."),
+    let of_transfers = Operation::new("createTransfers", "transfers", "Post many transfers", about)
+        .writes()
+        .takes(body(limits.batch_transfers_max), example)
+        .takes_also(&MEDIA.map(|(media, _)| media), &schema::text());
+    let max = limits.batch_transfers_max;
+    let about = format!(
+        "The transactions are posted in order, each with all of its postings or none. Each transaction has its own result, and a refusal \
+         is a result here, not a problem. The batch can have {max} postings in all."
+    );
+    let example =
+        json!({ "transactions": [transactions::example("o78"), transactions::example("o79")] });
+    let of_transactions = Operation::new(
+        "createTransactions",
+        "transfers",
+        "Post many transactions",
+        about,
     )
+    .writes()
+    .takes(
+        fields::describe(|fields| read_transactions(fields, max)),
+        example,
+    );
+    let rules = || Rules::write(WRITE_LEDGER, Repeat::ById).large(BodyLimit::Batch, 3);
+    Routes::default()
+        .route(TRANSFERS, rules(), create, with_results(of_transfers))
+        .route(
+            TRANSACTIONS,
+            rules(),
+            create_transactions,
+            with_results(of_transactions),
+        )
+}
+
+fn with_results(operation: Operation) -> Operation {
+    operation
+        .query(
+            "on_refusal",
+            "The answer if the ledger refuses everything. `result`, the default: status 207 with the results. `error`: \
+             status 422 with the code `nothing_posted` and the same `summary` and `results`.",
+            schema::one_of(ON_REFUSAL),
+        )
+        .sends(&["Quorate-Refused-Earlier"])
+        .answers::<Results<'_>>(200, "Everything was posted, now or earlier.")
+        .answers::<Results<'_>>(207, "Some or all of the batch was refused.")
 }
 
 fn body(transfers_max: usize) -> Object {
@@ -84,20 +115,107 @@ fn refusals() -> Object {
     schema::one_of(&REFUSALS.iter().map(|code| code.name()).collect::<Vec<_>>())
 }
 
-async fn create(app: &Shared, call: &ClientRequest) -> Result {
+/// Reads the parameters of a request to `endpoint`. Also returns whether it is an error if nothing is posted.
+fn read_terms<'c>(call: &'c ClientRequest, endpoint: &'static str) -> Result<(Terms<'c>, bool)> {
     let mut params = call.params(&[WRITE_PARAMS, &["on_refusal"]].concat());
-    let terms = call.terms_with("POST /v1/transfers/batch", &mut params);
+    let terms = call.terms_with(endpoint, &mut params);
     let must_post = params.choice("on_refusal", Code::InvalidValue, ON_REFUSAL, [false, true]);
     params.problems.finish()?;
+    Ok((terms, must_post == Some(true)))
+}
+
+async fn create(app: &Shared, call: &ClientRequest) -> Result {
+    let (terms, must_post) = read_terms(call, TRANSFERS)?;
     let mut drafts = drafts(app, call, terms.deadline).await?;
-    find_earlier_transfers(app, call, "/transfers", &mut drafts, terms.deadline).await?;
+    let pointer = |place| format!("/transfers/{place}");
+    find_earlier_transfers(app, call, pointer, &mut drafts, terms.deadline).await?;
     let transfers: Vec<NewTransfer<'_>> = drafts.iter().map(Draft::command).collect();
     let pending = write(app, call, &terms, Command::Transfers(transfers));
     let written = pending.await?;
     let Reply::Transfers(results) = &written.reply else {
         return Err(ApiError::refused(&written));
     };
-    find_units(app, &mut drafts, results).await?;
+    let results = explain(app, call, written.index, &mut drafts, results).await?;
+    conclude(&results, must_post, &written)
+}
+
+/// Reads at most `max` transactions, each as a chain of transfers.
+pub fn read_transactions<'a>(fields: &mut Fields<'_, 'a>, max: usize) -> Vec<Vec<Draft<'a>>> {
+    fields
+        .about("The transactions, in the order in which they are posted.")
+        .objects("transactions", true, Some(max), transactions::read)
+}
+
+async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
+    let (terms, must_post) = read_terms(call, TRANSACTIONS)?;
+    call.expect_json()?;
+    let max = app.limits.batch_transfers_max;
+    // Each span has the places of the postings of one transaction.
+    let (mut drafts, mut spans) = (Vec::new(), Vec::<Range<usize>>::new());
+    for chain in read_object(&call.body, |fields| read_transactions(fields, max))? {
+        spans.push(drafts.len()..drafts.len() + chain.len());
+        drafts.extend(chain);
+    }
+    if drafts.len() > max {
+        return Err(too_many(
+            "postings",
+            drafts.len(),
+            max,
+            "batch_transfers_max",
+        ));
+    }
+    transactions::copy_metadata(&mut drafts)?;
+    let pointer = |place| {
+        let which = spans.partition_point(|span| span.end <= place);
+        format!(
+            "/transactions/{which}/postings/{}",
+            place - spans[which].start
+        )
+    };
+    find_earlier_transfers(app, call, pointer, &mut drafts, terms.deadline).await?;
+    let transfers = drafts.iter().map(Draft::command).collect();
+    let pending = write(app, call, &terms, Command::Transfers(transfers));
+    let written = pending.await?;
+    let Reply::Transfers(results) = &written.reply else {
+        return Err(ApiError::refused(&written));
+    };
+    // A transaction has the result of the posting that caused its refusal, or else that of its first posting.
+    let is_cause = |place: &usize| matches!(results[*place], TransferResult::Refused(why) if why != Rejection::ChainFailed);
+    let places = spans
+        .iter()
+        .map(|span| span.clone().find(is_cause).unwrap_or(span.start));
+    let places: Vec<usize> = places.collect();
+    let chosen = places
+        .iter()
+        .map(|place| (drafts[*place].clone(), results[*place]));
+    let (mut postings, results): (Vec<_>, Vec<_>) = chosen.unzip();
+    let mut explained = explain(app, call, written.index, &mut postings, &results).await?;
+    for (which, fate) in explained.results.iter_mut().enumerate() {
+        let first = spans[which].start;
+        fate.id = &drafts[first].id;
+        match results[which] {
+            // Only the last posting of a transaction is not linked.
+            TransferResult::Refused(Rejection::ExistsWithDifferentFields { fields })
+                if fields & reply::fields::LINKED != 0 =>
+            {
+                fate.detail = Some(OTHER_POSTINGS.to_owned());
+            }
+            TransferResult::Refused(_) => fate.posting = Some(places[which] - first),
+            TransferResult::Created(_) | TransferResult::Exists(_) => {}
+        }
+    }
+    conclude(&explained, must_post, &written)
+}
+
+/// Describes the `results` that `drafts` got in the log entry at `index`, with the units and the earlier refusals from the state.
+async fn explain<'d>(
+    app: &Shared,
+    call: &ClientRequest,
+    index: u64,
+    drafts: &'d mut [Draft<'_>],
+    results: &[TransferResult],
+) -> Result<Results<'d>> {
+    find_units(app, drafts, results).await?;
     let refused = drafts
         .iter()
         .zip(results)
@@ -105,14 +223,9 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
             TransferResult::Refused(rejection) => Some((draft.id.to_string(), *rejection)),
             TransferResult::Created(_) | TransferResult::Exists(_) => None,
         });
-    let earlier = find_earlier(app, refused.collect(), written.index).await?;
+    let earlier = find_earlier(app, refused.collect(), index).await?;
     let sees_all = call.check_access(Scope::Ledger, Access::Read, "").is_ok();
-    let results = describe(written.index, &drafts, results, earlier, sees_all);
-    let has_posted = results.summary.created + results.summary.exists > 0;
-    match must_post == Some(true) && !has_posted {
-        true => Err(nothing_posted(&results).written(&written).into()),
-        false => Ok(answer(&results).written(&written)),
-    }
+    Ok(describe(index, drafts, results, earlier, sees_all))
 }
 
 /// Reads the transfers of a body, in the format that its `Content-Type` declares.
@@ -174,7 +287,7 @@ struct Results<'a> {
     #[schema(schema_with = schema::digits)]
     index: Text<u64>,
     summary: Summary,
-    /// The results of the transfers, in the order of the request.
+    /// The results of the transfers or transactions, in the order of the request.
     results: Vec<Fate<'a>>,
 }
 
@@ -185,7 +298,7 @@ impl Results<'_> {
     }
 }
 
-/// The result of one transfer.
+/// The result of one transfer or transaction.
 #[derive(Debug, Serialize, ToSchema)]
 struct Fate<'a> {
     #[schema(schema_with = schema::id)]
@@ -199,6 +312,10 @@ struct Fate<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     detail: Option<String>,
+    /// The place of the posting that was refused in its transaction, from 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::small, required = false)]
+    posting: Option<usize>,
     /// The log index of the existing transfer, if `result` is `exists`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::digits, required = false)]
@@ -239,6 +356,7 @@ fn describe<'d>(
             result: BatchFate::Created,
             code: None,
             detail: None,
+            posting: None,
             created_index: None,
             refused_at: None,
             refused_index: None,
@@ -282,6 +400,15 @@ fn describe<'d>(
         index: Text(index),
         summary,
         results,
+    }
+}
+
+/// Creates the answer to a batch, or with `must_post` the error if everything was refused.
+fn conclude(results: &Results<'_>, must_post: bool, written: &Written) -> Result {
+    let has_posted = results.summary.created + results.summary.exists > 0;
+    match must_post && !has_posted {
+        true => Err(nothing_posted(results).written(written).into()),
+        false => Ok(answer(results).written(written)),
     }
 }
 

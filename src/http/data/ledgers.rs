@@ -675,6 +675,7 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
     let Some(past) = past else {
         return Answer::found::<_, Account>(found, Code::AccountNotFound, &id, &permit);
     };
+    let exists = found.value.is_some();
     let account = move || match found.value {
         Some(row) => Account::of_past(&view, row, past),
         None => Ok(None),
@@ -683,7 +684,11 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
         index: past.index,
         value: blocking(account).await?,
     };
-    Answer::found::<_, Account>(found, Code::AccountNotFound, &id, &permit)
+    let answer = Answer::found::<_, Account>(found, Code::AccountNotFound, &id, &permit);
+    answer.map_err(|absent| match exists {
+        true => absent.explained(format!("{id:?} did not exist yet at that moment")),
+        false => absent,
+    })
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use crate::api::schema;
 use crate::api::transfers::StatementLine;
 use crate::http::access::{Access, READ_LEDGER, Scope};
 use crate::http::app::{Shared, blocking};
-use crate::http::core::time::parse_time;
+use crate::http::core::time::is_date;
 use crate::http::core::{
     ApiError, ClientRequest, Code, JSON, Params, Result, Rules, display, rfc3339,
 };
@@ -181,7 +181,7 @@ fn transfer(account: &AccountRow, row: TransferRow) -> StatementLine {
             .as_ref()
             .and_then(|pairs| pairs.get("date"))
             // Any text may stand in the metadata, also a formula for a spreadsheet.
-            .filter(|date| date.len() == "2026-02-01".len() && parse_time(date).is_some())
+            .filter(|date| is_date(date))
             .cloned(),
         id: Some(row.id),
         other_account: Some(other),

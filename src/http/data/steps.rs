@@ -10,12 +10,12 @@ use crate::machine::id::{POSTINGS_MAX, named_transfer, posting};
 use crate::machine::{Fault, refusal};
 use crate::raft::{At, ReadLevel, TransferRow, View};
 
-/// Looks up the earlier transfers that the steps in `drafts` refer to, and gives the steps their accounts. `list` is the JSON pointer to
-/// the drafts in the request.
+/// Looks up the earlier transfers that the steps in `drafts` refer to, and gives the steps their accounts. `pointer` returns the JSON
+/// pointer to the draft at a place of the list.
 pub async fn find_earlier_transfers(
     app: &Shared,
     call: &ClientRequest,
-    list: &str,
+    pointer: impl Fn(usize) -> String,
     drafts: &mut [Draft<'_>],
     deadline: Instant,
 ) -> Result<()> {
@@ -28,7 +28,7 @@ pub async fn find_earlier_transfers(
         let count = postings.len();
         draft.refer_to(call, postings.pop())?;
         if count > 1 {
-            let pointer = format!("{list}/{place}/of");
+            let pointer = format!("{}/of", pointer(place));
             return Err(several_postings(&pointer, &of, count));
         }
     }

@@ -33,11 +33,15 @@ use crate::http::doc::Operation;
 use crate::http::input::fields::{Fields, describe};
 use crate::http::input::json::read_object;
 use crate::http::routes::Routes;
-use crate::machine::id::{POSTINGS_MAX, posting};
+use crate::machine::entry::ENTRY_LEN_MAX;
+use crate::machine::id::{POSTINGS_MAX, is_posting, posting};
 use crate::machine::{Command, Rejection, Reply, TransferResult, reply};
 use crate::raft::{At, TransferRow};
 
 const TRANSACTIONS: &str = "/v1/transactions/";
+/// Description of the refusal of a transaction whose id stands for more or fewer postings.
+pub const OTHER_POSTINGS: &str =
+    "the id belongs to a transaction or a transfer with other postings";
 
 pub fn routes() -> Routes {
     Routes::default()
@@ -68,10 +72,11 @@ pub fn routes() -> Routes {
                 "transfers",
                 "Post a transaction",
                 "Posts several postings in order, all or none. They can belong to several ledgers, and each sees the money that the \
-                 earlier ones moved. If one is refused, `errors` names it, and nothing is posted. A repeated request has no second effect.",
+                 earlier ones moved. Each gets a copy of the metadata. If one is refused, `errors` names it, and nothing is posted. \
+                 A repeated request has no second effect.",
             )
             .writes()
-            .takes(describe(read), example())
+            .takes(describe(read), example("o77"))
             .answers::<Transaction>(201, "The transaction was posted.")
             .answers::<Transaction>(200, "The transaction was posted earlier, with the same fields.")
             .sends(&["Location"]),
@@ -92,9 +97,10 @@ pub fn routes() -> Routes {
         )
 }
 
-fn example() -> Value {
+/// Returns an example of a valid transaction.
+pub fn example(id: &str) -> Value {
     json!({
-        "id": "o77",
+        "id": id,
         "metadata": { "order": "77" },
         "postings": [
             { "debit_account": "bank", "credit_account": "users:alice", "amount": "1250" },
@@ -126,6 +132,28 @@ fn link<'a>(chain: &mut [Draft<'a>], id: Cow<'a, str>, metadata: Cow<'a, str>) {
     if let Some(first) = chain.first_mut() {
         (first.id, first.metadata) = (id, metadata);
     }
+}
+
+/// Gives each later posting in `drafts` a copy of the metadata of its transaction. Searches and statements then show the order number and
+/// the date also for a fee.
+pub fn copy_metadata(drafts: &mut [Draft<'_>]) -> Result<()> {
+    let mut bytes = 0;
+    for place in 1..drafts.len() {
+        if !is_posting(&drafts[place].id) {
+            continue;
+        }
+        // The copies can be much larger than the body, so they are counted before they are made.
+        bytes += drafts[place - 1].metadata.len();
+        if bytes > ENTRY_LEN_MAX {
+            let detail = format!(
+                "each posting gets the metadata of its transaction, and together they can have at most {}",
+                schema::size(ENTRY_LEN_MAX)
+            );
+            return Err(ApiError::new(Code::BodyTooLarge, detail));
+        }
+        drafts[place].metadata = drafts[place - 1].metadata.clone();
+    }
+    Ok(())
 }
 
 /// The answer to a transfer.
@@ -235,7 +263,8 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
     call.expect_json()?;
     let terms = call.terms("POST /v1/transactions")?;
     let mut chain = read_object(&call.body, read)?;
-    find_earlier_transfers(app, call, "/postings", &mut chain, terms.deadline).await?;
+    let pointer = |place| format!("/postings/{place}");
+    find_earlier_transfers(app, call, pointer, &mut chain, terms.deadline).await?;
     post(app, call, &terms, chain, "postings").await
 }
 
@@ -247,6 +276,7 @@ async fn post(
     mut chain: Vec<Draft<'_>>,
     field: &str,
 ) -> Result {
+    copy_metadata(&mut chain)?;
     let url = format!("{TRANSACTIONS}{}", chain[0].id);
     let command = Command::Transfers(chain.iter().map(Draft::command).collect());
     let pending = write(app, call, terms, command);
@@ -304,8 +334,7 @@ fn in_posting(field: &str, place: usize, of: Option<&str>, error: ApiError) -> A
     {
         *fields = vec![json!(field)];
         pointer = whole;
-        "the id belongs to a transaction or a transfer with other postings"
-            .clone_into(&mut problem.detail);
+        OTHER_POSTINGS.clone_into(&mut problem.detail);
     } else if field == "of"
         && let Some(name) = problem
             .extra

@@ -554,7 +554,7 @@ impl Draft<'_> {
     pub fn refer_to(&mut self, call: &ClientRequest, earlier: Option<TransferRow>) -> Result<()> {
         let id = self.of.as_deref().unwrap_or_default();
         let earlier = earlier.ok_or_else(|| {
-            let detail = format!("Transfer {id}, which \"of\" names, does not exist");
+            let detail = format!("Transfer {id}, which \"of\" names, does not exist: an earlier request must have posted it");
             ApiError::new(Code::TransferNotFound, detail)
         })?;
         check_writable(call, &earlier)?;

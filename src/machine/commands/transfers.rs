@@ -46,7 +46,7 @@
 //! is still *exists*.
 //!
 //! # Transactions
-//! A transaction is a command with one linked chain, whose transfers have the ids `o77`, `o77/2`, `o77/3` and so on. Clients cannot choose
+//! A transaction is a linked chain whose transfers have the ids `o77`, `o77/2`, `o77/3` and so on. Clients cannot choose
 //! such ids for other transfers. A transaction belongs together for ever: if its first id is known, nothing is posted. The result of
 //! each transfer is then *exists*, or the transaction is refused. Another chain that contains the first posting is refused too, although
 //! the posting alone looks like a linked transfer of an earlier chain.
