@@ -27,22 +27,24 @@ const IN_ID: [bool; 256] = {
 
 /// Returns true if `id` is a valid id for a ledger, an account or a transfer: `[A-Za-z0-9][A-Za-z0-9:_.@-]{0,127}`.
 pub fn is_valid(id: &str) -> bool {
-    parse(id.as_bytes()).is_some()
+    has_form(id.as_bytes())
+}
+
+#[inline]
+fn has_form(bytes: &[u8]) -> bool {
+    bytes.len() <= ID_LEN_MAX
+        && bytes.first().is_some_and(u8::is_ascii_alphanumeric)
+        && bytes
+            .iter()
+            .fold(true, |valid, &byte| valid & IN_ID[usize::from(byte)])
 }
 
 /// Returns `bytes` as text if they are a valid id: see [`is_valid`].
 #[inline]
 pub fn parse(bytes: &[u8]) -> Option<&str> {
-    let first = bytes.first()?;
-    let valid = bytes.len() <= ID_LEN_MAX
-        && first.is_ascii_alphanumeric()
-        && bytes
-            .iter()
-            .fold(true, |valid, &byte| valid & IN_ID[usize::from(byte)]);
-    if valid {
-        std::str::from_utf8(bytes).ok()
-    } else {
-        None
+    match has_form(bytes) {
+        true => std::str::from_utf8(bytes).ok(),
+        false => None,
     }
 }
 
@@ -64,7 +66,7 @@ pub fn is_posting(id: &str) -> bool {
 
 /// Returns true if `id` is a valid id for a transfer in the log: one that a client chose, or one that [`posting`] made.
 pub fn is_transfer(id: &str) -> bool {
-    parse_transfer(id.as_bytes()).is_some()
+    is_valid(id) || parse_posting(id.as_bytes()).is_some()
 }
 
 /// Returns true if a request can name a transfer with `name`: with its id, or with `o77/1` for the first posting of a transaction.

@@ -164,6 +164,15 @@ impl<'a> Draft<'a> {
 
     /// Reads the fields that make the transfer a hold, or a step of an earlier transfer, and checks which fields belong together.
     fn read_step(&mut self, fields: &mut Fields<'_, 'a>, amount: Option<u128>) {
+        let given = [
+            !self.debit.is_empty(),
+            !self.credit.is_empty(),
+            amount.is_some(),
+        ];
+        // A batch has thousands of ordinary transfers.
+        if given == [true; 3] && fields.is_finished() {
+            return;
+        }
         let kind = fields
             .about(
                 "`hold` reserves the amount. `capture` moves held money, `void` releases it, and `refund` moves money back. Without \
@@ -182,14 +191,6 @@ impl<'a> Draft<'a> {
         let lasts = fields
             .about("The time after which a hold ends by itself. Without it, the hold lasts until it is captured or voided.")
             .duration("expires_in");
-        let given = [
-            !self.debit.is_empty(),
-            !self.credit.is_empty(),
-            amount.is_some(),
-        ];
-        if kind.is_none() && self.of.is_none() && !keep && lasts.is_none() && given == [true; 3] {
-            return;
-        }
         let of = UNKNOWN;
         self.step = match kind {
             None => Step::Transfer,

@@ -125,6 +125,11 @@ impl<'v, 'a> Fields<'v, 'a> {
         self
     }
 
+    /// Returns true if the object has no further field, so that the reader can skip optional ones. [`describe`] needs to see them all.
+    pub fn is_finished(&self) -> bool {
+        self.pairs.is_empty() && self.sheet.is_none()
+    }
+
     /// Returns the JSON pointer to the field `name`.
     fn pointer(&self, name: &str) -> String {
         let name = name.replace('~', "~0").replace('/', "~1");

@@ -92,6 +92,8 @@
 //! | 48..80 | the debit account's debits and credits after the transfer, u128 each |
 //! | 80..112 | the same for the credit account |
 
+pub mod refusal;
+
 use super::Balance;
 use super::ledgers::bit;
 use super::steps::{self, Plan, STEP_LEN, Step, StepRecord};
@@ -179,54 +181,6 @@ pub struct TransferRecord<'a> {
     pub debit_after: Balance,
     /// Balance of the credit account after this record. A refusal does not change it.
     pub credit_after: Balance,
-}
-
-/// Numbers that [`TransferRecord::refusal`] uses for the reasons of refusals. Existing numbers must never change.
-pub mod refusal {
-    /// Stands for [`crate::machine::Rejection::DebitAccountNotFound`].
-    pub const DEBIT_ACCOUNT_NOT_FOUND: u16 = 1;
-    /// Stands for [`crate::machine::Rejection::CreditAccountNotFound`].
-    pub const CREDIT_ACCOUNT_NOT_FOUND: u16 = 2;
-    /// Stands for [`crate::machine::Rejection::AmountOverflow`].
-    pub const AMOUNT_OVERFLOW: u16 = 3;
-    /// Stands for [`crate::machine::Rejection::ExceedsCredits`].
-    pub const EXCEEDS_CREDITS: u16 = 4;
-    /// Stands for [`crate::machine::Rejection::ExceedsDebits`].
-    pub const EXCEEDS_DEBITS: u16 = 5;
-    /// Stands for [`crate::machine::Rejection::ChainFailed`]. Only the first posting of a transaction has it.
-    pub const CHAIN_FAILED: u16 = 6;
-    /// Stands for [`crate::machine::Rejection::AccountClosed`], if this is the debit account.
-    pub const DEBIT_ACCOUNT_CLOSED: u16 = 7;
-    /// Stands for [`crate::machine::Rejection::AccountClosed`], if this is the credit account.
-    pub const CREDIT_ACCOUNT_CLOSED: u16 = 8;
-    /// The highest number.
-    pub const LAST: u16 = CREDIT_ACCOUNT_CLOSED;
-
-    /// The name of each refusal, as clients see it, beginning with number 1.
-    const NAMES: [&str; LAST as usize] = [
-        "debit_account_not_found",
-        "credit_account_not_found",
-        "amount_overflow",
-        "exceeds_credits",
-        "exceeds_debits",
-        "chain_failed",
-        "account_closed",
-        "account_closed",
-    ];
-
-    /// Returns the name of the refusal with this number.
-    pub fn name(number: u16) -> Option<&'static str> {
-        (1..)
-            .zip(NAMES)
-            .find_map(|(known, name)| (known == number).then_some(name))
-    }
-
-    /// Returns the number of the refusal with this name.
-    pub fn number(name: &str) -> Option<u16> {
-        (1..)
-            .zip(NAMES)
-            .find_map(|(number, known)| (known == name).then_some(number))
-    }
 }
 
 /// The ledgers in which the current log entry has posted transfers. The totals of these ledgers are checked at the end
@@ -506,19 +460,35 @@ fn decide<'a, S: Store>(
         .ok_or_else(|| Fault::new(format!("ledger number {number} does not exist")))?;
     // This is the only test that an ordinary transfer needs because of holds and closed accounts.
     let marks = (debit.marks | credit.marks) & (HELD | CLOSED);
-    let plan = match transfer.step == Step::Transfer && marks == 0 {
-        true => None,
-        false => match steps::plan(store, transfer, [debit_number, credit_number], time_ns)? {
-            Ok(plan) => Some(plan),
-            Err(rejection) => return refuse(rejection),
-        },
-    };
+    let (numbers, accounts) = ([debit_number, credit_number], [&debit, &credit]);
+    let totals = [ledger.debits, ledger.credits];
+    if transfer.step == Step::Transfer && marks == 0 {
+        return Ok(settle(transfer, numbers, accounts, totals, None));
+    }
+    Ok(match steps::plan(store, transfer, numbers, time_ns)? {
+        Ok(plan) => settle(transfer, numbers, accounts, totals, Some(plan)),
+        Err(rejection) => Verdict::Refuse(rejection),
+    })
+}
+
+/// Checks the sums and the limits after a transfer between these accounts, and creates its record. `totals` are the debits and the credits
+/// of the ledger.
+// Each caller gets its own copy, so that ordinary transfers do not pay for `plan`.
+#[inline(always)]
+fn settle<'a>(
+    transfer: &NewTransfer<'a>,
+    [debit_number, credit_number]: [AccountNumber; 2],
+    [debit, credit]: [&Account; 2],
+    totals: [u128; 2],
+    plan: Option<Plan>,
+) -> Verdict<'a> {
+    let (refuse, number) = (Verdict::Refuse, debit.ledger);
     let moved = plan.map_or(transfer.amount, |plan| plan.moved);
     let (Some(debits), Some(credits), Some(_), Some(_)) = (
         debit.balance.debits.checked_add(moved),
         credit.balance.credits.checked_add(moved),
-        ledger.debits.checked_add(moved),
-        ledger.credits.checked_add(moved),
+        totals[0].checked_add(moved),
+        totals[1].checked_add(moved),
     ) else {
         return refuse(Rejection::AmountOverflow);
     };
@@ -566,7 +536,7 @@ fn decide<'a, S: Store>(
         amount,
         ..transfer.record()
     };
-    Ok(match plan.filter(|_| transfer.step != Step::Transfer) {
+    match plan.filter(|_| transfer.step != Step::Transfer) {
         None => Verdict::Post(number, record),
         Some(Plan {
             ends_ns,
@@ -584,7 +554,7 @@ fn decide<'a, S: Store>(
                 pending,
             }),
         ),
-    })
+    }
 }
 
 /// Journals the refusal of a transfer, as a constant of [`refusal`]. The id of the transfer must not be recorded yet. If the

@@ -1,0 +1,46 @@
+//! Numbers that [`super::TransferRecord::refusal`] uses for the reasons of refusals. Existing numbers must never change.
+
+/// Stands for [`crate::machine::Rejection::DebitAccountNotFound`].
+pub const DEBIT_ACCOUNT_NOT_FOUND: u16 = 1;
+/// Stands for [`crate::machine::Rejection::CreditAccountNotFound`].
+pub const CREDIT_ACCOUNT_NOT_FOUND: u16 = 2;
+/// Stands for [`crate::machine::Rejection::AmountOverflow`].
+pub const AMOUNT_OVERFLOW: u16 = 3;
+/// Stands for [`crate::machine::Rejection::ExceedsCredits`].
+pub const EXCEEDS_CREDITS: u16 = 4;
+/// Stands for [`crate::machine::Rejection::ExceedsDebits`].
+pub const EXCEEDS_DEBITS: u16 = 5;
+/// Stands for [`crate::machine::Rejection::ChainFailed`]. Only the first posting of a transaction has it.
+pub const CHAIN_FAILED: u16 = 6;
+/// Stands for [`crate::machine::Rejection::AccountClosed`], if this is the debit account.
+pub const DEBIT_ACCOUNT_CLOSED: u16 = 7;
+/// Stands for [`crate::machine::Rejection::AccountClosed`], if this is the credit account.
+pub const CREDIT_ACCOUNT_CLOSED: u16 = 8;
+/// The highest number.
+pub const LAST: u16 = CREDIT_ACCOUNT_CLOSED;
+
+/// The name of each refusal, as clients see it, beginning with number 1.
+const NAMES: [&str; LAST as usize] = [
+    "debit_account_not_found",
+    "credit_account_not_found",
+    "amount_overflow",
+    "exceeds_credits",
+    "exceeds_debits",
+    "chain_failed",
+    "account_closed",
+    "account_closed",
+];
+
+/// Returns the name of the refusal with this number.
+pub fn name(number: u16) -> Option<&'static str> {
+    (1..)
+        .zip(NAMES)
+        .find_map(|(known, name)| (known == number).then_some(name))
+}
+
+/// Returns the number of the refusal with this name.
+pub fn number(name: &str) -> Option<u16> {
+    (1..)
+        .zip(NAMES)
+        .find_map(|(number, known)| (known == name).then_some(number))
+}
