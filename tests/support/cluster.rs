@@ -337,9 +337,18 @@ impl Cluster {
         self.wait_end(id)
     }
 
-    /// Freezes node `id` (SIGSTOP).
+    /// Freezes node `id` (SIGSTOP), and waits until all of its threads have stopped. On a busy machine, they can answer peers for a while
+    /// after the signal was sent.
     pub(crate) fn pause(&mut self, id: u64) {
         self.signal(id, "STOP");
+        let pid = self.node(id).process.as_ref().expect("it runs").id();
+        wait_for("a frozen node", PATIENCE, || {
+            let threads = fs::read_dir(format!("/proc/{pid}/task")).expect("it runs");
+            let mut states = threads
+                .flatten()
+                .flat_map(|thread| fs::read_to_string(thread.path().join("stat")));
+            states.all(|state| state.contains(") T ")).then_some(())
+        });
     }
 
     /// Lets a frozen node go on (SIGCONT).

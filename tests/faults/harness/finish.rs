@@ -158,6 +158,11 @@ fn answered(
     random: &mut Random,
     planned: &Planned,
 ) -> Option<Told> {
+    const PHASE: &str = "in the final phase";
+    // If all nodes have ended, each of a hundred operations would wait in vain. The run is red after the first one.
+    if world.failures().iter().any(|what| what.starts_with(PHASE)) {
+        return None;
+    }
     let start = Instant::now();
     let mut planned = planned.clone();
     loop {
@@ -165,7 +170,7 @@ fn answered(
             return Some(told);
         }
         if start.elapsed() > ANSWERED {
-            world.fail(format!("in the final phase {planned:?} is not answered"));
+            world.fail(format!("{PHASE} {planned:?} is not answered"));
             return None;
         }
         if matches!(planned.call, Call::Book(_)) {
