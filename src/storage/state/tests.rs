@@ -77,14 +77,20 @@ fn upto(entries: &[LogEntry], last: u64) -> &[LogEntry] {
     &entries[..entries.partition_point(|entry| entry.id.index <= last)]
 }
 
-/// `QUORATE_CASES` sets the number of entries, for a long run.
+/// `QUORATE_CASES` sets the number of entries, for a long run. With 225,000, both passes together have a million commands.
 #[test]
 fn the_same_entries_give_the_same_replies_and_the_same_dump_as_in_memory() {
     let count = std::env::var("QUORATE_CASES").map_or(80, |count| count.parse().unwrap());
     for ingest in [false, true] {
         let dir = tempfile::tempdir().unwrap();
-        let entries = Workload::new(7).entries(count);
-        let state = open(&dir.path().join("state"), tuning(ingest), None);
+        let (mut workload, mut tuning) = (Workload::new(7), tuning(ingest));
+        // A long run would spend its time on large batches and on seals.
+        if count > 1000 {
+            workload = Workload::new(7 + u64::from(ingest));
+            (workload.batch_max, tuning.seal_journal_bytes) = (1, 4 << 20);
+        }
+        let entries = workload.entries(count);
+        let state = open(&dir.path().join("state"), tuning, None);
         let mut memory = Memory::new();
         for some in entries.chunks(3) {
             let replies = state.apply(some).unwrap();
@@ -118,7 +124,7 @@ fn the_same_entries_give_the_same_replies_and_the_same_dump_as_in_memory() {
             (&[][..], applied.log_id)
         );
         assert_eq!(report.digest, memory.digest());
-        let state = open(&dir.path().join("state"), tuning(ingest), None);
+        let state = open(&dir.path().join("state"), tuning, None);
         assert_eq!(state.applied(), applied);
         assert_eq!(state.dump().unwrap(), memory.dump());
     }

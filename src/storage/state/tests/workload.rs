@@ -13,6 +13,8 @@ const HOUR_NS: u64 = 3_600_000_000_000;
 /// A generator of entries.
 pub(crate) struct Workload {
     random: u64,
+    /// Maximum number of transfers in most batches. Some have ten times as many.
+    pub(crate) batch_max: u64,
     ledgers: u64,
     /// Ids of accounts.
     accounts: Vec<&'static str>,
@@ -32,6 +34,7 @@ impl Workload {
     pub(crate) fn new(seed: u64) -> Workload {
         Workload {
             random: seed,
+            batch_max: 20,
             ledgers: 0,
             accounts: Vec::new(),
             transfers: 0,
@@ -152,7 +155,7 @@ impl Workload {
                 fails: self.below(4) == 0,
             }),
             _ => {
-                let most = if self.below(6) == 0 { 200 } else { 20 };
+                let most = self.batch_max * if self.below(6) == 0 { 10 } else { 1 };
                 let count = 1 + self.below(most);
                 Command::Transfers((0..count).map(|_| self.transfer()).collect())
             }

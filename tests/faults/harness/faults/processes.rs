@@ -92,14 +92,14 @@ fn pause(
 /// right time.
 pub(super) const JUMPS: Fault = Fault {
     name: "jumps",
-    says: "wall clocks of a minority jump by seconds, an hour or a day, or back and forth all the time (libfaketime)",
+    says: "wall clocks of a minority jump by seconds, an hour, a day or a year, or back and forth all the time (libfaketime)",
     install: jumps,
     needs: &[Need::Clocks],
     ..Fault::PLAIN
 };
 
 /// How far, in seconds.
-const DISTANCES: &[i64] = &[2, 30, 3600, 86_400];
+const DISTANCES: &[i64] = &[2, 30, 3600, 86_400, 365 * 86_400];
 
 /// Between two jumps of a clock that jumps back and forth.
 const STROBE: Duration = Duration::from_millis(50);
