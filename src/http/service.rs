@@ -166,7 +166,7 @@ impl ClientService {
                 Err(error) => return self.finish(&call, Err(error)),
             }
         }
-        let answer = match self.admission.place(&call) {
+        let answer = match self.admission.place(&call).await {
             Ok(_held) if call.rules().is_audited => return Box::pin(self.act(call)).await,
             Ok(_held) => self.serve(&call).await,
             Err(refused) => Err(refused),

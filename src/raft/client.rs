@@ -135,6 +135,19 @@ impl<S: StateStore + Clone> Client<S> {
         }
     }
 
+    /// Waits until a large command of about `bytes` bytes has its turn. The caller parses its request only after that. A node
+    /// that is not the leader has no commands, so it does not wait.
+    ///
+    /// # Errors
+    /// Those of [`Client::check_room`]. The command is also refused if its turn does not come in time.
+    pub async fn wait_for_turn(&self, bytes: usize, deadline: Instant) -> Result<(), WriteError> {
+        self.check_room(bytes, deadline)?;
+        match self.node.check_may_write() {
+            Ok(()) => self.node.queue.wait_for_turn(bytes, deadline).await,
+            Err(_) => Ok(()),
+        }
+    }
+
     /// Waits until a read at `level` may use [`Client::view`]. The permit names the consistency level of the read, which is the
     /// requested level or a stronger one.
     ///

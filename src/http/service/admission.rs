@@ -8,7 +8,8 @@
 //! - the length of the queue of writes ([`raft::Client::check_room`])
 //!
 //! Most of the work on a refused request is reading its body. The scheduling delay is therefore checked before the body is read.
-//! For a large body, the queue is also checked at this time.
+//! For a large body, the queue is also checked at this time. A large body that has arrived waits for its turn before it is parsed
+//! ([`raft::Client::wait_for_turn`]).
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -58,31 +59,22 @@ impl Admission {
             return Ok(());
         }
         check_lag(self.lag.now(), self.limits.lag_max)?;
-        self.check_room(call, announced)
-    }
-
-    /// Checks whether the queue of writes has room for a request whose body has `len` bytes. Small bodies are not checked,
-    /// because the check takes as long as parsing them.
-    fn check_room(&self, call: &ClientRequest, len: u64) -> Result<()> {
-        let Some(share) = call.rules().body_per_entry else {
-            return Ok(());
-        };
-        if len < SHED_LEN_MIN {
-            return Ok(());
+        match large_bytes(call, announced) {
+            Some(bytes) => Ok(self.raft.check_room(bytes, deadline(call))?),
+            None => Ok(()),
         }
-        let bytes = usize::try_from(len).unwrap_or(usize::MAX) / share;
-        Ok(self.raft.check_room(bytes, deadline(call))?)
     }
 
     /// Counts the request as a write in progress until the returned permit is dropped. The number of these writes is limited,
-    /// because too many of them would delay each other until every answer is late.
-    ///
-    /// The queue of writes is checked again here. Other requests may have taken the free room while the body was being read.
-    pub fn place(&self, call: &ClientRequest) -> Result<Option<SemaphorePermit<'_>>> {
+    /// because too many of them would delay each other until every answer is late. A large request first waits for its turn.
+    pub async fn place(&self, call: &ClientRequest) -> Result<Option<SemaphorePermit<'_>>> {
         if !call.rules().is_shed {
             return Ok(None);
         }
-        self.check_room(call, call.body.len() as u64)?;
+        if let Some(bytes) = large_bytes(call, call.body.len() as u64) {
+            // The box keeps the futures of all small requests small.
+            Box::pin(self.raft.wait_for_turn(bytes, deadline(call))).await?;
+        }
         self.writes.try_acquire().map(Some).map_err(|_| {
             let max = self.limits.writes_max;
             let detail =
@@ -90,6 +82,13 @@ impl Admission {
             Problem::limit(Code::Overloaded, detail, "writes_max", max).into()
         })
     }
+}
+
+/// Returns the approximate size of the command for a large body of `len` bytes. Returns `None` for a small body, because a check of
+/// the queue takes as long as parsing it.
+fn large_bytes(call: &ClientRequest, len: u64) -> Option<usize> {
+    let share = call.rules().body_per_entry?;
+    (len >= SHED_LEN_MIN).then(|| usize::try_from(len).unwrap_or(usize::MAX) / share)
 }
 
 fn check_uri(call: &ClientRequest, max: usize) -> Result<()> {

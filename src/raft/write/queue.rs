@@ -58,6 +58,10 @@ impl From<&Options> for Limits {
     }
 }
 
+/// The queue is short while it uses at most one part in this many of its limit on bytes. With the default limit, that is enough
+/// for sixteen full entries, which keep disks and network busy.
+const SHORT_PART: usize = 16;
+
 /// Returns the total size of the commands in a full entry, in bytes. This is [`Options::batch_bytes_max`], but at most the
 /// maximum size of an entry. This node could append a larger entry to its own log, but could not send it to other nodes.
 pub fn full_bytes(options: &Options) -> usize {
@@ -72,6 +76,10 @@ pub struct Queue {
     inner: Mutex<Inner>,
     /// Notified when the queue grows and when an entry has been answered.
     changed: Notify,
+    /// Callers with large commands take this lock in the order of their arrival: see [`Queue::wait_for_turn`].
+    turns: tokio::sync::Mutex<()>,
+    /// Notified when the queue becomes short.
+    shortened: Notify,
 }
 
 #[derive(Default)]
@@ -112,8 +120,11 @@ impl Queue {
             limits,
             inner: Mutex::default(),
             changed: Notify::new(),
+            turns: tokio::sync::Mutex::new(()),
+            shortened: Notify::new(),
         })
     }
+
     /// Adds a command to the queue. `bytes` contains [`entry::HEADER_LEN`] bytes of space for the header of the log entry, and then
     /// the encoded command.
     ///
@@ -181,6 +192,34 @@ impl Queue {
         inner.check(self.limits, weight, deadline, now())
     }
 
+    /// Waits until the queue is short and all earlier callers have had their turn. A caller does this before it spends much
+    /// processor time on a large command of about `weight` bytes.
+    ///
+    /// Without turns, a burst of large requests would be parsed all at once. Heartbeats would wait for a thread meanwhile, and the
+    /// last commands of the burst would reach their deadline after they were proposed, so their outcome would be unknown.
+    ///
+    /// # Errors
+    /// The errors of [`Queue::check`], and [`WriteError::Overloaded`] once half of the time until `deadline` has passed.
+    pub async fn wait_for_turn(&self, weight: usize, deadline: Instant) -> Result<(), WriteError> {
+        self.check(weight, deadline)?;
+        let short = self.limits.bytes / SHORT_PART;
+        let patience = deadline.saturating_duration_since(now()) / 2;
+        let turn = async {
+            let _turn = self.turns.lock().await;
+            while self.inner.lock().bytes > short {
+                self.shortened.notified().await;
+            }
+        };
+        if tokio::time::timeout(patience, turn).await.is_err() {
+            let (waited, max) = (patience.as_millis(), self.limits.bytes);
+            let limit = format!(
+                "large writes wait until at most {short} bytes of commands are unanswered, and this one has waited {waited} ms, queue_bytes_max is {max}"
+            );
+            return Err(WriteError::Overloaded { limit });
+        }
+        self.check(weight, deadline)
+    }
+
     /// Takes the oldest waiting commands: as many as both limits allow, but at least one if any is waiting.
     pub fn take(&self, commands_max: usize, bytes_max: usize) -> Vec<Waiting> {
         let mut inner = self.inner.lock();
@@ -235,8 +274,7 @@ impl Queue {
     /// Sends `answer` to the caller of a command that was handed over.
     pub fn finish(&self, waiting: Waiting, answer: CommandOutcome) {
         let mut inner = self.inner.lock();
-        inner.commands -= 1;
-        inner.bytes -= waiting.weight;
+        self.release(&mut inner, waiting.weight);
         inner.handed_over.remove(&waiting.number);
         drop(inner);
         // An error is ignored, because the caller may no longer wait for the answer.
@@ -280,10 +318,20 @@ impl Queue {
         let Some(waiting) = inner.waiting.remove(&number) else {
             return false;
         };
-        inner.commands -= 1;
-        inner.bytes -= waiting.weight;
+        self.release(&mut inner, waiting.weight);
         inner.waiting_bytes -= waiting.weight;
         true
+    }
+
+    /// Stops counting a command of `weight` bytes against the limits.
+    fn release(&self, inner: &mut Inner, weight: usize) {
+        let short = self.limits.bytes / SHORT_PART;
+        let was_long = inner.bytes > short;
+        inner.commands -= 1;
+        inner.bytes -= weight;
+        if was_long && inner.bytes <= short {
+            self.shortened.notify_one();
+        }
     }
 }
 

@@ -184,3 +184,33 @@ fn while_much_waits_long_for_its_answer_nothing_more_is_taken_in() {
         "not yet handed over, it waits all the same"
     );
 }
+
+#[tokio::test]
+async fn large_commands_take_turns_while_the_queue_is_long() {
+    use futures_util::FutureExt;
+    let queue = queue(10, 1600);
+    let turn = || Box::pin(queue.wait_for_turn(200, later()));
+    assert!(matches!(turn().now_or_never(), Some(Ok(()))));
+    let _answered = queue.enter(vec![], 101, later()).unwrap();
+    let (mut first, mut second) = (turn(), turn());
+    assert!((&mut first).now_or_never().is_none());
+    assert!((&mut second).now_or_never().is_none());
+    queue.finish(queue.take(1, 1).remove(0), Err(WriteError::Expired));
+    assert!((&mut second).now_or_never().is_none(), "it came later");
+    assert!(matches!(first.now_or_never(), Some(Ok(()))));
+    let withdrawn = queue.enter(vec![], 200, later()).unwrap();
+    assert!((&mut second).now_or_never().is_none());
+    drop(withdrawn);
+    assert!(matches!(second.now_or_never(), Some(Ok(()))));
+}
+
+#[tokio::test]
+async fn a_large_command_whose_turn_does_not_come_is_refused() {
+    let queue = queue(10, 1600);
+    let taken = queue.enter(vec![], 101, later()).unwrap();
+    let _unanswered = queue.take(1, 1);
+    let soon = Instant::now() + Duration::from_millis(20);
+    let refused = queue.wait_for_turn(200, soon).await;
+    let limit = overloaded(refused.map(|()| taken));
+    assert!(limit.contains("queue_bytes_max is 1600"), "{limit}");
+}
