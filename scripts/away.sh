@@ -121,6 +121,8 @@ caught_up() {
 cluster up 3 >/dev/null
 LEADER=1
 "$REAL" leader transfer --to 1 --endpoint "$(url 1)" >/dev/null
+# The journal keeps every value, so that the state grows larger than the memory.
+"$REAL" history set --age forever --endpoint "$(url 1)" >/dev/null
 say "away: filling $STATE_GIB GiB"
 "${WRITE[@]}" --ops "$KEYS" >"$WORK/fill"
 cluster kill 3

@@ -212,11 +212,12 @@ steps() {
 }
 
 # ci: runs each workload under process faults and under network faults, and then under all faults at once. Most runs keep short
-# logs, so that a node that was away needs a snapshot. The other runs keep the complete log.
+# logs, so that a node that was away needs a snapshot. The other runs keep the complete log. The runs under process
+# faults also cut the journal.
 ci() {
   local seed=${1:-101} workload faults nodes options all=kill,pause,partition,slow,moves,bridge,away,line
   for workload in register bank ledger set shop session idle,register; do
-    beside --seed "$seed" --seconds 40 --workload "$workload" --faults kill,pause,moves,away --snapshots
+    beside --seed "$seed" --seconds 40 --workload "$workload" --faults kill,pause,moves,away --snapshots --cuts
     faults=partition,slow,bridge,line,odd
     case $workload in
       # Holds end by log time, so the clocks must be wrong.
@@ -268,6 +269,7 @@ soak() {
     ((seed % 7 > 3)) || faults=$faults,members
     snapshots=(--snapshots)
     if ((seed % 5 == 0)); then snapshots=(); else faults=$faults,away; fi
+    ((seed % 2 == 0)) || snapshots+=(--cuts)
     beside --seed "$seed" --seconds 60 --clients 30 --nodes "$nodes" --workload "${mixes[seed % ${#mixes[@]}]}" --faults "$faults" \
       "${snapshots[@]}"
   done

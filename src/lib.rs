@@ -102,6 +102,15 @@
 //!    node crashes before the file is renamed, it keeps the old state, and the next transfer continues with the files
 //!    in the staging directory.
 //!
+//! # The life of a cut
+//!
+//! 1. On the leader, `raft::maintenance::history::Closer` asks `storage::state::State::next_cut` whether old entries have left the
+//!    window of the journal. If so, it proposes a cut, which only records a log index.
+//! 2. On every node, `storage::state::State::close_next` writes the ledger records up to this index to a period file, and a short row
+//!    for each transfer to the database. It then deletes the entries from the journal, and with them the old values of keys.
+//! 3. Commands read an earlier transfer only as a `machine::commands::Past`, which a short row gives, too. Their results therefore
+//!    depend neither on the files nor on how far a node has come.
+//!
 //! # Damage
 //!
 //! 1. The log verifies all data that it reads (`storage::log`). A node with a damaged log does not start, and the error

@@ -108,6 +108,12 @@ mutants! {
     RowSurvivesChain "row-survives-chain" "Small rows stay as a chain left them that failed."
     StandstillTwice "standstill-twice" "The time in which the cluster stood still counts twice."
     LevelWithOldMember "level-with-old-member" "New commands are allowed although an old node is a member."
+    ChangedEvicted "changed-evicted" "An account leaves the cache before its new balance is written."
+    FloorBeforeSeal "floor-before-seal" "The journal is closed although the next start needs it."
+    RefusalNotKept "refusal-not-kept" "A refused transfer counts as posted once the journal is closed."
+    AnswerNotKept "answer-not-kept" "The answer for an idempotency key leaves with the journal, before the key expires."
+    FileUnchecked "file-unchecked" "Any file with the name of a period is taken for the right one."
+    CutWithOldMember "cut-with-old-member" "The journal is cut although an old node is a member."
 }
 
 /// Places in the code where a test can make the process end or sleep. They lie between the steps that make data
@@ -160,6 +166,17 @@ pub const CRASH_POINTS: &[(&str, &str)] = &[
     ("seal:history", "a seal has written the history"),
     ("seal:filters", "a seal has made the filters"),
     ("seal:stamped", "a seal is complete and not published"),
+    ("close:file", "a period file is there, without its rows"),
+    (
+        "close:rows",
+        "a period has its short rows and is not closed",
+    ),
+    ("close:floor", "a period is closed and not flushed"),
+    (
+        "close:flushed",
+        "a period is closed and still in the journal",
+    ),
+    ("close:dropped", "the files of a closed journal are dropped"),
     (
         "checkpoint:flushed",
         "the state is flushed for a checkpoint",

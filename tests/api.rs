@@ -51,3 +51,5 @@ mod problems;
 mod search;
 #[path = "api/transactions.rs"]
 mod transactions;
+#[path = "api/window.rs"]
+mod window;

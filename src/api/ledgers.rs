@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 use super::{schema, text};
 
 /// The total debits and credits of an account or a ledger.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Sums {
     /// The sum of all debits, in minor units.
     #[serde(with = "text")]

@@ -10,7 +10,7 @@ use super::ledgers::Sums;
 use super::schema;
 
 /// The debits and credits of both accounts right after the transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = After)]
 pub struct BalancesAfter {
     /// The sums of the debited account.

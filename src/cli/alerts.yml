@@ -83,7 +83,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The disk of {{ $labels.instance }} has little room: a leader on it takes no writes but deletes."
-          action: "Free some space, or enlarge the disk. Deleted keys free no space."
+          action: "Free some space, or enlarge the disk. Deleted keys free their space after a few minutes."
       - alert: QuorateDiskFull
         expr: quorate_disk_room{room="full"} == 1
         labels: { severity: critical }
@@ -96,14 +96,20 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "At this rate the disk of {{ $labels.instance }} is full within a day."
-          action: "Enlarge the disk. The data of a cluster only grows."
+          action: "Enlarge the disk, move period files away, or shorten the window (`quorate history`)."
+      - alert: QuorateCutLate
+        expr: quorate_history_backlog_bytes > 4 * 2^30
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The journal of {{ $labels.instance }} exceeds its window by {{ $value }} bytes."
+          action: "Look for `cannot close` in the log of the node. After an upgrade, run `quorate upgrade finish`."
       - alert: QuorateMemoryHigh
-        # The budget leaves out the accounts, which take some 300 bytes each.
-        expr: process_resident_memory_bytes > 1.5 * quorate_memory_budget_bytes + 300 * quorate_ledger_accounts
+        expr: process_resident_memory_bytes > 1.5 * quorate_memory_budget_bytes
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} takes {{ $value }} bytes, over 1.5 times its budget and the accounts: add memory, or lower state_cache_bytes."
+          summary: "{{ $labels.instance }} takes {{ $value }} bytes, over 1.5 times its budget: add memory, or lower state_cache_bytes."
           action: "Add memory, or lower state_cache_bytes. `quorate config show` prints the budget."
       - alert: QuorateSyncsSlow
         expr: histogram_quantile(0.99, rate(quorate_log_fsync_seconds_bucket[5m])) > 0.5

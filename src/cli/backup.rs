@@ -20,6 +20,7 @@ use super::output::{Exit, Failure, Progress, Result, at, audited, note};
 use super::{Global, arguments};
 use crate::client::Client;
 use crate::client::cluster::NewMember;
+use crate::client::request::Ask;
 use crate::client::save::{Download, backup_ask};
 use crate::http::rfc3339_now;
 use crate::node::{Restored, restore};
@@ -53,6 +54,9 @@ backup goes to standard output. It is then complete only if the command ends wit
         /// Replace FILE if it exists, after the backup is complete.
         #[arg(long)]
         force: bool,
+        /// Leave out the period files. Balances, limits and ids stay exact without them.
+        #[arg(long)]
+        live: bool,
     },
     /// Show the cluster and the log index of a backup, and the sums of its ledgers.
     #[command(after_help = "Example:
@@ -114,7 +118,10 @@ impl Backup {
     /// Runs the command.
     pub fn run(self, global: &Global) -> Result {
         match self {
-            Backup::Save { file, force } => asking(save(global, &file, force)),
+            Backup::Save { file, force, live } => {
+                let ask = backup_ask(global.level()).param("periods", live.then_some("none"));
+                asking(save(global, &ask, &file, force))
+            }
             Backup::Inspect { file } => inspect(global, &file),
             Backup::Verify { file, scratch } => verify(global, &file, scratch.as_deref()),
         }
@@ -208,9 +215,9 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 const PIECES_MAX: usize = 16;
 
 /// Downloads a backup from a node and saves it as `file`. With `force`, an existing file is replaced.
-async fn save(global: &Global, file: &Path, force: bool) -> Result {
+async fn save(global: &Global, ask: &Ask, file: &Path, force: bool) -> Result {
     if file == Path::new(PIPE) || file == Path::new("/dev/stdout") {
-        return send_on(global).await;
+        return send_on(global, ask).await;
     }
     let taken = || {
         let what = format!("{} exists already: --force replaces it", file.display());
@@ -230,7 +237,7 @@ async fn save(global: &Global, file: &Path, force: bool) -> Result {
         return Err(at(file)(io::ErrorKind::NotADirectory.into()));
     }
     let (out, partial) = beside(file).map_err(at(file))?.into_parts();
-    let (manifest, summary) = receive(global, &partial, out).await?;
+    let (manifest, summary) = receive(global, ask, &partial, out).await?;
     keep(partial, file, force).map_err(|error| match error.kind() {
         io::ErrorKind::AlreadyExists => taken(),
         _ => at(file)(error),
@@ -241,7 +248,7 @@ async fn save(global: &Global, file: &Path, force: bool) -> Result {
 }
 
 /// Writes a backup to standard output, and its description to standard error.
-async fn send_on(global: &Global) -> Result {
+async fn send_on(global: &Global, ask: &Ask) -> Result {
     let stdout = io::stdout();
     if stdout.is_terminal() {
         return Err(Failure::usage(
@@ -251,7 +258,7 @@ async fn send_on(global: &Global) -> Result {
     let name = Path::new("standard output");
     let out = stdout.as_fd().try_clone_to_owned();
     let out = out.map_err(at(name))?;
-    let (manifest, summary) = receive(global, name, out.into()).await?;
+    let (manifest, summary) = receive(global, ask, name, out.into()).await?;
     let text = match global.output {
         Format::Table => described("backup", &manifest),
         other => text_of(other, &told(&manifest, &summary)),
@@ -302,11 +309,16 @@ fn reserve(partial: TempPath, file: &Path) -> io::Result<()> {
 }
 
 /// Downloads a backup to `out`, the open file at `path`, and syncs it. Fails if the backup is incomplete or damaged.
-async fn receive(global: &Global, path: &Path, out: File) -> Result<(BackupManifest, Summary)> {
+async fn receive(
+    global: &Global,
+    ask: &Ask,
+    path: &Path,
+    out: File,
+) -> Result<(BackupManifest, Summary)> {
     let client = global.client()?;
     let client: Client = client.with(global.options(TIMEOUT));
-    global.explain(&client.endpoints()[0], &backup_ask(global.level()));
-    let download = global.patiently(&client, client.backup()).await;
+    global.explain(&client.endpoints()[0], ask);
+    let download = global.patiently(&client, client.download(ask)).await;
     let mut download: Download = download.map_err(|error| Failure::of(error, &client))?;
     let (sender, pieces) = mpsc::channel::<Bytes>(PIECES_MAX);
     let written = tokio::task::spawn_blocking(move || write(out, pieces));

@@ -23,11 +23,12 @@ use crate::storage::snapshot::SnapshotReport;
 use crate::storage::state::{State, VerifyReport};
 use crate::storage::{LogId, audit, export, log, snapshot};
 
-/// Check the data directory of a stopped node: every record of its log, its state (by deriving it again from the journal), its
+/// Check the data directory of a stopped node: every record of its log, its state (by deriving it again from the period files and the journal), its
 /// snapshots, and its audit file.
 #[derive(Debug, Args)]
-#[command(after_help = "Example:
+#[command(after_help = "Examples:
   quorate verify data/node1
+  quorate verify data/node1 --history /mnt/archive/quorate --complete
 
 Changes nothing. Ends with 0 if everything is good. Ends with 1 if something is damaged or the directory
 cannot be opened, for example because a running node uses it.")]
@@ -35,6 +36,12 @@ pub struct Verify {
     /// The data directory.
     #[arg(value_name = "DIR")]
     dir: PathBuf,
+    /// A folder to which period files were moved. Can be repeated.
+    #[arg(long, value_name = "DIR")]
+    history: Vec<PathBuf>,
+    /// Fail if a period file is missing. Without this option, it is listed as not checked.
+    #[arg(long)]
+    complete: bool,
 }
 
 /// The result for each part of the data directory. An error means that the part cannot be opened.
@@ -55,11 +62,14 @@ impl Verify {
         let findings = Findings {
             identity: dir.identity(),
             log: log::verify(&dir.log_dir()),
-            state: State::verify(&dir.state_dir()),
+            state: State::verify_with(&dir.state_dir(), &self.history),
             snapshots: snapshot::verify_all(&dir.snapshots_dir()),
             audit: audit::verify(&self.dir),
         };
-        let problems = findings.problems();
+        let mut problems = findings.problems();
+        let states = findings.state.iter().filter(|_| self.complete);
+        let missing = states.flat_map(|state| &state.missing);
+        problems.extend(missing.map(|file| format!("period file {file} is missing")));
         show(global.output, &findings.json(&problems));
         match problems.is_empty() {
             true => Ok(()),
@@ -127,6 +137,7 @@ impl Findings {
                 "records": state.records.to_string(), "transfers": state.transfers.to_string(),
                 "accounts": state.accounts.to_string(), "ledgers": state.ledgers.to_string(),
                 "keys": state.keys.to_string(), "seals": state.seals.to_string(),
+                "closed_index": state.floor.to_string(), "periods": state.periods.to_string(), "not_checked": state.missing,
                 "problem_count": state.problem_count.to_string(),
             })
         });
@@ -317,7 +328,8 @@ ends with the last command that was applied before the export began.
 Each command, and each transfer of a batch, is a line of JSON: index and term of its entry, `op`
 (idempotency key or transfer id), `f` (put, delete, ledger, account, transfer), `key`, `value`,
 `expect`, `result` (true: done, false: refused), `code` (reason of a refusal), and `dup` for a
-repetition.
+repetition. Once a part of the journal is closed, the export begins after it, and repetitions and some
+refusals have no `result`.
 Ends with 1 if the log does not lead to the state that the node stored. The output is then useless.")]
     Export {
         /// Data directory of a stopped node [default: export the log of a running node].

@@ -22,6 +22,7 @@ mod serve;
 mod statement;
 mod status;
 mod trial_balance;
+mod window;
 
 use std::io::IsTerminal;
 use std::path::PathBuf;
@@ -93,6 +94,10 @@ enum Command {
     /// Export the applied log.
     #[command(subcommand)]
     Log(data_dir::Log),
+    #[command(subcommand)]
+    History(window::History),
+    #[command(subcommand)]
+    Period(window::Period),
     /// Print alerting rules for Prometheus.
     #[command(after_help = "Example:
   quorate alerts >/etc/prometheus/rules/quorate.yml")]
@@ -195,6 +200,8 @@ fn run_command(command: Command, global: &Global) -> Result {
         Command::Backup(backup) => backup.run(global),
         Command::Restore(restore) => asking(restore.run(global)),
         Command::Log(log) => log.run(global),
+        Command::History(history) => asking(history.run(global)),
+        Command::Period(period) => asking(period.run(global)),
         Command::Alerts => {
             print(ALERTS);
             Ok(())

@@ -588,9 +588,11 @@ pub struct Transfer {
     pub code: u32,
     /// Set if the transfer was linked to the next one of its batch.
     pub linked: bool,
-    /// Metadata: names and values that the sender chose.
+    /// Metadata of the transfer. Empty if it is only in a period file that the node cannot reach.
+    #[serde(deserialize_with = "or_default")]
     pub metadata: BTreeMap<String, String>,
-    /// The debits and credits of both accounts directly after the transfer.
+    /// Sums of both accounts right after the transfer. See [`Transfer::is_archived`].
+    #[serde(deserialize_with = "or_default")]
     pub balances_after: BalancesAfter,
     /// Time of the log entry that contains the transfer, in the format of RFC 3339.
     pub created_at: String,
@@ -599,6 +601,21 @@ pub struct Transfer {
     pub created_index: u64,
     /// Position of the transfer in its log entry.
     pub seq: u32,
+}
+
+impl Transfer {
+    /// Returns true if the transfer was posted, but the node cannot reach its period file. All sums in `balances_after` are then zero,
+    /// which they never are after a transfer that has moved money.
+    pub fn is_archived(&self) -> bool {
+        self.status == "posted" && self.balances_after == BalancesAfter::default()
+    }
+}
+
+/// Reads a value that can be null.
+fn or_default<'de, D: serde::Deserializer<'de>, T: Default + Deserialize<'de>>(
+    from: D,
+) -> Result<T, D::Error> {
+    Ok(Option::deserialize(from)?.unwrap_or_default())
 }
 
 /// Transfers that are posted in order, in one log entry. Each transfer succeeds or fails independently, unless it is

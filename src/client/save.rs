@@ -33,7 +33,12 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn backup(&self) -> Result<Download, Error> {
-        let (response, asked, _) = self.call(&backup_ask(self.options.level), true).await?;
+        self.download(&backup_ask(self.options.level)).await
+    }
+
+    /// Sends a request for a backup.
+    pub(crate) async fn download(&self, ask: &Ask) -> Result<Download, Error> {
+        let (response, asked, _) = self.call(ask, true).await?;
         let index = parsed(response.headers(), "quorate-index");
         let Content::Stream(body) = response.into_body() else {
             return Err(Error::Protocol("it is not a backup".to_owned()));

@@ -386,16 +386,17 @@ fn has_port(address: &str) -> bool {
 /// - Buffers for connections, for a snapshot transfer and for the regular checks for damaged files. Each takes a few
 ///   MiB.
 ///
-/// This part does not cover memory that grows with the stored data: the balances and fields of all accounts, and the
-/// filters that speed up lookups by id.
+/// This part does not cover memory that grows with the stored data: two bytes for each account, and the filters that
+/// speed up lookups by id.
 pub const BESIDE_BYTES: u64 = 256 << 20;
 
 impl Config {
     /// Returns the memory that a node with these settings may need, in bytes. It is the sum of `state_cache_bytes`,
-    /// `seal_journal_bytes`, `log_cache_bytes` and [`BESIDE_BYTES`].
+    /// `accounts_cache_bytes`, `seal_journal_bytes`, `log_cache_bytes` and [`BESIDE_BYTES`].
     pub fn memory_budget_bytes(&self) -> u64 {
         [
             self.state.cache_bytes,
+            self.state.accounts_bytes,
             self.state.seal_journal_bytes,
             self.log.cache_bytes,
             BESIDE_BYTES,

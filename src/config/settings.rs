@@ -206,7 +206,7 @@ settings! {
     WRITES: queue_commands_max, Count("commands", 1, 1_000_000), raft.queue_commands_max;
         "Maximum number of writes that wait or are in flight; more are refused as overloaded"
     WRITES: queue_bytes_max, Bytes(MIB, 16 * GIB), raft.queue_bytes_max;
-        "Maximum total bytes of the writes that wait or are in flight"
+        "Maximum total bytes of the writes that wait or are in flight; above a sixteenth of it, large requests wait for their turn"
     WRITES: queue_wait_max, Time(1, 600 * SEC), raft.queue_wait_max;
         "Maximum age of the oldest unanswered write; beyond it, writes are refused as overloaded if over four full entries wait"
     WRITES: unflushed_bytes_max, Bytes(64 * KIB, GIB), raft.unflushed_bytes_max;
@@ -222,6 +222,12 @@ settings! {
         "Journal size between two seals; a node applies at most this much again after a crash"
     STORAGE: state_cache_bytes, Bytes(MIB, 1024 * GIB), state.cache_bytes;
         "Memory for cached blocks of the state"
+    STORAGE: accounts_cache_bytes, Bytes(KIB, 256 * GIB), state.accounts_bytes;
+        "Memory for accounts, at 64 bytes each; the other accounts are read from the disk, which makes batches slower"
+    STORAGE: history_dirs, List("DIR,DIR..."), raft.history_dirs, unset "only the folder periods in the data directory";
+        "Folders to which period files were moved"
+    STORAGE: cut_every, Time(SEC, 30 * 24 * 3600 * SEC), raft.cut_every;
+        "Minimum time between two cuts of the journal for its age; `quorate history` sets the window"
 
     STORAGE: disk_low_bytes, Bytes(0, 1024 * GIB), raft.space.low_bytes;
         "Free disk space below which a leader accepts only deletes; at most 15 per cent of the disk, 0B for never"
@@ -350,6 +356,7 @@ fn sample(name: &str) -> &'static str {
         "listen" => "\"127.0.0.1:7001\"",
         "peer_listen" | "advertise_peer" => "\"127.0.0.1:7101\"",
         "advertise_client_url" => "\"https://127.0.0.1:7001\"",
+        "history_dirs" => "\"/mnt/archive/quorate\"",
         "quorum_loss_probe" => "\"4s\"",
         "tls_cert" => "\"/etc/quorate/node-1.pem\"",
         "tls_key" => "\"/etc/quorate/node-1.key\"",

@@ -155,7 +155,8 @@ fn the_budget_is_the_caches_and_256_mib() {
     config.state.cache_bytes = 64 << 20;
     config.state.seal_journal_bytes = 64 << 20;
     config.log.cache_bytes = 32 << 20;
-    assert_eq!(config.memory_budget_bytes(), 416 << 20);
+    config.state.accounts_bytes = 16 << 20;
+    assert_eq!(config.memory_budget_bytes(), 432 << 20);
     config.state.cache_bytes = u64::MAX;
     assert_eq!(config.memory_budget_bytes(), u64::MAX);
 }

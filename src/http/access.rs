@@ -296,6 +296,8 @@ impl Caller {
                 // The endpoint has checked both accounts of the transfer.
                 ChangeOf::Transfer { .. } => self.check(WRITE_LEDGER),
             },
+            // The endpoint of the window has checked the client, and no endpoint creates cuts.
+            Command::Window(_) | Command::Cut { .. } => Ok(()),
             Command::Keyed(once) => self.check_command(&once.command),
             #[cfg(test)]
             Command::Note(_) => ledger(""),

@@ -1,6 +1,6 @@
 //! The list of all endpoints for clients.
 
-use crate::http::admin::{backup, cluster, faults, pages, replication, tokens};
+use crate::http::admin::{backup, cluster, faults, pages, replication, tokens, window};
 use crate::http::console;
 use crate::http::core::Limits;
 use crate::http::data::{
@@ -23,6 +23,7 @@ pub fn routes(limits: &Limits) -> Routes {
         .merge(replication::routes())
         .merge(tokens::routes())
         .merge(backup::routes())
+        .merge(window::routes())
         .merge(pages::routes())
         .merge(console::routes())
 }

@@ -23,7 +23,7 @@
 mod tests;
 
 use super::bytes::Reader;
-use super::commands::Command;
+use super::commands::{Change, ChangeOf, Command};
 use super::entry;
 use super::id::{self, FINGERPRINT_LEN};
 use super::record::{Position, Record};
@@ -150,7 +150,17 @@ pub fn fingerprint(route: &str, command: &Command<'_>) -> [u8; FINGERPRINT_LEN] 
     let len = u32::try_from(route.len()).expect("routes are short");
     bytes.extend_from_slice(&len.to_le_bytes());
     bytes.extend_from_slice(route.as_bytes());
-    entry::encode_command(command, &mut bytes);
+    let mut asked = None;
+    // The original metadata does not come from the client, and a repeated request finds it changed.
+    if let Command::Change(Change {
+        of: ChangeOf::Transfer { id, .. },
+        metadata,
+    }) = *command
+    {
+        let of = ChangeOf::Transfer { id, original: "" };
+        asked = Some(Command::Change(Change { of, metadata }));
+    }
+    entry::encode_command(asked.as_ref().unwrap_or(command), &mut bytes);
     *blake3::hash(&bytes).as_bytes()
 }
 

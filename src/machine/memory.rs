@@ -198,7 +198,7 @@ impl Memory {
             }
             Record::Ended(_) | Record::Changed(_) => true,
             Record::Answered(new) => !self.answers.contains_key(new.key),
-            Record::StoodStill { .. } => true,
+            Record::StoodStill { .. } | Record::Window(_) | Record::Cut { .. } => true,
             #[cfg(test)]
             Record::Noted(_) => true,
             Record::AnswerForgotten(old) => self
@@ -221,6 +221,11 @@ impl Memory {
     /// Returns the chain digest after the last entry.
     pub fn digest(&self) -> [u8; 32] {
         self.digest
+    }
+
+    /// Returns the account with this number.
+    pub fn account(&self, number: AccountNumber) -> Option<Account> {
+        Some(self.accounts.get(slot(number)?)?.account)
     }
 
     /// Returns the metadata and the value of a key.
@@ -266,7 +271,11 @@ impl Memory {
             self.old_rows.push((position.record, old));
         }
         match *record {
-            Record::StoodStill { .. } | Record::Ended(_) | Record::Changed(_) => {}
+            Record::StoodStill { .. }
+            | Record::Ended(_)
+            | Record::Changed(_)
+            | Record::Window(_)
+            | Record::Cut { .. } => {}
             #[cfg(test)]
             Record::Noted(_) => {}
             Record::KvPut(put) => {
@@ -388,8 +397,8 @@ impl Store for Memory {
         self.accounts.len() as AccountNumber
     }
 
-    fn account(&self, number: AccountNumber) -> Option<Account> {
-        Some(self.accounts.get(slot(number)?)?.account)
+    fn load_account(&self, number: AccountNumber) -> Result<Option<Account>, Fault> {
+        Ok(self.account(number))
     }
 
     fn find_account(&mut self, id: &str) -> Result<Option<AccountNumber>, Fault> {

@@ -40,4 +40,4 @@ pub use idempotency::{AnswerRecord, ForgottenRecord, KeyedCommand};
 pub use memory::Memory;
 pub use record::{Position, Record};
 pub use reply::{Exceeded, Rejection, Replayed, Reply, TransferResult};
-pub use store::{Account, Answer, Fault, Ledger, OldAnswer, RowChange, SmallRow, Store};
+pub use store::{Account, Answer, Archived, Fault, Ledger, OldAnswer, RowChange, SmallRow, Store};

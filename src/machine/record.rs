@@ -14,6 +14,8 @@
 //! | 9 hold expired | entry u64, record u32, debit account u64, credit account u64, due time u64, pending sums as in a step |
 //! | 10 changed | see `commands/changes.rs` |
 //! | 11 stood still | total time u64 |
+//! | 18 window | age u64, entries u64, bytes u64 |
+//! | 19 cut | last closed log index u64 |
 //!
 //! A modification index has 12 bytes: entry u64, command u32.
 //!
@@ -28,7 +30,8 @@ use serde::{Deserialize, Serialize};
 use super::bytes::{Reader, push, utf8};
 use super::commands::agenda;
 use super::commands::{
-    AccountRecord, ChangeRecord, EndedRecord, KvPutRecord, LedgerRecord, StepRecord, TransferRecord,
+    AccountRecord, ChangeRecord, EndedRecord, KvPutRecord, LedgerRecord, StepRecord,
+    TransferRecord, Window, cut_key,
 };
 #[cfg(test)]
 use super::commands::{NOTE, NoteRecord};
@@ -81,6 +84,13 @@ pub enum Record<'a> {
         /// Total time in which the cluster stood still, in nanoseconds.
         total_ns: u64,
     },
+    /// The limits of the journal were set.
+    Window(Window),
+    /// The journal was closed up to an entry.
+    Cut {
+        /// Log index of the last closed entry.
+        last: u64,
+    },
     /// A note was written or removed.
     #[cfg(test)]
     Noted(NoteRecord<'a>),
@@ -97,6 +107,8 @@ const STEP: u8 = 8;
 const ENDED: u8 = 9;
 const CHANGED: u8 = 10;
 const STOOD_STILL: u8 = 11;
+const WINDOW: u8 = 18;
+const CUT: u8 = 19;
 
 impl<'a> Record<'a> {
     /// Appends the encoded record to `out`.
@@ -120,6 +132,8 @@ impl<'a> Record<'a> {
             Record::StoodStill { total_ns } => {
                 push(STOOD_STILL, out).extend_from_slice(&total_ns.to_le_bytes());
             }
+            Record::Window(window) => window.encode(push(WINDOW, out)),
+            Record::Cut { last } => push(CUT, out).extend_from_slice(&last.to_le_bytes()),
             #[cfg(test)]
             Record::Noted(note) => note.encode(push(NOTE, out)),
         }
@@ -131,6 +145,19 @@ impl<'a> Record<'a> {
             return Some(transfer);
         }
         None
+    }
+
+    /// Returns true if the record belongs to the books. Such a record moves to a period file when the journal is closed.
+    pub fn is_of_ledger(&self) -> bool {
+        matches!(
+            self,
+            Record::LedgerCreated(_)
+                | Record::AccountCreated(_)
+                | Record::Transfer(_)
+                | Record::Step(_)
+                | Record::Ended(_)
+                | Record::Changed(_)
+        )
     }
 
     /// Returns the effects of the record on the balances of two accounts: see [`store::sides`].
@@ -156,6 +183,8 @@ impl<'a> Record<'a> {
             Record::Ended(ended) => ended.rows(),
             Record::Changed(change) => change.rows(),
             Record::StoodStill { total_ns } => vec![agenda::standstill_row(*total_ns)],
+            Record::Window(window) => vec![window.row()],
+            Record::Cut { last } => vec![(cut_key(*last), Some(Vec::new()))],
             #[cfg(test)]
             Record::Noted(note) => note.rows(),
         }
@@ -182,6 +211,12 @@ impl<'a> Record<'a> {
                 let total_ns = reader.u64("total time")?;
                 reader.end("the record")?;
                 Record::StoodStill { total_ns }
+            }
+            WINDOW => Record::Window(Window::decode(&mut reader)?),
+            CUT => {
+                let last = reader.u64("last closed index")?;
+                reader.end("the record")?;
+                Record::Cut { last }
             }
             #[cfg(test)]
             NOTE => Record::Noted(NoteRecord::decode(&mut reader)?),

@@ -34,7 +34,7 @@ pub enum Reply {
     },
     /// The results of a batch of transfers: one per transfer, in the same order.
     Transfers(Vec<TransferResult>),
-    /// The account or the transfer has the new values.
+    /// The account, the transfer or the window has the new values.
     Changed,
     /// The command was executed before with the same idempotency key, and this reply repeats the first one. Such a reply is never
     /// stored, so it is not decoded either. Otherwise, damaged data could contain any number of replies within each other.

@@ -5,7 +5,7 @@
 //! models. `storage::state` uses RocksDB.
 
 use super::commands::agenda::Upcoming;
-use super::commands::{Balance, KvMeta, Limits, NewTransfer, TransferRecord};
+use super::commands::{Balance, KvMeta, Limits, NewTransfer, Past, TransferRecord};
 use super::id::{AccountNumber, LedgerNumber};
 use super::record::{Position, Record};
 use crate::mutants::{self, Mutant};
@@ -19,6 +19,30 @@ pub struct Fault {
     pub what: String,
     /// True if stored data is damaged. A retry would then fail again.
     pub is_damage: bool,
+    /// Set if a read needs a period file that this node cannot reach. This is no reason to stop, because applying entries needs no such
+    /// file.
+    pub archived: Option<Box<Archived>>,
+}
+
+/// A period file that a node cannot reach.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Archived {
+    /// Path of the file below a folder for periods, such as `2026-03/000123.ledger`.
+    pub file: String,
+    /// BLAKE3 hash of the file.
+    pub hash: [u8; 32],
+    /// Log times of the first and of the last record in the file, in nanoseconds since 1970.
+    pub times_ns: [u64; 2],
+}
+
+impl From<Archived> for Fault {
+    fn from(archived: Archived) -> Fault {
+        let fault = Fault::new(format!("period file {} is missing", archived.file));
+        Fault {
+            archived: Some(Box::new(archived)),
+            ..fault
+        }
+    }
 }
 
 impl Fault {
@@ -27,14 +51,15 @@ impl Fault {
         Fault {
             what: what.into(),
             is_damage: false,
+            archived: None,
         }
     }
 
     /// Creates a fault that was caused by damaged data on the disk. `what` has the same form as in [`Fault::new`].
     pub fn damage(what: impl Into<String>) -> Fault {
         Fault {
-            what: what.into(),
             is_damage: true,
+            ..Fault::new(what)
         }
     }
 }
@@ -175,8 +200,8 @@ pub trait Store {
 
     /// Returns the number of accounts. The next account to be created gets this number plus one.
     fn account_count(&self) -> AccountNumber;
-    /// Returns the account with this number.
-    fn account(&self, number: AccountNumber) -> Option<Account>;
+    /// Returns the account with this number. The store may have to read it from the disk.
+    fn load_account(&self, number: AccountNumber) -> Result<Option<Account>, Fault>;
     /// Returns the number of the account with this id.
     fn find_account(&mut self, id: &str) -> Result<Option<AccountNumber>, Fault>;
     /// Returns the id of the account with this number. An unknown number is a fault, because the numbers come from the
@@ -192,8 +217,13 @@ pub trait Store {
     /// Returns the position of the record of the transfer with this id. Returns `None` if no such transfer was posted
     /// or permanently refused.
     fn find_transfer(&mut self, id: &str) -> Result<Option<Position>, Fault>;
-    /// Returns the encoded record at this position. A missing or damaged record is a fault.
+    /// Returns the encoded record at this position. A missing or damaged record is a fault. Commands may ask only for stored
+    /// answers, because other records leave the journal.
     fn record(&mut self, at: Position) -> Result<Vec<u8>, Fault>;
+    /// Returns what stays of the transfer at this position. A position without a transfer is a fault.
+    fn past(&mut self, at: Position) -> Result<Past, Fault> {
+        Past::decode(&self.record(at)?, at)
+    }
 
     /// Returns the metadata of a key, or `None` if the key does not exist.
     fn kv(&mut self, key: &str) -> Result<Option<KvMeta>, Fault>;

@@ -15,6 +15,7 @@ use crate::raft::core::{DiskLevel, blocking, epoch};
 use crate::raft::health::Space;
 use crate::raft::store::{SnapshotData, meta_of};
 use crate::storage::backup;
+use crate::storage::state::PeriodFiles;
 
 /// A backup that is ready to be written out. When it is dropped, its disk space is released.
 pub struct Backup {
@@ -86,12 +87,12 @@ impl<W: Write> Write for Watching<'_, W> {
 }
 
 impl Client {
-    /// Makes a backup of everything that this node has applied so far. The backup reads the whole state while the node continues
+    /// Makes a backup of everything that this node has applied so far, with these period `files`. The backup reads the whole state while the node continues
     /// to serve requests.
     ///
     /// # Errors
     /// If the state cannot be backed up now, another backup is running, too little disk space is free, or the disk fails.
-    pub async fn backup(&self) -> Result<Backup, BackupError> {
+    pub async fn backup(&self, files: PeriodFiles) -> Result<Backup, BackupError> {
         let node = &self.node;
         let turn = node.backups.clone().try_lock_owned();
         let turn = turn.map_err(|_| BackupError::Busy)?;
@@ -107,7 +108,7 @@ impl Client {
         let (snapshots, state) = (node.snapshots.clone(), node.state.clone());
         // A single task does all the work and owns the results, so they are cleaned up even if the caller stops waiting.
         let making = move || {
-            let checkpoint = snapshots.make_apart(&state)?;
+            let checkpoint = snapshots.make_apart(&state, files)?;
             let membership = meta_of(&checkpoint.manifest.applied)?.last_membership;
             let (path, held) = (&checkpoint.path, &checkpoint.manifest);
             let backup = backup::Backup::of(path, held, cluster, epoch(&membership))?;

@@ -57,8 +57,8 @@ pub use start::start;
 
 pub use crate::storage::histogram::Histogram;
 pub use crate::storage::state::{
-    AccountRow, At, KvRow, LedgerRow, Order, Part, Query, StepRow, StoredAnswer, TransferRow,
-    TrialBalance, View,
+    AccountRow, At, History as JournalHistory, KvRow, LedgerRow, Order, Part, Period, PeriodFiles,
+    Query, StepRow, StoredAnswer, TransferRow, TrialBalance, View,
 };
 pub(crate) use crate::storage::{millis, nanos, now_ns};
 

@@ -24,6 +24,7 @@ use crate::raft::health::{
     vote_gate,
 };
 use crate::raft::maintenance::consistency_check::{Compared, Comparer};
+use crate::raft::maintenance::history::Closer;
 use crate::raft::maintenance::log_compactor::LogCompactor;
 use crate::raft::maintenance::scrub::{ScrubCounters, Scrubber};
 use crate::raft::maintenance::watchdog;
@@ -85,12 +86,14 @@ pub async fn start(
     };
     stage.send_replace("it opens its state, or waits for a snapshot from a peer");
     let state = opening.open().await?;
+    let folders = options.history_dirs.iter().flat_map(|list| list.split(','));
+    state.look_in(folders.map(|folder| folder.trim().into()).collect());
     stage.send_replace("it starts consensus");
     let parts = Parts {
         log: opening.log,
         state,
         dir,
-        options,
+        options: options.clone(),
         vitals,
         me,
         call,
@@ -99,7 +102,22 @@ pub async fn start(
         guards: Guards::ALL,
     };
     let (client, context) = assemble(parts, |context| net.knowing(&context)).await?;
+    keep_window(&client, options);
     Ok((client, Peer::new(context)))
+}
+
+/// Starts the task that keeps the journal within its window. Only a state on the disk needs it.
+fn keep_window(client: &Client, options: Options) {
+    let node = &client.node;
+    let closer = Closer {
+        state: node.state.clone(),
+        ticker: node.ticker.clone(),
+        snapshots: node.snapshots.clone(),
+        space: node.vitals.space.clone(),
+        faults: node.faults.clone(),
+        options,
+    };
+    node.faults.supervise("closing", closer.run());
 }
 
 /// Everything that is needed to assemble a node.

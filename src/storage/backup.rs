@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `manifest` | the cluster, the last entry, and the hash of every file: [`BackupManifest`] |
 //! | `summary.json` | counts, and the sums of every ledger: [`Summary`] |
-//! | `state/*` | a checkpoint of the state, as in a snapshot |
+//! | `state/*` | a checkpoint of the state with its period files, as in a snapshot |
 //! | `end` | the hash of everything before it; missing if the backup was cut off |
 //!
 //! The manifest determines every byte that must follow it, except the contents of the files. These contents must match the hashes

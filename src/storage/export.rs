@@ -5,6 +5,9 @@
 //! entry again to learn the outcome of every command. An export fails if the results differ from the journal, or if the digest of
 //! the journal differs from the digest that the node has stored.
 //!
+//! Once a part of the journal is closed, the state before the first entry is gone. The export then begins after the floor at the
+//! earliest, and has only the outcomes that the records of each entry show ([`line::pair`]).
+//!
 //! [`export`] reads the data directory of a stopped node. A running node only returns its log and its journal, in pages (see
 //! [`page`]). The client that receives the pages uses [`ExportPages`] to apply the entries, so the node needs no memory for this.
 //! A page can be requested at any time, because applied entries never change.
@@ -15,7 +18,7 @@ pub(super) mod line;
 
 pub use line::Line;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, btree_map};
 use std::io;
 use std::path::Path;
 
@@ -23,9 +26,9 @@ use serde::{Deserialize, Serialize};
 
 use super::identity::DataDir;
 use super::log::{Entries, Log, LogState};
-use super::state::{Journal, JournalReader, JournalRow, Journaled, State, journal_index};
+use super::state::{Floor, Journal, JournalReader, JournalRow, Journaled, State, journal_index};
 use super::{Applied, Kind, LogEntry, LogId, OpenError};
-use crate::machine::{Fault, Memory, digest};
+use crate::machine::{Fault, Memory};
 
 /// The last log entry of an export, and the chain digest of the state after this entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,8 +66,9 @@ pub(in crate::storage) fn export_of(
     let journal = Journal::open(state)?;
     let last = journal.applied().log_id.map_or(0, |id| id.index);
     let first = begin(entries.first(), entries.end(), journal.applied().log_id);
-    let mut export = Export::new(first, until);
-    journal.follow(|journaled| export.journaled(journaled, &read, &mut each))?;
+    let mut export = Export::new(first, until, journal.floor().into())?;
+    let name = |number| journal.account(number).map(|fixed| fixed.id);
+    journal.follow(|journaled| export.journaled(journaled, &read, &name, &mut each))?;
     export.silent(last, &read).map_err(OpenError)?;
     export.end(last)
 }
@@ -83,10 +87,10 @@ fn begin(first: u64, end: u64, applied: Option<LogId>) -> u64 {
 }
 
 /// The state of an export that is in progress.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Export {
-    /// The state after the last entry that was processed.
-    state: Memory,
+    /// The state after the last entry that was processed. `None` if the export began after a floor.
+    state: Option<Memory>,
     /// Index of the first entry that is exported.
     first: u64,
     /// Log index of the next entry that must be checked.
@@ -96,14 +100,27 @@ struct Export {
 }
 
 impl Export {
-    fn new(first: u64, until: Option<u64>) -> Export {
-        Export {
-            state: Memory::without_values(),
+    /// Begins an export after `floor`, or with the entry at `first` if that is later.
+    fn new(first: u64, until: Option<u64>, floor: Mark) -> Result<Export, OpenError> {
+        let closed = floor.index;
+        if let Some(until) = until.filter(|until| *until < closed) {
+            let what = format!(
+                "the journal is closed up to {closed}, so the digest at {until} is not known any more"
+            );
+            return Err(OpenError(what));
+        }
+        let first = if closed > 0 {
+            first.max(closed.saturating_add(1))
+        } else {
+            first
+        };
+        Ok(Export {
+            state: (closed == 0).then(Memory::without_values),
             first,
             next: first,
             until,
-            digest: digest::GENESIS,
-        }
+            digest: floor.digest,
+        })
     }
 
     /// Skips the entries that the log no longer contains, unless they were already exported. `first` is the index of the first
@@ -120,6 +137,7 @@ impl Export {
         &mut self,
         journaled: &Journaled,
         read: &impl Fn(u64) -> Result<Option<LogEntry>, String>,
+        name: &line::Name<'_>,
         each: &mut impl FnMut(&Line) -> io::Result<()>,
     ) -> Result<(), String> {
         let index = journaled.index;
@@ -132,8 +150,11 @@ impl Export {
             self.digest = journaled.digest;
         }
         if index < self.first {
+            let Some(state) = &mut self.state else {
+                return Ok(());
+            };
             let records = journaled.records().map_err(in_entry)?;
-            let followed = self.state.follow(index, journaled.time_ns, &records);
+            let followed = state.follow(index, journaled.time_ns, &records);
             return followed.map_err(in_entry);
         }
         for silent in self.next..index {
@@ -144,9 +165,19 @@ impl Export {
             }
         }
         self.next = index + 1;
-        let lines = line::apply(&mut self.state, &there(index)?);
+        let lines = match &mut self.state {
+            Some(state) => line::apply(state, &there(index)?),
+            None => {
+                let records = journaled.records().map_err(in_entry)?;
+                line::pair(&there(index)?, journaled.time_ns, &records, name)
+            }
+        };
         let lines = lines.map_err(|fault| in_entry(fault.what))?;
-        if self.state.digest() != journaled.digest {
+        if self
+            .state
+            .as_ref()
+            .is_some_and(|state| state.digest() != journaled.digest)
+        {
             return Err(in_entry(
                 "its commands have other results than those in the journal".to_owned(),
             ));
@@ -213,8 +244,27 @@ struct Page {
     entries: Vec<LogEntry>,
 }
 
-/// Index of the last entry that a node has applied, with the log time and the chain digest as of that entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The bytes after a page, if a part of the journal is closed. Earlier releases do not read them.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Closed {
+    /// The last closed entry.
+    floor: Mark,
+    /// Ids of the accounts that the entries of the page name by number.
+    accounts: BTreeMap<u64, String>,
+}
+
+impl From<Floor> for Mark {
+    fn from(floor: Floor) -> Mark {
+        Mark {
+            index: floor.index,
+            time_ns: floor.progress.time_ns,
+            digest: floor.progress.digest,
+        }
+    }
+}
+
+/// Index of an entry, with the log time and the chain digest as of that entry.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Mark {
     index: u64,
     time_ns: u64,
@@ -250,13 +300,15 @@ pub(in crate::storage) fn page_of(
         digest,
     };
     let to = to.map_or(applied.index, |to| to.min(applied.index));
-    let (mut rows, mut upto) = state.journal(from, to, bytes_max)?;
+    let (mut rows, mut upto, floor) = state.journal(from, to, bytes_max)?;
     let after = |id: Option<LogId>| id.map_or(0, |id| id.index + 1);
     // The state of the log is read only after the journal, because a snapshot may have been installed in the meantime. The log
     // entries before that snapshot are then purged.
     let LogState { purged, last, .. } = log.state();
     let first = begin(after(purged), after(last), log_id);
-    let wanted = from.max(first)..upto + 1;
+    let wanted = from
+        .max(first)
+        .max(floor.index + u64::from(floor.index > 0))..upto + 1;
     let mut entries = Vec::new();
     if !wanted.is_empty() {
         let read = log.read(wanted, bytes_max as u64);
@@ -266,6 +318,17 @@ pub(in crate::storage) fn page_of(
         upto = upto.min(last);
         rows.retain(|(key, _)| journal_index(key) <= upto);
     }
+    let mut closed = Closed {
+        floor: floor.into(),
+        accounts: BTreeMap::new(),
+    };
+    for entry in entries.iter().filter(|_| floor.index > 0) {
+        for number in line::accounts(entry)? {
+            if let btree_map::Entry::Vacant(new) = closed.accounts.entry(number) {
+                new.insert(state.account_id(number)?);
+            }
+        }
+    }
     let page = Page {
         format: FORMAT,
         applied,
@@ -274,19 +337,23 @@ pub(in crate::storage) fn page_of(
         rows,
         entries,
     };
-    Ok(postcard::to_stdvec(&page).expect("plain data into memory"))
+    let bytes = match floor.index {
+        0 => postcard::to_stdvec(&page),
+        _ => postcard::to_stdvec(&(page, closed)),
+    };
+    Ok(bytes.expect("plain data into memory"))
 }
 
 /// Creates an export from the pages that a running node returns. The first page determines the end of the export: entries that
 /// the node applies later are not included.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct ExportPages {
     until: Option<u64>,
     next: u64,
     under_way: Option<UnderWay>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct UnderWay {
     /// The last entry that the node had applied when it created the first page. The export ends with this entry. After this
     /// entry, the digest of the journal must equal the digest in this field. `None` until the first page has arrived.
@@ -337,7 +404,11 @@ impl ExportPages {
         page: &[u8],
         mut each: impl FnMut(&Line) -> io::Result<()>,
     ) -> Result<Option<Exported>, OpenError> {
-        let page: Page = postcard::from_bytes(page).map_err(|error| {
+        let decoded = postcard::take_from_bytes(page).and_then(|(page, rest)| match rest {
+            [] => Ok((page, Closed::default())),
+            rest => Ok((page, postcard::from_bytes(rest)?)),
+        });
+        let (page, closed): (Page, Closed) = decoded.map_err(|error| {
             OpenError(format!(
                 "the answer is not a page of an applied log: {error}"
             ))
@@ -356,12 +427,22 @@ impl ExportPages {
                 self.next
             )));
         }
-        let until = self.until;
-        let way = self.under_way.get_or_insert_with(|| UnderWay {
-            end: None,
-            follower: JournalReader::default(),
-            export: Export::new(page.first, until),
-        });
+        let floor = closed.floor;
+        let way = match &mut self.under_way {
+            Some(_) if floor.index > 0 && floor.index >= self.next => {
+                let next = self.next;
+                let what = format!(
+                    "entry {next} is not in the journal: it was purged meanwhile. Start again"
+                );
+                return Err(OpenError(what));
+            }
+            Some(way) => way,
+            none => none.insert(UnderWay {
+                end: None,
+                follower: JournalReader::after(floor.time_ns, floor.digest),
+                export: Export::new(page.first, self.until, floor)?,
+            }),
+        };
         let end = match way.end {
             Some(end) => end,
             None => {
@@ -370,7 +451,8 @@ impl ExportPages {
             }
         };
         self.next = next;
-        way.take(&page, &mut each).map_err(OpenError)?;
+        way.take(&page, &closed.accounts, &mut each)
+            .map_err(OpenError)?;
         if page.upto < end.index {
             return Ok(None);
         }
@@ -384,6 +466,7 @@ impl UnderWay {
     fn take(
         &mut self,
         page: &Page,
+        accounts: &BTreeMap<u64, String>,
         each: &mut impl FnMut(&Line) -> io::Result<()>,
     ) -> Result<(), String> {
         let entries = page.entries.iter().map(|entry| (entry.id.index, entry));
@@ -397,8 +480,12 @@ impl UnderWay {
                  single endpoint"
             )),
         };
+        let name = |number| {
+            let missing = || Fault::new(format!("the page lacks account number {number}"));
+            accounts.get(&number).cloned().ok_or_else(missing)
+        };
         let export = &mut self.export;
-        let mut whole = |journaled: &_| export.journaled(journaled, &read, each);
+        let mut whole = |journaled: &_| export.journaled(journaled, &read, &name, each);
         for (key, value) in &page.rows {
             self.follower.row(key, value, &mut whole)?;
         }

@@ -15,6 +15,7 @@ pub(crate) const READERS: &[Reader] = &[
     Reader::new("log", log::fuzzing::log),
     Reader::new("log-blocks", log::fuzzing::blocks),
     Reader::new("manifest", manifest),
+    Reader::new("period", state::fuzzing::period),
     Reader::new("rows", state::fuzzing::rows),
     Reader::new("summary", summary),
 ];

@@ -11,6 +11,7 @@
 //! | `refused`, `restoring` | marks of a directory that no node may start on |
 //! | `log/` | the write-ahead log and its witness file: [`log`] |
 //! | `state/` | the journal and the tables derived from it: [`state`] |
+//! | `periods/` | the ledger records that have left the journal, in one folder for each month |
 //! | `snapshots/` | states as of earlier entries, to be sent to other nodes: [`snapshot`] |
 //! | `audit.jsonl` | administrative requests and their outcomes: [`audit`] |
 //!
@@ -22,6 +23,7 @@ pub(crate) mod clock;
 pub(crate) mod crash;
 pub mod directory;
 pub mod export;
+mod file_check;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
 pub mod histogram;

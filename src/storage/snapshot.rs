@@ -3,7 +3,7 @@
 //!
 //! | path | content |
 //! |---|---|
-//! | `state/` | a checkpoint: the database as of one entry; its large files are hard links |
+//! | `state/` | a checkpoint: the database as of one entry, and the period files of the data directory; its large files are hard links |
 //! | `manifest` | name, size and BLAKE3 hash of each file; written last, so a snapshot without it is incomplete |
 //! | `installed-over` | only if the snapshot came from another node and was installed here: the end of the log at that time |
 //!
@@ -34,14 +34,17 @@ pub use super::sealed_text::FileEntry;
 pub use staging::{Missing, Staging};
 
 use std::fs::{self, File};
-use std::io::{self, Read as _};
+use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+pub(in crate::storage) use super::file_check::damaged;
+
 use super::directory::sync as sync_dir;
+use super::file_check::{check_file, check_size};
 use super::log::disk::{Disk as _, RealDisk};
 use super::sealed_text::{self, ABSENT, TextFormat, applied_lines, file_lines, log_id_text};
-use super::{Applied, LogId, Pace, crash, directory};
+use super::{Applied, LogId, crash, directory};
 use crate::machine::Fault;
 use crate::mutants::{self, Mutant};
 use crate::storage::state::State;
@@ -53,8 +56,8 @@ const OVER_TEXT: TextFormat = TextFormat::of_manifest("quorate-installed-over", 
 const STATE: &str = "state";
 /// Suffix of table files. RocksDB never changes a table file once it is written.
 const TABLE: &str = ".sst";
-/// Number of bytes that a background check reads between two calls of `pace`.
-const SLOW_LEN: usize = 256 << 10;
+/// Suffix of period files, which never change either.
+const PERIOD: &str = ".ledger";
 
 /// Decoded manifest of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,7 +71,29 @@ pub struct SnapshotManifest {
     pub files: Vec<FileEntry>,
 }
 
+impl FileEntry {
+    /// Returns true if this is a period file, and not a file of the database.
+    pub fn is_period(&self) -> bool {
+        self.name.ends_with(PERIOD)
+    }
+}
+
 impl SnapshotManifest {
+    /// Returns the total size of the table files and period files that only the snapshot in `dir` still uses, in bytes. A new snapshot
+    /// would free this space. This call blocks the thread.
+    pub fn stale_bytes(&self, dir: &Path) -> u64 {
+        let is_stale = |file: &&FileEntry| {
+            let links = state_dir(dir).join(&file.name).metadata();
+            (file.name.ends_with(TABLE) || file.is_period())
+                && links.is_ok_and(|file| file.nlink() == 1)
+        };
+        self.files
+            .iter()
+            .filter(is_stale)
+            .map(|file| file.size)
+            .sum()
+    }
+
     /// Returns the total size of the files in bytes.
     pub fn bytes(&self) -> u64 {
         self.files.iter().map(|file| file.size).sum()
@@ -139,16 +164,22 @@ pub fn make(
     fs::create_dir(dir)?;
     let at = state_dir(dir);
     let applied = checkpoint(&at).map_err(|fault| io::Error::other(fault.what))?;
-    let mut files = Vec::new();
-    for name in names(&at)? {
+    let (names, mut files) = (names(&at)?, Vec::new());
+    // Period files are not read here. They can be many and on slow storage, and a damaged one must not get a hash that fits.
+    let periods = match names.iter().any(|name| name.ends_with(PERIOD)) {
+        true => State::period_hashes(&at).map_err(|fault| io::Error::other(fault.what))?,
+        false => Default::default(),
+    };
+    for name in names {
         let path = at.join(&name);
         let metadata = path.metadata()?;
-        let hash = match known_hash(&metadata, &name, known) {
+        let recorded = periods.get(&name).copied();
+        let hash = match recorded.or_else(|| known_hash(&metadata, &name, known)) {
             Some(hash) => hash,
             None => hash_of(&path)?,
         };
         // Table files are not synced again: RocksDB has already synced them, and there may be thousands of them.
-        if !name.ends_with(TABLE) {
+        if !name.ends_with(TABLE) && !name.ends_with(PERIOD) {
             File::open(&path)?.sync_all()?;
         }
         files.push(FileEntry {
@@ -167,7 +198,7 @@ pub fn make(
 }
 
 /// Returns the hash of a file from the manifest of the older snapshot `known`, if that snapshot has a hard link to the same file.
-/// This works only for table files, because RocksDB never changes them once they are written.
+/// This works only for table files, because they never change once they are written.
 fn known_hash(
     metadata: &fs::Metadata,
     name: &str,
@@ -201,6 +232,20 @@ pub fn manifest(dir: &Path) -> io::Result<SnapshotManifest> {
     let bytes = fs::read(&path)
         .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
     SnapshotManifest::decode(&bytes).map_err(|what| damaged(format!("{}: {what}", path.display())))
+}
+
+/// Deletes the snapshot in `dir`. The manifest goes first, so that a reader can tell the removal from damage: see [`is_removed`].
+///
+/// # Errors
+/// If the disk fails.
+pub fn remove(dir: &Path) -> io::Result<()> {
+    directory::found(fs::remove_file(dir.join(MANIFEST)))?;
+    fs::remove_dir_all(dir)
+}
+
+/// Returns true if the removal of the snapshot in `dir` has begun.
+pub fn is_removed(dir: &Path) -> bool {
+    dir.join(MANIFEST).try_exists().is_ok_and(|exists| !exists)
 }
 
 /// Deletes the state files of the snapshot in `dir` durably, so that the snapshot no longer counts as complete. The manifest
@@ -306,65 +351,6 @@ fn check_listing(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> {
         check_size(&at.join(&entry.name), entry)?;
     }
     Ok(())
-}
-
-/// Checks the size and hash of the file at `path` against its entry in the manifest.
-fn check_file(path: &Path, entry: &FileEntry) -> io::Result<()> {
-    check_slowly(path, entry, &mut |_| true).map(drop)
-}
-
-/// Checks a file as [`check_file`] does. `pace` limits the rate of the reads. Returns false if `pace` has stopped the check before
-/// the end of the file.
-///
-/// # Errors
-/// If the file differs from the manifest (`InvalidData`), if it is missing, or if the disk fails.
-pub(in crate::storage) fn check_slowly(
-    path: &Path,
-    entry: &FileEntry,
-    pace: &mut Pace<'_>,
-) -> io::Result<bool> {
-    check_size(path, entry)?;
-    let mut file = File::open(path)?;
-    let mut hasher = blake3::Hasher::new();
-    let mut buffer = vec![0; SLOW_LEN];
-    loop {
-        let read = file.read(&mut buffer)?;
-        if read == 0 {
-            break;
-        }
-        hasher.update(&buffer[..read]);
-        if !pace(read as u64) {
-            return Ok(false);
-        }
-    }
-    let hash = hasher.finalize();
-    match hash == entry.hash {
-        true => Ok(true),
-        false => Err(damaged(format!(
-            "file {} has hash {hash}, but the manifest says {}",
-            path.display(),
-            blake3::Hash::from_bytes(entry.hash)
-        ))),
-    }
-}
-
-fn check_size(path: &Path, entry: &FileEntry) -> io::Result<()> {
-    let named = |error: io::Error| {
-        io::Error::new(error.kind(), format!("file {}: {error}", path.display()))
-    };
-    let size = path.metadata().map_err(named)?.len();
-    if size != entry.size {
-        return Err(damaged(format!(
-            "file {} has {size} bytes, but the manifest says {}",
-            path.display(),
-            entry.size
-        )));
-    }
-    Ok(())
-}
-
-pub(in crate::storage) fn damaged(what: impl Into<String>) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, what.into())
 }
 
 fn hash_of(path: &Path) -> io::Result<[u8; 32]> {

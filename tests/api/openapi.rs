@@ -34,6 +34,7 @@ async fn document(nodes: &Nodes) -> (Value, Vec<(String, Map<String, Value>)>) {
 fn filled(path: &str) -> String {
     path.replace("{id}", "some:id")
         .replace("{key}", "some/key")
+        .replace("{number}", "1")
         .replace("{code}", "internal")
         .replace("{file}", "app.js")
 }

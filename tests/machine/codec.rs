@@ -148,7 +148,10 @@ fn commands<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Command<'a>> {
             metadata: &texts.metadata,
         }),
         Command::Change(Change {
-            of: ChangeOf::Transfer { id: &ids[5] },
+            of: ChangeOf::Transfer {
+                id: &ids[5],
+                original: &ids[0],
+            },
             metadata: &texts.metadata,
         }),
         batch.clone(),

@@ -61,7 +61,7 @@ fn command<'a>(store: &mut Memory, ask: &'a Ask, numbers: &[bool]) -> Command<'a
                     id,
                     closed: *closed,
                 },
-                Object::Transfer(id) => ChangeOf::Transfer { id },
+                Object::Transfer(id) => ChangeOf::Transfer { id, original: "" },
             },
             metadata: set,
         }),
@@ -162,11 +162,34 @@ fn resolved(model: &Model, ask: &Ask) -> Option<Ask> {
 }
 
 fn encode(store: &mut Memory, asks: &[(Ask, Vec<bool>)], stamp_ns: u64) -> Vec<u8> {
-    let commands: Vec<_> = asks
-        .iter()
-        .map(|(ask, numbers)| command(store, ask, numbers))
-        .collect();
+    let mut commands = Vec::new();
+    for (ask, numbers) in asks {
+        let mut next = command(store, ask, numbers);
+        add_original(&mut next, store, &commands, stamp_ns);
+        commands.push(next);
+    }
     entry::assemble(&commands, stamp_ns)
+}
+
+/// Gives a change of a transfer its original metadata, as a node does. One of the `earlier` commands of the entry may post the transfer.
+fn add_original(command: &mut Command<'_>, store: &Memory, earlier: &[Command<'_>], stamp_ns: u64) {
+    match command {
+        Command::Keyed(once) => add_original(&mut once.command, store, earlier, stamp_ns),
+        Command::Change(Change {
+            of: ChangeOf::Transfer { id, original },
+            ..
+        }) => {
+            let mut store = store.clone();
+            let applied = store.apply(store.applied() + 1, &entry::assemble(earlier, stamp_ns));
+            applied.expect("it applies");
+            if let Some(at) = find(&mut store, id) {
+                let bytes = store.record(at).expect("it was found").leak();
+                let record = Record::decode(bytes).expect("it decodes");
+                *original = record.transfer().expect("it is one").metadata;
+            }
+        }
+        _ => {}
+    }
 }
 
 fn check_state(store: &mut Memory, model: &Model) -> Result<(), TestCaseError> {

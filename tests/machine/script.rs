@@ -301,8 +301,9 @@ fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
         Command::CreateAccount(new) => new.id,
         Command::Transfers(_) => "",
         Command::Change(change) => match change.of {
-            ChangeOf::Account { id, .. } | ChangeOf::Transfer { id } => id,
+            ChangeOf::Account { id, .. } | ChangeOf::Transfer { id, .. } => id,
         },
+        Command::Window(_) | Command::Cut { .. } => "journal",
         Command::Keyed(once) => return write_reply(out, &once.command, reply),
     };
     match reply {
@@ -442,6 +443,7 @@ fn show_record(record: &Record<'_>) -> String {
             format!("forgot {key}, answered at {at}")
         }
         Record::StoodStill { total_ns } => format!("stood still for {total_ns} ns"),
+        Record::Window(_) | Record::Cut { .. } => format!("{record:?}"),
     }
 }
 

@@ -26,9 +26,11 @@ use crate::http::core::{
 };
 use crate::http::doc::Operation;
 use crate::http::routes::Routes;
-use crate::raft::{Backup, BackupError, Member, ReadLevel};
+use crate::raft::{Backup, BackupError, Member, PeriodFiles, ReadLevel};
 
 const TAR: &str = "application/x-tar";
+/// Valid values of the parameter `periods`.
+const PERIODS: &[&str; 2] = &["all", "none"];
 /// Length of one piece of the body, in bytes.
 const PIECE_LEN: usize = 256 << 10;
 /// Maximum number of pieces that are ready but not yet sent. A few ready pieces ensure that a fast client does not have to wait.
@@ -85,6 +87,11 @@ pub fn routes() -> Routes {
                  deadline applies only until the log index is reached. Creating and sending the archive can take longer, as long as \
                  the client keeps reading.",
             )
+            .query(
+                "periods",
+                "`all`, the default, includes every period file that the node can reach. `none` leaves them out.",
+                schema::one_of(PERIODS),
+            )
             .makes(&[TAR])
             .answers_in(200, "The backup.", &[(TAR, schema::bytes(usize::MAX >> 1))]),
         )
@@ -92,9 +99,16 @@ pub fn routes() -> Routes {
 
 async fn send(app: &Shared, call: &ClientRequest) -> Result {
     call.refuse_range()?;
-    let terms = call.only_read_terms()?;
+    let mut params = call.params(&[&["periods"], READ_PARAMS].concat());
+    let terms = call.read_terms(&mut params);
+    let choices = [PeriodFiles::Reachable, PeriodFiles::None];
+    let files = params.choice("periods", Code::InvalidValue, PERIODS, choices);
+    params.problems.finish()?;
     let permit = permit(app, call, terms).await?;
-    let backup = app.raft.backup().await?;
+    let backup = app
+        .raft
+        .backup(files.unwrap_or(PeriodFiles::Reachable))
+        .await?;
     let (index, len) = (backup.index(), backup.size());
     tracing::info!(index, bytes = len, "sending a backup");
     let answer = Answer::stream(TAR, body(backup)).header(header::CONTENT_LENGTH, len.into());

@@ -6,3 +6,4 @@ pub mod faults;
 pub mod pages;
 pub mod replication;
 pub mod tokens;
+pub mod window;

@@ -122,6 +122,14 @@ codes! {
         "There is no such transfer"
         "No transfer has this id at the index in the answer. It was neither posted nor refused because of the ledger's state."
         "At level leader, this answer is final for all transfers that were answered before.";
+    PeriodNotFound "period_not_found" NOT_FOUND false
+        "There is no such period"
+        "This node has not closed a period with this number."
+        "GET /v1/periods lists the periods.";
+    HistoryArchived "history_archived" GONE false
+        "The transfers are in a file that the node cannot reach"
+        "The answer needs a period file that was deleted, moved or damaged. \"file\" and \"hash\" name it, and \"from\" and \"to\" are its times."
+        "Ask for earlier or later times, ask another node, or put the file into a folder of the setting history_dirs.";
     KeyNotFound "key_not_found" NOT_FOUND false
         "There is no such key"
         "The key does not exist at the index in the answer."

@@ -15,7 +15,7 @@ use crate::http::core::headers::{INDEX, REPLAYED, SERVER_TIMING, Timing, mod_ind
 use crate::http::core::request::ClientRequest;
 use crate::http::core::time::rfc3339;
 use crate::machine::reply::fields;
-use crate::machine::{Exceeded, Fault, Rejection, Reply, TransferResult, idempotency};
+use crate::machine::{Archived, Exceeded, Fault, Rejection, Reply, TransferResult, idempotency};
 use crate::raft::{Member, MemberError, ReadError, WriteError, Written};
 
 /// The content of an error response.
@@ -320,6 +320,22 @@ impl From<MemberError> for ApiError {
 
 impl From<Fault> for ApiError {
     fn from(fault: Fault) -> ApiError {
+        if let Some(Archived {
+            file,
+            hash,
+            times_ns: [first_ns, last_ns],
+        }) = fault.archived.as_deref()
+        {
+            let (from, to) = (rfc3339(*first_ns), rfc3339(last_ns + 1));
+            let detail = format!(
+                "the transfers from {from} until before {to} are in the period file {file}, which this node cannot reach"
+            );
+            let problem = Problem::new(Code::HistoryArchived, detail);
+            let problem = problem
+                .with("file", &file[..])
+                .with("hash", hex::encode(hash));
+            return problem.with("from", from).with("to", to).into();
+        }
         tracing::error!(%fault, "a read failed");
         // Only operators can use the cause, so it is logged and not sent to the client.
         ApiError::new(Code::Internal, "this node could not read its state")

@@ -17,7 +17,7 @@ use crate::http::doc::Operation;
 use crate::http::input::fields::{Fields, describe};
 use crate::http::input::json::read_object;
 use crate::http::routes::Routes;
-use crate::machine::{Change, ChangeOf, Command, Reply, id};
+use crate::machine::{Change, ChangeOf, Command, Fault, Reply, id};
 use crate::raft::Written;
 
 pub fn routes() -> Routes {
@@ -97,13 +97,21 @@ async fn change_transfer(app: &Shared, call: &ClientRequest) -> Result {
             ApiError::new(Code::TransferNotFound, format!("{id:?} does not exist"))
         })?;
     check_writable(call, &found)?;
+    if let Some(archived) = found.archived.clone().filter(|_| found.lacks_metadata) {
+        return Err(Fault::from(*archived).into());
+    }
     let of = ChangeOf::Transfer {
         id: id::named_transfer(&id),
+        original: if found.is_changed {
+            ""
+        } else {
+            &found.metadata
+        },
     };
     let metadata = &metadata;
     let written = change(app, call, &terms, Change { of, metadata }).await?;
     let view = app.raft.view();
-    let row = blocking(move || view.transfer_at(found.position)).await?;
+    let row = blocking(move || view.transfer_at(found.position, &found.id)).await?;
     let mut transfer = Transfer::from(row.value);
     transfer.index = Some(Text(written.index));
     Ok(Answer::json(&transfer).written(&written))

@@ -399,14 +399,14 @@ impl Search {
         search
     }
 
-    /// Returns whether `row` meets the conditions.
+    /// Returns whether `row` meets the conditions, or may meet them with its unknown metadata.
     fn accepts(&self, row: &TransferRow) -> bool {
         let has = |pair| metadata::pairs(&row.metadata).any(|own| own == pair);
         // A hold can get metadata after it was created.
         let is_posted = row.refusal == 0 && row.step.as_ref().is_none_or(|step| step.step.moves());
         (self.is_held || is_posted)
             && (self.ledger.is_none() || self.ledger == row.ledger)
-            && metadata::pairs(&self.metadata).all(has)
+            && (row.lacks_metadata || metadata::pairs(&self.metadata).all(has))
     }
 }
 
@@ -493,7 +493,8 @@ impl Scan {
     }
 
     /// Returns up to `limit` further transfers that match the filter. Reads at most `scan_max` transfers to find them. Returns
-    /// `None` if the account does not exist. This function may wait for the disk.
+    /// `None` if the account does not exist. The result ends before a transfer whose period file is missing. If that is the next
+    /// transfer, the function fails. This function may wait for the disk.
     pub fn next(&mut self, limit: usize, scan_max: usize) -> Result<Option<Found>, Fault> {
         if self.after.is_none() {
             self.after = self.start()?;
@@ -517,19 +518,28 @@ impl Scan {
             self.complete_ns = complete_ns;
             let is_short = rows.len() < count;
             let found_before = found.rows.len();
-            let mut balance = Balance::default();
+            let mut balance = None;
             for row in rows {
-                balance = *row.balance_of(&self.filter.account);
+                balance = row
+                    .archived
+                    .is_none()
+                    .then(|| *row.balance_of(&self.filter.account));
                 match self.filter.fate(&row, pin) {
                     Fate::End => return Ok(Some(found)),
                     Fate::Keep if !self.search.accepts(&row) || !is_seen(&self.caller, &row) => {
                         self.after = Some(row.position);
                     }
-                    Fate::Keep if found.rows.len() == limit => {
+                    Fate::Keep
+                        if found.rows.len() == limit
+                            || (row.archived.is_some() && !found.rows.is_empty()) =>
+                    {
                         found.more = self.after;
                         return Ok(Some(found));
                     }
                     Fate::Keep => {
+                        if let Some(archived) = row.archived {
+                            return Err((*archived).into());
+                        }
                         self.after = Some(row.position);
                         found.rows.push(row);
                     }
@@ -545,12 +555,43 @@ impl Scan {
             if is_short {
                 break;
             }
-            if found.rows.len() == found_before && !self.skip_other_side(balance)? {
+            if let Some(balance) = balance.filter(|_| found.rows.len() == found_before)
+                && !self.skip_other_side(balance)?
+            {
                 return Ok(Some(found));
             }
         }
         found.more = self.after;
         Ok(Some(found))
+    }
+
+    /// Fails if the rest of the list needs a period file that is missing.
+    fn check_files(&self) -> Result<(), Fault> {
+        let order = self.filter.order;
+        for period in self.view.periods() {
+            if self.view.period_path(&period).is_some() {
+                continue;
+            }
+            let is_within = |at: &Position| match order {
+                Order::Ascending => at.index <= period.last,
+                Order::Descending => at.index > period.after,
+            };
+            let after = match order {
+                Order::Ascending => self.after.max(beside(order, period.after + 1)),
+                Order::Descending => self.after.min(beside(order, period.last)),
+            };
+            let mut scan = Scan {
+                after,
+                ..self.clone()
+            };
+            while scan.after.as_ref().is_some_and(is_within) {
+                let found = scan.next(1, SCAN_MAX)?.unwrap_or_default();
+                if found.more.is_none() || !found.rows.is_empty() {
+                    break;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Returns up to `count` further transfers that may match.
@@ -629,7 +670,11 @@ impl Scan {
             return Ok(false);
         };
         let reached = |balance: &Balance| total(balance) >= wanted;
-        let entry = self.view.entry_reaching(&self.filter.account, reached)?;
+        let entry = match self.view.entry_reaching(&self.filter.account, reached) {
+            // The search has met a missing file, which this list may not need.
+            Err(fault) if fault.archived.is_some() => return Ok(true),
+            entry => entry?,
+        };
         let next = entry.and_then(|index| beside(order, index));
         // The last transfer that was read may be in the same entry. The scan then continues after this transfer.
         self.after = match order {
@@ -698,7 +743,7 @@ impl Layout {
 }
 
 /// Creates the answer with all transfers that `scan` finds. The first transfers are read before the answer begins. If the account
-/// does not exist, the client can therefore still get an error response.
+/// does not exist or a period file is missing, the client can therefore still get an error response.
 ///
 /// If `needs_length` is set, the node reads a long list twice: first to count the bytes of the answer, and then to send them. Both
 /// times, the list has the same length, unless the metadata of a transfer has changed in between. The answer then ends too early, so that
@@ -714,6 +759,10 @@ pub async fn answer_stream(
     let (pin, complete_from) = (scan.pin(), scan.complete_from());
     let absent = || ApiError::absent(Code::AccountNotFound, scan.account(), pin, &permit);
     let first = first.ok_or_else(absent)?;
+    if first.more.is_some() {
+        let rest = scan.clone();
+        blocking(move || rest.check_files()).await?;
+    }
     let beginning = Bytes::from(std::mem::take(&mut layout.beginning));
     let length = match needs_length {
         false => None,

@@ -90,12 +90,12 @@ pub async fn find(
         app.raft.pass(time_ns, terms.deadline).await;
     }
     let view = app.raft.view();
-    let At { index, value } = blocking(move || view.entry_since(time_ns)).await?;
-    let last = value.map_or(index, |later| later - 1);
-    let index = page.unwrap_or(last);
-    Ok(Past {
-        index,
+    blocking(move || {
+        let At { index, value } = view.entry_since(time_ns)?;
+        let index = page.unwrap_or(value.map_or(index, |later| later - 1));
         // An entry after the earlier pages may still have belonged to the moment.
-        is_final: value.is_some() && index == last,
+        let is_final = view.time_after(index)? >= Some(time_ns);
+        Ok(Past { index, is_final })
     })
+    .await
 }

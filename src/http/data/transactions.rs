@@ -177,7 +177,9 @@ struct Transaction {
     result: Option<Existence>,
     #[schema(schema_with = statuses)]
     status: &'static str,
-    metadata: BTreeMap<String, String>,
+    /// Null if the metadata is only in a period file that the node cannot reach.
+    #[schema(required = true)]
+    metadata: Option<BTreeMap<String, String>>,
     /// The postings as transfers. If the transaction was refused, these are the first posting and the one that caused the refusal.
     postings: Vec<Transfer>,
     /// The log time of the transaction.
@@ -302,6 +304,11 @@ async fn post(
         .collect();
     let view = app.raft.view();
     let mut postings = blocking(move || view.transfers_at(&positions)).await?;
+    for (posting, draft) in postings.iter_mut().zip(&chain) {
+        if posting.archived.is_some() {
+            posting.id = draft.id.to_string();
+        }
+    }
     if existence == reply::Existence::Created {
         show_as_made(&mut postings, &chain);
     }

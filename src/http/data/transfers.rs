@@ -261,6 +261,10 @@ impl<'a> Draft<'a> {
     /// Describes the differences between this transfer and an existing one. They are in `fields`, as bits of [`reply::fields`].
     fn differences(&self, row: &TransferRow, fields: u16) -> String {
         let step = row.step.as_ref();
+        let metadata = match row.lacks_metadata {
+            true => "in an archived file",
+            false => &row.metadata,
+        };
         let exists = step.map_or_else(
             || describe_step(Step::Transfer, None),
             |step| describe_step(step.step, step.of.as_deref().map(id::named_transfer)),
@@ -286,7 +290,7 @@ impl<'a> Draft<'a> {
                 ("linked", &row.linked, &self.linked),
                 (
                     "metadata",
-                    &original_metadata(&row.metadata, &self.metadata, fields),
+                    &original_metadata(metadata, &self.metadata, fields),
                     &shown(&self.metadata),
                 ),
                 ("kind", &exists, &sent),
@@ -359,8 +363,16 @@ pub struct Transfer {
     code: u32,
     /// Whether the transfer is linked to the next one in its batch. Linked transfers are posted together or not at all.
     linked: bool,
-    pub metadata: BTreeMap<String, String>,
-    balances_after: BalancesAfter,
+    /// Null if the transfer has metadata, and it is only in the file that `archived` names.
+    #[schema(required = true)]
+    pub metadata: Option<BTreeMap<String, String>>,
+    /// Null if the transfer is `archived`.
+    #[schema(required = true)]
+    balances_after: Option<BalancesAfter>,
+    /// The period file with the whole transfer, if the node cannot reach it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    archived: Option<ArchivedIn>,
     /// The log time of the transfer. Log time never decreases from one log entry to the next.
     #[schema(schema_with = schema::time)]
     pub created_at: String,
@@ -374,7 +386,7 @@ pub struct Transfer {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = kinds, required = false)]
     kind: Option<&'static str>,
-    /// The earlier transfer that was captured, voided or refunded.
+    /// The earlier transfer that was captured, voided or refunded. Absent if its period file is missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::transfer_id, required = false)]
     of: Option<String>,
@@ -390,6 +402,15 @@ pub struct Transfer {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::digits, required = false)]
     pub index: Option<Text<u64>>,
+}
+
+/// A period file that the operator has deleted or moved out of reach.
+#[derive(Debug, Serialize, ToSchema)]
+struct ArchivedIn {
+    /// The path below the folder for periods.
+    file: String,
+    /// The BLAKE3 hash of the file.
+    hash: String,
 }
 
 /// Describes for an error message what a transfer does. `of` is the earlier transfer.
@@ -445,11 +466,15 @@ impl From<TransferRow> for Transfer {
             amount: Text(row.amount),
             code: row.code,
             linked: row.linked,
-            metadata: metadata_pairs(&row.metadata),
-            balances_after: BalancesAfter {
+            metadata: (!row.lacks_metadata).then(|| metadata_pairs(&row.metadata)),
+            balances_after: row.archived.is_none().then(|| BalancesAfter {
                 debit: row.debit_after.into(),
                 credit: row.credit_after.into(),
-            },
+            }),
+            archived: row.archived.map(|archived| ArchivedIn {
+                file: archived.file,
+                hash: hex::encode(archived.hash),
+            }),
             created_at: rfc3339(row.time_ns),
             created_index: Text(row.position.index),
             seq: row.position.record,
@@ -483,11 +508,12 @@ pub async fn post(
     };
     let (existence, row) = match result {
         // The transfer was just applied, so it is still in memory, and reading it does not block.
-        TransferResult::Created(at) if !written.replayed => {
-            (reply::Existence::Created, app.raft.view().transfer_at(at)?)
-        }
-        TransferResult::Created(at) => (reply::Existence::Created, old(app, at).await?),
-        TransferResult::Exists(at) => (reply::Existence::Existed, old(app, at).await?),
+        TransferResult::Created(at) if !written.replayed => (
+            reply::Existence::Created,
+            app.raft.view().transfer_at(at, &draft.id)?,
+        ),
+        TransferResult::Created(at) => (reply::Existence::Created, old(app, at, &draft.id).await?),
+        TransferResult::Exists(at) => (reply::Existence::Existed, old(app, at, &draft.id).await?),
         TransferResult::Refused(rejection) => {
             return Err(refused(app, call, &mut draft, rejection, &written).await?);
         }
@@ -509,7 +535,7 @@ pub async fn post(
 /// present state: the stored reply does not contain the state at that time.
 pub fn show_as_made(rows: &mut [TransferRow], drafts: &[Draft<'_>]) {
     for (row, draft) in rows.iter_mut().zip(drafts) {
-        row.metadata = draft.metadata.to_string();
+        (row.metadata, row.lacks_metadata) = (draft.metadata.to_string(), false);
         if let Some(left) = row.step.as_mut().and_then(|step| step.left.as_mut()) {
             *left = Left::of(None, row.amount);
         }
@@ -631,9 +657,9 @@ fn without_fields(error: ApiError) -> ApiError {
 }
 
 /// Reads a transfer on a thread for blocking work, because the transfer may no longer be in memory.
-async fn old(app: &Shared, at: Position) -> Result<At<TransferRow>> {
-    let view = app.raft.view();
-    blocking(move || view.transfer_at(at)).await
+async fn old(app: &Shared, at: Position, id: &str) -> Result<At<TransferRow>> {
+    let (view, id) = (app.raft.view(), id.to_owned());
+    blocking(move || view.transfer_at(at, &id)).await
 }
 
 async fn show(app: &Shared, call: &ClientRequest) -> Result {

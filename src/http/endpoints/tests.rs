@@ -61,7 +61,8 @@ fn every_route_declares_its_load() {
     let routes = routes(&Limits::default());
     for route in routes.listed() {
         let is_write = route.method != Method::GET;
-        let is_admin = route.path.starts_with("/v1/cluster");
+        // A smaller window frees space, so it must be accepted while other writes are refused.
+        let is_admin = route.path.starts_with("/v1/cluster") || route.path == "/v1/history";
         assert_eq!(route.rules.is_shed, is_write && !is_admin, "{}", route.path);
     }
     let (router, _) = routes.into_router();

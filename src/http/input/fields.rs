@@ -302,17 +302,33 @@ impl<'v, 'a> Fields<'v, 'a> {
 
     /// Takes an optional duration above zero, such as `90s` or `720h`.
     pub fn duration(&mut self, name: &str) -> Option<Duration> {
-        let schema = || schema::timeout().into();
-        self.convert(name, false, schema, |value| {
-            let duration = match &value {
-                Value::Text(text) => parse_duration(text).filter(|duration| !duration.is_zero()),
-                _ => None,
-            };
-            let wanted = "a duration above zero, such as \"720h\"";
-            duration
-                .map(Some)
-                .ok_or_else(|| mismatch(name, wanted, &value))
-        })
+        let wanted = "a duration above zero, such as \"720h\"";
+        let parse = |text: &str| parse_duration(text).filter(|duration| !duration.is_zero());
+        self.parsed(name, schema::timeout, wanted, parse)
+    }
+
+    /// Takes an optional string, and converts it with `parse`. `wanted` describes a valid string in errors.
+    pub fn parsed<T>(
+        &mut self,
+        name: &str,
+        schema: fn() -> Object,
+        wanted: &str,
+        parse: impl Fn(&str) -> Option<T>,
+    ) -> Option<T> {
+        self.convert(
+            name,
+            false,
+            || schema().into(),
+            |value| {
+                let parsed = match &value {
+                    Value::Text(text) => parse(text),
+                    _ => None,
+                };
+                parsed
+                    .map(Some)
+                    .ok_or_else(|| mismatch(name, wanted, &value))
+            },
+        )
     }
 
     /// Takes an optional string that must be one of `names`, and converts it with `parse`.

@@ -130,7 +130,7 @@ impl<'a> NewAccount<'a> {
         } = self;
         let ledger = store.find_ledger(self.ledger);
         if let Some(number) = store.find_account(id)? {
-            let account = store.account(number).ok_or_else(|| {
+            let account = store.load_account(number)?.ok_or_else(|| {
                 Fault::new(format!(
                     "account {id:?} has number {number}, which does not exist"
                 ))

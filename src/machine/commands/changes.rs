@@ -3,8 +3,8 @@
 //! A change sets some pairs of the metadata, and removes others. No other field of an account or a transfer ever changes. A *closed*
 //! account takes part in no new transfer, hold or refund. Its open holds can still be captured and voided.
 //!
-//! The possible refusals are `account_not_found` or `transfer_not_found`, `wrong_kind` for a refused transfer, and
-//! `metadata_too_large`, checked in this order.
+//! The possible refusals are `account_not_found` or `transfer_not_found`, `wrong_kind` for a refused transfer or for other
+//! original metadata, and `metadata_too_large`, checked in this order.
 //!
 //! # Original metadata
 //! A repeated create command is compared with the metadata that the account or the transfer got first. A change therefore never turns
@@ -41,6 +41,7 @@
 
 use std::collections::BTreeMap;
 
+use super::Past;
 use super::steps::{parse_position, position_bytes};
 use super::transfers::{METADATA_LEN_MAX, METADATA_PAIRS_MAX, account};
 use crate::machine::bytes::Reader;
@@ -74,6 +75,9 @@ pub enum ChangeOf<'a> {
     Transfer {
         /// Id of the transfer.
         id: &'a str,
+        /// Metadata with which the transfer was posted. Of a closed transfer, the state has only the hash. It is ignored if the
+        /// metadata was changed before.
+        original: &'a str,
     },
 }
 
@@ -177,10 +181,15 @@ impl<'a> Change<'a> {
                 let object = closed.map_or(0, |closed| if closed { 3 } else { 2 });
                 (object, id, id::encoded_len(id))
             }
-            ChangeOf::Transfer { id } => (1, id, id::encoded_transfer_len(id)),
+            ChangeOf::Transfer { id, .. } => (1, id, id::encoded_transfer_len(id)),
         };
         out.extend_from_slice(&[object, id_len]);
         out.extend_from_slice(id.as_bytes());
+        if let ChangeOf::Transfer { original, .. } = self.of {
+            let len = u16::try_from(original.len()).expect("metadata is at most 16 KiB");
+            out.extend_from_slice(&len.to_le_bytes());
+            out.extend_from_slice(original.as_bytes());
+        }
         out.extend_from_slice(self.metadata.as_bytes());
     }
 
@@ -193,9 +202,12 @@ impl<'a> Change<'a> {
         };
         let of = match object {
             0 => account(None)?,
-            1 => ChangeOf::Transfer {
-                id: reader.transfer_id(len)?,
-            },
+            1 => {
+                let id = reader.transfer_id(len)?;
+                let len = reader.u16("length of the original metadata")?;
+                let original = reader.text(len.into(), "original metadata")?;
+                ChangeOf::Transfer { id, original }
+            }
             2 => account(Some(false))?,
             3 => account(Some(true))?,
             object => return Err(format!("unknown object {object} of a change")),
@@ -228,21 +240,18 @@ impl<'a> Change<'a> {
                 };
                 (of, old.unwrap_or_default(), is_closed == was_closed)
             }
-            ChangeOf::Transfer { id } => {
+            ChangeOf::Transfer { id, original } => {
                 let Some(at) = store.find_transfer(id)? else {
                     return refused(Rejection::TransferNotFound);
                 };
-                let bytes = store.record(at)?;
-                let wrong = |what| Fault::new(format!("record {at}: {what}"));
-                let record = Record::decode(&bytes).map_err(wrong)?;
-                let transfer = record.transfer();
-                let transfer = transfer.ok_or_else(|| wrong("is not a transfer".to_owned()))?;
-                if transfer.refusal != 0 {
+                let past = store.past(at)?;
+                let changed = parse_metadata(store.row(&metadata_key(at))?)?;
+                let is_known = changed.is_some() || past.metadata == Past::hash(original);
+                if past.refusal.is_some() || !is_known {
                     return refused(Rejection::WrongKind);
                 }
-                let changed = parse_metadata(store.row(&metadata_key(at))?)?;
-                let debit = transfer.debit;
-                let old = changed.unwrap_or_else(|| transfer.metadata.to_owned());
+                let debit = past.accounts[0];
+                let old = changed.unwrap_or_else(|| original.to_owned());
                 (Changed::Transfer { at, debit }, old, true)
             }
         };

@@ -14,7 +14,9 @@
 //! | the same with metadata | as above, with 4 added to the limits, and the metadata at the end |
 //! | transfers | 5, then a count u32, rows of 64 bytes and a heap of texts: see `commands/transfers.rs` |
 //! | any of these, once | 6, key length u8, key, fingerprint (32), then the bytes of the command |
-//! | change | 7, object u8 (0 account, 1 transfer, 2 account to reopen, 3 account to close), id length u8, id, metadata |
+//! | change | 7, object u8 (0 account, 1 transfer, 2 account to reopen, 3 account to close), id length u8, id, for a transfer the length u16 of its original metadata and this metadata, metadata |
+//! | set the window | 8, age u64, entries u64, bytes u64 |
+//! | cut | 9, last closed log index u64 |
 //!
 //! A command borrows its strings: from the request body when it is encoded, and from the bytes of the log entry when it
 //! is applied. The strings of a large batch of transfers are therefore never copied one by one.
@@ -24,6 +26,7 @@
 mod accounts;
 pub mod agenda;
 mod changes;
+mod history;
 mod keys;
 mod ledgers;
 #[cfg(test)]
@@ -33,6 +36,7 @@ mod transfers;
 
 pub use accounts::*;
 pub use changes::*;
+pub use history::*;
 pub use keys::*;
 pub use ledgers::*;
 #[cfg(test)]
@@ -46,6 +50,7 @@ use super::idempotency::KeyedCommand;
 use super::record::Record;
 use super::reply::{Rejection, Reply};
 use super::store::{Fault, Store};
+use crate::mutants::{self, Mutant};
 
 /// One client command. A log entry can hold several commands, but a command is never split across entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,6 +68,13 @@ pub enum Command<'a> {
     Transfers(Vec<NewTransfer<'a>>),
     /// Change the metadata of an account or a transfer, or close or reopen an account.
     Change(Change<'a>),
+    /// Set the limits of the journal.
+    Window(Window),
+    /// Close the journal up to an entry. Only the leader creates this command.
+    Cut {
+        /// Log index of the last closed entry.
+        last: u64,
+    },
     /// Execute a command unless its idempotency key was used before. A repeated command gets the first reply again.
     Keyed(KeyedCommand<'a>),
     /// Write or remove a note. Only tests use this command, to test what a command can do without code in the stores.
@@ -77,6 +89,8 @@ const ACCOUNT: u8 = 4;
 const TRANSFERS: u8 = 5;
 const ONCE: u8 = 6;
 const CHANGE: u8 = 7;
+const WINDOW: u8 = 8;
+const CUT: u8 = 9;
 
 /// The decision about a command: the record of its result, or `None` if the command changes nothing, and the reply.
 type Decision<'a> = (Option<Record<'a>>, Reply);
@@ -96,6 +110,8 @@ impl<'a> Command<'a> {
             Command::CreateAccount(new) => new.encode(push(ACCOUNT, out)),
             Command::Transfers(batch) => encode_batch(batch, push(TRANSFERS, out)),
             Command::Change(change) => change.encode(push(CHANGE, out)),
+            Command::Window(window) => window.encode(push(WINDOW, out)),
+            Command::Cut { last } => push(CUT, out).extend_from_slice(&last.to_le_bytes()),
             Command::Keyed(once) => once.encode(push(ONCE, out)),
             #[cfg(test)]
             Command::Note(note) => note.encode(push(NOTE, out)),
@@ -119,6 +135,10 @@ impl<'a> Command<'a> {
             ACCOUNT => Command::CreateAccount(NewAccount::decode(reader)?),
             TRANSFERS => Command::Transfers(decode_batch(reader)?),
             CHANGE => Command::Change(Change::decode(reader)?),
+            WINDOW => Command::Window(Window::decode(reader)?),
+            CUT => Command::Cut {
+                last: reader.u64("last closed index")?,
+            },
             #[cfg(test)]
             NOTE => Command::Note(Note::decode(reader)?),
             kind => return Err(format!("unknown kind {kind}")),
@@ -145,6 +165,8 @@ impl<'a> Command<'a> {
                 return post_batch(store, batch, (at.index, time_ns), touched);
             }
             Command::Change(change) => return change.execute(store),
+            Command::Window(window) => (Some(Record::Window(*window)), Reply::Changed),
+            Command::Cut { last } => decide_cut(store, *last, at)?,
             #[cfg(test)]
             Command::Note(note) => return note.execute(store, at, time_ns),
             Command::Keyed(_) => {
@@ -165,7 +187,8 @@ impl<'a> Command<'a> {
             Command::Keyed(once) => once.command.level(),
             Command::Transfers(batch) if batch.iter().any(NewTransfer::needs_level_3) => 3,
             Command::CreateAccount(new) if !new.metadata.is_empty() => 3,
-            Command::Change(_) => 3,
+            Command::Cut { .. } if mutants::on(Mutant::CutWithOldMember) => entry::RULES,
+            Command::Change(_) | Command::Window(_) | Command::Cut { .. } => 3,
             Command::KvPut(_)
             | Command::KvDelete(_)
             | Command::CreateLedger(_)
@@ -179,7 +202,7 @@ impl<'a> Command<'a> {
     /// Returns true if the command only deletes data. While a disk is nearly full, only such commands are accepted.
     pub fn only_deletes(&self) -> bool {
         match self {
-            Command::KvDelete(_) => true,
+            Command::KvDelete(_) | Command::Window(_) | Command::Cut { .. } => true,
             Command::Keyed(once) => once.command.only_deletes(),
             Command::KvPut(_)
             | Command::CreateLedger(_)

@@ -41,6 +41,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::agenda::{Clock, Item};
+use super::transfers::account;
 use super::{Balance, NewTransfer, TransferRecord};
 use crate::machine::bytes::{Reader, fixed};
 use crate::machine::id::AccountNumber;
@@ -50,7 +51,7 @@ use crate::machine::{Account, Fault, Position, Record, Rejection, RowChange, Sto
 use crate::mutants::{self, Mutant};
 
 /// Effect of a transfer.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
     /// Moves the amount.
     #[default]
@@ -163,11 +164,8 @@ pub(super) fn plan<S: Store>(
     accounts: [AccountNumber; 2],
     time_ns: u64,
 ) -> Result<Result<Plan, Rejection>, Fault> {
-    let is_closed = |number| {
-        let account = store.account(number);
-        account.is_some_and(|account| account.marks & CLOSED != 0)
-    };
-    let closed = accounts.iter().position(|number| is_closed(*number));
+    let marks = [account(store, accounts[0])?, account(store, accounts[1])?];
+    let closed = marks.iter().position(|own| own.marks & CLOSED != 0);
     let closed = closed.filter(|side| *side > 0 || !mutants::on(Mutant::ClosedAccountPays));
     let closed = closed.map(|side| Rejection::AccountClosed {
         is_debit: side == 0,
@@ -206,28 +204,20 @@ pub(super) fn plan<S: Store>(
         Step::Capture { of, keep } => (of, keep),
         Step::Void { of } | Step::Refund { of } => (of, false),
     };
-    let bytes = store.record(of)?;
-    let wrong = |what| Fault::new(format!("record {of}: {what}"));
-    let record = Record::decode(&bytes).map_err(wrong)?;
-    let earlier = record.transfer();
-    let earlier = earlier.ok_or_else(|| wrong("is not a transfer".to_owned()))?;
-    let (mut step, mut ends_ns) = (Step::Transfer, 0);
-    if let Record::Step(earlier) = &record {
-        step = earlier.step;
-        // The record of a capture also has the end of its hold, which does not limit refunds.
-        if matches!(step, Step::Hold { .. }) {
-            ends_ns = earlier.ends_ns;
-        }
-    }
+    let earlier = store.past(of)?;
+    let [debit, credit] = earlier.accounts;
+    // The record of a capture also has the end of its hold, which does not limit refunds.
+    let is_hold = matches!(earlier.step, Step::Hold { .. });
+    let ends_ns = if is_hold { earlier.ends_ns } else { 0 };
     let is_refund = matches!(transfer.step, Step::Refund { .. });
-    let fits = match step {
-        Step::Hold { .. } => !is_refund && accounts == [earlier.debit, earlier.credit],
+    let fits = match earlier.step {
+        Step::Hold { .. } => !is_refund && accounts == [debit, credit],
         Step::Void { .. } => false,
         Step::Transfer | Step::Capture { .. } | Step::Refund { .. } => {
-            is_refund && accounts == [earlier.credit, earlier.debit]
+            is_refund && accounts == [credit, debit]
         }
     };
-    if earlier.refusal != 0 || !fits {
+    if earlier.refusal.is_some() || !fits {
         return Ok(Err(Rejection::WrongKind));
     }
     let left = store.row(&left_key(of))?;
@@ -280,7 +270,7 @@ fn release([debit, credit]: &mut [Balance; 2], amount: u128) -> Result<(), Fault
 /// Returns the pending sums of an account. The number 0 stands for an account that does not exist.
 pub(super) fn pending<S: Store>(store: &mut S, number: AccountNumber) -> Result<Balance, Fault> {
     let is_held = |account: Account| account.marks & HELD != 0;
-    match store.account(number).is_some_and(is_held) {
+    match store.load_account(number)?.is_some_and(is_held) {
         true => Ok(parse_pending(
             store.row(&mark_key(HELD, number))?.as_deref(),
         )),
@@ -298,14 +288,13 @@ pub fn parse_pending(row: Option<&[u8]>) -> Balance {
 pub(super) fn expire<S: Store>(store: &mut S, item: &Item<'_>) -> Result<(), Fault> {
     let wrong = |what: &str| Fault::new(format!("hold in the agenda: {what}"));
     let hold = parse_position(item.object).ok_or_else(|| wrong("no position"))?;
-    let bytes = store.record(hold)?;
-    let record = Record::decode(&bytes).map_err(|what| wrong(&what))?;
-    let Record::Step(StepRecord { transfer, .. }) = record else {
+    let past = store.past(hold)?;
+    if !matches!(past.step, Step::Hold { .. }) {
         return Err(wrong("another record"));
-    };
-    let accounts = [transfer.debit, transfer.credit];
+    }
+    let accounts = past.accounts;
     let left = store.row(&left_key(hold))?;
-    let left = Left::of(left.as_deref(), transfer.amount).amount;
+    let left = Left::of(left.as_deref(), past.amount).amount;
     let mut pending = [pending(store, accounts[0])?, pending(store, accounts[1])?];
     release(&mut pending, left)?;
     store.append(&Record::Ended(EndedRecord {

@@ -94,9 +94,9 @@
 
 pub mod refusal;
 
-use super::Balance;
 use super::ledgers::bit;
 use super::steps::{self, Plan, STEP_LEN, Step, StepRecord};
+use super::{Balance, Past};
 use crate::machine::bytes::{Reader, fixed};
 use crate::machine::id::{self, AccountNumber, LedgerNumber};
 use crate::machine::reply::fields;
@@ -620,7 +620,7 @@ fn resolve<S: Store>(store: &mut S, given: AccountRef<'_>) -> Result<Option<Acco
 
 #[inline]
 pub(super) fn account<S: Store>(store: &S, number: AccountNumber) -> Result<Account, Fault> {
-    store.account(number).ok_or_else(|| missing(number))
+    store.load_account(number)?.ok_or_else(|| missing(number))
 }
 
 #[cold]
@@ -634,35 +634,33 @@ pub(super) fn compare<S: Store>(
     transfer: &NewTransfer<'_>,
     position: Position,
 ) -> Result<TransferResult, Fault> {
-    let bytes = store.record(position)?;
-    let wrong = |what| Fault::new(format!("record {position}: {what}"));
-    let other = || wrong(format!("is not transfer {:?}", transfer.id));
-    let decoded = Record::decode(&bytes).map_err(wrong)?;
-    let record = decoded.transfer().ok_or_else(other)?;
-    let (mut step, mut all, mut pending) = (Step::Transfer, false, [Balance::default(); 2]);
-    if let Record::Step(record) = &decoded {
-        (step, all, pending) = (record.step, record.all, record.pending);
-    }
-    if record.id != transfer.id {
-        return Err(other());
+    let past = store.past(position)?;
+    if !past.may_be(transfer.id) {
+        let id = transfer.id;
+        return Err(Fault::new(format!(
+            "record {position}: is not transfer {id:?}"
+        )));
     }
     // The accounts of a step follow from the earlier transfer.
     let follow = transfer.step.of().is_some();
-    let debit = follow || is_account(store, transfer.debit, record.debit, record.debit_id)?;
-    let credit = follow || is_account(store, transfer.credit, record.credit, record.credit_id)?;
-    let amount = if all { 0 } else { record.amount };
+    let debit = follow || is_account(store, transfer.debit, past.accounts[0], &past.missing[0])?;
+    let credit = follow || is_account(store, transfer.credit, past.accounts[1], &past.missing[1])?;
+    let amount = if past.all { 0 } else { past.amount };
     let fields = bit(!debit, fields::DEBIT_ACCOUNT)
         | bit(!credit, fields::CREDIT_ACCOUNT)
-        | steps::differences(transfer.step, step)
+        | steps::differences(transfer.step, past.step)
         | bit(amount != transfer.amount, fields::AMOUNT)
-        | bit(record.code != transfer.code, fields::CODE)
-        | bit(record.metadata != transfer.metadata, fields::METADATA)
-        | bit(record.linked != transfer.linked, fields::LINKED);
+        | bit(past.code != transfer.code, fields::CODE)
+        | bit(
+            past.metadata != Past::hash(transfer.metadata),
+            fields::METADATA,
+        )
+        | bit(past.linked != transfer.linked, fields::LINKED);
     if fields != 0 {
         let different = Rejection::ExistsWithDifferentFields { fields };
         return Ok(TransferResult::Refused(different));
     }
-    Ok(match Rejection::remembered_in(record, pending) {
+    Ok(match past.refusal {
         Some(rejection) => TransferResult::Refused(rejection),
         None => TransferResult::Exists(position),
     })

@@ -80,7 +80,10 @@ fn the_layout_of_metadata_and_its_changes_is_fixed() {
     for (command, wanted) in [
         (account, &b"\x04\x04\0\0\0\0\x01\x03ausd{}"[..]),
         (change(ChangeOf::Account { id, closed }), b"\x07\x03\x01a{}"),
-        (change(ChangeOf::Transfer { id }), b"\x07\x01\x01a{}"),
+        (
+            change(ChangeOf::Transfer { id, original: "{}" }),
+            b"\x07\x01\x01a\x02\0{}{}",
+        ),
     ] {
         let bytes = assemble(std::slice::from_ref(&command), 0);
         assert_eq!(&bytes[HEADER_LEN + 4..], wanted);
@@ -214,7 +217,7 @@ fn texts_that_break_their_grammar_are_refused() {
     }
     for (wanted, command) in [
         ("unknown kind 0", &b"\0"[..]),
-        ("unknown kind 8", b"\x08"),
+        ("unknown kind 10", b"\x0a"),
         (
             "unknown expectation 4",
             b"\x02\x04\0\0\0\0\0\0\0\0\0\0\0\0\x01\0k",

@@ -59,6 +59,10 @@ pub struct Options {
     /// Interval at which a leader checks whether something ends by itself, such as an idempotency key. Leases need a quarter of a
     /// second: see [`crate::machine::agenda`].
     pub tick: Duration,
+    /// Minimum time for which entries that are too old for the journal are collected before the leader cuts them.
+    pub cut_every: Duration,
+    /// Folders to which the operator has moved period files, separated by commas.
+    pub history_dirs: Option<String>,
     /// Highest level that this node announces to the cluster, and to which it raises the cluster as the leader.
     pub level: u8,
     /// Settings for snapshots and for purging the log.
@@ -141,6 +145,8 @@ impl Default for Options {
             flush_abort: Duration::from_secs(10),
             clock_tolerance: Duration::from_secs(5),
             tick: Duration::from_millis(250),
+            cut_every: Duration::from_secs(3600),
+            history_dirs: None,
             level: entry::LEVEL,
             snapshots: SnapshotOptions::default(),
             space: SpaceOptions::default(),

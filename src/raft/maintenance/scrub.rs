@@ -83,8 +83,9 @@ impl Scrubber {
                 .sort_by_key(|file| first != Some(file.name.as_str()));
             manifest
         });
-        let snapshot = current.as_ref().map(|held| held.path.as_path());
-        let snapshot = snapshot.zip(manifest.as_ref());
+        // A round can take hours. It must not keep the files of the snapshot on the disk after a newer one has replaced it.
+        let path = current.map(|held| held.path.clone());
+        let snapshot = path.as_deref().zip(manifest.as_ref());
         let mut pace = self.pace(|counters| &mut counters.state_bytes);
         let scrubbed = self.state.scrub(snapshot, &mut pace);
         let problems = match scrubbed {

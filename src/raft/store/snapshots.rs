@@ -18,6 +18,7 @@ use std::{fs, io};
 
 use parking_lot::Mutex;
 
+use crate::machine::Fault;
 use crate::mutants;
 use crate::mutants::Mutant;
 use crate::raft::core::{
@@ -26,7 +27,7 @@ use crate::raft::core::{
 use crate::raft::store::StateStore;
 use crate::storage::identity::DataDir;
 use crate::storage::snapshot::{SnapshotManifest, Staging};
-use crate::storage::state::Applied;
+use crate::storage::state::{Applied, PeriodFiles, State};
 use crate::storage::{LogId, directory, now, snapshot};
 
 /// Name of the directory for the staged files of an incoming snapshot.
@@ -85,7 +86,7 @@ impl Drop for SnapshotDir {
     fn drop(&mut self) {
         if !*self.keep.get_mut() {
             // The next start of the node removes any files that are left.
-            let _ = fs::remove_dir_all(&self.path);
+            let _ = snapshot::remove(&self.path);
         }
     }
 }
@@ -239,7 +240,14 @@ impl Snapshots {
         let _one = self.inner.making.lock();
         let began = now();
         let path = self.new_path();
-        let made = self.make_at(state, &path, believe);
+        let checkpoint = |at: &Path| {
+            let mut held = state.checkpoint(at)?;
+            if mutants::on(Mutant::SnapshotMislabelled) {
+                held = state.applied();
+            }
+            Ok(held)
+        };
+        let made = self.make_at(checkpoint, &path, believe);
         let made = made.and_then(|manifest| self.hold(path, manifest, false));
         if let Ok(made) = &made {
             self.replace(made.clone());
@@ -256,23 +264,23 @@ impl Snapshots {
         made
     }
 
-    /// Makes a snapshot of the current content of `state` for a backup. It does not replace the current snapshot, and is deleted
-    /// when its handle is dropped. Only one such snapshot may exist at a time. Blocking.
+    /// Makes a snapshot of the current content of `state` for a backup, with these period `files`. It does not replace the current
+    /// snapshot, and is deleted when its handle is dropped. Only one such snapshot may exist at a time. Blocking.
     ///
     /// # Errors
     /// If the disk fails.
-    pub fn make_apart(&self, state: &dyn StateStore) -> io::Result<SnapshotData> {
+    pub fn make_apart(&self, state: &State, files: PeriodFiles) -> io::Result<SnapshotData> {
         let _one = self.inner.making.lock();
         let path = self.inner.dir.join(APART);
         directory::remove(&path)?;
-        let manifest = self.make_at(state, &path, true)?;
+        let manifest = self.make_at(|at| state.checkpoint_with(at, files), &path, true)?;
         Ok(self.hold(path, manifest, false)?.snapshot)
     }
 
     /// Makes a snapshot in `path`. If this fails, deletes all files there.
     fn make_at(
         &self,
-        state: &dyn StateStore,
+        checkpoint: impl FnOnce(&Path) -> Result<Applied, Fault>,
         path: &Path,
         believe: bool,
     ) -> io::Result<SnapshotManifest> {
@@ -281,13 +289,6 @@ impl Snapshots {
         let known = known.map(|known| (known.path.as_path(), &known.manifest));
         let identity = self.inner.identity.as_ref();
         let cluster = identity.and_then(|dir| dir.identity().cluster_id);
-        let checkpoint = |at: &Path| {
-            let mut held = state.checkpoint(at)?;
-            if mutants::on(Mutant::SnapshotMislabelled) {
-                held = state.applied();
-            }
-            Ok(held)
-        };
         let made = snapshot::make(checkpoint, path, cluster, known);
         if made.is_err() {
             let _ = fs::remove_dir_all(path);

@@ -7,6 +7,7 @@ use crate::raft::core::{DiskLevel, ReadLevel};
 use crate::raft::start::Guards;
 use crate::raft::tests::cluster::{Cluster, eventually, fast, soon};
 use crate::storage::backup;
+use crate::storage::state::PeriodFiles;
 
 /// Free bytes that are little by the marks that are set by default, and plenty.
 const LOW: u64 = 1024 << 20;
@@ -14,7 +15,7 @@ const PLENTY: u64 = 50_000 << 20;
 
 /// Why node `id` gives none.
 async fn refusal(cluster: &Cluster, id: u64) -> BackupError {
-    match cluster.client(id).backup().await {
+    match cluster.client(id).backup(PeriodFiles::Reachable).await {
         Ok(backup) => panic!("a backup of index {}", backup.index()),
         Err(why) => why,
     }
@@ -32,12 +33,22 @@ async fn a_backup_is_of_its_moment_and_there_is_one_at_a_time() {
     cluster.converge().await;
     caught_up(&cluster, 2).await;
     caught_up(&cluster, 3).await;
-    let made = cluster.client(2).backup().await.unwrap();
+    let made = cluster
+        .client(2)
+        .backup(PeriodFiles::Reachable)
+        .await
+        .unwrap();
     let applied = cluster.nodes[&2].state().applied();
     assert_eq!(made.index(), applied.log_id.unwrap().index);
     assert!(matches!(refusal(&cluster, 2).await, BackupError::Busy));
     // Another node does not mind, and life goes on.
-    drop(cluster.client(3).backup().await.unwrap());
+    drop(
+        cluster
+            .client(3)
+            .backup(PeriodFiles::Reachable)
+            .await
+            .unwrap(),
+    );
     cluster.put(1, "later", "1").await;
     cluster.converge().await;
     let checkpoint = cluster.dir(2).join("snapshots/backup");
@@ -53,7 +64,11 @@ async fn a_backup_is_of_its_moment_and_there_is_one_at_a_time() {
         cluster.client(2).status().cluster_id
     );
     assert_eq!(summary.keys, 1);
-    let next = cluster.client(2).backup().await.unwrap();
+    let next = cluster
+        .client(2)
+        .backup(PeriodFiles::Reachable)
+        .await
+        .unwrap();
     drop(next);
     assert!(!checkpoint.exists(), "so it is if nobody takes it");
     assert_eq!(cluster.faults(), [""; 0]);
@@ -64,7 +79,11 @@ async fn a_disk_with_little_room_gives_none_and_gives_up_the_one_it_is_at() {
     let cluster = Cluster::formed_with(1, fast(), Guards::ALL).await;
     let space = cluster.client(1).node.vitals.space.clone();
     caught_up(&cluster, 1).await;
-    let made = cluster.client(1).backup().await.unwrap();
+    let made = cluster
+        .client(1)
+        .backup(PeriodFiles::Reachable)
+        .await
+        .unwrap();
     cluster.set_free(1, LOW);
     eventually("it is noticed", || space.room() == DiskLevel::Low).await;
     let mut bytes = Vec::new();
@@ -76,7 +95,11 @@ async fn a_disk_with_little_room_gives_none_and_gives_up_the_one_it_is_at() {
     assert!(matches!(why, BackupError::NoRoom(_)), "{why}");
     cluster.set_free(1, PLENTY);
     eventually("there is room again", || space.room() == DiskLevel::Enough).await;
-    cluster.client(1).backup().await.unwrap();
+    cluster
+        .client(1)
+        .backup(PeriodFiles::Reachable)
+        .await
+        .unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -88,7 +111,13 @@ async fn a_node_that_is_no_member_or_cannot_trust_its_state_gives_none() {
     formed.unwrap();
     let ready = cluster.client(1).read(ReadLevel::Leader, soon());
     ready.await.unwrap();
-    drop(cluster.client(1).backup().await.unwrap());
+    drop(
+        cluster
+            .client(1)
+            .backup(PeriodFiles::Reachable)
+            .await
+            .unwrap(),
+    );
     cluster.nodes[&1].state().mark_damaged("as a test has it");
     let why = refusal(&cluster, 1).await;
     assert!(matches!(why, BackupError::NotReady(_)), "{why}");

@@ -83,6 +83,7 @@ pub(in crate::raft) fn state_options() -> state::StateOptions {
     state::StateOptions {
         seal_journal_bytes: 64 << 20,
         cache_bytes: 8 << 20,
+        accounts_bytes: 1 << 20,
     }
 }
 

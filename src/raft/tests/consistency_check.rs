@@ -5,6 +5,7 @@ use crate::raft::client::Client;
 use crate::raft::core::{Agreement, WriteError, reads};
 use crate::raft::tests::cluster::{Cluster, eventually, put, put_by_any, soon, until};
 use crate::raft::tests::members::{change, remove};
+use crate::storage::state::PeriodFiles;
 
 impl Cluster {
     /// From now on the state of node `id` is another one than it should be.
@@ -80,7 +81,7 @@ async fn where_no_majority_has_the_same_state_no_writes_are_taken_until_one_has(
     let before = cluster.client(leader).status().last_log_index;
     for id in [leader, wrong] {
         // Nobody is to keep what may be wrong.
-        match cluster.client(id).backup().await {
+        match cluster.client(id).backup(PeriodFiles::Reachable).await {
             Err(BackupError::NotReady(why)) => assert!(why.contains("no majority"), "{why}"),
             other => panic!("{:?}", other.map(|backup| backup.index())),
         }

@@ -25,6 +25,27 @@ fn newer() -> Options {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_journal_is_not_cut_while_a_node_is_old() {
+    let options = Options {
+        level: entry::LEVEL,
+        ..newer()
+    };
+    let cluster = Cluster::started(3, options, Guards::ALL).await;
+    cluster.net.make_old(3);
+    cluster
+        .client(1)
+        .initialize(cluster.members())
+        .await
+        .unwrap();
+    let leader = cluster.client(cluster.leader().await);
+    let written = leader.write(&Command::Cut { last: 1 }, soon()).await;
+    assert!(
+        matches!(written, Err(WriteError::UpgradePending(_))),
+        "{written:?}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn new_commands_wait_until_every_node_knows_them() {
     let mut cluster = Cluster::started(3, newer(), Guards::ALL).await;
     cluster.net.make_old(3);

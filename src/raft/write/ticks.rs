@@ -56,7 +56,7 @@ impl Ticker {
     /// Returns the time for a tick, if this node is the leader, the disks of a majority have room, and the clocks of a majority agree
     /// on a time. Nodes with full disks refuse a tick and all entries after it, even a change of the members. While the clocks
     /// disagree, a tick would not advance log time.
-    fn now(&self) -> Option<u64> {
+    pub fn now(&self) -> Option<u64> {
         let server = self.raft.server_metrics().borrow_watched().clone();
         let configs = server.membership_config.membership().get_joint_config();
         self.space.check(false, server.id, configs).ok()?;
@@ -81,7 +81,7 @@ impl Ticker {
     }
 }
 
-/// Proposes an entry without commands. Returns whether it was committed and applied on this node.
+/// Proposes an entry that no client has asked for. Returns whether it was committed and applied on this node.
 pub async fn propose(raft: &Raft, entry: Vec<u8>) -> bool {
     let (responder, result) = ProgressResponder::<Types, ClientWriteResult<Types>>::complete_only();
     let sent = raft.client_write_ff(Commands(entry.into()), Some(responder));

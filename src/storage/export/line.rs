@@ -1,6 +1,6 @@
 //! Lines of the export. Each line is a JSON object that describes one command.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use crate::machine::entry::Entry;
 use crate::machine::reply::Existence;
 use crate::machine::{
-    AccountRef, ChangeOf, Command, Expect, Fault, Memory, ModIndex, NewTransfer, Record, Rejection,
+    AccountRef, ChangeOf, Command, Expect, Fault, Memory, NewTransfer, Past, Record, Rejection,
     Reply, Step, Store as _, TransferResult,
 };
-use crate::storage::{LogEntry, LogId};
+use crate::storage::{Kind, LogEntry, LogId};
 
 /// A command that a node has applied. A batch of transfers has one line for each transfer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -43,7 +43,8 @@ pub struct Line {
     /// Outcome of the command: true if it succeeded, and false if it was refused. A repeated command has the outcome of the first
     /// one. The field is absent if the outcome is unknown, because the journal of the state does not record every outcome. The
     /// outcome is unknown in two cases: a command without an idempotency key was meant to create a ledger or an account but
-    /// created nothing, or a transfer in a failed linked chain has an id that was used before.
+    /// created nothing, or a transfer in a failed linked chain has an id that was used before. Once a part of the journal is closed,
+    /// it is unknown in more cases: see [`pair`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub result: Option<bool>,
     /// Reason why the command was refused, as an error code of the API. The field is absent if the journal does not show the
@@ -75,50 +76,169 @@ impl Line {
     }
 }
 
-/// Applies `entry` to `state`, and returns the lines for its commands.
-pub(in crate::storage) fn apply(state: &mut Memory, entry: &LogEntry) -> Result<Vec<Line>, Fault> {
+/// Function that returns the id of the account with a number.
+pub(in crate::storage) type Name<'a> = dyn Fn(u64) -> Result<String, Fault> + 'a;
+
+/// Returns the commands of `entry`, each with a line that has only its place and the log time `time_ns`.
+fn commands(entry: &LogEntry, time_ns: u64) -> Result<Vec<(Command<'_>, Line)>, Fault> {
     let LogId { index, term, .. } = entry.id;
-    let outcome = state.apply(index, &entry.body)?;
     let commands = Entry::parse(&entry.body).map_err(Fault::new)?.commands();
-    let mut lines = EntryLines {
-        state,
-        recorded: BTreeSet::new(),
-        lines: Vec::new(),
-    };
-    for ((command, reply), position) in commands.zip(outcome.replies).zip(0..) {
-        let at = ModIndex {
-            index,
-            command: position,
-        };
+    let each = commands.zip(0..).map(|(command, position)| {
         let blank = Line {
             index,
             term,
-            time_ns: outcome.time_ns.to_string(),
-            at: at.to_string(),
+            time_ns: time_ns.to_string(),
+            at: format!("{index}.{position}"),
             ..Line::default()
         };
-        lines.add(&command.map_err(Fault::new)?, &reply, &blank)?;
+        Ok((command.map_err(Fault::new)?, blank))
+    });
+    each.collect()
+}
+
+/// Returns the idempotency key of a command, and the command without it.
+fn unwrap<'a, 'c>(command: &'c Command<'a>) -> (Option<&'a str>, &'c Command<'a>) {
+    match command {
+        Command::Keyed(once) => (Some(once.key), &once.command),
+        plain => (None, plain),
+    }
+}
+
+/// Returns the numbers by which the transfers in `entry` name accounts.
+pub(in crate::storage) fn accounts(entry: &LogEntry) -> Result<Vec<u64>, Fault> {
+    let mut numbers = Vec::new();
+    if entry.kind != Kind::Commands {
+        return Ok(numbers);
+    }
+    for (command, _) in commands(entry, 0)? {
+        if let Command::Transfers(batch) = unwrap(&command).1 {
+            let named = batch.iter().flat_map(|new| [new.debit, new.credit]);
+            numbers.extend(named.filter_map(|account| match account {
+                AccountRef::Number(number) => Some(number),
+                AccountRef::Id(_) => None,
+            }));
+        }
+    }
+    Ok(numbers)
+}
+
+/// Applies `entry` to `state`, and returns the lines for its commands.
+pub(in crate::storage) fn apply(state: &mut Memory, entry: &LogEntry) -> Result<Vec<Line>, Fault> {
+    let outcome = state.apply(entry.id.index, &entry.body)?;
+    let mut lines = EntryLines::new(Known::State(state));
+    for ((command, blank), reply) in commands(entry, outcome.time_ns)?
+        .iter()
+        .zip(outcome.replies)
+    {
+        lines.add(command, &reply, blank)?;
     }
     Ok(lines.lines)
 }
 
+/// Returns the lines for the commands of `entry` from its `records` alone. These show the outcome of every put, of every command that was
+/// executed under an idempotency key, and of every other command that left a record, unless another command of the entry names the same
+/// object. The outcome of all other commands, such as repetitions, is unknown.
+pub(in crate::storage) fn pair(
+    entry: &LogEntry,
+    time_ns: u64,
+    records: &[Record<'_>],
+    name: &Name<'_>,
+) -> Result<Vec<Line>, Fault> {
+    let mut answers = BTreeMap::new();
+    // The refusal in each record, by the type of its command and its object. A put is identified by its position instead.
+    let mut recorded = BTreeMap::new();
+    for record in records {
+        let (f, object) = match record {
+            Record::Answered(answer) => {
+                answers.insert(answer.key, answer.reply);
+                continue;
+            }
+            Record::KvPut(put) => ("put", put.meta.modified.to_string()),
+            Record::KvDeleted { key } => ("delete", (*key).to_owned()),
+            Record::LedgerCreated(new) => ("ledger", new.id.to_owned()),
+            Record::AccountCreated(new) => ("account", new.id.to_owned()),
+            _ => match record.transfer() {
+                Some(transfer) => ("transfer", transfer.id.to_owned()),
+                None => continue,
+            },
+        };
+        recorded.insert((f, object), Past::of(record).and_then(|past| past.refusal));
+    }
+    let mut lines = EntryLines::new(Known::Names(name));
+    // Places of the lines whose commands have no idempotency key.
+    let mut open = Vec::new();
+    for (command, blank) in &commands(entry, time_ns)? {
+        let (key, plain) = unwrap(command);
+        if let Some(reply) = key.and_then(|key| answers.remove(key)) {
+            lines.add(
+                command,
+                &Reply::from_bytes(reply).map_err(Fault::new)?,
+                blank,
+            )?;
+            continue;
+        }
+        let asked = match plain {
+            Command::Transfers(batch) => batch.iter().map(|new| lines.asked(new, blank)).collect(),
+            other => Ok(vec![described(other, blank)]),
+        };
+        for mut line in asked? {
+            open.extend(key.is_none().then_some(lines.lines.len()));
+            line.op = key.map(str::to_owned).or(line.op);
+            lines.lines.push(line);
+        }
+    }
+    let object = |line: &Line| match line.f {
+        "put" => ("put", line.at.clone()),
+        "hold" | "capture" | "void" | "refund" => ("transfer", line.key.clone()),
+        f => (f, line.key.clone()),
+    };
+    let mut lines = lines.lines;
+    let mut named: BTreeMap<_, u32> = BTreeMap::new();
+    for line in &lines {
+        *named.entry(object(line)).or_default() += 1;
+    }
+    for place in open {
+        let (line, object) = (lines[place].clone(), object(&lines[place]));
+        lines[place] = match recorded.get(&object).filter(|_| named[&object] == 1) {
+            Some(refusal) => line.told(*refusal),
+            None if line.f == "put" => {
+                line.told(Some(Rejection::PreconditionFailed { current: None }))
+            }
+            None => line,
+        };
+    }
+    Ok(lines)
+}
+
+/// The facts about earlier entries that an export has.
+enum Known<'a> {
+    /// The state after the entry.
+    State(&'a mut Memory),
+    /// Only the ids of accounts.
+    Names(&'a Name<'a>),
+}
+
 /// The lines of an entry.
 struct EntryLines<'a> {
-    /// The state after the entry.
-    state: &'a mut Memory,
+    known: Known<'a>,
     /// Ids of the transfers that the commands so far have recorded.
-    recorded: BTreeSet<&'a str>,
+    recorded: BTreeSet<String>,
     lines: Vec<Line>,
 }
 
 impl<'a> EntryLines<'a> {
+    fn new(known: Known<'a>) -> EntryLines<'a> {
+        EntryLines {
+            known,
+            recorded: BTreeSet::new(),
+            lines: Vec::new(),
+        }
+    }
+
     /// Adds the lines of a command. Some outcomes are left out if the command has no idempotency key: see
     /// [`Line::result`] and [`Line::code`].
-    fn add(&mut self, command: &Command<'a>, reply: &Reply, blank: &Line) -> Result<(), Fault> {
-        let (key, command) = match command {
-            Command::Keyed(once) => (Some(once.key), &*once.command),
-            plain => (None, plain),
-        };
+    fn add(&mut self, command: &Command<'_>, reply: &Reply, blank: &Line) -> Result<(), Fault> {
+        let (key, command) = unwrap(command);
         let (reply, is_replayed) = match reply {
             Reply::Replayed(before) => (&*before.reply, true),
             first => (first, false),
@@ -156,13 +276,17 @@ impl<'a> EntryLines<'a> {
     /// that was not posted.
     fn transfer(
         &mut self,
-        new: &NewTransfer<'a>,
+        new: &NewTransfer<'_>,
         result: &TransferResult,
         has_key: bool,
         has_failed: bool,
         blank: &Line,
     ) -> Result<(), Fault> {
-        let before = self.state.find_transfer(new.id)?;
+        let before = match &mut self.known {
+            Known::State(state) => state.find_transfer(new.id)?,
+            // The command has an idempotency key, so its outcome does not depend on this.
+            Known::Names(_) => None,
+        };
         let is_known =
             before.is_some_and(|at| at.index < blank.index) || self.recorded.contains(new.id);
         let refusal = match result {
@@ -170,7 +294,7 @@ impl<'a> EntryLines<'a> {
             TransferResult::Created(_) | TransferResult::Exists(_) => None,
         };
         if matches!(result, TransferResult::Created(_)) || refusal.is_some() {
-            self.recorded.insert(new.id);
+            self.recorded.insert(new.id.to_owned());
         }
         let line = self.asked(new, blank)?;
         self.lines.push(match *result {
@@ -193,9 +317,10 @@ impl<'a> EntryLines<'a> {
 
     /// Returns the line of a transfer, without its outcome.
     fn asked(&mut self, new: &NewTransfer<'_>, blank: &Line) -> Result<Line, Fault> {
-        let mut id = |account: AccountRef<'_>| match account {
-            AccountRef::Id(id) => Ok(id.to_owned()),
-            AccountRef::Number(number) => self.state.account_id(number),
+        let mut id = |account: AccountRef<'_>| match (account, &mut self.known) {
+            (AccountRef::Id(id), _) => Ok(id.to_owned()),
+            (AccountRef::Number(number), Known::State(state)) => state.account_id(number),
+            (AccountRef::Number(number), Known::Names(name)) => name(number),
         };
         let mut value = json!({
             "from": id(new.debit)?,
@@ -206,10 +331,10 @@ impl<'a> EntryLines<'a> {
         if new.linked {
             value["linked"] = json!(true);
         }
-        if let Some(of) = new.step.of() {
-            let earlier = self.state.record(of)?;
-            let earlier = Record::decode(&earlier).map_err(Fault::new)?;
-            value["of"] = json!(earlier.transfer().map(|earlier| earlier.id));
+        match (new.step.of(), &mut self.known) {
+            (Some(of), Known::State(state)) => value["of"] = json!(state.past(of)?.id),
+            (Some(of), Known::Names(_)) => value["of_position"] = json!(of.to_string()),
+            (None, _) => {}
         }
         match new.step {
             Step::Hold { lasts_ns } if lasts_ns > 0 => {
@@ -231,8 +356,8 @@ impl<'a> EntryLines<'a> {
     }
 }
 
-/// Returns the line of a command that is not a batch of transfers.
-fn told(command: &Command<'_>, reply: &Reply, has_key: bool, blank: &Line) -> Line {
+/// Returns the line of a command that is not a batch of transfers, without its outcome.
+fn described(command: &Command<'_>, blank: &Line) -> Line {
     let (f, key, value, expect) = match command {
         Command::KvPut(put) => ("put", put.key, text(put.value), Some(put.expect)),
         Command::KvDelete(delete) => ("delete", delete.key, Value::Null, Some(delete.expect)),
@@ -253,7 +378,7 @@ fn told(command: &Command<'_>, reply: &Reply, has_key: bool, blank: &Line) -> Li
                 ChangeOf::Account { id, closed } => {
                     (id, json!({ "of": "account", "closed": closed }))
                 }
-                ChangeOf::Transfer { id } => (id, json!({ "of": "transfer" })),
+                ChangeOf::Transfer { id, .. } => (id, json!({ "of": "transfer" })),
             };
             if !change.metadata.is_empty() {
                 value["metadata"] = metadata(change.metadata);
@@ -262,13 +387,19 @@ fn told(command: &Command<'_>, reply: &Reply, has_key: bool, blank: &Line) -> Li
         }
         _ => ("other", "", Value::Null, None),
     };
-    let line = Line {
+    Line {
         f,
         key: key.to_owned(),
         value,
         expect: expect.and_then(condition),
         ..blank.clone()
-    };
+    }
+}
+
+/// Returns the line of a command that is not a batch of transfers.
+fn told(command: &Command<'_>, reply: &Reply, has_key: bool, blank: &Line) -> Line {
+    let line = described(command, blank);
+    let f = line.f;
     let is_create = matches!(f, "ledger" | "account");
     match reply {
         Reply::Ledger {

@@ -175,7 +175,7 @@ fn a_snapshot_with_any_file_changed_missing_or_added_is_refused_by_name() {
             read(&dir)
                 .unwrap_err()
                 .to_string()
-                .contains("bytes, but the manifest says")
+                .contains("bytes instead of")
         );
         fs::write(&path, &good).unwrap();
     }

@@ -14,7 +14,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use super::cache::Held;
-use super::core::{ApplierState, Core};
+use super::core::{ApplierState, Core, MARK_BYTES};
 use super::db::layout::{IdKey, KvCell, small_row_key};
 use super::db::meta::{AppliedRow, MembershipRow, Origin, Tallies};
 use super::db::{DbBatch, Table, meta, wait_for_disk};
@@ -24,8 +24,8 @@ use super::live::{Live, Overlay, Reach};
 use crate::machine::agenda::Upcoming;
 use crate::machine::id::{AccountNumber, LedgerNumber};
 use crate::machine::{
-    Account, AccountRef, Answer, Fault, KvMeta, Ledger, NewTransfer, OldAnswer, Outcome, Position,
-    Record, Reply, RowChange, SmallRow, Store, agenda,
+    Account, AccountRef, Answer, Fault, KvMeta, Ledger, NewTransfer, OldAnswer, Outcome, Past,
+    Position, Record, Reply, RowChange, SmallRow, Store, agenda,
 };
 use crate::mutants::{self, Mutant};
 use crate::storage::{Kind, LogEntry};
@@ -290,7 +290,13 @@ impl Core {
         self.counters.write_ns.since(encoded);
         self.counters.journal_bytes.add(journal_bytes);
         self.point("apply:written")?;
+        let before = writer.journal_bytes;
         writer.journal_bytes += journal_bytes;
+        if before / MARK_BYTES < writer.journal_bytes / MARK_BYTES {
+            let applied = self.applied.lock();
+            let mark = applied.log_id.map(|id| (id.index, applied.digest));
+            self.marks.lock().extend(mark);
+        }
         let overlay = {
             let mut live = self.write()?;
             let mut overlay = std::mem::take(&mut live.overlay);
@@ -389,6 +395,14 @@ impl<'a> Applier<'a> {
         }
     }
 
+    /// Returns the record at `at` if it is not in the tables yet.
+    fn recent(&self, at: Position) -> Option<&[u8]> {
+        match at.index == self.rows.index {
+            true => self.rows.record(at.record),
+            false => self.live.overlay.entries.get(&at.index)?.record(at.record),
+        }
+    }
+
     /// Returns the metadata of `key` and the hash of its row, as they are in the tables. Returns `None` if the tables do not
     /// contain the key.
     fn held(&mut self, key: &str) -> Result<Option<Held>, Fault> {
@@ -442,8 +456,8 @@ impl Store for Applier<'_> {
     }
 
     #[inline]
-    fn account(&self, number: AccountNumber) -> Option<Account> {
-        Some(self.live.account(number)?.account)
+    fn load_account(&self, number: AccountNumber) -> Result<Option<Account>, Fault> {
+        self.live.accounts.get(&self.core.db, number)
     }
 
     fn find_account(&mut self, id: &str) -> Result<Option<AccountNumber>, Fault> {
@@ -461,7 +475,12 @@ impl Store for Applier<'_> {
     }
 
     fn expect(&mut self, batch: &[NewTransfer<'_>]) -> Result<(), Fault> {
-        self.ahead.expect(self.core, self.live, batch)
+        self.ahead.expect(self.core, self.live, batch)?;
+        if self.live.accounts.is_complete() {
+            return Ok(());
+        }
+        let numbers = self.ahead.coming.iter().flat_map(|coming| coming.accounts);
+        self.live.accounts.fetch(&self.core.db, numbers)
     }
 
     #[inline]
@@ -480,17 +499,18 @@ impl Store for Applier<'_> {
     }
 
     fn record(&mut self, at: Position) -> Result<Vec<u8>, Fault> {
-        let rows = if at.index == self.rows.index {
-            Some(&self.rows)
-        } else {
-            self.live.overlay.entries.get(&at.index).map(Arc::as_ref)
+        let found = match self.recent(at) {
+            Some(record) => Some(record.to_vec()),
+            None => self.core.answer_record(at)?,
         };
-        match rows {
-            Some(rows) => rows
-                .record(at.record)
-                .map(<[u8]>::to_vec)
-                .ok_or_else(|| Fault::new(format!("record {at} does not exist"))),
-            None => self.core.journal_record(at),
+        let row = format_args!("of the answer at {at}");
+        self.core.db.intact(Table::History, row, found)
+    }
+
+    fn past(&mut self, at: Position) -> Result<Past, Fault> {
+        match self.recent(at) {
+            Some(record) => Past::decode(record, at),
+            None => self.core.past(at),
         }
     }
 
@@ -561,7 +581,7 @@ impl Store for Applier<'_> {
                 }
             }
         }
-        self.live.derive(record, at, Reach::APPLY)?;
+        self.live.derive(&self.core.db, record, at, Reach::APPLY)?;
         Ok(at)
     }
 
@@ -733,7 +753,10 @@ impl Ahead {
                 | live.filter.may_contain(coming.hash);
             seen ^= u64::from(known);
             for account in coming.accounts {
-                seen ^= live.account(account).map_or(0, |account| account.head);
+                seen ^= live
+                    .accounts
+                    .cached(account)
+                    .map_or(0, |account| account.head);
             }
         }
         std::hint::black_box(seen);

@@ -1,6 +1,6 @@
 //! An open database, together with the state that is kept in memory. Installing a snapshot replaces both.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
@@ -11,16 +11,20 @@ use parking_lot::Mutex;
 
 use super::cache::{BoundedCache, Held, VALUE_BYTES_MAX};
 use super::db::layout::{AccountFixed, IdKey, KvCell, account_id_key, journal_key, parse_position};
-use super::db::meta::Tallies;
-use super::db::{Db, Table};
+use super::db::meta::{Floor, Tallies};
+use super::db::{Db, Table, meta};
 use super::filter::{Filter, Sizes};
 use super::journal::{Chunk, EntryRows, chunk_of};
 use super::live::Live;
 use super::load::load;
+use super::periods::{Folders, Period};
 use super::seal::SealKeeper;
-use crate::machine::{Fault, Position, Record};
+use crate::machine::{Fault, Position};
 use crate::mutants::{self, Mutant};
 use crate::storage::{Applied, LogId, crash, nanos};
+
+/// Approximate size of the journal between two of [`Core::marks`], in bytes.
+pub const MARK_BYTES: u64 = 4 << 20;
 
 /// Settings of the state database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,15 +33,18 @@ pub struct StateOptions {
     pub seal_journal_bytes: u64,
     /// Size of RocksDB's block cache, which all tables share, in bytes.
     pub cache_bytes: u64,
+    /// Size of the cache for accounts, in bytes. An account takes 64.
+    pub accounts_bytes: u64,
 }
 
 impl Default for StateOptions {
-    /// Returns 512 MiB for both settings. With this much journal between two seals, replaying it after a crash takes about a
+    /// Returns 512 MiB for each setting. With this much journal between two seals, replaying it after a crash takes about a
     /// second.
     fn default() -> StateOptions {
         StateOptions {
             seal_journal_bytes: 512 << 20,
             cache_bytes: 512 << 20,
+            accounts_bytes: 512 << 20,
         }
     }
 }
@@ -71,6 +78,10 @@ pub struct Tuning {
     pub key_cache_bytes: usize,
     /// Size of RocksDB's block cache, in bytes.
     pub cache_bytes: u64,
+    /// Size of the cache for accounts, in bytes.
+    pub accounts_bytes: u64,
+    /// If a closed period has at least this many bytes of journal, its rows go to files, which RocksDB then ingests.
+    pub ingest_closed_min: u64,
 }
 
 impl Tuning {
@@ -94,6 +105,8 @@ impl Tuning {
             names_max: 1 << 20,
             key_cache_bytes: usize::try_from(key_cache_bytes).unwrap_or(usize::MAX),
             cache_bytes: options.cache_bytes - key_cache_bytes,
+            accounts_bytes: options.accounts_bytes,
+            ingest_closed_min: 16 << 20,
         }
     }
 }
@@ -111,9 +124,6 @@ pub enum Crash {
 /// Callback that a test has set. The callback receives the name of each crash point that the code passes, and can simulate a
 /// crash there.
 pub type Hook = Arc<dyn Fn(&'static str) -> Option<Crash> + Send + Sync>;
-
-/// Function that receives journal records: the position of each record, the log time of its entry, and its bytes.
-pub type EachRecord<'a> = dyn FnMut(Position, u64, &[u8]) -> Result<(), Fault> + 'a;
 
 /// State that is needed to apply entries. The lock [`Core::writer`] protects it.
 #[derive(Debug, Default)]
@@ -163,6 +173,16 @@ pub struct Core {
     pub retired: AtomicBool,
     /// Names of the table files that a scrub has already read row by row.
     pub scanned: Mutex<BTreeSet<String>>,
+    /// End of the closed part of the journal. It rises only after the rows and the file that replace this part can be read.
+    pub floor: Mutex<Floor>,
+    /// The periods with a file, the oldest first.
+    pub periods: Mutex<Vec<Period>>,
+    /// Held while a period is being closed. The value is the floor below which the journal was last deleted.
+    pub closing: Mutex<u64>,
+    /// Digests after some entries in the tables, by log index. Closing checks the journal against the nearest one.
+    pub marks: Mutex<BTreeMap<u64, [u8; 32]>>,
+    /// Places of the period files.
+    pub folders: Arc<Folders>,
     hook: Option<Hook>,
 }
 
@@ -188,7 +208,16 @@ pub struct Loaded {
 
 impl Core {
     /// Loads the state from `db`, the database in `path`.
-    pub fn load(db: Db, path: &Path, tuning: Tuning, hook: Option<Hook>) -> Result<Core, Fault> {
+    pub fn load(
+        db: Db,
+        path: &Path,
+        tuning: Tuning,
+        hook: Option<Hook>,
+        folders: Arc<Folders>,
+    ) -> Result<Core, Fault> {
+        let (floor, periods) = (meta::get(&db)?.unwrap_or_default(), Period::all(&db)?);
+        let adopted = folders.adopt(path, &periods);
+        adopted.map_err(|error| db.fault("move of period files", error.to_string()))?;
         let mut loaded = load(&db, &tuning)?;
         let seed = loaded.live.seed;
         loaded.live.keys = BoundedCache::new(seed, tuning.key_cache_bytes, Held::size);
@@ -215,6 +244,11 @@ impl Core {
             halted: AtomicBool::new(false),
             retired: AtomicBool::new(false),
             scanned: Mutex::default(),
+            floor: Mutex::new(floor),
+            periods: Mutex::new(periods),
+            closing: Mutex::default(),
+            marks: Mutex::default(),
+            folders,
             hook,
         })
     }
@@ -313,25 +347,29 @@ impl Core {
         let _ = thread.map(std::thread::JoinHandle::join);
     }
 
-    /// Reads the record at journal position `at` from [`Table::Journal`].
-    pub fn journal_record(&self, at: Position) -> Result<Vec<u8>, Fault> {
+    /// Returns the log index of the last closed entry, or 0.
+    pub fn floor(&self) -> u64 {
+        self.floor.lock().index
+    }
+
+    /// Reads the record at journal position `at` from [`Table::Journal`]. Returns `None` if its entry is closed.
+    pub fn journal_record(&self, at: Position) -> Result<Option<Vec<u8>>, Fault> {
         let mut record = Vec::new();
-        self.journal_records(&[at], &mut |_, _, bytes| {
+        let is_open = self.journal_records(&[at], &mut |_, _, bytes| {
             record.extend_from_slice(bytes);
             Ok(())
         })?;
-        Ok(record)
+        Ok(is_open.then_some(record))
     }
 
-    /// Reads the records at `positions`, which are all in the same chunk, from [`Table::Journal`]. Calls `each` for every record.
+    /// Reads the records at `positions`, which are all in the same chunk, from [`Table::Journal`]. Calls `each` with the position, the
+    /// log time and the bytes of every record. Returns false instead if their entry is closed.
     pub fn journal_records(
         &self,
         positions: &[Position],
-        each: &mut EachRecord<'_>,
-    ) -> Result<(), Fault> {
-        let Some(first) = positions.first() else {
-            return Ok(());
-        };
+        each: &mut impl FnMut(Position, u64, &[u8]) -> Result<(), Fault>,
+    ) -> Result<bool, Fault> {
+        let first = &positions[0];
         let missing = |at: &Position| {
             self.db
                 .damaged(Table::Journal, format_args!("no record {at}"))
@@ -341,12 +379,17 @@ impl Core {
             chunk_of(first.record).ok_or_else(|| missing(first))?,
         );
         let value = self.db.get(Table::Journal, &key)?;
+        // The floor is read last, because it rises before the rows below it are deleted.
+        if first.index <= self.floor() {
+            return Ok(false);
+        }
         let value = value.ok_or_else(|| missing(first))?;
         let chunk = Chunk::read(&self.db, &key, &value)?;
-        positions.iter().try_for_each(|at| {
+        for at in positions {
             let record = chunk.record(at.record).ok_or_else(|| missing(at))?;
-            each(*at, chunk.time_ns, record)
-        })
+            each(*at, chunk.time_ns, record)?;
+        }
+        Ok(true)
     }
 
     /// Looks up the transfer `id` in [`Table::Ids`] and returns its journal position. If `filter` shows that the table does not
@@ -368,23 +411,19 @@ impl Core {
     }
 
     /// Parses the journal position in `value`, the value of the row for transfer `id` in [`Table::Ids`]. If the row's key is a
-    /// hash of the id, also checks that the journal record at this position has the same id.
+    /// hash of the id, also checks that the journal record at this position has the same id, unless it is closed.
     pub fn sealed_position(&self, id: &str, key: &IdKey, value: &[u8]) -> Result<Position, Fault> {
         let damaged = |what: String| {
             self.db
                 .damaged(Table::Ids, format_args!("row of {id:?} {what}"))
         };
         let at = parse_position(value).ok_or_else(|| damaged("is not a position".to_owned()))?;
-        if key.is_digest() {
-            // Two long ids have the same key only if their BLAKE3 hashes are equal. In this practically impossible case, the node
-            // stops instead of confusing the two transfers.
-            let bytes = self.journal_record(at)?;
-            let found = Record::decode(&bytes).map_err(&damaged)?;
-            if found.transfer().is_none_or(|transfer| transfer.id != id) {
-                return Err(damaged(format!(
-                    "leads to record {at}, which has another id"
-                )));
-            }
+        // Two long ids have the same key only if their BLAKE3 hashes are equal. In this practically impossible case, the node stops
+        // instead of confusing the two transfers.
+        if key.is_digest() && !self.past(at)?.may_be(id) {
+            return Err(damaged(format!(
+                "leads to record {at}, which has another id"
+            )));
         }
         Ok(at)
     }
@@ -410,10 +449,16 @@ impl Core {
 
     /// Reads the immutable fields of account `number` from [`Table::Accounts`].
     pub fn account_fixed(&self, number: u64) -> Result<AccountFixed, Fault> {
-        let value = self.db.get(Table::Accounts, &number.to_be_bytes())?;
+        AccountFixed::read(&self.db, number)
+    }
+}
+
+impl AccountFixed {
+    /// Reads the immutable fields of account `number` from `db`.
+    pub fn read(db: &Db, number: u64) -> Result<AccountFixed, Fault> {
+        let value = db.get(Table::Accounts, &number.to_be_bytes())?;
         let fixed = value.and_then(|value| AccountFixed::decode(&value));
-        let row = format_args!("of account {number}");
-        self.db.intact(Table::Accounts, row, fixed)
+        db.intact(Table::Accounts, format_args!("of account {number}"), fixed)
     }
 }
 

@@ -232,8 +232,8 @@ impl Db {
     /// A file with the same name may exist after a crash. To ingest a file, RocksDB gives it a second name as a table file and
     /// removes the first name, but does not sync the directory. After a power cut, the first name may therefore still refer to a
     /// file that the table uses. This function removes the old name, so that it never writes to such a file.
-    pub fn sst(&self, table: Table) -> Result<Sst<'_>, Fault> {
-        let path = self.path.join(format!("{}.ingest", table.name()));
+    pub fn sst(&self, table: Table, name: &str) -> Result<Sst<'_>, Fault> {
+        let path = self.path.join(format!("{name}.ingest"));
         directory::found(fs::remove_file(&path))
             .map_err(|error| self.fault("removal of a file to ingest", error.to_string()))?;
         let writer = SstFileWriter::create(&self.sst_options);
@@ -314,6 +314,43 @@ impl Db {
         rocksdb::checkpoint::Checkpoint::new(&self.db)
             .and_then(|checkpoint| checkpoint.create_checkpoint(path))
             .map_err(|error| self.fault(format_args!("checkpoint to {}", path.display()), error))
+    }
+
+    /// Returns the approximate size of the rows with keys from `from` (inclusive) to `to` (exclusive), in bytes. Rows that are only
+    /// in the memtables do not count.
+    pub fn bytes_between(&self, table: Table, from: &[u8], to: &[u8]) -> u64 {
+        let range = [rocksdb::Range::new(from, to)];
+        let sizes = self.db.get_approximate_sizes_cf(self.handle(table), &range);
+        sizes.into_iter().sum()
+    }
+
+    /// Removes most files that contain only keys below `to`. This takes effect at once and durably, and rewrites nothing. Other rows
+    /// with such keys stay.
+    pub fn drop_files(&self, table: Table, to: &[u8]) -> Result<(), Fault> {
+        let dropped = self
+            .db
+            .delete_file_in_range_cf(self.handle(table), &[][..], to);
+        dropped.map_err(|error| self.fault("removal of files", error))
+    }
+
+    /// Rewrites the files that contain keys below `to`, so that deleted rows leave the disk.
+    pub fn compact(&self, table: Table, to: &[u8]) {
+        let handle = self.handle(table);
+        self.db.compact_range_cf(handle, None::<&[u8]>, Some(to));
+    }
+
+    /// Raises the alarm if RocksDB has found damage in the background. It would otherwise report this only at the next write, which
+    /// may come much later.
+    pub fn probe(&self) {
+        if self.background_errors().is_ok_and(|errors| errors > 0) {
+            // Any other error is reported by the next write that it hinders.
+            let _ = self.write(self.batch());
+        }
+    }
+
+    /// Returns the directory of the database.
+    pub fn path(&self) -> &Path {
+        &self.path
     }
 
     /// Waits until all flushes and compactions are done.
@@ -662,7 +699,7 @@ impl Db {
 /// A table of the database, which is a column family of RocksDB.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Table {
-    /// The journal: the records of every applied entry.
+    /// The journal: the records of the applied entries that are not closed yet.
     Journal,
     /// Metadata of the database, such as its format version, the last applied entry and the checksums of the tables.
     Meta,
@@ -676,7 +713,8 @@ pub enum Table {
     Balances,
     /// Journal position of each transfer, by transfer id. The rows of recent transfers are added later, in the background.
     Ids,
-    /// Journal positions of the transfers of each account, by account number and first position.
+    /// Journal positions of the transfers of each account, by account number and first position. What stays of the closed part
+    /// of the journal follows after them.
     History,
     /// Bloom filters over the transfer ids in [`Table::Ids`].
     Filter,

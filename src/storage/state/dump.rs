@@ -4,17 +4,17 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use super::closed::Found;
 use super::core::Core;
-use super::db::layout::{KvCell, account_id_key, parse_journal_key, parse_position};
+use super::db::layout::{KvCell, account_id_key, journal_key, parse_journal_key, parse_position};
 use super::db::{Range, Table};
 use super::handle::State;
 use super::journal::Chunk;
-use crate::machine;
 use crate::machine::{Fault, Position};
 
 impl State {
     /// Returns the whole state as text. Each part is read from the same place as in normal operation: balances from memory, and
-    /// keys, ids and records from the tables. Only tests may use this function, because it needs memory for the whole state.
+    /// keys, ids and records from the tables. Closed records are left out. Only tests may use this function, because it needs memory for the whole state.
     /// [`State::apply`] must not run at the same time.
     pub fn dump(&self) -> Result<String, Fault> {
         let core = self.core();
@@ -72,7 +72,8 @@ fn dump_ledger(core: &Core, out: &mut String) -> Result<(), Fault> {
             ),
         );
     }
-    for (number, account) in (1..).zip(live.accounts.iter().map(|state| state.account)) {
+    for number in 1..=live.account_count() {
+        let account = live.accounts.get(&core.db, number)?.expect("it is counted");
         let id = core.account_fixed(number)?.id;
         let found = core.db.get(Table::AccountIds, &account_id_key(&id))?;
         assert_eq!(
@@ -160,28 +161,33 @@ fn transfers(core: &Core) -> Result<BTreeMap<String, Position>, Fault> {
         .flat_map(|transfer_index| transfer_index.ids())
         .map(|(id, at)| (String::from_utf8_lossy(id).into_owned(), at))
         .collect();
+    // Reading a record takes the lock again, which would wait for a seal that waits for this reader.
+    drop(live);
     let mut rows = core.db.all(Table::Ids);
     while let Some((key, value)) = rows.next()? {
         let at =
             parse_position(value).ok_or_else(|| core.db.damaged(Table::Ids, key.escape_ascii()))?;
-        let record = core.journal_record(at)?;
-        let record = machine::Record::decode(&record)
-            .map_err(|what| core.db.damaged(Table::Journal, what))?;
-        let Some(transfer) = record.transfer() else {
-            return Err(core.db.damaged(Table::Ids, key.escape_ascii()));
-        };
+        let mut id = None;
+        core.records(&[at], &mut |_, _, found| match found {
+            Found::Whole(record) => {
+                id = record.transfer().map(|transfer| transfer.id.to_owned());
+                Ok(())
+            }
+            Found::Archived(_, period) => Err(period.archived().into()),
+        })?;
+        let id = core.db.intact(Table::Ids, key.escape_ascii(), id)?;
         // If a background write of transfers (a seal) was interrupted, a transfer may be in the table and in memory. Both places
         // must then contain the same position.
-        let before = transfers.insert(transfer.id.to_owned(), at);
+        let before = transfers.insert(id.clone(), at);
         assert!(
             before.is_none_or(|before| before == at),
-            "transfer {} is at two positions",
-            transfer.id
+            "transfer {id} is at two positions"
         );
-        let hash = live.seed.hash(transfer.id.as_bytes());
-        if live.find_recent(hash, transfer.id).is_none() {
+        let live = core.read()?;
+        let hash = live.seed.hash(id.as_bytes());
+        if live.find_recent(hash, &id).is_none() {
             assert_eq!(
-                core.find_sealed(&live.filter, hash, transfer.id)?,
+                core.find_sealed(&live.filter, hash, &id)?,
                 Some(at),
                 "a sealed transfer is found"
             );
@@ -191,7 +197,8 @@ fn transfers(core: &Core) -> Result<BTreeMap<String, Position>, Fault> {
 }
 
 fn dump_journal(core: &Core, out: &mut String) -> Result<(), Fault> {
-    let mut rows = core.db.all(Table::Journal);
+    let from = journal_key(core.floor() + 1, 0);
+    let mut rows = core.db.rows(Table::Journal, Range::whole(&from), None);
     while let Some((key, value)) = rows.next()? {
         let chunk =
             Chunk::parse(key, value).map_err(|what| core.db.damaged(Table::Journal, what))?;

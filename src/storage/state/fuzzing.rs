@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::closed::{Short, ShortRow, sealed};
 use super::db::dirs::strange;
 use super::db::layout::{
     AccountFixed, KvCell, LedgerFixed, answer_order_key, answer_row, journal_key, old_answer_row,
@@ -15,7 +16,8 @@ use super::db::meta::{
 use super::filter::FilterSegment;
 use super::journal::Chunk;
 use super::journal_reader::JournalReader;
-use crate::machine::{Position, digest};
+use super::periods::{Block, Stored};
+use crate::machine::{Past, Position, digest};
 
 /// Reads the `MANIFEST` of RocksDB.
 pub(in crate::storage) fn database_manifest(bytes: &[u8]) {
@@ -24,10 +26,21 @@ pub(in crate::storage) fn database_manifest(bytes: &[u8]) {
     }
 }
 
+/// Reads a block of a period file, and a short row with the right checksum.
+pub(in crate::storage) fn period(bytes: &[u8]) {
+    for (_, _, stored) in Block::read::<Stored<'_>>(bytes).unwrap_or_default() {
+        stored.record().as_ref().map(Short::of);
+    }
+    let row = ShortRow::decode(b"key", &sealed(b"key", &[bytes]));
+    for (_, _, short) in row.into_iter().flat_map(|row| row.items) {
+        short.past().as_ref().map(Past::record);
+    }
+}
+
 /// Reads the rows of a journal. Each row begins with the increase of the log index, the number of the chunk, and the length of the
 /// value without its checksum.
 pub(in crate::storage) fn journal(bytes: &[u8]) {
-    let (mut reader, mut index, mut rest) = (JournalReader::default(), 0, bytes);
+    let (mut reader, mut index, mut rest) = (JournalReader::after(0, digest::GENESIS), 0, bytes);
     while let Some(([rise, number, length], after)) = rest.split_first_chunk() {
         let (value, after) = after.split_at(after.len().min((*length).into()));
         rest = after;

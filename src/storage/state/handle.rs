@@ -1,5 +1,6 @@
 //! Handle to an open state database.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -12,6 +13,7 @@ use super::db::layout::ANSWERS_END;
 use super::db::table_checksum::Seed;
 use super::db::{Access, Db, SCAN_CACHE_BYTES, Table, dirs, meta, table_checksum};
 use super::load::Stamps;
+use super::periods::{Folders, Period, PeriodFiles};
 use super::read::View;
 use crate::machine::{Fault, entry};
 use crate::mutants::{self, Mutant};
@@ -69,11 +71,12 @@ impl State {
         tuning: Tuning,
         hook: Option<Hook>,
     ) -> Result<State, Unusable> {
+        let folders = Arc::new(Folders::beside(dir, Vec::new()));
         let core = match dirs::find(dir)? {
-            Some(path) => Core::open(&path, tuning, hook)?,
+            Some(path) => Core::open(&path, tuning, hook, folders)?,
             None => {
                 let path = dirs::first(dir);
-                let core = Core::create(&path, tuning, hook)?;
+                let core = Core::create(&path, tuning, hook, folders)?;
                 dirs::finish(dir, &path).map_err(|error| dirs::failed(dir, &error))?;
                 core
             }
@@ -130,6 +133,11 @@ impl State {
         let core = self.core();
         core.write_held()?;
         core.flush()
+    }
+
+    /// Makes the node look for period files in these folders, too.
+    pub fn look_in(&self, folders: Vec<PathBuf>) {
+        *self.core().folders.others.lock() = folders;
     }
 
     /// Returns the level of the cluster as of the last applied entry: see [`entry::LEVEL`].
@@ -230,13 +238,23 @@ impl Drop for Root {
 
 impl Core {
     /// Opens the database in `path`.
-    fn open(path: &Path, tuning: Tuning, hook: Option<Hook>) -> Result<Core, Fault> {
+    fn open(
+        path: &Path,
+        tuning: Tuning,
+        hook: Option<Hook>,
+        folders: Arc<Folders>,
+    ) -> Result<Core, Fault> {
         let db = Db::open(path, Access::Existing, tuning.cache_bytes)?;
-        Core::load(db, path, tuning, hook)
+        Core::load(db, path, tuning, hook, folders)
     }
 
     /// Creates an empty database in `path`.
-    fn create(path: &Path, tuning: Tuning, hook: Option<Hook>) -> Result<Core, Fault> {
+    fn create(
+        path: &Path,
+        tuning: Tuning,
+        hook: Option<Hook>,
+        folders: Arc<Folders>,
+    ) -> Result<Core, Fault> {
         let db = Db::open(path, Access::Create, tuning.cache_bytes)?;
         let origin = meta::Origin {
             format: meta::format(entry::RULES),
@@ -246,7 +264,7 @@ impl Core {
         meta::put(&mut batch, &origin);
         db.write(batch)?;
         db.flush()?;
-        Core::load(db, path, tuning, hook)
+        Core::load(db, path, tuning, hook, folders)
     }
 }
 
@@ -266,12 +284,21 @@ impl State {
     /// Writes a checkpoint to the directory `dir`, which must not exist yet and must be on the same file system as the state. The
     /// table files of the checkpoint are hard links. The checkpoint is therefore written quickly, and takes little space until
     /// the state has changed a lot. The node can apply entries at the same time. Opening the checkpoint is like opening the state
-    /// after a crash. Returns the last log entry in the checkpoint. This call blocks the thread.
+    /// after a crash. The period files of the data directory are linked, too. Returns the last log entry in the checkpoint. This call
+    /// blocks the thread.
     ///
     /// # Errors
     /// If the checkpoint cannot be written or opened. If its files are damaged, the state is damaged too, because both share the
     /// same table files.
     pub fn checkpoint(&self, dir: &Path) -> Result<Applied, Fault> {
+        self.checkpoint_with(dir, PeriodFiles::Local)
+    }
+
+    /// Writes a checkpoint as [`State::checkpoint`] does, with the period files that `files` selects.
+    ///
+    /// # Errors
+    /// The same as for [`State::checkpoint`].
+    pub fn checkpoint_with(&self, dir: &Path, files: PeriodFiles) -> Result<Applied, Fault> {
         let core = self.core();
         core.check()?;
         core.write_held()?;
@@ -279,15 +306,28 @@ impl State {
         core.point("checkpoint:flushed")?;
         core.db.checkpoint(dir)?;
         core.point("checkpoint:linked")?;
-        State::inspect_checkpoint(dir).map_err(|fault| match fault.is_damage {
+        let inspected =
+            Db::read_only(dir).and_then(|db| Ok((Stamps::read(&db)?.applied(), Period::all(&db)?)));
+        let (applied, periods) = inspected.map_err(|fault| match fault.is_damage {
             true => core.db.damaged_file(fault.what),
             false => fault,
-        })
+        })?;
+        let linked = core.folders.link(dir, &periods, files);
+        linked.map_err(|error| core.db.fault("links to period files", error.to_string()))?;
+        Ok(applied)
     }
 
     /// Returns the last log entry that the checkpoint in `dir` includes, with the membership, log time and digest as of that entry.
     pub fn inspect_checkpoint(dir: &Path) -> Result<Applied, Fault> {
         Ok(Stamps::read(&Db::read_only(dir)?)?.applied())
+    }
+
+    /// Returns the hashes that the checkpoint in `dir` has recorded for period files, by the names that the files have there.
+    pub(crate) fn period_hashes(dir: &Path) -> Result<BTreeMap<String, [u8; 32]>, Fault> {
+        let periods = Period::all(&Db::read_only(dir)?)?.into_iter();
+        Ok(periods
+            .map(|period| (period.file_name(), period.hash))
+            .collect())
     }
 
     /// Checks that the tables of the checkpoint in `dir` hold exactly the rows that were written, by comparing the rows with the
@@ -337,7 +377,12 @@ impl State {
         old.point("install:copied")?;
         // The new database is opened before it becomes the current one, so a database that cannot be opened never replaces the
         // old state.
-        let new = Arc::new(Core::open(&next, self.root.tuning, old.hook())?);
+        let new = Arc::new(Core::open(
+            &next,
+            self.root.tuning,
+            old.hook(),
+            old.folders.clone(),
+        )?);
         old.point("install:opened")?;
         dirs::set_current(&self.root.dir, &next).map_err(failed)?;
         old.point("install:current")?;

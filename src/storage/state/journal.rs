@@ -234,7 +234,7 @@ fn take_record<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
 
 /// Checks a sequence of journal chunks: detects missing chunks and chunks in the wrong order, and computes the digest after the
 /// last entry.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Trail {
     /// Digest of the state after the last complete entry.
     pub digest: [u8; 32],

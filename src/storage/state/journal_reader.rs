@@ -1,17 +1,20 @@
-//! Reads the journal from its first entry to its last. The rows come from the database of a stopped node, or from a running node.
+//! Reads the journal from its floor to its last entry. The rows come from the database of a stopped node, or from a running node.
 
 use std::path::Path;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::db::layout::{as_index, journal_key, parse_journal_key};
-use super::db::meta::AnswersRow;
+use super::closed::{ShortRows, after};
+use super::db::layout::{
+    AccountFixed, FIRST, LedgerFixed, as_index, journal_key, parse_journal_key,
+};
+use super::db::meta::{AnswersRow, Floor};
 use super::db::{Db, Range, Table, meta};
 use super::handle::State;
 use super::journal::{Chunk, Trail};
 use super::load::Stamps;
-use crate::machine::{Fault, Record, digest, text};
+use crate::machine::{Fault, Record, text};
 use crate::storage::{Applied, OpenError};
 
 /// The journal records of one log entry.
@@ -34,23 +37,21 @@ impl Journaled {
 }
 
 /// Reader that combines the rows of a journal into entries, and computes the digest of the state after each entry.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct JournalReader {
     trail: Trail,
     entry: Journaled,
 }
 
-impl Default for JournalReader {
-    /// Creates a reader for the journal from its first row onward.
-    fn default() -> JournalReader {
+impl JournalReader {
+    /// Creates a reader for the rows after an entry with this log time and digest.
+    pub fn after(time_ns: u64, digest: [u8; 32]) -> JournalReader {
         JournalReader {
-            trail: Trail::after(0, digest::GENESIS),
+            trail: Trail::after(time_ns, digest),
             entry: Journaled::default(),
         }
     }
-}
 
-impl JournalReader {
     /// Processes the next row. If the row completes an entry, calls `each` with that entry. The error describes the damage, or
     /// comes from `each`.
     pub fn row(
@@ -96,6 +97,7 @@ pub type JournalRow = (Bytes, Bytes);
 pub struct Journal {
     db: Db,
     applied: Applied,
+    floor: Floor,
 }
 
 impl Journal {
@@ -108,8 +110,19 @@ impl Journal {
     }
 
     fn of(db: Db) -> Result<Journal, Fault> {
-        let applied = Stamps::read(&db)?.applied();
-        Ok(Journal { db, applied })
+        let stamps = Stamps::read(&db)?;
+        let (applied, floor) = (stamps.applied(), stamps.floor);
+        Ok(Journal { db, applied, floor })
+    }
+
+    /// Returns the end of the closed part.
+    pub fn floor(&self) -> Floor {
+        self.floor
+    }
+
+    /// Returns the immutable fields of an account.
+    pub fn account(&self, number: u64) -> Result<AccountFixed, Fault> {
+        AccountFixed::read(&self.db, number)
     }
 
     /// Returns the last entry that the state includes, with the membership, log time and digest as of that entry.
@@ -117,7 +130,7 @@ impl Journal {
         &self.applied
     }
 
-    /// Calls `each` with every entry of the journal, in order. This call blocks the thread.
+    /// Calls `each` with every entry after the floor, in order. This call blocks the thread.
     ///
     /// # Errors
     /// If the journal cannot be read, if its digest differs from the one that the node stored, or if `each` fails.
@@ -125,8 +138,12 @@ impl Journal {
         &self,
         mut each: impl FnMut(&Journaled) -> Result<(), String>,
     ) -> Result<(), OpenError> {
-        let mut follower = JournalReader::default();
-        let mut rows = self.db.all(Table::Journal);
+        let Floor {
+            index, progress, ..
+        } = self.floor;
+        let mut follower = JournalReader::after(progress.time_ns, progress.digest);
+        let from = journal_key(index + 1, 0);
+        let mut rows = self.db.rows(Table::Journal, Range::whole(&from), None);
         let damaged = |what: String| OpenError(format!("the journal: {what}"));
         while let Some((key, value)) = rows.next()? {
             follower.row(key, value, &mut each).map_err(damaged)?;
@@ -137,9 +154,9 @@ impl Journal {
 }
 
 impl State {
-    /// Returns the journal rows of the log entries from `from` to `to` (inclusive), and the log index of the last entry that the
-    /// result covers. Leaves out entries that are not applied yet. Once the rows have reached `bytes_max` bytes, the result ends
-    /// with the current entry, so the rows of an entry are never split. This call blocks the thread.
+    /// Returns the journal rows of the log entries from `from` to `to` (inclusive), the log index of the last entry that the
+    /// result covers, and the floor. Leaves out entries that are closed or not applied yet. Once the rows have reached `bytes_max` bytes,
+    /// the result ends with the current entry, so the rows of an entry are never split. This call blocks the thread.
     ///
     /// # Errors
     /// If the database cannot be read.
@@ -148,29 +165,40 @@ impl State {
         from: u64,
         to: u64,
         bytes_max: usize,
-    ) -> Result<(Vec<JournalRow>, u64), Fault> {
+    ) -> Result<(Vec<JournalRow>, u64, Floor), Fault> {
         let core = self.core();
+        let floor = *core.floor.lock();
+        let from = from.max(floor.index + 1);
         let applied = core.applied.lock().log_id.map_or(0, |id| id.index);
         let to = to.min(applied);
         if from > to {
-            return Ok((Vec::new(), to));
+            return Ok((Vec::new(), to, floor));
         }
         core.wait_written(to)?;
         let (begin, end) = (journal_key(from, 0), journal_key(to + 1, 0));
         let mut found = core
             .db
             .rows(Table::Journal, Range::whole(&begin).to(&end), None);
+        // A cursor keeps the rows that existed when it was created.
+        if core.floor() != floor.index {
+            return self.journal(from, to, bytes_max);
+        }
         let (mut rows, mut bytes, mut last) = (Vec::new(), 0, None);
         while let Some((key, value)) = found.next()? {
             let index = journal_index(key);
             if last.is_some_and(|last| last < index) && bytes >= bytes_max {
-                return Ok((rows, index - 1));
+                return Ok((rows, index - 1, floor));
             }
             last = Some(index);
             bytes += key.len() + value.len();
             rows.push((Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
         }
-        Ok((rows, to))
+        Ok((rows, to, floor))
+    }
+
+    /// Returns the id of an account.
+    pub(in crate::storage) fn account_id(&self, number: u64) -> Result<String, Fault> {
+        Ok(self.core().fixed(number)?.id)
     }
 }
 
@@ -262,14 +290,15 @@ impl Summary {
 }
 
 impl State {
-    /// Computes the summary of the checkpoint in `dir` by reading its journal from beginning to end. This function needs little
-    /// memory: mainly four bytes for each account. This call blocks the thread.
+    /// Computes the summary of the checkpoint in `dir` by reading its short rows and its journal from beginning to end. This function
+    /// needs little memory: mainly four bytes for each account. This call blocks the thread.
     ///
     /// # Errors
     /// If the checkpoint cannot be read, or if the digest of its journal differs from the stored one.
     pub fn summarize(dir: &Path) -> Result<Summary, Fault> {
         let journal = Journal::of(Db::read_only(dir)?)?;
         let mut counting = Counting::default();
+        counting.closed(&journal)?;
         let counted = journal.follow(|entry| counting.entry(entry));
         counted.map_err(|error| Fault::damage(error.0))?;
         let mut summary = counting.summary;
@@ -292,6 +321,49 @@ struct Counting {
 }
 
 impl Counting {
+    /// Counts the closed part of the journal, without reading a period file.
+    fn closed(&mut self, journal: &Journal) -> Result<(), Fault> {
+        let (
+            db,
+            Floor {
+                index, progress, ..
+            },
+        ) = (&journal.db, journal.floor);
+        let mut rows = db.all(Table::Ledgers);
+        for number in 1..=progress.ledgers {
+            let fixed = rows.next()?.and_then(|(_, row)| LedgerFixed::decode(row));
+            let fixed = db.intact(Table::Ledgers, number, fixed)?;
+            let ledger = LedgerSummary::new(&fixed.id, &fixed.asset, fixed.scale);
+            self.summary.ledgers.push(ledger);
+        }
+        let mut rows = db.all(Table::Accounts);
+        for number in 1..=progress.accounts {
+            let fixed = rows.next()?.and_then(|(_, row)| AccountFixed::decode(row));
+            db.intact(
+                Table::Accounts,
+                number,
+                fixed.and_then(|fixed| self.account(fixed.ledger)),
+            )?;
+        }
+        let mut rows = ShortRows::new(db, [FIRST, after(index)], |from| Range::whole(from));
+        while let Some(row) = rows.next()? {
+            for (at, _, short) in row.items {
+                let counted = short
+                    .past()
+                    .map_or(Some(()), |past| self.record(&past.record()));
+                db.intact(Table::History, at, counted)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn account(&mut self, ledger: u32) -> Option<()> {
+        self.ledger(ledger)?.accounts += 1;
+        self.ledger_of.push(ledger);
+        self.summary.accounts += 1;
+        Some(())
+    }
+
     fn entry(&mut self, entry: &Journaled) -> Result<(), String> {
         for record in entry.records()? {
             self.record(&record).ok_or_else(|| {
@@ -307,11 +379,7 @@ impl Counting {
                 let ledger = LedgerSummary::new(new.id, new.asset, new.scale);
                 self.summary.ledgers.push(ledger);
             }
-            Record::AccountCreated(new) => {
-                self.ledger(new.ledger)?.accounts += 1;
-                self.ledger_of.push(new.ledger);
-                self.summary.accounts += 1;
-            }
+            Record::AccountCreated(new) => self.account(new.ledger)?,
             _ => {
                 let Some(transfer) = record.transfer() else {
                     return Some(());

@@ -8,19 +8,20 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::accounts::{ACCOUNTS_MAX, AccountState, Accounts, slot};
 use super::cache::{BoundedCache, Held};
 use super::core::Core;
 use super::db::layout::{
-    ANSWERS_END, AccountFixed, FIRST, KvCell, LedgerFixed, PAGE_ACCOUNTS, account_id_key,
-    answer_key, answer_order_key, answer_row, as_index, ledger_account_key, old_answer_row,
-    parse_answer, parse_old_answer, parse_small_row_key, small_row_key,
+    ANSWERS_END, AccountFixed, FIRST, KvCell, LedgerFixed, account_id_key, answer_key,
+    answer_order_key, answer_row, as_index, ledger_account_key, old_answer_row, parse_answer,
+    parse_old_answer, parse_small_row_key, small_row_key,
 };
 use super::db::meta::{AnswersRow, Progress, Searchable, Tallies};
 use super::db::table_checksum::{Seed, TableChecksum};
-use super::db::{DbBatch, Range, Table, table_checksum};
+use super::db::{Db, DbBatch, Range, Table, table_checksum};
 use super::filter::Filter;
 use super::journal::EntryRows;
-use super::transfer_index::{Posting, TransferIndex};
+use super::transfer_index::TransferIndex;
 use crate::machine::agenda::Upcoming;
 use crate::machine::id::{AccountNumber, LedgerNumber};
 use crate::machine::store::Side;
@@ -29,21 +30,6 @@ use crate::machine::{
     Ledger, ModIndex, OldAnswer, Position, Record, RowChange, SmallRow, TransferRecord, metadata,
     store,
 };
-
-/// Maximum number of accounts. The limit exists because the transfer index stores account numbers in 32 bits. The limit is not
-/// reached in practice, because this many accounts take 256 GiB of memory.
-const ACCOUNTS_MAX: u64 = u32::MAX as u64;
-
-/// An account in memory. It takes exactly one cache line.
-#[derive(Clone, Copy, Debug)]
-pub struct AccountState {
-    /// The account in the form that the state machine uses.
-    pub account: Account,
-    /// Number of the account's newest posting in the transfer index, or 0 if there is none. A posting is one debit or credit.
-    pub head: Posting,
-}
-
-const _: () = assert!(size_of::<AccountState>() == 64);
 
 /// A ledger in memory.
 #[derive(Clone, Debug)]
@@ -129,8 +115,7 @@ pub struct Live {
     /// Ledgers. The ledger with number `n` is at index `n - 1`.
     pub ledgers: Vec<LedgerState>,
     pub ledger_numbers: BTreeMap<String, u32>,
-    /// Accounts. The account with number `n` is at index `n - 1`.
-    pub accounts: Vec<AccountState>,
+    pub accounts: Accounts,
     /// Index of the transfers since the last seal began. A seal writes recent transfers to the tables in the background.
     pub transfer_index: TransferIndex,
     /// Index of the transfers that a running seal is writing to the tables.
@@ -141,8 +126,8 @@ pub struct Live {
     pub sealed: u64,
     /// Filter over the ids of the transfers that are in the tables.
     pub filter: Filter,
-    /// Pages of balances that have changed since the last seal began, as one bit for each page.
-    pub dirty: Vec<u64>,
+    /// Log index of the last entry whose balances are all in the tables. A start replays the journal from there.
+    pub balanced: u64,
     /// Summary of the stored answers to commands with idempotency keys.
     pub answers: Answers,
     pub overlay: Overlay,
@@ -159,19 +144,19 @@ pub struct Live {
 }
 
 impl Live {
-    /// Creates the state of an empty database.
-    pub fn new(seed: Seed) -> Live {
+    /// Creates the state of an empty database, with a cache of `accounts_bytes` bytes for accounts.
+    pub fn new(seed: Seed, accounts_bytes: u64) -> Live {
         Live {
             index: 0,
             ledgers: Vec::new(),
             ledger_numbers: BTreeMap::new(),
-            accounts: Vec::new(),
+            accounts: Accounts::new(accounts_bytes),
             transfer_index: TransferIndex::new(1, 0),
             frozen: None,
             searchable: None,
             sealed: 0,
             filter: Filter::default(),
-            dirty: Vec::new(),
+            balanced: 0,
             answers: Answers::default(),
             overlay: Overlay::default(),
             upcoming: Upcoming::unread(),
@@ -183,8 +168,20 @@ impl Live {
     }
 
     /// Applies all changes that follow from `record`, which is at journal position `at`. The creation times of new accounts and
-    /// ledgers are set later, by [`Live::end_entry`].
-    pub fn derive(&mut self, record: &Record<'_>, at: Position, reach: Reach) -> Result<(), Fault> {
+    /// ledgers are set later, by [`Live::end_entry`]. Accounts that are not in memory come from `db`.
+    pub fn derive(
+        &mut self,
+        db: &Db,
+        record: &Record<'_>,
+        at: Position,
+        reach: Reach,
+    ) -> Result<(), Fault> {
+        if !self.accounts.is_complete()
+            && let Some(sides) = record.sides()
+        {
+            let numbers = sides.iter().map(|side| side.account);
+            self.accounts.fetch(db, numbers)?;
+        }
         match record {
             Record::Transfer(transfer) => {
                 self.derive_transfer(transfer, store::sides(transfer), at, reach);
@@ -254,10 +251,8 @@ impl Live {
 
     /// Sets or removes the mark of an account if the small row `key` stands for one.
     pub fn mark(&mut self, key: &[u8], is_set: bool) {
-        if let Some((account, mark)) = store::parse_mark(key)
-            && let Some(state) = self.accounts.get_mut(slot(account))
-        {
-            state.account.set_mark(mark, is_set);
+        if let Some((account, mark)) = store::parse_mark(key) {
+            self.accounts.set_mark(account, mark, is_set);
         }
     }
 
@@ -293,13 +288,12 @@ impl Live {
             balance: Balance::default(),
             marks: 0,
         };
-        self.accounts.push(AccountState { account, head: 0 });
+        self.accounts.push_new(account);
         assert_eq!(
-            self.accounts.len() as u64,
+            self.accounts.count(),
             number,
             "account numbers have no gaps"
         );
-        self.mark_dirty(slot(number));
         if reach.rows {
             self.overlay.bytes += 2 * row.id.len() + size_of::<AccountFixed>();
             let before = self.overlay.accounts.insert(row.id.clone(), number);
@@ -317,7 +311,10 @@ impl Live {
         at: Position,
         reach: Reach,
     ) {
-        for side in sides.iter().flatten() {
+        let next = 2 * self.transfer_index.next_slot();
+        // The newest posting of each account before this transfer.
+        let mut heads = [0; 2];
+        for ((side, head), posting) in sides.iter().flatten().zip(&mut heads).zip(next..) {
             let (account, ledger) = held(&mut self.accounts, &mut self.ledgers, side.account);
             if reach.exact {
                 store::post(side, &mut account.account.balance, ledger);
@@ -326,18 +323,22 @@ impl Live {
                 let side = Side { before, ..*side };
                 store::post(&side, &mut account.account.balance, ledger);
             }
-            self.mark_dirty(slot(side.account));
+            if reach.transfer_index {
+                *head = std::mem::replace(&mut account.head, posting);
+            }
         }
         if reach.transfer_index {
-            let next = 2 * self.transfer_index.next_slot();
             let floor = self
                 .frozen
                 .as_deref()
                 .unwrap_or(&self.transfer_index)
                 .floor();
             let posted = sides.map(|[debit, credit]| {
-                [(debit.account, next), (credit.account, next + 1)].map(|(account, posting)| {
-                    let head = std::mem::replace(&mut self.accounts[slot(account)].head, posting);
+                let postings = [
+                    (debit.account, heads[0], next),
+                    (credit.account, heads[1], next + 1),
+                ];
+                postings.map(|(account, head, posting)| {
                     let back = if head < floor { 0 } else { posting - head };
                     let back = u32::try_from(back)
                         .expect("recents are sealed long before 4 billion postings");
@@ -435,13 +436,7 @@ impl Live {
 
     /// Returns the number of accounts created so far.
     pub fn account_count(&self) -> AccountNumber {
-        self.accounts.len() as AccountNumber
-    }
-
-    /// Returns an account by number.
-    #[inline]
-    pub fn account(&self, number: u64) -> Option<&AccountState> {
-        self.accounts.get(as_index(number).checked_sub(1)?)
+        self.accounts.count()
     }
 
     /// Returns a ledger by number.
@@ -457,31 +452,16 @@ impl Live {
         let frozen = || self.frozen.as_ref()?.find(hash, id);
         self.transfer_index.find(hash, id).or_else(frozen)
     }
-
-    #[inline]
-    fn mark_dirty(&mut self, account: usize) {
-        let page = account / PAGE_ACCOUNTS;
-        if page / 64 >= self.dirty.len() {
-            self.dirty.resize(page / 64 + 1, 0);
-        }
-        self.dirty[page / 64] |= 1 << (page % 64);
-    }
-}
-
-/// Converts the number of an account or a ledger to its index in memory. Numbers begin at 1, and indexes at 0.
-#[inline]
-pub fn slot(number: u64) -> usize {
-    as_index(number - 1)
 }
 
 /// Returns an account and its ledger. Both exist, because the account number comes from a journal record.
 #[inline]
 fn held<'a>(
-    accounts: &'a mut [AccountState],
+    accounts: &'a mut Accounts,
     ledgers: &'a mut [LedgerState],
     number: u64,
 ) -> (&'a mut AccountState, &'a mut Ledger) {
-    let account = &mut accounts[slot(number)];
+    let account = accounts.change(number);
     let ledger = &mut ledgers[slot(account.account.ledger.into())].ledger;
     (account, ledger)
 }

@@ -3,16 +3,17 @@
 
 use super::core::{ApplierState, Loaded, Tuning};
 use super::db::layout::{
-    KvCell, LedgerFixed, as_index, journal_key, parse_page, parse_small_row_key, small_row_key,
+    KvCell, LedgerFixed, as_index, journal_key, page_key, parse_page, parse_small_row_key,
+    small_row_key,
 };
 use super::db::meta::{
-    AnswersRow, AppliedRow, BalancesTally, Cut, IdsTally, MembershipRow, Origin, Sealed, Sealing,
-    Searchable,
+    AnswersRow, AppliedRow, BalancesTally, Cut, Floor, IdsTally, MembershipRow, Origin, Sealed,
+    Sealing, Searchable,
 };
 use super::db::{Db, Range, Table, meta, table_checksum};
 use super::filter::load_filter;
 use super::journal::{Chunk, Trail};
-use super::live::{AccountState, LedgerState, Live, Reach};
+use super::live::{LedgerState, Live, Reach};
 use super::seal::{BalancePages, SealKeeper, freeze};
 use crate::machine::store::mark_range;
 use crate::machine::{ACCESS_KEY, Fault, ModIndex, Record};
@@ -30,6 +31,7 @@ pub struct Stamps {
     pub searchable: Option<Searchable>,
     pub sealed: Sealed,
     pub sealing: Option<Sealing>,
+    pub floor: Floor,
 }
 
 impl Stamps {
@@ -47,6 +49,7 @@ impl Stamps {
             searchable: meta::get(db)?,
             sealed: meta::get(db)?.unwrap_or_default(),
             sealing: meta::get(db)?,
+            floor: meta::get(db)?.unwrap_or_default(),
         })
     }
 
@@ -64,7 +67,8 @@ impl Stamps {
 /// Loads the state from `db` into memory. First reads the stored balances, then replays the later entries of the journal.
 pub fn load(db: &Db, tuning: &Tuning) -> Result<Loaded, Fault> {
     let stamps = Stamps::read(db)?;
-    let mut live = Live::new(stamps.origin.seed);
+    let mut live = Live::new(stamps.origin.seed, tuning.accounts_bytes);
+    live.balanced = stamps.sealed.balances.index;
     live.answers.row = stamps.answers;
     live.searchable = stamps.searchable;
     load_ledgers(db, &stamps.sealed.balances, &mut live)?;
@@ -132,29 +136,30 @@ fn load_ledgers(db: &Db, cut: &Cut, live: &mut Live) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Loads the accounts that existed at `cut`, a point in the log. Computes the totals of the ledgers by adding up the balances of
+/// Loads the accounts that existed at `cut`, a point in the log, as far as they fit into the cache. Computes the totals of the ledgers by adding up the balances of
 /// their accounts. Returns the hashes of all stored pages and the checksum of the table. The hashes and the checksum also cover
 /// accounts that were created after `cut`.
 fn load_balances(db: &Db, cut: &Cut, live: &mut Live) -> Result<BalancePages, Fault> {
     let mut rows = db.all(Table::Balances);
-    let count =
-        usize::try_from(cut.progress.accounts).map_err(|error| db.damaged(Table::Meta, error))?;
-    live.accounts.reserve(count);
+    let count = cut.progress.accounts;
     let mut pages = BalancePages::default();
     for page in 0.. {
         let damaged = |what| db.damaged(Table::Balances, format_args!("page {page} {what}"));
         let row = rows.next()?;
-        if row.is_none() && live.accounts.len() == count {
+        if row.is_none() && live.accounts.count() == count {
             break;
         }
-        let row = row.filter(|(key, _)| *key == (page as u64).to_be_bytes());
+        let row = row.filter(|(key, _)| *key == page_key(page));
         let accounts = row
             .and_then(|(key, value)| {
                 pages.set(page, live.seed.row(key, value));
                 parse_page(value)
             })
             .ok_or_else(|| damaged("is missing or invalid"))?;
-        for row in accounts.iter().take(count - live.accounts.len()) {
+        for row in accounts
+            .iter()
+            .take(as_index(count - live.accounts.count()))
+        {
             // A page may also contain accounts that were created after `cut`. These accounts are skipped here. They are created
             // when the journal is replayed.
             let number = as_index(row.ledger).checked_sub(1);
@@ -169,10 +174,7 @@ fn load_balances(db: &Db, cut: &Cut, live: &mut Live) -> Result<BalancePages, Fa
             };
             ledger.debits = total(ledger.debits, row.balance.debits)?;
             ledger.credits = total(ledger.credits, row.balance.credits)?;
-            live.accounts.push(AccountState {
-                account: *row,
-                head: 0,
-            });
+            live.accounts.push_stored(*row);
         }
     }
     Ok(pages)
@@ -211,7 +213,7 @@ fn roll_forward(db: &Db, stamps: &Stamps, loaded: &mut Loaded) -> Result<(), Fau
         };
         for (at, bytes) in chunk.records() {
             let record = Record::decode(bytes).map_err(damaged)?;
-            loaded.live.derive(&record, at, reach)?;
+            loaded.live.derive(db, &record, at, reach)?;
         }
         let bytes = (key.len() + value.len()) as u64;
         loaded.rolled_bytes += bytes;

@@ -4,8 +4,9 @@
 //! same batch as these records, which can contain the results of several entries. Balances and recent transfers are kept in memory. From time to time, a background task called a *seal*
 //! writes them to further tables. These tables contain transfer ids, histories of accounts and metadata, pages of balances, and filters over the
 //! transfer ids. The seal also records the last log entry that these tables include. When a database is opened, the changes after
-//! that entry are derived from the journal, by the same code that applies entries. The tables can therefore always be rebuilt
-//! from the journal. The command `quorate verify` does this, and compares the result with the stored tables.
+//! that entry are derived from the journal, by the same code that applies entries. The journal is only a window: its
+//! old part is *closed*, which moves the ledger records to period files. The command `quorate verify` derives the tables from these
+//! files and the journal, and compares the result with the stored tables.
 //!
 //! [`State::apply`] runs the state machine on the data in memory, and writes the results to the tables in batches. [`View`] reads
 //! the state: it looks for recent data in memory first, and then for older data in the tables.
@@ -13,14 +14,18 @@
 //! | files | content |
 //! |---|---|
 //! | `db` | RocksDB: tables, layout of rows, checksums, and marks of damage |
-//! | `core`, `live`, `cache`, `journal`, `transfer_index`, `filter` | data in memory, and how the journal is encoded |
+//! | `core`, `live`, `accounts`, `cache`, `journal`, `transfer_index`, `filter` | data in memory, and how the journal is encoded |
 //! | `handle`, `load` | opening the state, and replacing it with a snapshot |
 //! | `apply`, `seal` | applying entries, and writing recent transfers to the tables |
+//! | `close`, `closed`, `periods` | closing the old part of the journal, the rows that stay of it, and its files |
 //! | `read`, `transfers`, `search` | reads |
 //! | `scrub`, `verify`, `journal_reader` | checks, sums, and the journal for tools |
 
+mod accounts;
 mod apply;
 mod cache;
+mod close;
+mod closed;
 mod core;
 mod db;
 mod dump;
@@ -32,6 +37,7 @@ mod journal;
 mod journal_reader;
 mod live;
 mod load;
+mod periods;
 mod read;
 mod scrub;
 mod seal;
@@ -44,9 +50,11 @@ mod verify;
 mod tests;
 
 pub use self::core::{StateOptions, Stats};
+pub use close::History;
 pub use db::dirs::Unusable;
 pub use handle::State;
 pub use journal_reader::{LedgerSummary, Summary};
+pub use periods::{Period, PeriodFiles};
 pub use read::{
     AccountRow, At, KvPage, KvRow, LedgerRow, Order, StepRow, StoredAnswer, TransferRow,
     TrialBalance, View,
@@ -56,6 +64,7 @@ pub use verify::VerifyReport;
 
 pub use crate::storage::{Applied, Pace};
 
+pub(in crate::storage) use db::meta::Floor;
 pub(in crate::storage) use journal_reader::{
     Journal, JournalReader, JournalRow, Journaled, journal_index,
 };

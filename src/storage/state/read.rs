@@ -1,6 +1,6 @@
 //! Reads of the state. Data that must be consistent as of one log entry is read while the state in memory is locked. All other
-//! data never changes, and is read from the tables after the lock is released. Readers therefore do not make `apply` wait for the
-//! disk. The only exception is [`View::accounts`], which keeps the lock in its last attempt.
+//! data never changes, and is read from the tables after the lock is released. Readers therefore rarely make `apply` wait for the
+//! disk. The exceptions are small rows, accounts that are not in the cache, and the last attempt of [`View::accounts`].
 //!
 //! Readers must search the overlay before the tables. The overlay contains results that are not in the tables yet. The overlay is
 //! emptied only after its results are written to the tables. A row that is in neither place therefore does not exist.
@@ -12,10 +12,13 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
+use super::accounts::slot;
 use super::cache::Held;
-use super::core::{Core, EachRecord};
+use super::closed::{EachRecord, Found};
+use super::core::Core;
 use super::db::layout::{
-    AccountFixed, KvCell, account_id_key, after_prefix, answer_key, ledger_account_key,
+    AccountFixed, KvCell, PAGE_ACCOUNTS, account_id_key, after_prefix, answer_key, as_index,
+    ledger_account_key, page_key, parse_page,
 };
 use super::db::{Range, Table};
 use super::handle::State;
@@ -24,8 +27,8 @@ use super::live::{LedgerState, Live};
 use crate::machine::id::FINGERPRINT_LEN;
 use crate::machine::store::{CLOSED, HAS_METADATA, HELD, mark_key};
 use crate::machine::{
-    ACCESS_KEY, AnswerRecord, Balance, Fault, Left, Limits, ModIndex, Position, Record, Reply,
-    Step, account_pair_key, parse_metadata, parse_pending,
+    ACCESS_KEY, Account, AnswerRecord, Archived, Balance, Fault, Left, Limits, ModIndex, Position,
+    Record, Reply, Step, account_pair_key, parse_metadata, parse_pending,
 };
 
 impl View {
@@ -75,13 +78,11 @@ fn ledger_row(ledger: &LedgerState) -> LedgerRow {
     }
 }
 
-/// Returns the ledger of an account. `account` is the account number. The account and its ledger must exist.
-pub fn ledger_of(core: &Core, live: &Live, account: u64) -> Result<LedgerState, Fault> {
-    let ledger = live
-        .account(account)
-        .and_then(|state| live.ledger(state.account.ledger));
-    let row = format_args!("of account {account} names no ledger");
-    core.db.intact(Table::Accounts, row, ledger.cloned())
+/// Returns the ledger of an account, which must exist.
+pub fn ledger_of(core: &Core, live: &Live, account: &AccountFixed) -> Result<LedgerState, Fault> {
+    let row = format_args!("of account {:?} names no ledger", account.id);
+    core.db
+        .intact(Table::Accounts, row, live.ledger(account.ledger).cloned())
 }
 
 impl Live {
@@ -163,23 +164,46 @@ impl Core {
         overlaid.map_or_else(|| self.account_fixed(number), Ok)
     }
 
-    /// Reads the journal records at `positions`, from memory or the tables, and calls `each` for every record. Neighbours in
-    /// `positions` are often in the same chunk of the journal. The chunk is then read and checked only once.
-    pub fn records(&self, positions: &[Position], each: &mut EachRecord<'_>) -> Result<(), Fault> {
+    /// Reads the ledger records at `positions`, from memory, the journal or period files, and calls `each` for every record.
+    /// Neighbours in `positions` are often in the same chunk. The chunk is then read and checked only once.
+    pub fn records(
+        &self,
+        mut positions: &[Position],
+        each: &mut EachRecord<'_>,
+    ) -> Result<(), Fault> {
         let chunk = |at: &Position| (at.index, chunk_of(at.record));
-        for some in positions.chunk_by(|a, b| chunk(a) == chunk(b)) {
-            let index = some[0].index;
-            let rows = self.read()?.overlay.entries.get(&index).map(Arc::clone);
-            let Some(rows) = rows else {
-                self.journal_records(some, each)?;
-                continue;
+        while let Some(some) = positions.chunk_by(|a, b| chunk(a) == chunk(b)).next() {
+            let mut whole = |at: Position, time_ns, bytes: &[u8]| {
+                let wrong = |what| {
+                    self.db
+                        .damaged(Table::Journal, format_args!("record {at}: {what}"))
+                };
+                each(
+                    at,
+                    time_ns,
+                    Found::Whole(Record::decode(bytes).map_err(wrong)?),
+                )
             };
-            for at in some {
-                let record = rows.record(at.record).ok_or_else(|| {
-                    Fault::new(format!("record {index}.{} does not exist", at.record))
-                })?;
-                each(*at, rows.time_ns, record)?;
+            let mut done = some.len();
+            let recent = self
+                .read()?
+                .overlay
+                .entries
+                .get(&some[0].index)
+                .map(Arc::clone);
+            if let Some(rows) = recent {
+                for at in some {
+                    let missing = || Fault::new(format!("record {at} does not exist"));
+                    whole(
+                        *at,
+                        rows.time_ns,
+                        rows.record(at.record).ok_or_else(missing)?,
+                    )?;
+                }
+            } else if some[0].index <= self.floor() || !self.journal_records(some, &mut whole)? {
+                done = self.closed_records(positions, each)?;
             }
+            positions = &positions[done..];
         }
         Ok(())
     }
@@ -281,6 +305,11 @@ pub struct TransferRow {
     pub time_ns: u64,
     /// Effect of the transfer. `None` for an ordinary transfer.
     pub step: Option<StepRow>,
+    /// Set if the transfer is in a period file that this node cannot reach. The balances and the original metadata are then unknown.
+    /// So is the id, unless the caller has asked for it.
+    pub archived: Option<Box<Archived>>,
+    /// Set if the transfer has metadata that is not known for this reason.
+    pub lacks_metadata: bool,
 }
 
 /// A hold, or a step that refers to an earlier transfer.
@@ -288,7 +317,7 @@ pub struct TransferRow {
 pub struct StepRow {
     /// Effect of the transfer.
     pub step: Step,
-    /// Id of the earlier transfer.
+    /// Id of the earlier transfer. `None` if there is none, or if its period file is missing.
     pub of: Option<String>,
     /// Set if the client left the amount out, which means all that was left.
     pub all: bool,
@@ -451,7 +480,7 @@ impl View {
                 after,
                 limit,
             };
-            let (count, overlaid) = (live.accounts.len(), overlaid(&live, wanted));
+            let (count, overlaid) = (live.account_count(), overlaid(&live, wanted));
             // The last attempt holds the lock from beginning to end. No account can be created while the lock is held, so this
             // attempt always succeeds.
             let held = (attempt > ATTEMPTS).then_some(live);
@@ -463,11 +492,11 @@ impl View {
                     let fixed = fixed.map_or_else(|| self.core.account_fixed(number), Ok)?;
                     Ok((number, fixed))
                 })
-                .collect::<Result<_, _>>()?;
+                .collect::<Result<_, Fault>>()?;
             let live = held.map_or_else(|| self.core.read(), Ok)?;
             // If no account was created since the state was first locked, the list is complete as of the current index. The
             // balances are read as of the same index.
-            if live.accounts.len() == count {
+            if live.account_count() == count {
                 let rows = listed
                     .into_iter()
                     .map(|(number, fixed)| account_row(&self.core, &live, number, fixed));
@@ -503,9 +532,9 @@ impl View {
         ids.map_err(|error| self.core.db.damaged(Table::KeyedCommand, error))
     }
 
-    /// Adds up the balances of all accounts in a ledger. Returns `None` if there is no such ledger. Reads every account in
-    /// memory, which takes about 10 ms per million accounts. No entry is applied during this time, because all balances must be
-    /// from the same point in the log.
+    /// Adds up the balances of all accounts in a ledger. Returns `None` if there is no such ledger. No entry is applied while
+    /// the accounts in memory are read, which takes about 10 ms per million, because all balances must be from the same point in the
+    /// log. The other accounts are read afterwards, from a snapshot of the tables.
     pub fn trial_balance(&self, ledger: &str) -> Result<At<Option<TrialBalance>>, Fault> {
         let live = self.core.read()?;
         let Some((&number, ledger)) = live
@@ -515,24 +544,44 @@ impl View {
         else {
             return Ok(live.at(None));
         };
-        let (mut summed, mut accounts) = (Balance::default(), 0);
-        for account in live
-            .accounts
-            .iter()
-            .map(|state| state.account)
-            .filter(|account| account.ledger == number)
-        {
-            // The sums cannot overflow, because they are at most the totals of the ledger.
-            summed.debits = summed.debits.saturating_add(account.balance.debits);
-            summed.credits = summed.credits.saturating_add(account.balance.credits);
-            accounts += 1;
-        }
-        let value = TrialBalance {
+        let mut trial = TrialBalance {
             ledger: ledger_row(ledger),
-            summed,
-            accounts,
+            summed: Balance::default(),
+            accounts: 0,
         };
-        Ok(live.at(Some(value)))
+        let mut add = |account: &Account| {
+            if account.ledger == number {
+                // The sums cannot overflow, because they are at most the totals of the ledger.
+                let (sums, own) = (&mut trial.summed, account.balance);
+                sums.debits = sums.debits.saturating_add(own.debits);
+                sums.credits = sums.credits.saturating_add(own.credits);
+                trial.accounts += 1;
+            }
+        };
+        // For each page, the accounts that are not in memory, as one bit for each account.
+        let mut missing = Vec::new();
+        if !live.accounts.is_complete() {
+            missing = vec![u32::MAX; as_index(live.account_count()).div_ceil(PAGE_ACCOUNTS)];
+        }
+        for (number, account) in live.accounts.all_cached() {
+            add(account);
+            if let Some(page) = missing.get_mut(slot(number) / PAGE_ACCOUNTS) {
+                *page &= !(1 << (slot(number) % PAGE_ACCOUNTS));
+            }
+        }
+        let db = &self.core.db;
+        let (index, snapshot) = (live.index, db.snapshot());
+        drop(live);
+        let end = page_key(missing.len());
+        let mut pages = db.rows(Table::Balances, Range::whole(&[]).to(&end), Some(&snapshot));
+        let mut missing = missing.into_iter();
+        while let Some(((key, page), bits)) = pages.next()?.zip(missing.next()) {
+            let page = db.intact(Table::Balances, key.escape_ascii(), parse_page(page))?;
+            let rows = (0..).zip(&page).filter(|(row, _)| bits >> row & 1 == 1);
+            rows.for_each(|(_, account)| add(account));
+        }
+        let value = Some(trial);
+        Ok(At { index, value })
     }
 }
 
@@ -542,9 +591,13 @@ fn account_row(
     number: u64,
     fixed: AccountFixed,
 ) -> Result<AccountRow, Fault> {
-    let ledger = ledger_of(core, live, number)?;
-    let state = live.account(number);
-    let account = state.expect("its ledger was found through it").account;
+    let ledger = ledger_of(core, live, &fixed)?;
+    let account = live.accounts.get(&core.db, number)?;
+    let account = core.db.intact(
+        Table::Balances,
+        format_args!("of account {number}"),
+        account,
+    )?;
     Ok(AccountRow {
         id: fixed.id,
         ledger: ledger.fixed.id,
@@ -795,22 +848,28 @@ impl View {
         let Some(answer) = found else {
             return Ok(At { index, value: None });
         };
-        let damaged = |what: String| core.db.damaged(Table::Journal, what);
-        let mut value = None;
-        core.records(&[answer.at], &mut |at, _, record| {
-            let Record::Answered(AnswerRecord { reply, .. }) =
-                Record::decode(record).map_err(damaged)?
-            else {
-                return Err(damaged(format!("no answer to {key:?} at {at:?}")));
-            };
-            value = Some(StoredAnswer {
-                index: at.index,
-                time_ns: answer.time_ns,
-                fingerprint: answer.fingerprint,
-                reply: Reply::from_bytes(reply).map_err(damaged)?,
-            });
-            Ok(())
-        })?;
+        let (at, damaged) = (answer.at, |what: String| {
+            core.db.damaged(Table::Journal, what)
+        });
+        let recent = core.read()?.overlay.entries.get(&at.index).map(Arc::clone);
+        let record = match recent {
+            Some(rows) => rows.record(at.record).map(<[u8]>::to_vec),
+            None => core.answer_record(at)?,
+        };
+        // The key may have expired since it was looked up, and its answer may be gone.
+        if record.is_none() && core.read()?.answers.row.forgotten >= Some(at) {
+            return self.answer(key);
+        }
+        let record = record.unwrap_or_default();
+        let Ok(Record::Answered(AnswerRecord { reply, .. })) = Record::decode(&record) else {
+            return Err(damaged(format!("no answer to {key:?} at {at:?}")));
+        };
+        let value = Some(StoredAnswer {
+            index: at.index,
+            time_ns: answer.time_ns,
+            fingerprint: answer.fingerprint,
+            reply: Reply::from_bytes(reply).map_err(damaged)?,
+        });
         Ok(At { index, value })
     }
 }

@@ -1,13 +1,15 @@
 //! A scrub reads all stored data again while the node runs. It finds damage to data that is rarely read, while other nodes still
 //! have intact copies.
 //!
-//! The scrub first compares every file of the node's current snapshot with its hash in the manifest of the snapshot. These files
+//! The scrub first compares each period file in the data directory with its hash, and sets a damaged one aside. It then compares
+//! every file of the node's current snapshot with its hash in the manifest of the snapshot. These files
 //! include most table files of the state, because the snapshot contains hard links to them. A matching hash shows that a file has
 //! not changed since it was first hashed, but not that the file was correct at that time. After each start of the node, the first
 //! scrub of a table file therefore also reads the file row by row. This verifies the checksums of all blocks that are not in
 //! memory. The scrub then checks RocksDB's list of files. Finally, it compares the rows of each table with the table checksum
 //! ([`table_checksum`]), because rows can be missing or outdated although all files are intact.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -17,6 +19,7 @@ use super::db::dirs::is_unreadable;
 use super::db::{Range, Table, TableFile, table_checksum};
 use super::handle::State;
 use crate::machine::Fault;
+use crate::storage::file_check::check_slowly;
 use crate::storage::snapshot::SnapshotManifest;
 use crate::storage::{Pace, snapshot};
 
@@ -24,9 +27,9 @@ use crate::storage::{Pace, snapshot};
 const PIECE_BYTES: u64 = 256 << 10;
 
 impl State {
-    /// Reads all data of the state and of `snapshot`. Returns a description of each damaged file of the snapshot. If the state
-    /// uses the same file, the damage is an error instead. If `pace` ends the scrub early, the list covers only the files that
-    /// were read. This call blocks for a long time.
+    /// Reads all data of the state and of `snapshot`. Returns a description of each damaged period file and each damaged file of the
+    /// snapshot. If the state uses the same file, the damage is an error instead. If `pace` ends the scrub early, the list covers only the
+    /// files that were read. The caller may remove the snapshot meanwhile. This call blocks for a long time.
     ///
     /// # Errors
     /// If the state is damaged, or the disk fails.
@@ -38,15 +41,37 @@ impl State {
         let core = self.core();
         core.check()?;
         let mut problems = Vec::new();
+        let (periods, mut seen) = (core.periods.lock().clone(), BTreeSet::new());
+        for period in periods {
+            let path = core.folders.local(&period);
+            seen.insert(inode(&path));
+            match period.check(&path, pace) {
+                Ok(true) => {}
+                Ok(false) => return Ok(problems),
+                // The operator may move the file at any time.
+                Err(_) if !path.exists() => {}
+                Err(error) if is_unreadable(&error) => {
+                    // If this fails, the next scrub finds the file again.
+                    let _ = core.folders.set_aside(&period);
+                    problems.push(format!("{error}; copy this period file from another node"));
+                }
+                // The node needs no period file, so it goes on.
+                Err(error) => problems.push(format!("read of {}: {error}", path.display())),
+            }
+        }
         let mut hashed = Vec::new();
         if let Some((dir, manifest)) = snapshot {
             for entry in &manifest.files {
                 let path = snapshot::state_dir(dir).join(&entry.name);
                 let identity = inode(&path);
-                match snapshot::check_slowly(&path, entry, pace) {
+                if identity.is_some() && seen.contains(&identity) {
+                    continue;
+                }
+                match check_slowly(&path, entry, pace) {
                     Ok(true) => hashed.extend(identity),
                     Ok(false) => return Ok(problems),
-                    Err(error) if is_unreadable(&error) => {
+                    Err(_) if snapshot::is_removed(dir) => break,
+                    Err(error) if is_unreadable(&error) || entry.is_period() => {
                         let shared =
                             identity.is_some() && identity == inode(&core.path.join(&entry.name));
                         if shared {

@@ -28,7 +28,9 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use super::core::{ApplierState, Core};
-use super::db::layout::{IdKey, PAGE_ACCOUNTS, history_key, position, push_history, push_page_row};
+use super::db::layout::{
+    IdKey, PAGE_ACCOUNTS, history_key, page_key, position, push_history, push_page_row,
+};
 use super::db::meta::{BalancesTally, Cut, IdsTally, Sealed, Sealing};
 use super::db::table_checksum::TableChecksum;
 use super::db::{DbBatch, Sst, Table, meta};
@@ -44,9 +46,7 @@ impl Core {
         {
             let live = self.read()?;
             let is_due = |times| self.is_seal_due(writer, &live, times);
-            let thread = self.seal_thread.lock();
-            let runs = thread.as_ref().is_some_and(|thread| !thread.is_finished());
-            if !is_due(1) || (runs && !is_due(2)) {
+            if !is_due(1) || (self.is_sealing() && !is_due(2)) {
                 return Ok(());
             }
         }
@@ -61,6 +61,26 @@ impl Core {
         let (journal, recents) = (writer.journal_bytes, live.transfer_index.bytes());
         journal >= self.tuning.seal_journal_bytes.saturating_mul(times as u64)
             || recents >= self.tuning.seal_recents_bytes.saturating_mul(times)
+            || live.accounts.is_crowded(times)
+    }
+
+    /// Returns whether no start of the node will need the journal up to `index`, once the tables are flushed. Otherwise, starts a seal
+    /// unless one is running.
+    pub fn is_sealed(self: &Arc<Core>, index: u64) -> Result<bool, Fault> {
+        if self.read()?.balanced >= index {
+            return Ok(true);
+        }
+        let mut writer = self.writer.lock();
+        if !self.is_sealing() {
+            self.start_seal(&mut writer)
+                .map_err(|fault| self.fail(fault))?;
+        }
+        Ok(false)
+    }
+
+    fn is_sealing(&self) -> bool {
+        let thread = self.seal_thread.lock();
+        thread.as_ref().is_some_and(|thread| !thread.is_finished())
     }
 
     /// Runs a seal for all entries applied so far, and waits until it has finished.
@@ -177,6 +197,10 @@ impl Core {
             live.filter = keeper.filter.clone();
             live.sealed = job.cut.index;
             live.frozen = None;
+            if sealed.balances == job.cut {
+                live.balanced = job.cut.index;
+                live.accounts.unpin();
+            }
         }
         self.point("seal:published")
     }
@@ -227,7 +251,7 @@ pub fn freeze(live: &mut Live, keeper: &mut SealKeeper, cut: Cut) -> Job {
     };
     let transfer_index = Arc::new(std::mem::replace(&mut live.transfer_index, fresh));
     live.frozen = Some(Arc::clone(&transfer_index));
-    let dirty = std::mem::take(&mut live.dirty);
+    let dirty = live.accounts.end_round();
     keeper.dirty.resize(keeper.dirty.len().max(dirty.len()), 0);
     let pages = keeper.dirty.iter_mut().zip(dirty);
     pages.for_each(|(into, bits)| *into |= bits);
@@ -270,38 +294,47 @@ impl BalancePages {
 const GATHERED: usize = 64;
 
 /// Destination of rows that are written in key order: a file that RocksDB ingests, or batches that are written to the memtables.
-enum Sink<'a> {
-    File(Sst<'a>),
-    Batches(DbBatch<'a>),
+pub struct Sink<'a> {
+    core: &'a Core,
+    table: Table,
+    /// Name of the file, if the rows go to one. It is created for the first row, because RocksDB refuses empty files.
+    name: Option<&'static str>,
+    file: Option<Sst<'a>>,
+    batch: DbBatch<'a>,
 }
 
 impl<'a> Sink<'a> {
-    fn new(core: &'a Core, table: Table, large: bool) -> Result<Sink<'a>, Fault> {
-        Ok(if large {
-            Sink::File(core.db.sst(table)?)
-        } else {
-            Sink::Batches(core.db.batch())
-        })
-    }
-
-    fn put(&mut self, core: &'a Core, table: Table, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-        match self {
-            Sink::File(file) => file.put(key, value),
-            Sink::Batches(batch) => {
-                batch.put(table, key, value);
-                if batch.bytes() < core.tuning.batch_bytes_max {
-                    return Ok(());
-                }
-                core.point("seal:rows")?;
-                core.db.write(std::mem::replace(batch, core.db.batch()))
-            }
+    /// Creates a destination in `table`. If there will be `many` rows, they go to a file with this `name`.
+    pub fn new(core: &'a Core, table: Table, name: &'static str, many: bool) -> Sink<'a> {
+        Sink {
+            core,
+            table,
+            name: many.then_some(name),
+            file: None,
+            batch: core.db.batch(),
         }
     }
 
-    fn end(self, core: &Core) -> Result<(), Fault> {
-        match self {
-            Sink::File(file) => file.ingest(),
-            Sink::Batches(batch) => core.db.write(batch),
+    pub fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+        let db = &self.core.db;
+        if let Some(name) = self.name.take() {
+            self.file = Some(db.sst(self.table, name)?);
+        }
+        if let Some(file) = &mut self.file {
+            return file.put(key, value);
+        }
+        self.batch.put(self.table, key, value);
+        if self.batch.bytes() < self.core.tuning.batch_bytes_max {
+            return Ok(());
+        }
+        self.core.point("seal:rows")?;
+        db.write(std::mem::replace(&mut self.batch, db.batch()))
+    }
+
+    pub fn end(self) -> Result<(), Fault> {
+        match self.file {
+            Some(file) => file.ingest(),
+            None => self.core.db.write(self.batch),
         }
     }
 }
@@ -318,7 +351,7 @@ pub fn write_ids(
         return Ok(tally);
     }
     let seed = core.read()?.seed;
-    let mut sink = Sink::new(core, Table::Ids, large)?;
+    let mut sink = Sink::new(core, Table::Ids, "ids", large);
     let mut rows = Vec::with_capacity(GATHERED);
     for numbers in slots_by_key(transfer_index).chunks(GATHERED) {
         rows.clear();
@@ -331,10 +364,10 @@ pub fn write_ids(
         for (key, at) in &rows {
             let (key, value) = (key.as_bytes(), position(*at));
             tally.add(seed.row(key, &value));
-            sink.put(core, Table::Ids, key, &value)?;
+            sink.put(key, &value)?;
         }
     }
-    sink.end(core)?;
+    sink.end()?;
     Ok(tally)
 }
 
@@ -419,7 +452,7 @@ pub fn write_history(
         return Ok(());
     }
     postings.sort_unstable();
-    let mut sink = Sink::new(core, Table::History, large)?;
+    let mut sink = Sink::new(core, Table::History, "history", large);
     let (mut row, mut positions) = (Vec::new(), Vec::new());
     let mut put = |history, positions: &[Position]| {
         row.clear();
@@ -427,7 +460,7 @@ pub fn write_history(
             push_history(two[0], two[1], &mut row);
         }
         let key = history_key(history, positions[0]);
-        sink.put(core, Table::History, &key, &row)
+        sink.put(&key, &row)
     };
     let max = core.tuning.history_row_max;
     for account in postings.chunk_by(|a, b| a >> 32 == b >> 32) {
@@ -447,7 +480,7 @@ pub fn write_history(
             put(pair[0].0, &positions)?;
         }
     }
-    sink.end(core)
+    sink.end()
 }
 
 // Step of a seal that writes the changed balances to their table, in pages of 32 accounts. A page contains the balances as they
@@ -465,19 +498,35 @@ fn write_balances(core: &Core, dirty: &[u64], pages: &mut BalancePages) -> Resul
         .collect();
     for some in changed.chunks(PAGES_AT_ONCE) {
         let mut batch = core.db.batch();
+        let keys: Vec<_> = some.iter().map(|page| page_key(*page)).collect();
+        let read = || {
+            core.db
+                .get_sorted(Table::Balances, keys.iter().map(|key| &key[..]))
+        };
         let newest = {
-            let live = core.read()?;
+            let mut live = core.read()?;
+            let mut stored = Vec::new();
+            // The pages have the accounts that are not in memory. Only this thread changes pages, so it can read them without the lock.
+            if !live.accounts.is_complete() {
+                drop(live);
+                stored = read()?;
+                live = core.read()?;
+            }
             let mut value = Vec::new();
-            for &page in some {
-                let first = page * PAGE_ACCOUNTS;
-                let last = live.accounts.len().min(first + PAGE_ACCOUNTS);
+            for (place, (&page, key)) in some.iter().zip(&keys).enumerate() {
+                let first = (page * PAGE_ACCOUNTS) as u64;
+                let last = live.accounts.count().min(first + PAGE_ACCOUNTS as u64);
+                let stored = stored.get(place).and_then(Option::as_deref);
                 value.clear();
-                live.accounts[first..last]
-                    .iter()
-                    .for_each(|account| push_page_row(&account.account, &mut value));
-                let key = (page as u64).to_be_bytes();
-                pages.set(page, live.seed.row(&key, &value));
-                batch.put(Table::Balances, &key, &value);
+                for number in first + 1..=last {
+                    let account = match live.accounts.cached(number) {
+                        Some(state) => state.account,
+                        None => live.accounts.parse(&core.db, number, stored)?,
+                    };
+                    push_page_row(&account, &mut value);
+                }
+                pages.set(page, live.seed.row(key, &value));
+                batch.put(Table::Balances, key, &value);
             }
             meta::put(&mut batch, &BalancesTally(pages.tally));
             live.index

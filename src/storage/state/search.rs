@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use super::closed::{ShortRow, ShortRows, after};
 use super::core::Core;
 use super::db::layout::{FIRST, journal_key};
 use super::db::{Range, Table};
@@ -172,6 +173,7 @@ impl Core {
         limit: usize,
     ) -> Result<At<Part<Position>>, Fault> {
         let is_ascending = query.order == Order::Ascending;
+        let floor = self.floor();
         let (first, last) = (*query.entries.start(), *query.entries.end());
         // Entries that are only in memory are later than those in the table.
         let (index, mut recent) = {
@@ -200,10 +202,15 @@ impl Core {
             });
             added.map_err(damaged)
         };
-        let mut has_room = is_ascending || add_recent(&mut posted)?;
+        // The closed entries come before those in the table.
+        let closed = first..=last.min(floor);
+        let mut has_room = match is_ascending {
+            true => self.add_closed(&mut posted, &closed)?,
+            false => add_recent(&mut posted)?,
+        };
 
         let key = |at: Position| journal_key(at.index, chunk_of(at.record).unwrap_or(u16::MAX));
-        let (mut from, mut to) = (journal_key(first, 0), end.to_vec());
+        let (mut from, mut to) = (journal_key(first.max(floor + 1), 0), end.to_vec());
         match after.map(key) {
             Some(after) if is_ascending => from = from.max(after),
             // The chunk of this position is included.
@@ -219,6 +226,10 @@ impl Core {
             range.reversed()
         };
         let mut rows = self.db.rows(Table::Journal, range, None);
+        // A cursor keeps the rows that existed when it was created.
+        if self.floor() != floor {
+            return self.posted(query, after, limit);
+        }
         let (mut bytes, mut more) = (0, None);
         while has_room && let Some((key, value)) = rows.next()? {
             let chunk = Chunk::read(&self.db, key, value)?;
@@ -240,9 +251,11 @@ impl Core {
             }
             has_room = posted.add(records).map_err(damaged)? && more.is_none();
         }
-        if has_room && is_ascending {
-            add_recent(&mut posted)?;
-        }
+        match is_ascending {
+            true if has_room => add_recent(&mut posted)?,
+            false if has_room => self.add_closed(&mut posted, &closed)?,
+            _ => false,
+        };
         let rows = posted.positions;
         if rows.len() == limit {
             more = rows.last().copied();
@@ -253,6 +266,56 @@ impl Core {
             complete_ns: 0,
         };
         Ok(At { index, value })
+    }
+
+    /// Adds the posted transfers in the closed `entries`. Returns whether there is room for more.
+    fn add_closed(
+        &self,
+        posted: &mut Posted,
+        entries: &RangeInclusive<u64>,
+    ) -> Result<bool, Fault> {
+        let mut from = Position {
+            index: *entries.start(),
+            ..FIRST
+        };
+        let mut to = after(*entries.end());
+        match posted.after {
+            Some(after) if posted.is_ascending => from = from.max(after),
+            Some(before) => to = to.min(before),
+            None => {}
+        }
+        if from >= to {
+            return Ok(true);
+        }
+        // The row with the end of the range is stored under a later position.
+        let mut last = self.short_row(to)?;
+        let mut rows = match posted.is_ascending {
+            true => ShortRows::new(&self.db, [from, to], |from| Range::from(from)),
+            false => ShortRows::new(&self.db, [from, to], |from| Range::from(from).reversed()),
+        };
+        loop {
+            let row = match posted.is_ascending {
+                true => rows.next()?.or_else(|| last.take()),
+                false => last
+                    .take()
+                    .map_or_else(|| rows.next(), |row| Ok(Some(row)))?,
+            };
+            let Some(ShortRow { mut items, .. }) = row else {
+                return Ok(true);
+            };
+            if !posted.is_ascending {
+                items.reverse();
+            }
+            for (at, _, short) in items {
+                let is_posted = short.past().is_some_and(|past| past.is_posted());
+                if is_posted && (from..to).contains(&at) && posted.after != Some(at) {
+                    posted.positions.push(at);
+                }
+                if posted.positions.len() == posted.limit {
+                    return Ok(false);
+                }
+            }
+        }
     }
 }
 

@@ -18,6 +18,7 @@ use crate::storage::testing::commands;
 use crate::storage::{Kind, LogEntry, directory};
 
 mod checkpoints;
+mod closing;
 mod crashes;
 mod damage;
 mod journal_reader;
@@ -43,6 +44,7 @@ fn tuning(ingest: bool) -> Tuning {
         names_max: 16,
         key_cache_bytes: 2 << 10,
         cache_bytes: 1 << 20,
+        ingest_closed_min: if ingest { 0 } else { u64::MAX },
         ..Tuning::new(StateOptions::default())
     }
 }

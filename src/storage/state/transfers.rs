@@ -3,8 +3,11 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
+use super::closed::Found;
 use super::core::Core;
-use super::db::layout::{FIRST, history_key, journal_key, parse_history, parse_history_key};
+use super::db::layout::{
+    FIRST, history_key, is_pair_history, journal_key, parse_history, parse_history_key,
+};
 use super::db::{Range, Table};
 use super::journal::Chunk;
 use super::live::Live;
@@ -44,23 +47,23 @@ impl View {
                 .find_sealed(&filter, hash, id)?
                 .filter(|at| at.index <= index),
         };
-        let value = at.map(|at| self.row_at(at)).transpose()?;
+        let value = at.map(|at| self.row_at(at, id)).transpose()?;
         // The fields that can change may be newer than `index`.
         let index = value.as_ref().map_or(index, |row| index.max(row.index));
         Ok(At { index, value })
     }
 
-    /// Returns the transfer at journal position `at`. The caller knows this position from the reply to the transfer. Fails if
+    /// Returns the transfer `id` at journal position `at`. The caller knows this position from the reply to the transfer. Fails if
     /// there is no transfer at this position.
-    pub fn transfer_at(&self, at: Position) -> Result<At<TransferRow>, Fault> {
+    pub fn transfer_at(&self, at: Position, id: &str) -> Result<At<TransferRow>, Fault> {
         let index = self.index();
         Ok(At {
             index,
-            value: self.row_at(at)?,
+            value: self.row_at(at, id)?,
         })
     }
 
-    /// Returns the transfers at these journal positions: see [`View::transfer_at`].
+    /// Returns the transfers at these journal positions: see [`View::transfer_at`]. An archived transfer has an empty id.
     pub fn transfers_at(&self, positions: &[Position]) -> Result<Vec<TransferRow>, Fault> {
         self.rows(positions)
     }
@@ -118,7 +121,8 @@ impl View {
     }
 
     /// Returns the log index of the first entry whose log time is at least `time_ns`, or `None` if no entry is that late yet. Log
-    /// time never goes back, so a binary search over the journal finds this entry.
+    /// time never goes back, so a binary search over the journal finds this entry. Of the closed entries, only those with ledger
+    /// records count.
     pub fn entry_since(&self, time_ns: u64) -> Result<At<Option<u64>>, Fault> {
         let last = self.index();
         let first = partition_point(last, |from| {
@@ -129,6 +133,14 @@ impl View {
             index: last,
             value: self.core.next_entry(first, last)?.map(|(index, _)| index),
         })
+    }
+
+    /// Returns the log time of the first entry after the log index `index`, counted as in [`View::entry_since`].
+    pub fn time_after(&self, index: u64) -> Result<Option<u64>, Fault> {
+        let next = self
+            .core
+            .next_entry(index.saturating_add(1), self.index())?;
+        Ok(next.map(|(_, time_ns)| time_ns))
     }
 
     /// Returns the log index of the first entry after which the balance of an account is `reached`, or `None` if there is none.
@@ -148,7 +160,7 @@ impl View {
     }
 
     /// Returns the balance of an account after the log entry at `index`, as the last transfer until then has recorded it. Returns
-    /// `None` if there was no transfer until then.
+    /// `None` if there was no transfer until then. Fails if this transfer is archived.
     pub fn balance_at(&self, account: &str, index: u64) -> Result<Option<Balance>, Fault> {
         let end = Position {
             index: index + 1,
@@ -156,27 +168,37 @@ impl View {
         };
         let last = self.transfers_of(account, Order::Descending, Some(end), 1)?;
         let last = last.value.and_then(|mut rows| rows.pop());
+        if let Some(archived) = last.as_ref().and_then(|row| row.archived.clone()) {
+            return Err((*archived).into());
+        }
         Ok(last.map(|row| *row.balance_of(account)))
     }
 
-    fn row_at(&self, at: Position) -> Result<TransferRow, Fault> {
-        let mut rows = self.rows(&[at])?;
-        Ok(rows.pop().expect("each position has a row"))
+    fn row_at(&self, at: Position, id: &str) -> Result<TransferRow, Fault> {
+        let mut row = self.rows(&[at])?.pop().expect("each position has a row");
+        if row.archived.is_some() {
+            id.clone_into(&mut row.id);
+        }
+        Ok(row)
     }
 
     /// Returns the transfer at each of `positions`. Reads every account only once.
     pub(super) fn rows(&self, positions: &[Position]) -> Result<Vec<TransferRow>, Fault> {
         let mut rows = Vec::with_capacity(positions.len());
         let mut accounts: BTreeMap<u64, AccountOfTransfer> = BTreeMap::new();
-        self.core.records(positions, &mut |at, time_ns, bytes| {
-            let wrong = |what: String| {
-                self.core
-                    .db
-                    .damaged(Table::Journal, format_args!("record {at}: {what}"))
+        self.core.records(positions, &mut |at, time_ns, found| {
+            let (decoded, archived, lacks_metadata) = match &found {
+                Found::Whole(record) => (*record, None, false),
+                Found::Archived(past, period) => {
+                    let archived = Box::new(period.archived());
+                    (past.record(), Some(archived), past.metadata.is_some())
+                }
             };
-            let decoded = Record::decode(bytes).map_err(wrong)?;
-            let record = decoded.transfer();
-            let record = record.ok_or_else(|| wrong("it is not a transfer".to_owned()))?;
+            let what = format_args!("of transfer {at}");
+            let record = self
+                .core
+                .db
+                .intact(Table::Journal, what, decoded.transfer())?;
             let step = match &decoded {
                 Record::Step(step) => Some(StepRow {
                     step: step.step,
@@ -217,6 +239,8 @@ impl View {
                 position: at,
                 time_ns,
                 step: step.filter(|step| step.step != Step::Transfer),
+                archived,
+                lacks_metadata,
             });
             Ok(())
         })?;
@@ -234,15 +258,17 @@ impl View {
             let changed = self.core.small_row(&live, &metadata_key(row.position))?;
             row.is_changed = changed.is_some();
             if let Some(metadata) = parse_metadata(changed)? {
-                (row.metadata, row.index) = (metadata, live.index);
+                (row.metadata, row.index, row.lacks_metadata) = (metadata, live.index, false);
             }
         }
         let Some(step) = &mut row.step else {
             return Ok(());
         };
         if let Some(of) = step.step.of() {
-            self.core.records(&[of], &mut |_, _, bytes| {
-                let earlier = Record::decode(bytes).map_err(Fault::damage)?;
+            self.core.records(&[of], &mut |_, _, found| {
+                let Found::Whole(earlier) = found else {
+                    return Ok(());
+                };
                 // The id of a transaction alone stands for all of its postings.
                 step.of = earlier.transfer().map(|earlier| {
                     match earlier.linked && !id::is_posting(earlier.id) {
@@ -263,12 +289,12 @@ impl View {
     }
 
     fn account_of_transfer(&self, number: u64) -> Result<AccountOfTransfer, Fault> {
-        let id = self.core.fixed(number)?.id;
+        let fixed = self.core.fixed(number)?;
         let live = self.core.read()?;
-        let ledger = ledger_of(&self.core, &live, number)?;
-        let marks = live.account(number).map_or(0, |state| state.account.marks);
+        let ledger = ledger_of(&self.core, &live, &fixed)?;
+        let marks = live.accounts.marks(number);
         Ok(AccountOfTransfer {
-            id,
+            id: fixed.id,
             ledger: Some(ledger.fixed.id),
             has_changes: marks & HAS_CHANGES != 0,
         })
@@ -287,7 +313,7 @@ struct AccountOfTransfer {
 
 /// Returns the smallest log index up to `last` for which `is_before` is false, or `last + 1` if there is none. `is_before` must be
 /// true for all smaller indexes, and false for all larger ones.
-fn partition_point(
+pub fn partition_point(
     last: u64,
     is_before: impl Fn(u64) -> Result<bool, Fault>,
 ) -> Result<u64, Fault> {
@@ -304,21 +330,37 @@ fn partition_point(
 }
 
 impl Core {
-    /// Returns the log index and the log time of the first entry in the journal from log index `from` to `last`, or `None` if there
-    /// is none.
-    fn next_entry(&self, from: u64, last: u64) -> Result<Option<(u64, u64)>, Fault> {
-        if from > last {
+    /// Returns the log index and the log time of the first entry from log index `from` to `last`, or `None` if there is none. Of the
+    /// closed entries, only those with ledger records count.
+    pub fn next_entry(&self, from: u64, last: u64) -> Result<Option<(u64, u64)>, Fault> {
+        let floor = self.floor();
+        if from <= floor {
+            let row = self.short_row(Position {
+                index: from,
+                ..FIRST
+            })?;
+            let mut items = row.into_iter().flat_map(|row| row.items);
+            if let Some((at, time_ns, _)) = items.find(|(at, ..)| at.index >= from) {
+                return Ok((at.index <= last).then_some((at.index, time_ns)));
+            }
+        }
+        let open = from.max(floor + 1);
+        if open > last {
             return Ok(None);
         }
         let recent = {
             let live = self.read()?;
-            let mut entries = live.overlay.entries.range(from..=last);
+            let mut entries = live.overlay.entries.range(open..=last);
             entries.next().map(|(&index, rows)| (index, rows.time_ns))
         };
-        let (from, to) = (journal_key(from, 0), journal_key(last + 1, 0));
+        let (begin, end) = (journal_key(open, 0), journal_key(last + 1, 0));
         let mut rows = self
             .db
-            .rows(Table::Journal, Range::from(&from).to(&to), None);
+            .rows(Table::Journal, Range::from(&begin).to(&end), None);
+        // A cursor keeps the rows that existed when it was created.
+        if self.floor() != floor {
+            return self.next_entry(from, last);
+        }
         // Entries that are only in memory are later than those in the table.
         let Some((key, value)) = rows.next()? else {
             return Ok(recent);
@@ -480,9 +522,11 @@ fn recent(
     limit: usize,
 ) -> Vec<Position> {
     let chain = || -> Box<dyn Iterator<Item = Position>> {
-        match live.account(history) {
-            Some(account) => Box::new(chain(live, account.head)),
-            None => Box::new(generations(live).flat_map(move |index| index.with_pair(history))),
+        // An account with recent transfers is always in memory.
+        let head = || live.accounts.cached(history).map_or(0, |state| state.head);
+        match is_pair_history(history) {
+            true => Box::new(generations(live).flat_map(move |index| index.with_pair(history))),
+            false => Box::new(chain(live, head())),
         }
     };
     if order == Order::Ascending {

@@ -1,8 +1,8 @@
 //! Verifies the state of a stopped node: checks the journal against its checksums and digest, and all other data against the
 //! journal.
 //!
-//! The journal is the source of truth. The verification reads it from its first entry, and derives the state again in memory with
-//! the same code that applies entries. The result must equal the state in memory that a node loads when it opens the database.
+//! The journal is the source of truth, and the period files for its closed part. The verification reads both from their beginning, and
+//! derives the state again in memory with the same code that applies entries. The result must equal the state in memory that a node loads when it opens the database.
 //! All other tables must contain exactly the rows that follow from the journal. Nothing on the disk is changed.
 //!
 //! | rows | comparison |
@@ -11,31 +11,45 @@
 //! | keys, idempotency keys and small rows | with a short hash of each expected row |
 //! | histories of accounts, filters over transfer ids | with a hash over the expected content in its order |
 //! | histories of metadata | with the checksum of all expected positions, because there can be a history for each transfer |
+//!
+//! Rows that follow from records which are gone are covered only by the table checksums. These are keys that were last written before the
+//! floor, and the ids and small rows of a period whose file is missing. The balances of such a period follow from its short rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Debug, Display};
-use std::path::Path;
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
 
+use super::accounts::slot;
+use super::closed::{Short, ShortRows, after, kept_answer};
 use super::core::{Loaded, StateOptions, Tuning};
 use super::db::layout::{
-    IdKey, is_pair_history, parse_history, parse_history_key, parse_position, position,
-    small_row_key,
+    AccountFixed, FIRST, IdKey, KEPT_ANSWERS, LedgerFixed, answer_order_key, as_index, history_key,
+    is_pair_history, journal_key, parse_history, parse_history_key, parse_old_answer,
+    parse_position, position, small_row_key,
 };
+use super::db::meta::Floor;
 use super::db::table_checksum::{Seed, TableChecksum};
-use super::db::{Db, Table, table_checksum};
+use super::db::{Db, Range, Table, table_checksum};
 use super::filter::{FilterSegment, stored_hashes};
 use super::handle::State;
 use super::journal::{Chunk, Trail};
 use super::journal_reader::{LedgerSummary, Summary};
-use super::live::{AccountState, LedgerState, Live, Overlay, Reach, slot};
+use super::live::{LedgerState, Live, Overlay, Reach};
 use super::load::{Stamps, load};
+use super::periods::{Folders, Period};
 use crate::machine::{
-    AccountRecord, Fault, LedgerRecord, Position, Record, TransferRecord, digest, metadata,
+    Account, AccountRecord, Fault, LedgerRecord, OldAnswer, Past, Position, Record, TransferRecord,
+    metadata,
 };
 use crate::storage::{LogId, OpenError};
 
 /// Maximum number of problems that the report describes. Further problems are only counted.
 const PROBLEMS_MAX: usize = 100;
+
+/// Stands for the hash of a row that must not exist.
+const REMOVED: [u8; 6] = [0; 6];
 
 /// Result of [`State::verify`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,11 +58,11 @@ pub struct VerifyReport {
     pub applied: Option<LogId>,
     /// Chain digest after the last entry, computed from the journal.
     pub digest: [u8; 32],
-    /// Number of entries in the journal.
+    /// Number of entries in the journal and in the period files.
     pub entries: u64,
-    /// Number of records in the journal.
+    /// Number of records in the journal and in the period files.
     pub records: u64,
-    /// Number of transfers in the journal, posted or refused.
+    /// Number of transfers, posted or refused.
     pub transfers: u64,
     /// Number of permanently refused transfers.
     pub refused: u64,
@@ -65,6 +79,12 @@ pub struct VerifyReport {
     /// Number of finished seals, which write recent transfers to the tables in the background. If the state came from another
     /// node as a snapshot, this includes the seals before the snapshot.
     pub seals: u64,
+    /// Log index of the last closed entry, or 0.
+    pub floor: u64,
+    /// Number of periods with a file.
+    pub periods: u64,
+    /// Names of the period files that were not checked, because they were not found.
+    pub missing: Vec<String>,
     /// Descriptions of the problems, at most a hundred; empty if there are none.
     pub problems: Vec<String>,
     /// Number of all problems, including those without a description.
@@ -116,13 +136,25 @@ impl State {
     /// # Errors
     /// If there is no state, or its database cannot be opened. Problems in the data are listed in the report.
     pub fn verify(dir: &Path) -> Result<VerifyReport, OpenError> {
-        Ok(verify(&Db::of_stopped(dir)?)?)
+        State::verify_with(dir, &[])
+    }
+
+    /// Checks the state as [`State::verify`] does, and looks for period files in the folders `others`, too.
+    ///
+    /// # Errors
+    /// The same as for [`State::verify`].
+    pub fn verify_with(dir: &Path, others: &[PathBuf]) -> Result<VerifyReport, OpenError> {
+        let db = Db::of_stopped(dir)?;
+        // The files of a backup stay beside the database until a node starts.
+        let others = [others, &[db.path().to_owned()]].concat();
+        Ok(verify(&db, &Folders::beside(dir, others))?)
     }
 }
 
-fn verify(db: &Db) -> Result<VerifyReport, Fault> {
+fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     let stamps = Stamps::read(db)?;
     let mut tuning = Tuning::new(StateOptions::default());
+    tuning.accounts_bytes = u64::MAX;
     // The verification does not add ids to the last filter segment, so this segment needs room only for the ids that it already
     // contains.
     let ids = usize::try_from(stamps.sealed.segment_ids).unwrap_or(usize::MAX);
@@ -134,12 +166,13 @@ fn verify(db: &Db) -> Result<VerifyReport, Fault> {
         let what = format!("the state cannot be opened: {}", fault.what);
         rebuilt.report.problem(what);
     }
-    rebuilt.follow_journal();
+    rebuilt.follow(folders)?;
     let found = rebuilt.report.problem_count;
     rebuilt.compare_sums()?;
     let is_sum_wrong = rebuilt.report.problem_count > found;
     rebuilt.report.keys = rebuilt.compare_rows(Table::Kv)?;
     rebuilt.compare_rows(Table::KeyedCommand)?;
+    rebuilt.compare_kept_answers()?;
     rebuilt.compare_history()?;
     rebuilt.compare_filter()?;
     // Wrong rows were already reported above. This check, which a scrub makes too, also finds a stored table checksum that is
@@ -155,7 +188,7 @@ fn verify(db: &Db) -> Result<VerifyReport, Fault> {
         // checksum is wrong.
         let mut again = Rebuilt::new(db, &stamps, None);
         again.expected.look_up = true;
-        again.follow_journal();
+        again.follow(folders)?;
         for problem in again.report.problems {
             if !report.problems.contains(&problem) {
                 report.problem(problem);
@@ -174,6 +207,8 @@ struct Expected<'a> {
     /// For each other table, a hash of the key and a hash of the value of each row. The hashes are short, because the verification
     /// keeps them in memory.
     rows: BTreeMap<Table, BTreeMap<[u8; 10], [u8; 6]>>,
+    /// Set if these tables can have other rows, because the records of these rows are gone. A removed row then has the hash [`REMOVED`].
+    is_partial: bool,
     /// Set if each row that never changes is compared with the database.
     look_up: bool,
 }
@@ -185,6 +220,7 @@ impl Expected<'_> {
             let rows = self.rows.entry(table).or_default();
             match value {
                 Some(value) => rows.insert(short_hash(key), short_hash(value)),
+                None if self.is_partial => rows.insert(short_hash(key), REMOVED),
                 None => rows.remove(&short_hash(key)),
             };
             return;
@@ -237,6 +273,8 @@ struct Rebuilt<'a> {
     segments: Vec<FilterSegment>,
     /// Hashes of the ids in the last filter segment.
     segment_ids: Sequence,
+    /// Periods whose file is missing or wrong.
+    gaps: Vec<Period>,
 }
 
 impl<'a> Rebuilt<'a> {
@@ -249,27 +287,199 @@ impl<'a> Rebuilt<'a> {
             report: VerifyReport {
                 applied: stamps.applied.log_id,
                 seals: stamps.sealed.seals,
+                floor: stamps.floor.index,
                 ..VerifyReport::default()
             },
-            live: Live::new(seed),
+            live: Live::new(seed, u64::MAX),
             expected: Expected {
                 db,
                 seed,
                 sums: BTreeMap::new(),
                 rows: BTreeMap::new(),
+                is_partial: stamps.floor.index > 0,
                 look_up: false,
             },
             history: Vec::new(),
             pairs: TableChecksum::default(),
             segments: Vec::new(),
             segment_ids: Sequence::default(),
+            gaps: Vec::new(),
         }
     }
 
-    /// Derives the whole state from the journal. Stops at the first invalid record.
+    /// Derives the whole state from the period files and the journal. Stops at the first invalid record.
+    fn follow(&mut self, folders: &Folders) -> Result<(), Fault> {
+        let periods = Period::all(self.db)?;
+        self.report.periods = periods.len() as u64;
+        let mut previous = None;
+        for period in &periods {
+            let file = self.open(period, previous.replace(period), folders);
+            if let Err(Fault { what, .. }) = self.follow_period(period, file.as_ref()) {
+                let name = period.name();
+                let what = format!("period {name}: {what}; the rest was not checked");
+                self.report.problem(what);
+                return Ok(());
+            }
+        }
+        self.follow_journal();
+        Ok(())
+    }
+
+    /// Opens the file of `period`, and checks its hash and its link to the `previous` period.
+    fn open(
+        &mut self,
+        period: &Period,
+        previous: Option<&Period>,
+        folders: &Folders,
+    ) -> Option<File> {
+        let (mut found, mut is_there) = (None, false);
+        for path in folders.places(period) {
+            is_there = true;
+            let wanted = period.header(previous);
+            let opened = period.check(&path, &mut |_| true).and_then(|_| {
+                let (mut file, mut header) = (File::open(&path)?, vec![0; wanted.len()]);
+                file.read_exact(&mut header)?;
+                let what = || {
+                    io::Error::other(format!(
+                        "{} does not follow the file before it",
+                        path.display()
+                    ))
+                };
+                (header == wanted).then_some(file).ok_or_else(what)
+            });
+            match opened {
+                Ok(file) => found = Some(file),
+                Err(error) => self
+                    .report
+                    .problem(format!("period {}: {error}", period.name())),
+            }
+        }
+        if !is_there {
+            self.report.missing.push(period.name());
+        }
+        found
+    }
+
+    /// Derives the changes of a period from its `file`, or from its short rows if there is none.
+    fn follow_period(&mut self, period: &Period, file: Option<&File>) -> Result<(), Fault> {
+        if file.is_none() {
+            self.bridge(period)?;
+        }
+        let (db, transfers) = (self.db, self.report.transfers);
+        let range = [period.after, period.last].map(after);
+        let mut rows = ShortRows::new(db, range, |from| Range::whole(from));
+        let mut entry = None;
+        while let Some(row) = rows.next()? {
+            let block = file.map(|file| row.place.read(file)).transpose();
+            let block = block.map_err(|error| Fault::new(error.to_string()))?;
+            let stored = block
+                .as_ref()
+                .map(|block| row.records(db, block))
+                .transpose()?;
+            for (place, (at, time_ns, short)) in row.items.iter().enumerate() {
+                if let Some(ended) = entry
+                    .replace((at.index, *time_ns))
+                    .filter(|(index, _)| *index != at.index)
+                {
+                    self.end_entry(ended);
+                }
+                let followed = match stored.as_ref().map(|stored| stored[place]) {
+                    Some((same, same_ns, stored)) => stored
+                        .record()
+                        .filter(|record| {
+                            (same, same_ns, &Short::of(record)) == (*at, *time_ns, short)
+                        })
+                        .ok_or_else(|| format!("record {at} differs from its short row"))
+                        .and_then(|record| self.record(&record, *at)),
+                    None => short.past().map_or(Ok(()), |past| self.past(&past, *at)),
+                };
+                followed.map_err(Fault::new)?;
+            }
+        }
+        entry.into_iter().for_each(|ended| self.end_entry(ended));
+        let found = self.report.transfers - transfers;
+        let what = format_args!("transfers of period {}", period.name());
+        self.report.compare(what, period.transfers, found);
+        Ok(())
+    }
+
+    /// Takes the ledgers and accounts of a period without a file from their tables.
+    fn bridge(&mut self, period: &Period) -> Result<(), Fault> {
+        self.gaps.push(*period);
+        // The records of this period may have changed any small row.
+        self.expected.rows.clear();
+        let db = self.db;
+        for number in self.live.ledger_count() + 1..=period.ledgers {
+            let row = db.get(Table::Ledgers, &number.to_be_bytes())?;
+            let fixed = row.and_then(|row| LedgerFixed::decode(&row));
+            let fixed = db.intact(Table::Ledgers, number, fixed)?;
+            let (id, asset, scale) = (&fixed.id[..], &fixed.asset[..], fixed.scale);
+            let record = Record::LedgerCreated(LedgerRecord {
+                number,
+                id,
+                asset,
+                scale,
+            });
+            self.record(&record, fixed.created).map_err(Fault::new)?;
+            self.note_rows((fixed.created.index, fixed.created_ns));
+        }
+        for number in self.live.account_count() + 1..=period.accounts {
+            let fixed = AccountFixed::read(db, number)?;
+            let record = Record::AccountCreated(AccountRecord {
+                number,
+                id: &fixed.id,
+                ledger: fixed.ledger,
+                code: fixed.code,
+                limits: fixed.limits,
+            });
+            self.record(&record, fixed.created).map_err(Fault::new)?;
+            self.note_rows((fixed.created.index, fixed.created_ns));
+        }
+        Ok(())
+    }
+
+    /// Derives the changes of balances from a short row.
+    fn past(&mut self, past: &Past, at: Position) -> Result<(), String> {
+        let record = past.record();
+        let mut transfer = *record.transfer().expect("it is a transfer");
+        if !past.is_posted() {
+            self.transfer(&transfer, false, at);
+            return Ok(());
+        }
+        let balance = |number| {
+            self.live
+                .accounts
+                .cached(number)
+                .map(|state| state.account.balance)
+        };
+        let [mut debit, mut credit] = past
+            .accounts
+            .map(|number| balance(number).unwrap_or_default());
+        // The check of the record finds an overflow.
+        debit.debits = debit.debits.wrapping_add(past.amount);
+        credit.credits = credit.credits.wrapping_add(past.amount);
+        (transfer.debit_after, transfer.credit_after) = (debit, credit);
+        self.record(&Record::Transfer(transfer), at)
+    }
+
+    /// Returns whether the file with the record at `at` is missing or wrong.
+    fn is_in_gap(&self, at: Position) -> bool {
+        let next = self.gaps.partition_point(|gap| gap.last < at.index);
+        self.gaps.get(next).is_some_and(|gap| gap.after < at.index)
+    }
+
     fn follow_journal(&mut self) {
-        let mut trail = Trail::after(0, digest::GENESIS);
-        let mut rows = self.db.all(Table::Journal);
+        let Floor {
+            index,
+            progress,
+            answers,
+        } = self.stamps.floor;
+        let found = self.live.progress(progress.time_ns, progress.digest);
+        self.report.compare("last closed entry", progress, found);
+        self.live.answers.row = answers;
+        let mut trail = Trail::after(progress.time_ns, progress.digest);
+        let from = journal_key(index + 1, 0);
+        let mut rows = self.db.rows(Table::Journal, Range::whole(&from), None);
         loop {
             let followed = match rows.next() {
                 Ok(Some((key, value))) => Chunk::parse(key, value).and_then(|chunk| {
@@ -301,35 +511,49 @@ impl<'a> Rebuilt<'a> {
 
     fn chunk(&mut self, chunk: &Chunk<'_>) -> Result<(), String> {
         for (at, bytes) in chunk.records() {
-            let wrong = |what: String| format!("record {at}: {what}");
-            let record = Record::decode(bytes).map_err(wrong)?;
-            check(&self.live, &record).map_err(wrong)?;
-            let reach = Reach {
-                transfer_index: false,
-                ..Reach::APPLY
-            };
-            let derived = self.live.derive(&record, at, reach);
-            derived.map_err(|fault| wrong(fault.what))?;
-            self.report.records += 1;
-            if let Some(transfer) = record.transfer() {
-                self.transfer(transfer, record.sides().is_some(), at);
-            }
+            let record = Record::decode(bytes).map_err(|what| format!("record {at}: {what}"))?;
+            self.record(&record, at)?;
         }
-        self.live.end_entry(chunk.index, chunk.time_ns);
         if chunk.last {
-            self.report.entries += 1;
-            let (expected, report) = (&mut self.expected, &mut self.report);
-            let mut set = |table, key: &[u8], value: Option<&[u8]>| {
-                expected.set(table, key, value, report);
-            };
-            self.live.changed_rows(&mut set);
-            for (key, row) in &self.live.overlay.rows {
-                let (key, value) = (small_row_key(key), row.value.as_deref());
-                set(Table::KeyedCommand, &key, value);
-            }
-            self.live.overlay = Overlay::default();
+            self.end_entry((chunk.index, chunk.time_ns));
         }
         Ok(())
+    }
+
+    fn record(&mut self, record: &Record<'_>, at: Position) -> Result<(), String> {
+        let wrong = |what: String| format!("record {at}: {what}");
+        check(&self.live, record).map_err(wrong)?;
+        let reach = Reach {
+            transfer_index: false,
+            ..Reach::APPLY
+        };
+        let derived = self.live.derive(self.db, record, at, reach);
+        derived.map_err(|fault| wrong(fault.what))?;
+        self.report.records += 1;
+        if let Some(transfer) = record.transfer() {
+            self.transfer(transfer, record.sides().is_some(), at);
+        }
+        Ok(())
+    }
+
+    fn end_entry(&mut self, entry: (u64, u64)) {
+        self.report.entries += 1;
+        self.note_rows(entry);
+    }
+
+    /// Notes the rows that the records so far have changed. They belong to the entry with this log index and log time.
+    fn note_rows(&mut self, (index, time_ns): (u64, u64)) {
+        self.live.end_entry(index, time_ns);
+        let (expected, report) = (&mut self.expected, &mut self.report);
+        let mut set = |table, key: &[u8], value: Option<&[u8]>| {
+            expected.set(table, key, value, report);
+        };
+        self.live.changed_rows(&mut set);
+        for (key, row) in &self.live.overlay.rows {
+            let (key, value) = (small_row_key(key), row.value.as_deref());
+            set(Table::KeyedCommand, &key, value);
+        }
+        self.live.overlay = Overlay::default();
     }
 
     /// Notes the expected rows of a transfer in the tables, or looks for it in memory if it is not in the tables yet.
@@ -349,9 +573,12 @@ impl<'a> Rebuilt<'a> {
         }
         let (key, value) = (IdKey::new(id.as_bytes()), position(at));
         let (key, value) = (key.as_bytes(), Some(&value[..]));
-        self.expected.set(Table::Ids, key, value, &mut self.report);
+        if !self.is_in_gap(at) {
+            self.expected.set(Table::Ids, key, value, &mut self.report);
+            self.filter(hash, id.as_bytes());
+        }
         if is_posted {
-            let accounts = self.live.accounts.len();
+            let accounts = as_index(self.live.account_count());
             self.history.resize(accounts, Sequence::default());
             for account in [transfer.debit, transfer.credit] {
                 self.history[slot(account)].push(seed, &position(at));
@@ -366,14 +593,20 @@ impl<'a> Rebuilt<'a> {
                 }
             }
         }
-        self.filter(hash);
     }
 
-    /// Adds the hash of an id to the expected filter segment that it belongs to. Does nothing if the database has no such segment.
-    fn filter(&mut self, hash: u64) {
-        let Some(stored) = self.loaded.map(|loaded| &loaded.live.filter.segments) else {
+    /// Checks that the filter knows `id`, which could otherwise be posted again. Adds its `hash` to the expected filter segment that it
+    /// belongs to, if the database has such a segment.
+    fn filter(&mut self, hash: u64, id: &[u8]) {
+        let Some(filter) = self.loaded.map(|loaded| &loaded.live.filter) else {
             return;
         };
+        if !filter.may_contain(hash) {
+            let id = id.escape_ascii();
+            self.report
+                .problem(format!("the filter lacks transfer {id}"));
+        }
+        let stored = &filter.segments;
         let ids = self.segment_ids.count;
         let has_room = |last: &FilterSegment| ids < last.capacity() as u64;
         if !self.segments.last().is_some_and(has_room) {
@@ -404,53 +637,91 @@ impl<'a> Rebuilt<'a> {
             Table::AccountIds,
             Table::Ids,
         ] {
-            let (mut found, mut beyond) = (TableChecksum::default(), 0u64);
+            let (mut found, mut beyond, mut in_gaps) = (TableChecksum::default(), 0u64, 0u64);
             let mut rows = self.db.all(table);
             while let Some((key, value)) = rows.next()? {
                 let at = parse_position(value).filter(|_| table == Table::Ids);
-                match at.filter(|at| at.index > sealed) {
-                    Some(at) => beyond += u64::from(!self.may_be(at.index)),
-                    None => found.add(self.live.seed.row(key, value)),
+                match at {
+                    Some(at) if at.index > sealed => beyond += u64::from(!self.may_be(at.index)),
+                    Some(at) if self.is_in_gap(at) => {
+                        in_gaps += 1;
+                        // The key of a long id has a zero byte, and does not show the id.
+                        if !key.contains(&0) {
+                            self.filter(self.live.seed.hash(key), key);
+                        }
+                    }
+                    _ => found.add(self.live.seed.row(key, value)),
                 }
             }
             let wanted = self.expected.sums.get(&table).copied().unwrap_or_default();
             let what = format_args!("rows of table {}", table.name());
             self.report.compare(what, found, wanted);
+            if table == Table::Ids {
+                let wanted = self.gaps.iter().map(|gap| gap.transfers).sum();
+                self.report
+                    .compare(format_args!("{what} without a file"), in_gaps, wanted);
+            }
             let what = format_args!("{what} after the last seal");
             self.report.compare(what, beyond, 0);
         }
         Ok(())
     }
 
-    /// Checks that `table` contains exactly the expected rows. Returns their number.
+    /// Checks that `table` contains the expected rows, and no others unless their records are gone. Returns the number of rows.
     fn compare_rows(&mut self, table: Table) -> Result<u64, Fault> {
         let wanted = self.expected.rows.remove(&table).unwrap_or_default();
-        let (count, mut right) = (wanted.len() as u64, 0);
+        let count = wanted.values().filter(|hash| **hash != REMOVED).count() as u64;
+        let (mut right, mut older) = (0, 0);
         let mut rows = self.db.all(table);
         while let Some((key, value)) = rows.next()? {
-            if wanted.get(&short_hash(key)) == Some(&short_hash(value)) {
-                right += 1;
-            } else {
-                let (key, table) = (key.escape_ascii(), table.name());
-                let what = format!("row {key} of table {table} does not match the journal");
-                self.report.problem(what);
+            match wanted.get(&short_hash(key)) {
+                Some(hash) if *hash == short_hash(value) => right += 1,
+                None if self.expected.is_partial => older += 1,
+                _ => {
+                    let (key, table) = (key.escape_ascii(), table.name());
+                    let what = format!("row {key} of table {table} does not match the journal");
+                    self.report.problem(what);
+                }
             }
         }
         let what = format_args!("correct rows of table {}", table.name());
         self.report.compare(what, right, count);
-        Ok(count)
+        Ok(count + older)
+    }
+
+    /// Checks that each idempotency key whose answer is closed still has this answer.
+    fn compare_kept_answers(&mut self) -> Result<(), Fault> {
+        let [from, to] = [FIRST, after(self.stamps.floor.index)].map(answer_order_key);
+        let mut rows = self
+            .db
+            .rows(Table::KeyedCommand, Range::whole(&from).to(&to), None);
+        while let Some((key, value)) = rows.next()? {
+            let Some(OldAnswer { at, key, .. }) = parse_old_answer(key, value) else {
+                // The table checksum reports this row.
+                continue;
+            };
+            let kept = kept_answer(self.db, at).ok().flatten().unwrap_or_default();
+            if !matches!(Record::decode(&kept), Ok(Record::Answered(kept)) if kept.key == key) {
+                self.report
+                    .problem(format!("the answer for key {key:?} is lost"));
+            }
+        }
+        Ok(())
     }
 
     fn compare_history(&mut self) -> Result<(), Fault> {
-        let (live, accounts) = (&self.live, self.live.accounts.len());
+        let (live, accounts) = (&self.live, as_index(self.live.account_count()));
         let mut found = vec![Sequence::default(); accounts];
         let mut found_pairs = TableChecksum::default();
         let mut last = None;
-        let mut rows = self.db.all(Table::History);
+        let end = history_key(KEPT_ANSWERS, FIRST);
+        let mut rows = self
+            .db
+            .rows(Table::History, Range::whole(&[]).to(&end), None);
         while let Some((key, value)) = rows.next()? {
             let parsed = parse_history_key(key)
                 .filter(|(history, _)| {
-                    is_pair_history(*history) || live.account(*history).is_some()
+                    is_pair_history(*history) || live.accounts.cached(*history).is_some()
                 })
                 .and_then(|(history, first)| Some((history, parse_history(first, value)?)));
             let Some((history, positions)) = parsed else {
@@ -466,6 +737,7 @@ impl<'a> Rebuilt<'a> {
                 if at.index <= self.stamps.sealed.transfers.index {
                     last = Some((history, at));
                     match is_pair_history(history) {
+                        true if self.is_in_gap(at) => {}
                         true => {
                             found_pairs.add(live.seed.row(&history.to_be_bytes(), &position(at)))
                         }
@@ -490,7 +762,7 @@ impl<'a> Rebuilt<'a> {
 
     /// Compares the stored id hashes of the filter segment that is not yet full.
     fn compare_filter(&mut self) -> Result<(), Fault> {
-        if self.stamps.sealed.segment_ids > 0 {
+        if self.stamps.sealed.segment_ids > 0 && self.gaps.is_empty() {
             let mut found = Sequence::default();
             for hash in stored_hashes(self.db, &self.stamps.sealed)?.chunks(8) {
                 found.push(self.live.seed, hash);
@@ -515,7 +787,7 @@ impl<'a> Rebuilt<'a> {
                 ));
             }
         }
-        for AccountState { account, .. } in &wanted.accounts {
+        for (_, account) in wanted.accounts.all_cached() {
             // The ledger exists, because the journal creates a ledger before its accounts.
             let ledger = &mut report.trial[slot(account.ledger.into())];
             ledger.accounts += 1;
@@ -526,21 +798,40 @@ impl<'a> Rebuilt<'a> {
         let Some(opened) = self.loaded.map(|loaded| &loaded.live) else {
             return;
         };
-        let counts = |live: &Live, segments| (live.accounts.len(), live.ledgers.len(), segments);
+        let counts = |live: &Live| (live.account_count(), live.ledgers.len());
         report.compare(
-            "accounts, ledgers and filter segments in memory",
-            counts(opened, opened.filter.segments.len()),
-            counts(wanted, self.segments.len()),
+            "accounts and ledgers in memory",
+            counts(opened),
+            counts(wanted),
         );
-        for (number, (opened, wanted)) in (1..).zip(opened.accounts.iter().zip(&wanted.accounts)) {
-            let what = format_args!("account {number}");
-            report.compare(what, opened.account, wanted.account);
+        let accounts = opened
+            .accounts
+            .all_cached()
+            .zip(wanted.accounts.all_cached());
+        for ((number, opened), (_, wanted)) in accounts {
+            // Marks follow from small rows, which a missing file may have changed.
+            let marks = if self.gaps.is_empty() {
+                wanted.marks
+            } else {
+                opened.marks
+            };
+            report.compare(
+                format_args!("account {number}"),
+                *opened,
+                Account { marks, ..*wanted },
+            );
         }
         for (opened, wanted) in opened.ledgers.iter().zip(&wanted.ledgers) {
             let what = format_args!("ledger {:?}", wanted.fixed.id);
             let both = |state: &LedgerState| (state.fixed.clone(), state.ledger);
             report.compare(what, both(opened), both(wanted));
         }
+        // Without all ids in their order, the segments cannot be derived.
+        if !self.gaps.is_empty() {
+            return;
+        }
+        let count = opened.filter.segments.len();
+        report.compare("filter segments in memory", count, self.segments.len());
         let segments = opened.filter.segments.iter().zip(&self.segments);
         for (number, (opened, wanted)) in segments.enumerate() {
             if opened.to_bytes() != wanted.to_bytes() {
@@ -556,9 +847,11 @@ impl<'a> Rebuilt<'a> {
 fn check(live: &Live, record: &Record<'_>) -> Result<(), String> {
     match record {
         Record::Transfer(transfer) => {
-            transfer.check(|number| live.account(number).map(|state| state.account))
+            transfer.check(|number| live.accounts.cached(number).map(|state| state.account))
         }
-        Record::Step(step) => step.check(|number| live.account(number).map(|state| state.account)),
+        Record::Step(step) => {
+            step.check(|number| live.accounts.cached(number).map(|state| state.account))
+        }
         Record::AnswerForgotten(old) => {
             (live.answers.row.count > 0).then_some(()).ok_or_else(|| {
                 format!(

@@ -78,6 +78,7 @@ fn options() -> StateOptions {
     StateOptions {
         seal_journal_bytes: 64 << 20,
         cache_bytes: 1 << 20,
+        accounts_bytes: 1 << 20,
     }
 }
 

@@ -123,7 +123,7 @@ pub(crate) fn tags<'a>(lines: impl IntoIterator<Item = &'a Line>) -> anyhow::Res
 
 fn entry(line: &Line, tags: &Tags<'_>) -> anyhow::Result<Option<Entry>> {
     let op = line.op.clone().unwrap_or_default();
-    if op.starts_with(SETUP) || ["ledger", "account"].contains(&line.f.as_str()) {
+    if op.starts_with(SETUP) || ["ledger", "account", "other"].contains(&line.f.as_str()) {
         return Ok(None);
     }
     let result = json!(line.result);

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::harness::api::{self, Told};
 use crate::harness::client::Client;
@@ -77,6 +77,25 @@ pub(crate) fn wait_applied(nodes: &Nodes, index: u64) -> anyhow::Result<()> {
     wait_for(&format!("everybody has applied {index}"), HEALED, || {
         Ok(nodes.ids().iter().all(has_applied).then_some(()))
     })
+}
+
+/// Lets the journal keep entries of this `age`, and at most 64 KiB of them. Returns once every node knows that.
+pub(crate) fn set_window(nodes: &Nodes, age: &str) -> anyhow::Result<()> {
+    let body = json!({"age": age, "bytes": "64KiB"}).to_string();
+    let set = |id: &u64| {
+        let reply = http::ask(
+            nodes.addr(*id),
+            "PUT",
+            "/v1/history",
+            &body,
+            Duration::from_secs(2),
+        );
+        reply.ok()?.json()["index"].as_str()?.parse().ok()
+    };
+    let index = wait_for("the window is set", HEALED, || {
+        Ok(nodes.ids().iter().find_map(set))
+    })?;
+    wait_applied(nodes, index)
 }
 
 /// Waits until every node has applied the same, and so all that was acknowledged: a node that is stopped before it heard that
@@ -186,16 +205,17 @@ fn answered(
 }
 
 /// Stops every node and leaves what they applied in `dir`: what is in their logs, and the pieces that were collected before; and
-/// what is damaged of it.
+/// what is damaged of it. `has_cuts` says whether the journal was cut.
 pub(crate) fn collect(
     nodes: &mut Nodes,
     dir: &Path,
     binary: &Path,
     pieces: Vec<Piece>,
+    has_cuts: bool,
 ) -> anyhow::Result<()> {
     nodes.stop_all(STOPPED)?;
-    let mut damage = Vec::new();
-    let collected = collect_sound(nodes, dir, binary, pieces, &mut damage);
+    let mut damage = different_periods(nodes)?;
+    let collected = collect_sound(nodes, dir, binary, pieces, has_cuts, &mut damage);
     leave(dir, &damage)?;
     collected
 }
@@ -206,6 +226,7 @@ fn collect_sound(
     dir: &Path,
     binary: &Path,
     mut pieces: Vec<Piece>,
+    has_cuts: bool,
     damage: &mut Vec<String>,
 ) -> anyhow::Result<()> {
     let mut ends = Vec::new();
@@ -229,12 +250,15 @@ fn collect_sound(
         let Some((lines, digest)) = unless_damaged(exported, damage)? else {
             continue;
         };
-        last_pieces.push(Piece {
-            node: *id,
-            from: end.first,
-            upto: until,
-            lines,
-        });
+        // An export after a cut lacks some outcomes.
+        if !has_cuts {
+            last_pieces.push(Piece {
+                node: *id,
+                from: end.first,
+                upto: until,
+                lines,
+            });
+        }
         finals.push(FinalState {
             node: *id,
             applied: until,
@@ -244,12 +268,22 @@ fn collect_sound(
             marks: Vec::new(),
         });
     }
-    mark_snapshots(nodes, binary, &mut finals)?;
+    let floors = || ends.iter().map(|(_, end)| end.floor);
+    mark_snapshots(nodes, binary, floors().max().unwrap_or(0), &mut finals)?;
     let finals = serde_json::to_string_pretty(&finals)? + "\n";
     fs::write(dir.join("final.json"), finals)?;
     last_pieces.append(&mut pieces);
     leave_logs(dir, &last_pieces)?;
-    let holes = holes(&last_pieces, until);
+    anyhow::ensure!(
+        !has_cuts || floors().all(|floor| floor > 0),
+        "a node has closed nothing"
+    );
+    // A leader that stops adds entries without commands, after the last look at the running nodes.
+    let collected = last_pieces.iter().map(|piece| piece.upto).max();
+    let holes = holes(
+        &last_pieces,
+        collected.filter(|_| has_cuts).unwrap_or(until),
+    );
     // Missing entries may be in a damaged log.
     anyhow::ensure!(
         holes.is_empty() || !damage.is_empty(),
@@ -274,6 +308,28 @@ pub(crate) fn digests(nodes: &Nodes, binary: &Path) -> anyhow::Result<Vec<(u64, 
     ids.iter().map(at).collect()
 }
 
+/// Describes each period file whose bytes differ between two stopped nodes.
+pub(crate) fn different_periods(nodes: &Nodes) -> anyhow::Result<Vec<String>> {
+    let (mut known, mut different) = (BTreeMap::new(), Vec::new());
+    for id in nodes.ids() {
+        let months = fs::read_dir(nodes.data_dir(id).join("periods"));
+        for month in months.into_iter().flatten() {
+            for file in fs::read_dir(month?.path())? {
+                let file = file?;
+                let (name, hash) = (file.file_name(), blake3::hash(&fs::read(file.path())?));
+                let (other, wanted) = *known.entry(name.clone()).or_insert((id, hash));
+                if hash != wanted {
+                    let name = name.display();
+                    different.push(format!(
+                        "period file {name} differs on nodes {other} and {id}"
+                    ));
+                }
+            }
+        }
+    }
+    Ok(different)
+}
+
 /// The log of each node in a file of its own, and each further piece of it in one more.
 fn leave_logs(dir: &Path, pieces: &[Piece]) -> anyhow::Result<()> {
     let lines = pieces.iter().map(|piece| applied::parse(&piece.lines));
@@ -295,14 +351,20 @@ fn leave_logs(dir: &Path, pieces: &[Piece]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Has the newest snapshot of each node say at which index it has which digest, and another node what its journal says of that.
-fn mark_snapshots(nodes: &Nodes, binary: &Path, finals: &mut [FinalState]) -> anyhow::Result<()> {
+/// Has the newest snapshot of each node say at which index it has which digest, and another node what its journal says of that. No
+/// journal is closed beyond `floor`.
+fn mark_snapshots(
+    nodes: &Nodes,
+    binary: &Path,
+    floor: u64,
+    finals: &mut [FinalState],
+) -> anyhow::Result<()> {
     for at in 0..finals.len() {
         let (id, until) = (finals[at].node, finals[at].applied);
         let Some((index, digest)) = newest_snapshot(&nodes.data_dir(id).join("snapshots"))? else {
             continue;
         };
-        if index > until {
+        if !(floor..=until).contains(&index) {
             continue;
         }
         let mark = |by: &str, digest: String| Mark {
@@ -418,10 +480,11 @@ pub(super) fn leave(dir: &Path, damage: &[String]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The facts about a directory: the applied index, the first index in its log, and the number of seals.
+/// The facts about a directory: the applied index, the first index in its log, the last closed index, and the number of seals.
 pub(super) struct Verified {
     pub(super) applied: u64,
     pub(super) first: u64,
+    pub(super) floor: u64,
     pub(super) seals: u64,
 }
 
@@ -445,6 +508,7 @@ pub(super) fn verify(binary: &Path, data: &Path) -> anyhow::Result<Verified> {
     Ok(Verified {
         applied: number(&found["state"]["applied_index"], "nothing is applied")?,
         first: number(&found["log"]["first"], "no log")?,
+        floor: number(&found["state"]["closed_index"], "no closed index")?,
         seals: number(&found["state"]["seals"], "no count of seals")?,
     })
 }

@@ -4,13 +4,18 @@
 //! against its stored digest, from the first entry on ([`quorate::storage::export::ExportPages`]). A node can purge entries before
 //! the thread sees them. Another node has those entries, so the pieces are joined by log index and must leave no gap ([`holes`]).
 //! Where pieces overlap, the checkers compare them.
+//!
+//! An export that begins in a cut journal lacks some outcomes. If a node has closed entries before its thread saw them, the thread
+//! therefore goes on with a copy of the export of another node.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use quorate::storage::export::ExportPages;
 
 use super::http::{Connection, Request};
@@ -40,6 +45,9 @@ pub(crate) struct Piece {
     pub(crate) lines: String,
 }
 
+/// The export of each node. It is absent while the node has left it behind.
+type Exports = Arc<Mutex<BTreeMap<u64, ExportPages>>>;
+
 /// Threads that ask.
 pub(crate) struct Followers {
     stop: Arc<AtomicBool>,
@@ -47,8 +55,10 @@ pub(crate) struct Followers {
 }
 
 impl Followers {
-    /// Starts one thread per node, also for later nodes, because a request to a frozen node blocks its thread.
-    pub(crate) fn start(world: &Arc<World>) -> Followers {
+    /// Starts one thread per node, also for later nodes, because a request to a frozen node blocks its thread. `has_cuts` says
+    /// whether the journal is cut.
+    pub(crate) fn start(world: &Arc<World>, has_cuts: bool) -> Followers {
+        let exports = Exports::default();
         let stop = Arc::new(AtomicBool::new(false));
         let (world, ends) = (Arc::clone(world), Arc::clone(&stop));
         let starting = thread::spawn(move || {
@@ -56,7 +66,7 @@ impl Followers {
             loop {
                 let is_last = ends.load(Ordering::Relaxed);
                 for (node, addr) in world.roster.ever().split_off(threads.len()) {
-                    let follower = Follower::new(node, addr);
+                    let follower = Follower::new(node, addr, Arc::clone(&exports), has_cuts);
                     let (world, ends) = (Arc::clone(&world), Arc::clone(&ends));
                     threads.push(thread::spawn(move || follower.run(&world, &ends)));
                 }
@@ -91,7 +101,8 @@ impl Followers {
 struct Follower {
     addr: SocketAddr,
     connection: Connection,
-    pages: ExportPages,
+    exports: Exports,
+    has_cuts: bool,
     /// The piece under way, as far as an export was complete.
     piece: Piece,
     /// Lines of the export under way.
@@ -100,11 +111,12 @@ struct Follower {
 }
 
 impl Follower {
-    fn new(node: u64, addr: SocketAddr) -> Follower {
+    fn new(node: u64, addr: SocketAddr, exports: Exports, has_cuts: bool) -> Follower {
         Follower {
             addr,
             connection: Connection::default(),
-            pages: ExportPages::new(None),
+            exports,
+            has_cuts,
             piece: Piece {
                 node,
                 ..Piece::default()
@@ -141,7 +153,7 @@ impl Follower {
     /// Takes what the node applied since the last look; whether it answered to the end. `Err` says what is wrong with it.
     fn look(&mut self) -> Result<bool, String> {
         loop {
-            let (from, to) = self.pages.wanted();
+            let (from, to) = self.wanted();
             let to_here = to.map_or(String::new(), |to| format!("&to={to}"));
             let request = Request {
                 method: "GET",
@@ -159,8 +171,11 @@ impl Follower {
             if to.is_none() && reply.number("quorate-index") < Some(from) {
                 return Ok(true);
             }
+            let (node, exports) = (self.piece.node, Arc::clone(&self.exports));
+            let mut exports = exports.lock();
+            let pages = exports.get_mut(&node).expect("only this thread removes it");
             let fresh = &mut self.fresh;
-            let taken = self.pages.take(&reply.body, |line| {
+            let taken = pages.take(&reply.body, |line| {
                 fresh.push_str(&serde_json::to_string(line)?);
                 fresh.push('\n');
                 Ok(())
@@ -168,14 +183,14 @@ impl Follower {
             match taken {
                 Ok(None) => {}
                 Ok(Some(exported)) => {
-                    self.add(exported.index);
-                    self.pages.go_on();
+                    self.add(pages.first().unwrap_or(0), exported.index);
+                    pages.go_on();
                     return Ok(true);
                 }
                 Err(error) if BEGIN_AGAIN.iter().any(|why| error.0.contains(why)) => {
                     self.begin_piece();
                     self.fresh.clear();
-                    self.pages = ExportPages::new(None);
+                    exports.remove(&node);
                     return Ok(false);
                 }
                 Err(error) => return Err(error.0),
@@ -183,9 +198,24 @@ impl Follower {
         }
     }
 
-    /// An export is complete up to `upto`: its lines count.
-    fn add(&mut self, upto: u64) {
-        let first = self.pages.first().unwrap_or(0);
+    /// Returns the log indexes of the next page. If the node has no export, begins one. With cuts, that is a copy of the export that has
+    /// come furthest.
+    fn wanted(&mut self) -> (u64, Option<u64>) {
+        let mut exports = self.exports.lock();
+        if !exports.contains_key(&self.piece.node) {
+            let others = exports.values().filter(|_| self.has_cuts);
+            // The lines of an unfinished export may still be discarded.
+            let finished = others.filter(|pages| pages.wanted().1.is_none());
+            let furthest = finished.max_by_key(|pages| pages.wanted().0).cloned();
+            let pages = furthest.unwrap_or_else(|| ExportPages::new(None));
+            self.piece.from = pages.wanted().0;
+            exports.insert(self.piece.node, pages);
+        }
+        exports[&self.piece.node].wanted()
+    }
+
+    /// An export is complete from `first` up to `upto`: its lines count.
+    fn add(&mut self, first: u64, upto: u64) {
         if first > self.piece.from {
             self.begin_piece();
             self.piece.from = first;

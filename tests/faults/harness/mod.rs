@@ -133,9 +133,10 @@ pub(crate) fn run(options: &Options, say: impl Fn(&str)) -> anyhow::Result<PathB
         dir.display()
     ));
     let binary = options.common.binary();
-    let flags = &options.node_flag;
+    let mut flags = options.node_flag.clone();
+    flags.extend(options.cuts.then(|| "--cut-every=1s".to_owned()));
     let pace = Pace::of_lease(Duration::from_millis(options.lease_ms));
-    let mut nodes = Nodes::new(&dir, &binary, options.nodes, pace, flags)?;
+    let mut nodes = Nodes::new(&dir, &binary, options.nodes, pace, &flags)?;
     nodes.set_length(options.faulty());
     if options.secure {
         nodes.secure()?;
@@ -144,13 +145,14 @@ pub(crate) fn run(options: &Options, say: impl Fn(&str)) -> anyhow::Result<PathB
     let history = File::create(dir.join("history.jsonl"))?;
     let world = Arc::new(World::new(history, nodes.roster()));
     let has_bank = workloads.iter().any(|workload| workload.needs_bank());
-    let followers = options.snapshots.then(|| Followers::start(&world));
-    match begin(&mut nodes, options.secure, has_bank) {
+    let followers =
+        (options.snapshots || options.cuts).then(|| Followers::start(&world, options.cuts));
+    match begin(&mut nodes, options, has_bank) {
         Ok(()) => work(options, seed, &world, &mut nodes, &workloads, &faults),
         Err(error) => world.fail(format!("the cluster does not form: {error:#}")),
     }
     let pieces = followers.map_or(Vec::new(), |followers| followers.end(&world));
-    if let Err(error) = finish::collect(&mut nodes, &dir, &binary, pieces) {
+    if let Err(error) = finish::collect(&mut nodes, &dir, &binary, pieces, options.cuts) {
         world.fail(format!("{error:#}"));
     }
     for failure in world.failures() {
@@ -214,10 +216,13 @@ fn insist(nodes: &Nodes, path: &str, body: &str) -> anyhow::Result<u64> {
 }
 
 /// Starts and forms the cluster, and opens the bank if there is to be one.
-fn begin(nodes: &mut Nodes, is_secure: bool, has_bank: bool) -> anyhow::Result<()> {
+fn begin(nodes: &mut Nodes, options: &Options, has_bank: bool) -> anyhow::Result<()> {
     form(nodes)?;
-    if is_secure {
+    if options.secure {
         first_token(nodes)?;
+    }
+    if options.cuts {
+        finish::set_window(nodes, "1s")?;
     }
     if !has_bank {
         return Ok(());
@@ -297,7 +302,8 @@ fn work(
     // A cluster that does not come back would only let each question run into its time limit.
     if healed.is_ok() {
         finish::final_phase(world, has_bank, random.next());
-        if let Err(error) = finish::converge(nodes) {
+        let last_cut = options.cuts.then(|| finish::set_window(nodes, "forever"));
+        if let Err(error) = last_cut.transpose().and_then(|_| finish::converge(nodes)) {
             world.fail(format!("after the final phase: {error:#}"));
         }
         finish::members(world, nodes);

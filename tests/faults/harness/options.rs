@@ -73,6 +73,9 @@ pub(crate) struct Options {
     /// red if no snapshot was made, none was installed, or no log was purged.
     #[arg(long)]
     pub(crate) snapshots: bool,
+    /// The journal has a window of 64 KiB and one second, and is cut about once a second. The run is red if a node has closed nothing.
+    #[arg(long)]
+    pub(crate) cuts: bool,
     /// All connections are encrypted, and the nodes require tokens. The fault `odd` then has no effect, because it must read the
     /// messages between nodes.
     #[arg(long)]
@@ -131,6 +134,9 @@ impl Options {
         );
         if self.snapshots {
             line.push_str(" --snapshots");
+        }
+        if self.cuts {
+            line.push_str(" --cuts");
         }
         if self.secure {
             line.push_str(" --secure");

@@ -79,7 +79,7 @@ function Accounts({ ledger, shown, turn, last }) {
 const Closed = ({ when }) => when && html` <span class="badge bad">closed</span>`;
 
 // Nodes of earlier versions know no metadata of accounts.
-const Metadata = ({ pairs = {} }) => Object.entries(pairs).map(([name, value]) => html`<span class="pair">${name}: ${value}</span>`);
+const Metadata = ({ pairs }) => Object.entries(pairs ?? {}).map(([name, value]) => html`<span class="pair">${name}: ${value}</span>`);
 
 /** A form that changes the metadata of the account or transfer at `path`. */
 function EditMetadata({ path, pairs = {}, done }) {

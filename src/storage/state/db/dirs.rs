@@ -145,7 +145,7 @@ pub fn next(root: &Path, current: &Path) -> io::Result<PathBuf> {
     Ok(next)
 }
 
-/// Durably copies the database in `from` to `to`. Table files never change, so they are hard linked if the file system allows it.
+/// Durably copies the database in `from` to `to`. Table files and period files never change, so they are hard linked if the file system allows it.
 pub fn copy(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir(to)?;
     for entry in fs::read_dir(from)? {
@@ -156,7 +156,7 @@ pub fn copy(from: &Path, to: &Path) -> io::Result<()> {
         let target = to.join(name);
         let immutable = source
             .extension()
-            .is_some_and(|extension| extension == "sst");
+            .is_some_and(|extension| extension == "sst" || extension == "ledger");
         if !immutable || fs::hard_link(&source, &target).is_err() {
             fs::copy(&source, &target)?;
         }

@@ -291,27 +291,34 @@ pub fn push_page_row(row: &Account, page: &mut Vec<u8>) {
     page.push(row.limits.to_bits());
 }
 
+/// Returns the key of a page of balances.
+pub fn page_key(page: usize) -> [u8; 8] {
+    (page as u64).to_be_bytes()
+}
+
 /// Parses the accounts in a page of balances.
 pub fn parse_page(value: &[u8]) -> Option<Vec<Account>> {
-    let (rows, rest) = value.as_chunks::<PAGE_ROW>();
-    if rows.is_empty() || !rest.is_empty() || rows.len() > PAGE_ACCOUNTS {
+    let count = value.len() / PAGE_ROW;
+    if !(1..=PAGE_ACCOUNTS).contains(&count) || !value.len().is_multiple_of(PAGE_ROW) {
         return None;
     }
-    rows.iter()
-        .map(|row| {
-            let mut rest = &row[..];
-            Some(Account {
-                balance: Balance {
-                    debits: take_u128(&mut rest)?,
-                    credits: take_u128(&mut rest)?,
-                },
-                ledger: take_u32(&mut rest)?,
-                code: take_u32(&mut rest)?,
-                limits: Limits::from_bits(take::<1>(&mut rest)?[0]).ok()?,
-                marks: 0,
-            })
-        })
-        .collect()
+    (0..count).map(|row| parse_page_row(value, row)).collect()
+}
+
+/// Parses one account in a page of balances. `row` counts from 0.
+#[inline]
+pub fn parse_page_row(page: &[u8], row: usize) -> Option<Account> {
+    let mut rest = page.get(row * PAGE_ROW..)?;
+    Some(Account {
+        balance: Balance {
+            debits: take_u128(&mut rest)?,
+            credits: take_u128(&mut rest)?,
+        },
+        ledger: take_u32(&mut rest)?,
+        code: take_u32(&mut rest)?,
+        limits: Limits::from_bits(take::<1>(&mut rest)?[0]).ok()?,
+        marks: 0,
+    })
 }
 
 /// Value of a key in the key-value store, with the key's metadata.
@@ -391,6 +398,12 @@ pub fn parse_history_key(key: &[u8]) -> Option<(u64, Position)> {
     rest.is_empty()
         .then_some((history, Position { index, record }))
 }
+
+/// Number of the history whose rows are stored answers that have left the journal. This number and the next one are higher than those of
+/// all accounts and pairs, so RocksDB hardly ever merges their files with others.
+pub const KEPT_ANSWERS: u64 = 0xe0 << 56;
+/// Number of the history whose rows are the short rows of closed transfers. The key of such a row has the *last* position in the row.
+pub const SHORT_ROWS: u64 = 0xf0 << 56;
 
 /// Appends the journal position `next` to a row of a history. `last` is the position before it. The row stores two
 /// variable-length integers: the increase of the log index, and the record number. If the log index is the same, the second

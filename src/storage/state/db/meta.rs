@@ -169,6 +169,21 @@ pub struct Sealed {
     pub unfiltered: u64,
 }
 
+/// End of the closed part of the journal. Rows of the journal up to this point are ignored, and are deleted once this row is durable.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Floor {
+    /// Log index of the last closed entry, or 0.
+    pub index: u64,
+    /// Progress after this entry.
+    pub progress: Progress,
+    /// Summary of the stored answers after this entry.
+    pub answers: AnswersRow,
+}
+
+impl MetaRow for Floor {
+    const KEY: &'static str = "floor";
+}
+
 impl MetaRow for Origin {
     const KEY: &'static str = "origin";
 }
@@ -241,7 +256,7 @@ pub fn get_at<M: MetaRow>(db: &Db, at: Option<&Snapshot<'_>>) -> Result<Option<M
 }
 
 /// Decodes the value of a row. The error describes the damage.
-pub fn decode<M: MetaRow>(value: &[u8]) -> Result<M, String> {
+pub fn decode<M: DeserializeOwned>(value: &[u8]) -> Result<M, String> {
     match postcard::take_from_bytes(value) {
         Ok((row, [])) => Ok(row),
         Ok(_) => Err("has bytes after its end".to_owned()),

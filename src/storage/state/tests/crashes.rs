@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
+use super::closing::{close_all, open_part, small, with_cuts};
 use super::workload::Workload;
 use super::{memory, open, tuning, unsynced_dir, upto};
 use crate::machine::testing;
@@ -19,40 +20,52 @@ fn drive(state: &State, entries: &[LogEntry]) {
     let done = state.applied().log_id.map_or(0, |id| id.index + 1);
     let rest = &entries[upto(entries, done).len() - usize::from(done < entries.len() as u64)..];
     for (round, some) in rest.chunks(3).enumerate() {
-        if state.apply(some).is_err() || (round % 5 == 4 && state.flush().is_err()) {
+        let applied = state.apply(some).and_then(|_| close_all(state));
+        if applied.is_err() || (round % 5 == 4 && state.flush().is_err()) {
             return;
         }
     }
     let _ = state.seal();
 }
 
-/// A hook that crashes at the `at`-th point passed, and notes the names of all points up to there.
-fn crash_at(at: u64, crash: Crash, names: &Arc<Mutex<Vec<&'static str>>>) -> Hook {
+/// A hook that crashes at the `at`-th point whose name begins with `prefix`, and notes the names of these points up to there.
+fn crash_at(
+    at: u64,
+    crash: Crash,
+    prefix: &'static str,
+    names: &Arc<Mutex<Vec<&'static str>>>,
+) -> Hook {
     let (passed, names) = (AtomicU64::new(0), Arc::clone(names));
     Arc::new(move |name| {
+        name.strip_prefix(prefix)?;
         names.lock().unwrap().push(name);
         (passed.fetch_add(1, Ordering::SeqCst) == at).then_some(crash)
     })
 }
 
-/// Crashes at every point of a run, one run each.
-fn crash_everywhere(tuning: Tuning, crash: Crash, wanted: &[&str]) {
-    let entries = Workload::new(11).entries(42);
-    let last = memory(&entries).dump();
+/// Crashes at every point of a run whose name begins with `prefix`, one run each.
+fn crash_everywhere(
+    entries: &[LogEntry],
+    tuning: Tuning,
+    crash: Crash,
+    prefix: &'static str,
+    wanted: &[&str],
+) {
+    let last = memory(entries).dump();
     let mut seen = std::collections::BTreeSet::new();
     for at in 0.. {
         let dir = unsynced_dir();
         let root = dir.path().join("state");
         let names = Arc::default();
-        let state = open(&root, tuning, Some(crash_at(at, crash, &names)));
-        drive(&state, &entries);
+        let state = open(&root, tuning, Some(crash_at(at, crash, prefix, &names)));
+        drive(&state, entries);
         drop(state);
         let names = names.lock().unwrap().clone();
         let crashed = names.get(usize::try_from(at).unwrap()).copied();
         check_restart(
             &root,
             tuning,
-            &entries,
+            entries,
             &last,
             &format!("{crash:?} at point {at}, {crashed:?} of {names:?}"),
         );
@@ -85,11 +98,15 @@ fn check_restart(root: &Path, tuning: Tuning, entries: &[LogEntry], last: &str, 
     let expected = memory(applied.map_or(&[], |applied| upto(entries, applied)));
     assert_eq!(
         state.dump().unwrap(),
-        expected.dump(),
+        open_part(&expected.dump(), &state),
         "{what}: after the restart"
     );
     drive(&state, entries);
-    assert_eq!(state.dump().unwrap(), last, "{what}: after the rest");
+    assert_eq!(
+        state.dump().unwrap(),
+        open_part(last, &state),
+        "{what}: after the rest"
+    );
     state.close().unwrap();
     drop(state);
     assert_eq!(
@@ -116,7 +133,13 @@ const SEAL: [&str; 9] = [
 fn a_crash_at_any_point_leaves_a_state_to_go_on_from() {
     let points = [&APPLY[..], &SEAL, &["seal:rows", "filters:part"]].concat();
     for crash in [Crash::Lose, Crash::Keep] {
-        crash_everywhere(tuning(false), crash, &points);
+        crash_everywhere(
+            &Workload::new(11).entries(42),
+            tuning(false),
+            crash,
+            "",
+            &points,
+        );
     }
 }
 
@@ -124,7 +147,31 @@ fn a_crash_at_any_point_leaves_a_state_to_go_on_from() {
 fn a_crash_amid_ingested_seals_leaves_a_state_to_go_on_from() {
     let points = [&APPLY[..], &SEAL, &["seal:flushed"]].concat();
     for crash in [Crash::Lose, Crash::Keep] {
-        crash_everywhere(tuning(true), crash, &points);
+        crash_everywhere(
+            &Workload::new(11).entries(42),
+            tuning(true),
+            crash,
+            "",
+            &points,
+        );
+    }
+}
+
+#[test]
+fn a_crash_while_the_journal_is_closed_leaves_a_state_to_go_on_from() {
+    let points = [
+        "close:file",
+        "close:rows",
+        "close:floor",
+        "close:flushed",
+        "close:dropped",
+    ];
+    for (ingest, crash) in [(true, Crash::Lose), (false, Crash::Keep)] {
+        let tuning = Tuning {
+            seal_journal_bytes: u64::MAX,
+            ..small(ingest)
+        };
+        crash_everywhere(&with_cuts(11, 24), tuning, crash, "close:", &points);
     }
 }
 

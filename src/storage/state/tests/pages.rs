@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::mpsc;
 
+use super::closing::{close_all, with_cuts};
 use super::workload::Workload;
 use super::{memory, open, tuning};
 use crate::machine::entry;
@@ -228,6 +229,37 @@ fn the_digest_of_an_index_that_is_purged_is_told_all_the_same() {
     let (lines, end, _) = node.export(500, Some(20)).unwrap();
     assert_eq!((lines.len(), end.index), (0, 20));
     assert_eq!(end.digest, memory(&entries[..=20]).digest());
+}
+
+#[test]
+fn an_export_begins_after_the_closed_entries_and_says_so_if_more_are_closed() {
+    let dir = tempfile::tempdir().unwrap();
+    let entries = with_cuts(8, 120);
+    let node = Node::new(dir.path());
+    node.apply(&entries[..40]);
+    close_all(&node.state).unwrap();
+    let floor = node.state.core().floor();
+    node.apply(&entries[40..]);
+    let (lines, end, _) = node.export(500, None).unwrap();
+    assert_eq!(end.digest, memory(&entries).digest());
+    assert!((floor + 1..floor + 4).contains(&lines[0].index), "{floor}");
+    let early = node.export(500, Some(floor - 1)).unwrap_err();
+    assert!(early.0.contains("is closed up to"), "{early}");
+    let mut pages = ExportPages::new(None);
+    node.give(500, &mut pages, &mut Vec::new()).unwrap();
+    close_all(&node.state).unwrap();
+    let error = node.give(500, &mut pages, &mut Vec::new()).unwrap_err();
+    assert!(error.0.contains("purged meanwhile"), "{error}");
+    let (online, ..) = node.export(500, None).unwrap();
+    assert!(!online.is_empty() && lines.ends_with(&online));
+    node.state.close().unwrap();
+    drop(node);
+    let (at, mut offline) = (|name| dir.path().join(name), Vec::new());
+    let stopped = export_of(&at("log"), &at("state"), None, |line| {
+        offline.push(line.clone());
+        Ok(())
+    });
+    assert_eq!((stopped.unwrap(), offline), (end, online));
 }
 
 #[test]

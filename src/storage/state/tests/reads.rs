@@ -56,7 +56,7 @@ fn check_transfers(view: &View, memory: &Memory, expected: &Expected) {
     for (id, at) in &expected.transfers {
         let row = view.transfer(id).unwrap().value.expect("it exists");
         assert_eq!((&row.id, row.position), (id, *at));
-        assert_eq!(view.transfer_at(*at).unwrap().value, row);
+        assert_eq!(view.transfer_at(*at, id).unwrap().value, row);
         let record = Record::decode(records[at]).unwrap();
         let record = record.transfer().expect("it is one");
         let changed = rows.row(&metadata_key(*at)).unwrap();

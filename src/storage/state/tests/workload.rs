@@ -15,10 +15,14 @@ pub(crate) struct Workload {
     random: u64,
     /// Maximum number of transfers in most batches. Some have ten times as many.
     pub(crate) batch_max: u64,
+    /// Set if every few entries begin with a cut.
+    pub(crate) has_cuts: bool,
     ledgers: u64,
     /// Ids of accounts.
     accounts: Vec<&'static str>,
     transfers: u64,
+    /// The commands so far, if there are cuts.
+    sent: Vec<Command<'static>>,
     /// The state after the entries so far.
     memory: Memory,
     /// The last posted transfers: position, accounts, and whether it is a hold.
@@ -35,9 +39,11 @@ impl Workload {
         Workload {
             random: seed,
             batch_max: 20,
+            has_cuts: false,
             ledgers: 0,
             accounts: Vec::new(),
             transfers: 0,
+            sent: Vec::new(),
             memory: Memory::new(),
             known: Vec::new(),
         }
@@ -93,7 +99,11 @@ impl Workload {
                 format!("membership at {index}").into_bytes(),
             ),
             _ => {
-                let commands: Vec<_> = (0..1 + self.below(4)).map(|_| self.command()).collect();
+                let mut commands: Vec<_> = (0..1 + self.below(4)).map(|_| self.command()).collect();
+                if self.has_cuts && index > 9 && self.below(4) == 0 {
+                    let last = index - 1 - self.below(3);
+                    commands.insert(0, Command::Cut { last });
+                }
                 (Kind::Commands, self.encode(&commands, index))
             }
         };
@@ -125,6 +135,23 @@ impl Workload {
     }
 
     fn command(&mut self) -> Command<'static> {
+        // A client repeats an earlier command unchanged, mostly one whose entry is closed.
+        if self.has_cuts && !self.sent.is_empty() && self.below(4) == 0 {
+            let count = self.sent.len() as u64;
+            let most = if self.below(2) == 0 {
+                count
+            } else {
+                count.min(15)
+            };
+            let back = self.place(most);
+            return self.sent[self.sent.len() - 1 - back].clone();
+        }
+        let command = self.new_command();
+        self.sent.extend(self.has_cuts.then(|| command.clone()));
+        command
+    }
+
+    fn new_command(&mut self) -> Command<'static> {
         // One in three has an idempotency key, and one in four of those one that is or was in use.
         let (number, plain) = match self.below(12) {
             0 => {
@@ -198,9 +225,10 @@ impl Workload {
             Some((at, ..)) if self.below(2) == 0 => {
                 let bytes = self.memory.record(at).unwrap();
                 let record = Record::decode(&bytes).unwrap();
-                let id = record.transfer().unwrap().id;
+                let transfer = record.transfer().unwrap();
                 ChangeOf::Transfer {
-                    id: text(id.to_owned()),
+                    id: text(transfer.id.to_owned()),
+                    original: text(transfer.metadata.to_owned()),
                 }
             }
             _ => ChangeOf::Account {

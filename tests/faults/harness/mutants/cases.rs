@@ -298,6 +298,38 @@ pub(super) const CASES: &[Case] = &[
         By::Test("raft::tests::upgrades::new_commands_wait_until_every_node_knows_them"),
         &[FAILED],
     ),
+    case(
+        Mutant::ChangedEvicted,
+        By::Test("storage::state::tests::closing::closing_changes_no_reply_and_no_read"),
+        &[FAILED],
+    ),
+    case(
+        Mutant::FloorBeforeSeal,
+        By::Test("storage::state::tests::closing::closing_waits_for_the_seal"),
+        &[FAILED],
+    ),
+    case(
+        Mutant::RefusalNotKept,
+        By::Test("storage::state::tests::closing::no_reply_needs_a_period_file"),
+        &[FAILED],
+    ),
+    case(
+        Mutant::AnswerNotKept,
+        By::Test("storage::state::tests::closing::no_reply_needs_a_period_file"),
+        &[FAILED],
+    ),
+    case(
+        Mutant::FileUnchecked,
+        By::Test(
+            "storage::state::tests::closing::a_changed_or_exchanged_file_is_named_and_never_read",
+        ),
+        &[FAILED],
+    ),
+    case(
+        Mutant::CutWithOldMember,
+        By::Test("raft::tests::upgrades::the_journal_is_not_cut_while_a_node_is_old"),
+        &[FAILED],
+    ),
 ];
 
 /// The findings of the simulation if acknowledged writes or votes are lost.

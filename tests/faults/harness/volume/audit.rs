@@ -69,7 +69,9 @@ pub(super) fn shown(nodes: &Nodes, id: u64) -> anyhow::Result<Sums> {
 
 /// Stops the nodes, has each directory verified, compares digests, and looks for crashes.
 pub(super) fn of_nodes(nodes: &mut Nodes, binary: &Path) -> anyhow::Result<Vec<Finding>> {
-    let stopped = nodes.stop_all(STOPPED);
+    // A cut would move the end of the log while the nodes stop one after another.
+    let last_cut = finish::set_window(nodes, "forever");
+    let stopped = nodes.stop_all(STOPPED).and(last_cut);
     let mut evidence = Evidence {
         output: super::outputs(nodes),
         ..Evidence::default()
@@ -87,6 +89,8 @@ pub(super) fn of_nodes(nodes: &mut Nodes, binary: &Path) -> anyhow::Result<Vec<F
         );
     }
     stopped?;
+    let different = finish::different_periods(nodes)?.into_iter();
+    findings.extend(different.map(|what| Finding::new("books", what)));
     match finish::digests(nodes, binary) {
         Ok(ends) if ends.iter().collect::<BTreeSet<_>>().len() > 1 => findings.push(Finding::new(
             "books",

@@ -78,7 +78,7 @@ const CUTS: (u64, u64) = (300, 300_000);
 const FILLS: (u64, u64) = (50, 50_000);
 const POINTS: (u64, u64) = (400, 200_000);
 
-/// A log that is purged while the run goes on, and a state that is sealed, so that outages meet that too.
+/// A log that is purged while the run goes on, a state that is sealed, and a journal that is cut, so that outages meet that too.
 const FLAGS: &[&str] = &[
     "--log-segment-bytes",
     "2MiB",
@@ -88,6 +88,8 @@ const FLAGS: &[&str] = &[
     "16MiB",
     "--seal-journal-bytes",
     "8MiB",
+    "--cut-every",
+    "1s",
     "--state-cache-bytes",
     "32MiB",
 ];
@@ -107,6 +109,8 @@ const SMALL: &[&str] = &[
     "1s",
     "--seal-journal-bytes",
     "1MiB",
+    "--cut-every",
+    "1s",
     "--state-cache-bytes",
     "32MiB",
 ];
@@ -247,7 +251,8 @@ fn under_load(
     let begun = outages
         .begin(nodes)
         .and_then(|()| super::form(nodes))
-        .and_then(|()| load::open(nodes));
+        .and_then(|()| load::open(nodes))
+        .and_then(|()| super::finish::set_window(nodes, "1s"));
     if let Err(error) = begun {
         return (json!({}), vec![failed(error)]);
     }
@@ -267,6 +272,8 @@ fn under_load(
     findings.extend(load.findings());
     findings.extend(outages.findings(&load));
     if findings.is_empty() {
+        // A node must recognize repeated transfers without their files.
+        let _ = fs::remove_dir_all(nodes.data_dir(nodes.ids()[0]).join("periods"));
         findings.extend(audit::of_books(nodes, &load, &sent).unwrap_or_else(|e| vec![failed(e)]));
     }
     findings.extend(audit::of_nodes(nodes, binary).unwrap_or_else(|e| vec![failed(e)]));

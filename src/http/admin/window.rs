@@ -1,0 +1,306 @@
+//! The window of the journal, and the period files with the ledger records that have left it. Each node has its own copies of the files,
+//! so requests for them are never forwarded.
+
+use std::fs::File;
+use std::io::{self, Read as _};
+
+use axum::body::Body;
+use axum::http::header;
+use bytes::Bytes;
+use futures_util::stream;
+use serde::Serialize;
+use serde_json::json;
+use utoipa::ToSchema;
+use utoipa::openapi::Object;
+
+use crate::api::schema;
+use crate::api::text::Text;
+use crate::http::access::{BACKUP, CHANGE_CLUSTER, READ_CLUSTER};
+use crate::http::app::{Shared, blocking};
+use crate::http::core::{
+    Answer, ApiError, BYTES, ClientRequest, Code, Repeat, Result, Rules, rfc3339,
+};
+use crate::http::doc::Operation;
+use crate::http::input::fields::{Fields, describe};
+use crate::http::input::json::read_object;
+use crate::http::routes::Routes;
+use crate::machine::{Command, Fault, Window};
+use crate::raft::{JournalHistory, Period};
+
+/// Length of one piece of a file in an answer, in bytes.
+const PIECE_LEN: u64 = 256 << 10;
+/// The age that keeps the whole journal.
+const FOREVER: &str = "forever";
+
+/// Units of a limit with their factors, the largest first.
+type Units = &'static [(&'static str, u64)];
+const AGES: Units = &[
+    ("h", 3_600_000_000_000),
+    ("m", 60_000_000_000),
+    ("s", 1_000_000_000),
+];
+const SIZES: Units = &[
+    ("TiB", 1 << 40),
+    ("GiB", 1 << 30),
+    ("MiB", 1 << 20),
+    ("KiB", 1 << 10),
+];
+
+pub fn routes() -> Routes {
+    let about = |id, summary, description| Operation::new(id, "node", summary, description);
+    Routes::default()
+        .route(
+            "GET /v1/history",
+            Rules::read(READ_CLUSTER),
+            show,
+            about(
+                "getHistory",
+                "Get the window of the journal",
+                "An entry stays in the journal while it is within all three limits. Later, old values of keys disappear, and ledger \
+                 records move to period files.",
+            )
+            .reads()
+            .answers::<History>(200, "The window, and how far the node that answers has closed the journal."),
+        )
+        .route(
+            "PUT /v1/history",
+            Rules::change(CHANGE_CLUSTER, Repeat::ByState),
+            set,
+            about(
+                "setHistory",
+                "Set the window of the journal",
+                "Sets all three limits for the whole cluster. A limit that is left out gets its default. A larger window brings nothing \
+                 back that was already closed.",
+            )
+            .waits()
+            .takes(describe(read), json!({ "age": "24h", "entries": 1_000_000, "bytes": "1GiB" }))
+            .answers::<History>(200, "The new window."),
+        )
+        .route(
+            "GET /v1/periods",
+            Rules::read(BACKUP),
+            list,
+            about(
+                "listPeriods",
+                "List the period files of this node",
+                "Lists every period that this node has closed, the oldest first, with the place of its file.",
+            )
+            .answers::<Periods>(200, "The periods."),
+        )
+        .route(
+            "GET /v1/periods/{number}",
+            Rules::read(BACKUP).audited(),
+            send,
+            about(
+                "getPeriod",
+                "Download a period file of this node",
+                "Returns the file as it is on the disk. It has the same bytes on every node, so it can replace a lost or damaged one.",
+            )
+            .path("number", "The number of the period.", schema::pattern("^[0-9]{1,9}$"))
+            .makes(&[BYTES])
+            .answers_in(200, "The file.", &[(BYTES, schema::bytes(usize::MAX >> 1))]),
+        )
+}
+
+/// The window of the journal.
+#[derive(Debug, Serialize, ToSchema)]
+struct History {
+    /// The maximum age of an entry. With `forever`, nothing is closed, whatever the other limits are.
+    #[schema(schema_with = ages)]
+    age: String,
+    /// The maximum number of later log entries.
+    #[schema(schema_with = schema::small)]
+    entries: u64,
+    /// The maximum size of the later part of the journal.
+    #[schema(schema_with = sizes)]
+    bytes: String,
+    /// The log index of the last closed entry, or 0.
+    #[schema(schema_with = schema::digits)]
+    closed_index: Text<u64>,
+    /// The log time of this entry. Null if nothing is closed.
+    #[schema(required = true)]
+    closed_at: Option<String>,
+    /// The approximate size of the journal on the disk, in bytes.
+    #[schema(schema_with = schema::digits)]
+    journal_bytes: Text<u64>,
+    /// The log index of this write, or the applied index of this read.
+    #[schema(schema_with = schema::digits)]
+    index: Text<u64>,
+}
+
+impl From<JournalHistory> for History {
+    fn from(history: JournalHistory) -> History {
+        let Window {
+            age_ns,
+            entries,
+            bytes,
+        } = history.window;
+        History {
+            age: match age_ns {
+                Window::FOREVER => FOREVER.to_owned(),
+                _ => with_unit(age_ns, AGES),
+            },
+            entries,
+            bytes: with_unit(bytes, SIZES),
+            closed_index: Text(history.floor),
+            closed_at: (history.floor > 0).then(|| rfc3339(history.floor_ns)),
+            journal_bytes: Text(history.journal_bytes),
+            index: Text(history.index),
+        }
+    }
+}
+
+fn ages() -> Object {
+    schema::pattern("^(forever|[1-9][0-9]{0,5}(s|m|h))$")
+}
+
+fn sizes() -> Object {
+    schema::pattern("^[1-9][0-9]{0,5}(KiB|MiB|GiB|TiB)$")
+}
+
+/// Parses a number of at most six digits with one of `units`.
+fn parse(text: &str, units: Units) -> Option<u64> {
+    let (digits, unit) = text.split_at(text.bytes().take_while(u8::is_ascii_digit).count());
+    let (_, factor) = units.iter().find(|(name, _)| *name == unit)?;
+    let number: u64 = digits.parse().ok()?;
+    (digits.len() <= 6 && !digits.starts_with('0')).then(|| number * factor)
+}
+
+/// Returns `number` in the largest unit that needs no fraction.
+fn with_unit(number: u64, units: Units) -> String {
+    let fits = units
+        .iter()
+        .find(|(_, factor)| number.is_multiple_of(*factor));
+    let (name, factor) = fits.unwrap_or(&units[units.len() - 1]);
+    format!("{}{name}", number / factor)
+}
+
+fn read(fields: &mut Fields<'_, '_>) -> Window {
+    let default = Window::default();
+    let age = |text: &str| {
+        (text == FOREVER)
+            .then_some(Window::FOREVER)
+            .or_else(|| parse(text, AGES))
+    };
+    Window {
+        age_ns: fields
+            .about("The maximum age of an entry. `forever` keeps the whole journal. The default is `24h`.")
+            .parsed("age", ages, "\"forever\" or a duration, such as \"24h\"", age)
+            .unwrap_or(default.age_ns),
+        entries: fields
+            .about("The maximum number of later log entries. The default is a million.")
+            .node("entries")
+            .unwrap_or(default.entries),
+        bytes: fields
+            .about("The maximum size of the later part of the journal. The default is `1GiB`.")
+            .parsed("bytes", sizes, "a size, such as \"512MiB\"", |text| parse(text, SIZES))
+            .unwrap_or(default.bytes),
+    }
+}
+
+async fn show(app: &Shared, call: &ClientRequest) -> Result {
+    let permit = app.permit(call.only_read_terms()?).await?;
+    let view = app.raft.view();
+    let history = blocking(move || view.history()).await?;
+    Ok(Answer::json(&History::from(history)).read(history.index, &permit))
+}
+
+async fn set(app: &Shared, call: &ClientRequest) -> Result {
+    let deadline = call.body_deadline()?;
+    let window = read_object(&call.body, read)?;
+    let written = app.raft.write(&Command::Window(window), deadline).await?;
+    let (view, index) = (app.raft.view(), written.index);
+    let history = blocking(move || view.history()).await?;
+    let history = JournalHistory {
+        window,
+        index,
+        ..history
+    };
+    Ok(Answer::json(&History::from(history)))
+}
+
+/// The periods that a node has closed.
+#[derive(Debug, Serialize, ToSchema)]
+struct Periods {
+    periods: Vec<PeriodFile>,
+}
+
+/// The ledger records of a closed part of the journal.
+#[derive(Debug, Serialize, ToSchema)]
+struct PeriodFile {
+    /// The number of the period, from 1.
+    #[schema(schema_with = schema::small)]
+    number: u32,
+    /// The path below the folder for periods.
+    file: String,
+    /// The BLAKE3 hash of the file.
+    hash: String,
+    /// The size of the file in bytes.
+    #[schema(schema_with = schema::digits)]
+    bytes: Text<u64>,
+    /// The number of transfers, posted or refused.
+    #[schema(schema_with = schema::digits)]
+    transfers: Text<u64>,
+    /// The log time of the first record.
+    #[schema(schema_with = schema::time)]
+    from: String,
+    /// The first log time after the last record.
+    #[schema(schema_with = schema::time)]
+    to: String,
+    /// The place where this node has found the file. Null if it is missing.
+    #[schema(required = true)]
+    path: Option<String>,
+}
+
+async fn list(app: &Shared, call: &ClientRequest) -> Result {
+    call.no_params()?;
+    let view = app.raft.view();
+    let periods = blocking(move || {
+        let described = |period: Period| PeriodFile {
+            number: period.number,
+            file: period.name(),
+            hash: hex::encode(period.hash),
+            bytes: Text(period.bytes),
+            transfers: Text(period.transfers),
+            from: rfc3339(period.times_ns[0]),
+            to: rfc3339(period.times_ns[1] + 1),
+            path: view
+                .period_path(&period)
+                .map(|path| path.display().to_string()),
+        };
+        Ok(view.periods().into_iter().map(described).collect())
+    });
+    let periods = periods.await?;
+    Ok(Answer::json(&Periods { periods }))
+}
+
+async fn send(app: &Shared, call: &ClientRequest) -> Result {
+    call.refuse_range()?;
+    call.no_params()?;
+    let (view, number) = (app.raft.view(), call.path_tail("/v1/periods/")?);
+    let mut periods = view.periods().into_iter();
+    let period = periods.find(|period| number.parse() == Ok(period.number));
+    let absent = || {
+        ApiError::new(
+            Code::PeriodNotFound,
+            format!("this node has not closed a period {number:?}"),
+        )
+    };
+    let period = period.ok_or_else(absent)?;
+    let open = move || {
+        let file = view
+            .period_path(&period)
+            .and_then(|path| File::open(path).ok());
+        file.ok_or_else(|| Fault::from(period.archived()))
+    };
+    let pieces = stream::try_unfold(blocking(open).await?, |file| async move {
+        let read = move || {
+            let mut piece = Vec::new();
+            (&file).take(PIECE_LEN).read_to_end(&mut piece)?;
+            Ok::<_, io::Error>((!piece.is_empty()).then(|| (Bytes::from(piece), file)))
+        };
+        tokio::task::spawn_blocking(read).await?
+    });
+    let answer = Answer::stream(BYTES, Body::from_stream(pieces));
+    Ok(answer.header(header::CONTENT_LENGTH, period.bytes.into()))
+}

@@ -1,0 +1,237 @@
+//! Reads of the closed part of the journal. Two kinds of rows stay of it, in [`Table::History`]:
+//!
+//! - A *short row* has an item for each record in one block of a period file: the [`Past`] of a transfer, and nothing for other records.
+//!   Before them is the place of the block. Short rows stay for ever.
+//! - A *kept answer* is the record of an answer to a command with an idempotency key. It stays until the key expires.
+//!
+//! The value of each row ends with a CRC-32C of key and value. Rows beyond the floor are left from an interrupted closing, and are
+//! ignored.
+
+use serde::{Deserialize, Serialize};
+
+use super::core::Core;
+use super::db::layout::{FIRST, KEPT_ANSWERS, SHORT_ROWS, history_key};
+use super::db::{Cursor, Db, Range, Table, wait_for_disk};
+use super::periods::{Block, BlockAt, Item, Period, Stored};
+use crate::machine::{Fault, Past, Position, Record};
+use crate::mutants::{self, Mutant};
+
+/// An item of a short row.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Short {
+    /// The record is not a transfer.
+    Nothing,
+    /// Accounts, amount and code of a posted transfer that has nothing else.
+    Plain([u64; 2], u128, u32),
+    /// Any other transfer.
+    Other(Box<Past>),
+}
+
+impl Short {
+    /// Returns what stays of `record`.
+    pub fn of(record: &Record<'_>) -> Short {
+        if let Record::Transfer(new) = record
+            && (new.refusal, new.linked, new.metadata) == (0, false, "")
+        {
+            return Short::Plain([new.debit, new.credit], new.amount, new.code);
+        }
+        let Some(mut past) = Past::of(record) else {
+            return Short::Nothing;
+        };
+        if mutants::on(Mutant::RefusalNotKept) {
+            past.refusal = None;
+        }
+        Short::Other(Box::new(past))
+    }
+
+    /// Returns the transfer, if the record is one.
+    pub fn past(&self) -> Option<Past> {
+        match *self {
+            Short::Nothing => None,
+            Short::Plain(accounts, amount, code) => Some(Past {
+                accounts,
+                amount,
+                code,
+                ..Past::default()
+            }),
+            Short::Other(ref past) => Some(Past::clone(past)),
+        }
+    }
+}
+
+/// A decoded short row.
+#[derive(Debug)]
+pub struct ShortRow {
+    /// Place of the whole records in the period file.
+    pub place: BlockAt,
+    pub items: Vec<Item<Short>>,
+}
+
+impl ShortRow {
+    /// Returns the key and the value of the row with the items in `block`.
+    pub fn encode(place: BlockAt, block: &Block) -> ([u8; 20], Vec<u8>) {
+        let key = history_key(SHORT_ROWS, block.last);
+        let place = postcard::to_allocvec(&place).expect("a place is plain data");
+        (key, sealed(&key, &[&place, &block.bytes]))
+    }
+
+    /// Decodes a row. Returns `None` if it is damaged.
+    pub fn decode(key: &[u8], value: &[u8]) -> Option<ShortRow> {
+        let (place, block) = postcard::take_from_bytes(opened(key, value)?).ok()?;
+        let items = Block::read(block).filter(|items| !items.is_empty())?;
+        Some(ShortRow { place, items })
+    }
+
+    /// Returns the place of the record `at` in the row.
+    fn find(&self, at: Position) -> Option<usize> {
+        self.items.binary_search_by_key(&at, |item| item.0).ok()
+    }
+
+    /// Decodes `block`, which is the block of this row in the period file.
+    pub fn records<'a>(&self, db: &Db, block: &'a [u8]) -> Result<Vec<Item<Stored<'a>>>, Fault> {
+        let items = Block::read(block).filter(|items| items.len() == self.items.len());
+        db.intact(Table::History, "of a block in a period file", items)
+    }
+}
+
+/// Returns the value that consists of `parts` and the checksum.
+pub fn sealed(key: &[u8], parts: &[&[u8]]) -> Vec<u8> {
+    let mut value = parts.concat();
+    let checksum = crc32c::crc32c_append(crc32c::crc32c(key), &value);
+    value.extend_from_slice(&checksum.to_le_bytes());
+    value
+}
+
+/// Returns the result of [`sealed`] without its checksum, or `None` if the checksum is wrong.
+fn opened<'a>(key: &[u8], value: &'a [u8]) -> Option<&'a [u8]> {
+    let (body, checksum) = value.split_last_chunk()?;
+    let found = crc32c::crc32c_append(crc32c::crc32c(key), body);
+    (found == u32::from_le_bytes(*checksum)).then_some(body)
+}
+
+/// Returns the first position after the entry at `index`.
+pub fn after(index: u64) -> Position {
+    Position {
+        index: index.saturating_add(1),
+        ..FIRST
+    }
+}
+
+/// A scan of short rows.
+pub struct ShortRows<'a> {
+    db: &'a Db,
+    rows: Cursor<'a>,
+}
+
+impl<'a> ShortRows<'a> {
+    /// Scans the rows whose last position is from `from` (inclusive) to `to` (exclusive). `range` is [`Range::from`] or another way to
+    /// begin a range.
+    pub fn new(
+        db: &'a Db,
+        [from, to]: [Position; 2],
+        range: impl for<'k> FnOnce(&'k [u8]) -> Range<'k>,
+    ) -> ShortRows<'a> {
+        let [from, to] = [from, to.max(from)].map(|at| history_key(SHORT_ROWS, at));
+        let rows = db.rows(Table::History, range(&from).to(&to), None);
+        ShortRows { db, rows }
+    }
+
+    pub fn next(&mut self) -> Result<Option<ShortRow>, Fault> {
+        let Some((key, value)) = self.rows.next()? else {
+            return Ok(None);
+        };
+        let row = ShortRow::decode(key, value);
+        self.db
+            .intact(Table::History, key.escape_ascii(), row)
+            .map(Some)
+    }
+}
+
+/// Reads the answer at `at`, which is closed. Returns `None` if it is not kept.
+pub fn kept_answer(db: &Db, at: Position) -> Result<Option<Vec<u8>>, Fault> {
+    let key = history_key(KEPT_ANSWERS, at);
+    let Some(value) = db.get(Table::History, &key)? else {
+        return Ok(None);
+    };
+    let record = opened(&key, &value).map(<[u8]>::to_vec);
+    db.intact(
+        Table::History,
+        format_args!("of the answer at {at}"),
+        record,
+    )
+    .map(Some)
+}
+
+/// A ledger record as a reader gets it.
+pub enum Found<'a> {
+    /// The record is in the journal or in a period file.
+    Whole(Record<'a>),
+    /// The record is a transfer in the file of this period, which the node cannot reach.
+    Archived(Past, &'a Period),
+}
+
+/// Function that receives ledger records, each with its position and the log time of its entry.
+pub type EachRecord<'a> = dyn FnMut(Position, u64, Found<'_>) -> Result<(), Fault> + 'a;
+
+impl Core {
+    /// Returns what stays of the transfer at `at`, which is in the tables. This reads no period file.
+    pub fn past(&self, at: Position) -> Result<Past, Fault> {
+        if let Some(record) = self.journal_record(at)? {
+            return Past::decode(&record, at);
+        }
+        let row = wait_for_disk(|| self.short_row(at))?;
+        let past = row.and_then(|row| row.items[row.find(at)?].2.past());
+        self.db
+            .intact(Table::History, format_args!("of transfer {at}"), past)
+    }
+
+    /// Returns the record of the answer at `at`, which is in the tables. Returns `None` if its key has expired and it is closed.
+    pub fn answer_record(&self, at: Position) -> Result<Option<Vec<u8>>, Fault> {
+        match self.journal_record(at)? {
+            Some(record) => Ok(Some(record)),
+            None => kept_answer(&self.db, at),
+        }
+    }
+
+    /// Returns the first short row that does not end before `at`.
+    pub fn short_row(&self, at: Position) -> Result<Option<ShortRow>, Fault> {
+        ShortRows::new(&self.db, [at, after(self.floor())], |from| {
+            Range::from(from)
+        })
+        .next()
+    }
+
+    /// Calls `each` for the first of `positions`, which is a closed transfer, and for the following ones in the same block. Returns the
+    /// number of these calls.
+    pub fn closed_records(
+        &self,
+        positions: &[Position],
+        each: &mut EachRecord<'_>,
+    ) -> Result<usize, Fault> {
+        let first = positions[0];
+        let what = format_args!("of transfer {first}");
+        let row = self.short_row(first)?;
+        let row = row.filter(|row| row.find(first).is_some());
+        let row = self.db.intact(Table::History, what, row)?;
+        let period = {
+            let periods = self.periods.lock();
+            let place = periods.partition_point(|period| period.last < first.index);
+            periods.get(place).copied()
+        };
+        let period = self.db.intact(Table::Meta, what, period)?;
+        let block = self.folders.read(&period, row.place);
+        let stored = block.as_ref().map(|block| row.records(&self.db, block));
+        let stored = stored.transpose()?;
+        let mut count = 0;
+        for place in positions.iter().map_while(|at| row.find(*at)) {
+            let (at, time_ns, short) = &row.items[place];
+            let found = match &stored {
+                Some(stored) => stored[place].2.record().map(Found::Whole),
+                None => short.past().map(|past| Found::Archived(past, &period)),
+            };
+            each(*at, *time_ns, self.db.intact(Table::History, what, found)?)?;
+            count += 1;
+        }
+        Ok(count)
+    }
+}

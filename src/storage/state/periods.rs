@@ -1,0 +1,500 @@
+//! Period files: the ledger records of a closed part of the journal. A file never changes, and has the same bytes on every node. Applying
+//! entries never reads it, so an operator may move or delete it at any time. The node therefore opens the file anew for each read.
+//!
+//! A file consists of a header and blocks. The header is `QUORPER` and a zero byte, the format u32, the number of the period u32, the log
+//! index before its first entry u64, the log index of its last entry u64, and the BLAKE3 hash of the previous file (zeros for the first
+//! one). Each block is its length u32 and up to 64 records, as a [`Block`] of [`Stored`]. Numbers are little-endian.
+//!
+//! The file has neither an index nor checksums. The database has the hash of the file, and the place and the checksum of each block. A
+//! file of another cluster is therefore never mistaken for the right one.
+
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Write as _};
+use std::os::unix::fs::{FileExt as _, symlink};
+use std::path::{Path, PathBuf};
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use super::db::layout::{FIRST, as_index};
+use super::db::{Db, Range, Table, meta};
+use crate::machine::{Archived, Balance, Fault, Position, Record, TransferRecord};
+use crate::mutants::{self, Mutant};
+use crate::storage::file_check::{check_slowly, damaged};
+use crate::storage::sealed_text::FileEntry;
+use crate::storage::{Pace, directory};
+
+/// Version of the format. A later version must begin at the same cut on all nodes, because their files must stay equal.
+const FORMAT: u32 = 1;
+/// Beginning of the keys of the periods in the table `meta`. The number follows.
+const KEY: &[u8] = b"period/";
+
+/// A closed part of the journal that has ledger records, and therefore a file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Period {
+    /// Number of the period. The first one has the number 1.
+    pub number: u32,
+    /// Log index before the first entry.
+    pub after: u64,
+    /// Log index of the last entry.
+    pub last: u64,
+    /// Log times of the first and of the last record, in nanoseconds since 1970.
+    pub times_ns: [u64; 2],
+    /// Number of transfers, posted or refused.
+    pub transfers: u64,
+    /// Number of all accounts at the end of the period.
+    pub accounts: u64,
+    /// Number of all ledgers at the end of the period.
+    pub ledgers: u32,
+    /// Size of the file in bytes.
+    pub bytes: u64,
+    /// BLAKE3 hash of the file.
+    pub hash: [u8; 32],
+}
+
+impl Period {
+    /// Reads all periods, the oldest first.
+    pub(super) fn all(db: &Db) -> Result<Vec<Period>, Fault> {
+        let mut rows = db.rows(Table::Meta, Range::from(KEY).to(b"period0"), None);
+        let mut periods = Vec::new();
+        while let Some((_, value)) = rows.next()? {
+            let number = periods.len() + 1;
+            let period = meta::decode::<Period>(value).ok();
+            let period = period.filter(|period| as_index(period.number) == number);
+            periods.push(db.intact(Table::Meta, format_args!("of period {number}"), period)?);
+        }
+        Ok(periods)
+    }
+
+    /// Returns the key and the value of the row in the table `meta`.
+    pub(super) fn row(&self) -> (Vec<u8>, Vec<u8>) {
+        let value = postcard::to_allocvec(self).expect("a period is plain data");
+        ([KEY, &self.number.to_be_bytes()].concat(), value)
+    }
+
+    /// Returns the name of the file without its month.
+    pub(super) fn file_name(&self) -> String {
+        format!("{:06}.ledger", self.number)
+    }
+
+    /// Returns the path of the file below a folder for periods, such as `2026-03/000123.ledger`.
+    pub fn name(&self) -> String {
+        let Month { year, month, .. } = Month::of(self.times_ns[1]);
+        format!("{year}-{month:02}/{}", self.file_name())
+    }
+
+    /// Describes the file for a reader that cannot have it.
+    pub fn archived(&self) -> Archived {
+        Archived {
+            file: self.name(),
+            hash: self.hash,
+            times_ns: self.times_ns,
+        }
+    }
+
+    /// Returns the header of the file. `previous` is the period before this one.
+    pub(super) fn header(&self, previous: Option<&Period>) -> Vec<u8> {
+        [
+            &b"QUORPER\0"[..],
+            &FORMAT.to_le_bytes(),
+            &self.number.to_le_bytes(),
+            &self.after.to_le_bytes(),
+            &self.last.to_le_bytes(),
+            &previous.map_or([0; 32], |previous| previous.hash),
+        ]
+        .concat()
+    }
+
+    /// Checks that `path` is the file of this period. Returns false if `pace` has ended the check early.
+    pub(super) fn check(&self, path: &Path, pace: &mut Pace<'_>) -> io::Result<bool> {
+        let entry = FileEntry {
+            name: self.name(),
+            size: self.bytes,
+            hash: self.hash,
+        };
+        check_slowly(path, &entry, pace)
+    }
+
+    /// Returns true if `path` has the size of the file.
+    fn fits(&self, path: &Path) -> bool {
+        path.metadata().is_ok_and(|file| file.len() == self.bytes)
+    }
+
+    /// Returns true if `path` is the file of this period.
+    pub(super) fn is_at(&self, path: &Path) -> bool {
+        self.check(path, &mut |_| true).is_ok()
+    }
+}
+
+/// A month of the calendar, in UTC.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Month {
+    year: u64,
+    month: u64,
+    /// Beginning of the next month, in nanoseconds since 1970.
+    pub end_ns: u64,
+}
+
+impl Month {
+    /// Returns the month that contains `time_ns`.
+    pub fn of(time_ns: u64) -> Month {
+        const DAY_NS: u64 = 24 * 3600 * 1_000_000_000;
+        let (mut year, mut month, mut days) = (1970, 1, 0);
+        loop {
+            let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+            days += match month {
+                2 => 28 + u64::from(is_leap),
+                4 | 6 | 9 | 11 => 30,
+                _ => 31,
+            };
+            if days > time_ns / DAY_NS {
+                let end_ns = days.saturating_mul(DAY_NS);
+                return Month {
+                    year,
+                    month,
+                    end_ns,
+                };
+            }
+            (year, month) = (year + month / 12, month % 12 + 1);
+        }
+    }
+}
+
+/// Selects the period files that a checkpoint gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PeriodFiles {
+    /// No file.
+    None,
+    /// The files in the data directory.
+    Local,
+    /// All files that the node can reach.
+    Reachable,
+}
+
+/// The folders in which period files can be.
+#[derive(Debug)]
+pub struct Folders {
+    /// The folder in the data directory. The node writes only here.
+    local: PathBuf,
+    /// Folders to which the operator has moved files.
+    pub others: Mutex<Vec<PathBuf>>,
+}
+
+impl Folders {
+    /// Returns the folders for the state directory `root`.
+    pub fn beside(root: &Path, others: Vec<PathBuf>) -> Folders {
+        Folders {
+            local: directory::holder(root).join("periods"),
+            others: Mutex::new(others),
+        }
+    }
+
+    /// Returns the path of the file in the data directory.
+    pub fn local(&self, period: &Period) -> PathBuf {
+        self.local.join(period.name())
+    }
+
+    /// Returns the existing files with the name of this period. The operator may have moved a whole month, or single files.
+    pub fn places(&self, period: &Period) -> impl Iterator<Item = PathBuf> + use<> {
+        let (name, file_name) = (period.name(), period.file_name());
+        let others = self.others.lock().clone().into_iter();
+        let others = others.flat_map(move |folder| [folder.join(&name), folder.join(&file_name)]);
+        let all = std::iter::once(self.local(period)).chain(others);
+        all.filter(|path| path.is_file())
+    }
+
+    /// Returns the first place at which the file has the right size.
+    pub fn find(&self, period: &Period) -> Option<PathBuf> {
+        self.places(period).find(|path| period.fits(path))
+    }
+
+    /// Reads a block. Returns `None` if no file has it with the right checksum.
+    pub fn read(&self, period: &Period, place: BlockAt) -> Option<Vec<u8>> {
+        self.places(period).find_map(|path| {
+            let read = File::open(&path).and_then(|file| place.read(&file));
+            let name = path.display();
+            read.inspect_err(|error| tracing::warn!("cannot use period file {name}: {error}"))
+                .ok()
+        })
+    }
+
+    /// Puts the selected files of `periods` into the checkpoint `dir`.
+    pub fn link(&self, dir: &Path, periods: &[Period], files: PeriodFiles) -> io::Result<()> {
+        for period in periods.iter().filter(|_| files != PeriodFiles::None) {
+            let to = dir.join(period.file_name());
+            // A snapshot never waits for the other folders, which can be on slow storage.
+            let path = match files {
+                PeriodFiles::Reachable => self.find(period),
+                _ => Some(self.local(period)).filter(|path| period.fits(path)),
+            };
+            let Some(path) = path else { continue };
+            // The operator may move the file meanwhile, or may have put the folder on another file system. A snapshot then does without it.
+            let is_linked = path == self.local(period) && fs::hard_link(&path, &to).is_ok();
+            // Only backups take the files of other folders, and read them at once.
+            if !is_linked && files == PeriodFiles::Reachable {
+                symlink(fs::canonicalize(path)?, to)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Moves the files that a snapshot or a backup has brought from the database directory `dir` to their folder. The files that this
+    /// node already has stay, unless they are wrong.
+    pub fn adopt(&self, dir: &Path, periods: &[Period]) -> io::Result<()> {
+        for period in periods {
+            let brought = dir.join(period.file_name());
+            if !brought.exists() {
+                continue;
+            }
+            if !self.places(period).any(|path| period.is_at(&path)) {
+                directory::found(self.set_aside(period))?;
+                self.put(&brought, period)?;
+            }
+            // A rename leaves both names if they refer to the same file.
+            directory::found(fs::remove_file(brought))?;
+        }
+        Ok(())
+    }
+
+    /// Renames the local file of `period`, because it is wrong. It then gets into no snapshot and no backup.
+    pub fn set_aside(&self, period: &Period) -> io::Result<()> {
+        let path = self.local(period);
+        fs::rename(&path, path.with_extension("damaged"))
+    }
+
+    /// Durably makes the file at `from` the local file of `period`.
+    fn put(&self, from: &Path, period: &Period) -> io::Result<()> {
+        let to = self.local(period);
+        directory::make_in_ours(&self.local)?;
+        directory::make_in_ours(directory::holder(&to))?;
+        fs::rename(from, &to)?;
+        directory::sync(directory::holder(&to))
+    }
+}
+
+/// Place of a block in its file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BlockAt {
+    offset: u64,
+    len: u32,
+    /// CRC-32C of the block.
+    checksum: u32,
+}
+
+impl BlockAt {
+    /// Reads the block from `file`, and checks it.
+    pub fn read(self, file: &File) -> io::Result<Vec<u8>> {
+        let mut block = vec![0; as_index(self.len)];
+        file.read_exact_at(&mut block, self.offset)?;
+        match crc32c::crc32c(&block) == self.checksum || mutants::on(Mutant::FileUnchecked) {
+            true => Ok(block),
+            false => Err(damaged(format!(
+                "the block at byte {} is wrong",
+                self.offset
+            ))),
+        }
+    }
+}
+
+/// A period file that is being written.
+pub struct Writer {
+    path: PathBuf,
+    file: BufWriter<File>,
+    hasher: blake3::Hasher,
+}
+
+impl Writer {
+    /// Begins a file in the database directory `dir`. The file gets its name only when it is complete.
+    pub fn create(dir: &Path, header: &[u8]) -> io::Result<Writer> {
+        let path = dir.join("period.new");
+        // After a power cut, this name may still refer to a finished file.
+        directory::found(fs::remove_file(&path))?;
+        let mut writer = Writer {
+            file: BufWriter::with_capacity(256 << 10, File::create_new(&path)?),
+            path,
+            hasher: blake3::Hasher::new(),
+        };
+        writer.write(header)?;
+        Ok(writer)
+    }
+
+    fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.hasher.update(bytes);
+        self.file.write_all(bytes)
+    }
+
+    /// Appends a block, and returns its place.
+    pub fn push(&mut self, block: &[u8]) -> io::Result<BlockAt> {
+        let len = u32::try_from(block.len()).expect("64 records have a few megabytes at most");
+        self.write(&len.to_le_bytes())?;
+        let offset = self.hasher.count();
+        self.write(block)?;
+        Ok(BlockAt {
+            offset,
+            len,
+            checksum: crc32c::crc32c(block),
+        })
+    }
+
+    /// Syncs the file, reads it back, and gives it its name. Sets the size and the hash in `period`.
+    pub fn finish(mut self, period: &mut Period, folders: &Folders) -> io::Result<()> {
+        self.file.flush()?;
+        self.file.get_ref().sync_all()?;
+        (period.bytes, period.hash) = (self.hasher.count(), self.hasher.finalize().into());
+        period.check(&self.path, &mut |_| true)?;
+        folders.put(&self.path, period)
+    }
+}
+
+impl Drop for Writer {
+    /// Removes an unfinished file, because the disk may be full.
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.path);
+    }
+}
+
+/// An item of a [`Block`] with its journal position and its log time.
+pub type Item<T> = (Position, u64, T);
+
+/// Items in the order of their journal positions, encoded with `postcard`. Each item follows the increase of the record number. If the item
+/// belongs to a later entry, this is 0, and the increases of log index and log time and the record number come next.
+#[derive(Debug)]
+pub struct Block {
+    /// The encoded items.
+    pub bytes: Vec<u8>,
+    /// Position of the last item.
+    pub last: Position,
+    time_ns: u64,
+}
+
+impl Default for Block {
+    fn default() -> Block {
+        Block {
+            bytes: Vec::with_capacity(4 << 10),
+            last: FIRST,
+            time_ns: 0,
+        }
+    }
+}
+
+impl Block {
+    /// Appends an item.
+    pub fn push(&mut self, at: Position, time_ns: u64, item: &impl Serialize) {
+        let bytes = std::mem::take(&mut self.bytes);
+        let rises = (at.index - self.last.index, time_ns - self.time_ns);
+        let pushed = match rises {
+            (0, _) => postcard::to_extend(&(at.record - self.last.record, item), bytes),
+            _ => postcard::to_extend(&(0u32, rises, at.record, item), bytes),
+        };
+        self.bytes = pushed.expect("plain data into memory");
+        (self.last, self.time_ns) = (at, time_ns);
+    }
+
+    /// Decodes all items of a block. Returns `None` if the bytes are not a block.
+    pub fn read<'a, T: Deserialize<'a>>(mut rest: &'a [u8]) -> Option<Vec<Item<T>>> {
+        let (mut items, mut at, mut time_ns) = (Vec::with_capacity(64), FIRST, 0u64);
+        while !rest.is_empty() {
+            let (rise, item): (u32, T);
+            (rise, rest) = postcard::take_from_bytes(rest).ok()?;
+            at.record = at.record.checked_add(rise)?;
+            if rise == 0 {
+                let (index, later_ns);
+                ((index, later_ns, at.record), rest) = postcard::take_from_bytes(rest).ok()?;
+                at.index = at.index.checked_add(index)?;
+                time_ns = time_ns.checked_add(later_ns)?;
+            }
+            (item, rest) = postcard::take_from_bytes(rest).ok()?;
+            items.push((at, time_ns, item));
+        }
+        Some(items)
+    }
+}
+
+/// A record in a period file.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum Stored<'a> {
+    /// A posted transfer that is not linked and has no metadata.
+    Plain(#[serde(borrow)] Posted<'a>),
+    /// Another posted transfer, with its flag `linked` and its metadata.
+    Described(#[serde(borrow)] Posted<'a>, bool, &'a str),
+    /// Any other record, as it was in the journal.
+    Other(&'a [u8]),
+}
+
+/// The fields that every posted transfer has.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Posted<'a> {
+    id: &'a str,
+    accounts: [u64; 2],
+    amount: u128,
+    code: u32,
+    after: [Balance; 2],
+}
+
+impl<'a> Stored<'a> {
+    /// Converts `record`, whose encoding in the journal is `bytes`.
+    pub fn of(record: &Record<'a>, bytes: &'a [u8]) -> Stored<'a> {
+        let Record::Transfer(transfer @ TransferRecord { refusal: 0, .. }) = record else {
+            return Stored::Other(bytes);
+        };
+        let posted = Posted {
+            id: transfer.id,
+            accounts: [transfer.debit, transfer.credit],
+            amount: transfer.amount,
+            code: transfer.code,
+            after: [transfer.debit_after, transfer.credit_after],
+        };
+        match (transfer.linked, transfer.metadata) {
+            (false, "") => Stored::Plain(posted),
+            (linked, metadata) => Stored::Described(posted, linked, metadata),
+        }
+    }
+
+    /// Returns the record, or `None` if it is invalid.
+    pub fn record(self) -> Option<Record<'a>> {
+        let (posted, linked, metadata) = match self {
+            Stored::Plain(posted) => (posted, false, ""),
+            Stored::Described(posted, linked, metadata) => (posted, linked, metadata),
+            Stored::Other(bytes) => return Record::decode(bytes).ok(),
+        };
+        Some(Record::Transfer(TransferRecord {
+            id: posted.id,
+            debit: posted.accounts[0],
+            credit: posted.accounts[1],
+            debit_id: "",
+            credit_id: "",
+            amount: posted.amount,
+            code: posted.code,
+            linked,
+            metadata,
+            refusal: 0,
+            debit_after: posted.after[0],
+            credit_after: posted.after[1],
+        }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn months_end_where_the_calendar_says() {
+        for (seconds, year, month, end) in [
+            (0u64, 1970, 1, 2_678_400u64),
+            (951_868_799, 2000, 2, 951_868_800),
+            (951_868_800, 2000, 3, 954_547_200),
+            (1_798_761_599, 2026, 12, 1_798_761_600),
+            (4_107_542_399, 2100, 2, 4_107_542_400),
+        ] {
+            let end_ns = end * 1_000_000_000;
+            let wanted = Month {
+                year,
+                month,
+                end_ns,
+            };
+            assert_eq!(Month::of(seconds * 1_000_000_000), wanted);
+        }
+        assert_eq!(Month::of(u64::MAX).end_ns, u64::MAX);
+    }
+}

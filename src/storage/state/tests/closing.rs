@@ -1,0 +1,541 @@
+//! A state that closes its journal and has few accounts in memory, against the machine's memory, which forgets nothing.
+
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use super::workload::Workload;
+use super::{memory, open, reads, tuning, unsynced_dir};
+use crate::machine::testing::{delete, put};
+use crate::machine::{Command, Fault, Memory, Record, Window, entry};
+use crate::storage::export::line;
+use crate::storage::state::core::{Hook, Tuning};
+use crate::storage::state::db::Table;
+use crate::storage::state::db::layout::journal_key;
+use crate::storage::state::{PeriodFiles, State};
+use crate::storage::{Kind, LogEntry, LogId, snapshot};
+
+const HOUR_NS: u64 = 3_600_000_000_000;
+
+/// Returns settings with room for five accounts.
+pub(super) fn small(ingest: bool) -> Tuning {
+    Tuning {
+        accounts_bytes: 5 * 64,
+        ..tuning(ingest)
+    }
+}
+
+pub(super) fn with_cuts(seed: u64, count: u64) -> Vec<LogEntry> {
+    let mut workload = Workload::new(seed);
+    workload.has_cuts = true;
+    workload.entries(count)
+}
+
+/// Closes the entries up to the last cut.
+pub(super) fn close_all(state: &State) -> Result<(), Fault> {
+    while state.view().history()?.pending.is_some() {
+        if !state.close_next(&|| true)? {
+            state.core().join_seal()?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the dump of a memory without the records that `state` has closed.
+pub(super) fn open_part(dump: &str, state: &State) -> String {
+    let floor = state.core().floor();
+    let is_closed = |line: &&str| {
+        let index = line
+            .strip_prefix("record ")
+            .and_then(|rest| rest.split_once('.'));
+        index.is_some_and(|(index, _)| index.parse::<u64>().unwrap() <= floor)
+    };
+    dump.split_inclusive('\n')
+        .filter(|line| !is_closed(line))
+        .collect()
+}
+
+/// Applies `entries` one by one, closes each cut, and compares the replies. Calls `after` after each entry.
+fn run(state: &State, entries: &[LogEntry], after: impl Fn()) -> Memory {
+    let mut memory = Memory::new();
+    for entry in entries {
+        let replies = state.apply(std::slice::from_ref(entry)).unwrap().remove(0);
+        if entry.kind == Kind::Commands {
+            let wanted = memory.apply(entry.id.index, &entry.body).unwrap().replies;
+            assert_eq!(replies, wanted, "entry {}", entry.id.index);
+        }
+        close_all(state).unwrap();
+        after();
+    }
+    assert_eq!(state.applied().digest, memory.digest());
+    memory
+}
+
+/// Returns a state in `dir` after a workload with cuts, and the memory after the same entries.
+fn closed(dir: &Path, seed: u64, ingest: bool) -> (State, Memory) {
+    let state = open(&dir.join("state"), small(ingest), None);
+    let memory = run(&state, &with_cuts(seed, 90), || ());
+    assert!(state.view().periods().len() > 5);
+    (state, memory)
+}
+
+/// `QUORATE_CASES` sets the number of workloads, for a long run.
+fn seeds() -> std::ops::Range<u64> {
+    0..std::env::var("QUORATE_CASES").map_or(2, |count| count.parse().unwrap())
+}
+
+#[test]
+fn closing_changes_no_reply_and_no_read() {
+    for seed in seeds() {
+        let (dir, ingest) = (unsynced_dir(), seed % 2 == 0);
+        let (state, memory) = closed(dir.path(), seed, ingest);
+        assert!(!state.core().read().unwrap().accounts.is_complete());
+        reads::check(&state, &memory);
+        state.close().unwrap();
+        drop(state);
+        let root = dir.path().join("state");
+        let report = State::verify(&root).unwrap();
+        assert_eq!(
+            (&report.problems[..], &report.missing[..]),
+            (&[][..], &[][..])
+        );
+        assert_eq!(report.digest, memory.digest());
+        let summary = State::summarize(&State::first_dir(&root)).unwrap();
+        assert_eq!(summary, report.summary());
+        let state = open(&root, small(ingest), None);
+        assert_eq!(state.dump().unwrap(), open_part(&memory.dump(), &state));
+        reads::check(&state, &memory);
+    }
+}
+
+#[test]
+fn no_reply_needs_a_period_file() {
+    for seed in seeds() {
+        let dir = unsynced_dir();
+        let (root, periods) = (dir.path().join("state"), dir.path().join("periods"));
+        let state = open(&root, small(seed % 2 == 0), None);
+        let delete = || drop(fs::remove_dir_all(&periods));
+        let memory = run(&state, &with_cuts(seed, 150), delete);
+        let (view, mut archived) = (state.view(), 0);
+        for (at, bytes) in memory.journal() {
+            let record = Record::decode(bytes).unwrap();
+            let Some(wanted) = record.transfer() else {
+                continue;
+            };
+            let row = view.transfer(wanted.id).unwrap().value.unwrap();
+            assert_eq!(
+                (
+                    &row.id[..],
+                    row.position,
+                    row.amount,
+                    row.code,
+                    row.refusal,
+                    row.linked
+                ),
+                (
+                    wanted.id,
+                    at,
+                    wanted.amount,
+                    wanted.code,
+                    wanted.refusal,
+                    wanted.linked
+                )
+            );
+            assert_eq!(row.archived.is_some(), at.index <= view.core.floor());
+            let is_lost = row.archived.is_some() && !row.is_changed && !wanted.metadata.is_empty();
+            assert_eq!(row.lacks_metadata, is_lost);
+            archived += u32::from(row.archived.is_some());
+        }
+        assert!(archived > 100, "{archived}");
+        let count = view.periods().len();
+        state.close().unwrap();
+        drop((state, view));
+        let report = State::verify(&root).unwrap();
+        assert_eq!(
+            (&report.problems[..], report.missing.len()),
+            (&[][..], count)
+        );
+        assert_eq!(
+            State::summarize(&State::first_dir(&root)).unwrap(),
+            report.summary()
+        );
+    }
+}
+
+#[test]
+fn files_have_the_same_bytes_on_every_node_and_are_found_where_they_were_moved() {
+    let (one, other, archive) = (unsynced_dir(), unsynced_dir(), unsynced_dir());
+    let ((state, memory), (twin, _)) =
+        (closed(one.path(), 3, true), closed(other.path(), 3, false));
+    let periods = state.view().periods();
+    assert_eq!(periods, twin.view().periods());
+    for period in periods.iter().step_by(2) {
+        let path = state.view().period_path(period).unwrap();
+        assert_eq!(blake3::hash(&fs::read(&path).unwrap()), period.hash);
+        fs::rename(&path, archive.path().join(path.file_name().unwrap())).unwrap();
+    }
+    let folders = vec![archive.path().to_owned()];
+    state.look_in(folders.clone());
+    reads::check(&state, &memory);
+    state.close().unwrap();
+    drop(state);
+    let root = one.path().join("state");
+    for (folders, missing) in [(&folders[..], 0), (&[], periods.len().div_ceil(2))] {
+        let report = State::verify_with(&root, folders).unwrap();
+        assert_eq!(
+            (&report.problems[..], report.missing.len()),
+            (&[][..], missing)
+        );
+    }
+}
+
+#[test]
+fn a_changed_or_exchanged_file_is_named_and_never_read() {
+    let (dir, other) = (unsynced_dir(), unsynced_dir());
+    let ((state, memory), (stranger, _)) =
+        (closed(dir.path(), 3, true), closed(other.path(), 4, true));
+    let period = state.view().periods()[0];
+    let path = state.view().period_path(&period).unwrap();
+    let good = fs::read(&path).unwrap();
+    let mut records = memory
+        .journal()
+        .map(|(_, bytes)| Record::decode(bytes).unwrap());
+    let id = records
+        .find_map(|record| record.transfer().map(|transfer| transfer.id))
+        .unwrap();
+    let mut changed = good.clone();
+    changed[good
+        .windows(id.len())
+        .position(|part| part == id.as_bytes())
+        .unwrap()] ^= 1;
+    let exchanged = fs::read(
+        stranger
+            .view()
+            .period_path(&stranger.view().periods()[0])
+            .unwrap(),
+    )
+    .unwrap();
+    state.close().unwrap();
+    drop(state);
+    let root = dir.path().join("state");
+    for wrong in [changed, exchanged] {
+        fs::write(&path, wrong).unwrap();
+        let problems = State::verify(&root).unwrap().problems;
+        let state = open(&root, small(true), None);
+        let row = state.view().transfer(id).unwrap().value.unwrap();
+        assert_eq!(
+            (&row.id[..], row.archived.as_deref()),
+            (id, Some(&period.archived()))
+        );
+        assert!(
+            matches!(&problems[..], [only] if only.contains(&period.name())),
+            "{problems:?}"
+        );
+        let found = state.scrub(None, &mut |_| true).unwrap();
+        assert!(
+            matches!(&found[..], [only] if only.contains(&period.name())),
+            "{found:?}"
+        );
+        assert!(!path.exists() && state.fault().borrow().is_none());
+    }
+    fs::write(&path, good).unwrap();
+    reads::check(&open(&root, small(true), None), &memory);
+}
+
+#[test]
+fn a_checkpoint_brings_its_files_and_takes_none_away() {
+    let (dir, other) = (unsynced_dir(), unsynced_dir());
+    let (state, memory) = closed(dir.path(), 5, true);
+    let periods = state.view().periods();
+    let behind = open(&other.path().join("state"), small(true), None);
+    run(&behind, &with_cuts(5, 90)[..45], || ());
+    // Only the node that is behind has the first file.
+    fs::remove_file(state.view().period_path(&periods[0]).unwrap()).unwrap();
+    for (name, files) in [("live", PeriodFiles::None), ("whole", PeriodFiles::Local)] {
+        state
+            .checkpoint_with(&dir.path().join(name), files)
+            .unwrap();
+        behind.install(&dir.path().join(name)).unwrap();
+        let last = behind.view().period_path(periods.last().unwrap());
+        assert_eq!(last.is_some(), files == PeriodFiles::Local);
+    }
+    reads::check(&behind, &memory);
+}
+
+/// Returns the entry at `index` with these commands and this log time.
+fn at(index: u64, time_ns: u64, commands: &[Command<'_>]) -> LogEntry {
+    LogEntry {
+        id: LogId {
+            index,
+            ..LogId::default()
+        },
+        kind: Kind::Commands,
+        body: entry::assemble(commands, time_ns).into(),
+    }
+}
+
+#[test]
+fn a_cut_is_due_by_age_and_by_size_and_ends_with_a_month() {
+    let dir = unsynced_dir();
+    let state = open(&dir.path().join("state"), small(true), None);
+    // One entry an hour, from 00:00 on the 30th of January.
+    let hour = |number: u64| (29 * 24 + number - 1) * HOUR_NS;
+    let value = vec![7; 10_000];
+    for index in 1..=60 {
+        state
+            .apply(&[at(index, hour(index), &[put("k", &value)])])
+            .unwrap();
+    }
+    state.flush().unwrap();
+    let next = |now_ns, is_short| state.next_cut(now_ns, HOUR_NS, is_short).unwrap();
+    assert_eq!(
+        next(hour(48), false),
+        None,
+        "no entry is twice as old as the window"
+    );
+    assert_eq!(next(hour(49), false), Some(24));
+    assert_eq!(next(hour(100), false), Some(48), "January ends there");
+    let set = |index, window| {
+        state
+            .apply(&[at(index, hour(60), &[Command::Window(window)])])
+            .unwrap()
+    };
+    let mut window = Window {
+        age_ns: 1000 * HOUR_NS,
+        bytes: 205_000,
+        ..Window::default()
+    };
+    set(61, window);
+    assert!(
+        matches!(next(hour(60), false), Some(39..=41)),
+        "twenty entries fit"
+    );
+    assert_eq!(next(hour(60), true), Some(48), "a disk is nearly full");
+    window.age_ns = Window::FOREVER;
+    set(62, window);
+    assert_eq!(next(hour(5000), true), None);
+    set(63, Window::default());
+    state
+        .apply(&[at(64, hour(61), &[Command::Cut { last: 63 }])])
+        .unwrap();
+    assert_eq!(
+        next(hour(5000), false),
+        None,
+        "the last cut is not closed yet"
+    );
+    close_all(&state).unwrap();
+    assert_eq!(next(hour(5000), false), None, "a cut causes no other one");
+}
+
+#[test]
+fn entries_without_a_time_are_as_old_as_the_next_one() {
+    let dir = unsynced_dir();
+    let state = open(&dir.path().join("state"), small(true), None);
+    let day = |number: u64| (1000 + number) * 24 * HOUR_NS;
+    let next = |now_ns| state.next_cut(now_ns, HOUR_NS, false).unwrap();
+    state
+        .apply(&[at(1, 0, &[]), at(2, 0, &[put("k", b"v")])])
+        .unwrap();
+    assert_eq!(next(day(0)), None);
+    state.apply(&[at(3, day(0), &[put("k", b"v")])]).unwrap();
+    assert_eq!((next(day(1)), next(day(2))), (None, Some(3)));
+}
+
+#[test]
+fn the_last_minute_stays_unless_the_log_time_is_ahead() {
+    let dir = unsynced_dir();
+    let state = open(&dir.path().join("state"), small(true), None);
+    let window = Command::Window(Window {
+        entries: 100,
+        ..Window::default()
+    });
+    let entries = [
+        at(1, 9 * HOUR_NS, &[window]),
+        at(20_000, HOUR_NS, &[put("k", b"v")]),
+    ];
+    state.apply(&entries).unwrap();
+    let next = |seconds: u64| state.next_cut(seconds * 1_000_000_000, 0, false).unwrap();
+    assert_eq!(
+        [9 * 3600 + 59, 9 * 3600 + 61, 3600].map(next),
+        [None, Some(19_900), Some(19_900)]
+    );
+}
+
+#[test]
+fn a_journal_that_lacks_an_entry_is_not_closed() {
+    // The large values leave marks, and a start forgets them.
+    for (bytes, restarts) in [(1, false), (300_000, false), (300_000, true)] {
+        let dir = unsynced_dir();
+        let tuning = Tuning {
+            seal_journal_bytes: 64 << 20,
+            ..small(true)
+        };
+        let (root, value) = (dir.path().join("state"), vec![7; bytes]);
+        let mut state = open(&root, tuning, None);
+        for index in 1..=50 {
+            let command = match index {
+                48 => Command::Cut { last: 5 },
+                49 => Command::Cut { last: 20 },
+                _ => put("k", &value),
+            };
+            state.apply(&[at(index, index, &[command])]).unwrap();
+        }
+        state.seal().unwrap();
+        if restarts {
+            state.close().unwrap();
+            drop(state);
+            state = open(&root, tuning, None);
+        }
+        assert!(state.close_next(&|| true).unwrap());
+        let core = state.core();
+        assert_eq!(core.marks.lock().is_empty(), bytes == 1);
+        let mut batch = core.db.batch();
+        batch.delete(Table::Journal, &journal_key(10, 0));
+        core.db.write(batch).unwrap();
+        let fault = state.close_next(&|| true).unwrap_err();
+        assert!(fault.is_damage && fault.what.contains("missing"), "{fault}");
+        assert_eq!(core.floor(), 5);
+    }
+}
+
+#[test]
+fn a_snapshot_knows_the_right_hash_of_a_damaged_file() {
+    let dir = unsynced_dir();
+    let (state, _) = closed(dir.path(), 5, true);
+    let paths = [0, 1].map(|place| {
+        state
+            .view()
+            .period_path(&state.view().periods()[place])
+            .unwrap()
+    });
+    let mut changed = fs::read(&paths[0]).unwrap();
+    changed[70] ^= 1;
+    fs::write(&paths[0], changed).unwrap();
+    fs::write(&paths[1], "half a copy").unwrap();
+    let to = dir.path().join("snapshot");
+    let manifest = snapshot::make(|at| state.checkpoint(at), &to, None, None).unwrap();
+    assert!(manifest.find("000002.ledger").is_none());
+    let error = snapshot::verify(&to, &manifest).unwrap_err().to_string();
+    assert!(error.contains("000001.ledger"), "{error}");
+    // The operator moves both files away, but the snapshot still has one of them.
+    paths.iter().for_each(|path| fs::remove_file(path).unwrap());
+    let found = state.scrub(Some((&to, &manifest)), &mut |_| true).unwrap();
+    assert!(
+        matches!(&found[..], [only] if only.contains("000001.ledger")),
+        "{found:?}"
+    );
+}
+
+#[test]
+fn a_snapshot_may_be_removed_while_it_is_scrubbed() {
+    let dir = unsynced_dir();
+    let state = open(&dir.path().join("state"), small(true), None);
+    state.apply(&[at(1, 1, &[put("k", b"v")])]).unwrap();
+    let to = dir.path().join("snapshot");
+    let manifest = snapshot::make(|at| state.checkpoint(at), &to, None, None).unwrap();
+    let mut remove = |_| snapshot::is_removed(&to) || snapshot::remove(&to).is_ok();
+    let found = state.scrub(Some((&to, &manifest)), &mut remove).unwrap();
+    assert_eq!((found, to.exists()), (Vec::new(), false));
+}
+
+#[test]
+fn closing_waits_for_the_seal() {
+    let (dir, gate) = (unsynced_dir(), Arc::new(Mutex::new(())));
+    let (waits, held) = (Arc::clone(&gate), gate.lock());
+    let hook: Hook = Arc::new(move |name| {
+        drop((name == "seal:history").then(|| waits.lock()));
+        None
+    });
+    let state = open(&dir.path().join("state"), small(true), Some(hook));
+    let entries = [
+        at(1, 1, &[put("k", b"v")]),
+        at(2, 2, &[Command::Cut { last: 1 }]),
+    ];
+    state.apply(&entries).unwrap();
+    let is_closed = state.close_next(&|| true).unwrap();
+    drop(held);
+    close_all(&state).unwrap();
+    assert_eq!((is_closed, state.core().floor()), (false, 1));
+}
+
+#[test]
+fn old_values_leave_the_disk() {
+    let dir = unsynced_dir();
+    let state = open(&dir.path().join("state"), small(true), None);
+    let value = vec![7; 100_000];
+    for index in 1..=40 {
+        state
+            .apply(&[at(index, index, &[put("k", &value)])])
+            .unwrap();
+        state.flush().unwrap();
+    }
+    let last = [
+        at(41, 41, &[delete("k")]),
+        at(42, 42, &[Command::Cut { last: 41 }]),
+    ];
+    state.apply(&last).unwrap();
+    close_all(&state).unwrap();
+    state.settle().unwrap();
+    let tables = state.table_bytes().unwrap();
+    assert!(matches!(tables[0], ("journal", 1..10_000)), "{tables:?}");
+    assert!(!dir.path().join("periods").exists(), "keys need no file");
+}
+
+#[test]
+fn lines_from_records_alone_never_contradict_those_from_the_state() {
+    let (mut memory, mut told) = (Memory::new(), 0);
+    for entry in with_cuts(6, 300)
+        .iter()
+        .filter(|entry| entry.kind == Kind::Commands)
+    {
+        let exact = line::apply(&mut memory, entry).unwrap();
+        let records = memory
+            .journal()
+            .filter(|(at, _)| at.index == entry.id.index);
+        let records: Vec<_> = records
+            .map(|(_, bytes)| Record::decode(bytes).unwrap())
+            .collect();
+        let name = |number| Ok(format!("account {number}"));
+        let paired = line::pair(entry, memory.time_ns(), &records, &name).unwrap();
+        assert_eq!(paired.len(), exact.len());
+        for (paired, exact) in paired.iter().zip(&exact) {
+            assert_eq!(
+                (&paired.at, paired.f, &paired.key, &paired.op),
+                (&exact.at, exact.f, &exact.key, &exact.op)
+            );
+            if paired.result.is_some() {
+                assert_eq!(
+                    (paired.result, paired.dup),
+                    (exact.result, exact.dup),
+                    "{paired:?}"
+                );
+                assert!(
+                    exact.code.is_none() || paired.code == exact.code,
+                    "{paired:?}"
+                );
+                told += 1;
+            }
+        }
+    }
+    assert!(told > 1000, "{told}");
+}
+
+#[test]
+fn readers_find_every_transfer_while_it_moves_to_a_file() {
+    let dir = unsynced_dir();
+    let state = open(&dir.path().join("state"), small(true), None);
+    let entries = with_cuts(8, 90);
+    let memory = memory(&entries);
+    state.apply(&entries).unwrap();
+    std::thread::scope(|scope| {
+        let closing = scope.spawn(|| close_all(&state).unwrap());
+        loop {
+            reads::check(&state, &memory);
+            if closing.is_finished() {
+                break;
+            }
+        }
+    });
+}
