@@ -62,6 +62,10 @@ impl From<&Options> for Limits {
 /// for sixteen full entries, which keep disks and network busy.
 const SHORT_PART: usize = 16;
 
+fn permits(bytes: usize) -> u32 {
+    u32::try_from(bytes).unwrap_or(u32::MAX)
+}
+
 /// Returns the total size of the commands in a full entry, in bytes. This is [`Options::batch_bytes_max`], but at most the
 /// maximum size of an entry. This node could append a larger entry to its own log, but could not send it to other nodes.
 pub fn full_bytes(options: &Options) -> usize {
@@ -78,6 +82,8 @@ pub struct Queue {
     changed: Notify,
     /// Callers with large commands take this lock in the order of their arrival: see [`Queue::wait_for_turn`].
     turns: tokio::sync::Mutex<()>,
+    /// One permit for each byte that may wait for a turn.
+    turn_room: tokio::sync::Semaphore,
     /// Notified when the queue becomes short.
     shortened: Notify,
 }
@@ -121,6 +127,7 @@ impl Queue {
             inner: Mutex::default(),
             changed: Notify::new(),
             turns: tokio::sync::Mutex::new(()),
+            turn_room: tokio::sync::Semaphore::new(permits(limits.bytes) as usize),
             shortened: Notify::new(),
         })
     }
@@ -199,9 +206,19 @@ impl Queue {
     /// last commands of the burst would reach their deadline after they were proposed, so their outcome would be unknown.
     ///
     /// # Errors
-    /// The errors of [`Queue::check`], and [`WriteError::Overloaded`] once half of the time until `deadline` has passed.
+    /// The errors of [`Queue::check`], and [`WriteError::Overloaded`] if the callers that wait would exceed the limits of the queue by
+    /// themselves, or once half of the time until `deadline` has passed.
     pub async fn wait_for_turn(&self, weight: usize, deadline: Instant) -> Result<(), WriteError> {
         self.check(weight, deadline)?;
+        // A small command takes an equal share of the bytes, so that the limit on commands holds as well.
+        let (commands, bytes) = (self.limits.commands, self.limits.bytes);
+        let share = weight.max(bytes / commands.max(1)).min(bytes);
+        let Ok(_room) = self.turn_room.try_acquire_many(permits(share)) else {
+            let limit = format!(
+                "too many large writes wait for their turn, queue_commands_max is {commands}, queue_bytes_max is {bytes}"
+            );
+            return Err(WriteError::Overloaded { limit });
+        };
         let short = self.limits.bytes / SHORT_PART;
         let patience = deadline.saturating_duration_since(now()) / 2;
         let turn = async {

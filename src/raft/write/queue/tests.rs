@@ -214,3 +214,19 @@ async fn a_large_command_whose_turn_does_not_come_is_refused() {
     let limit = overloaded(refused.map(|()| taken));
     assert!(limit.contains("queue_bytes_max is 1600"), "{limit}");
 }
+
+#[tokio::test]
+async fn callers_that_wait_for_a_turn_are_limited_like_the_queue() {
+    use futures_util::FutureExt;
+    for (weight, fit) in [(1, 10), (400, 4)] {
+        let queue = queue(10, 1600);
+        let _long = queue.enter(vec![], 101, later()).unwrap();
+        let turn = || Box::pin(queue.wait_for_turn(weight, later()));
+        let mut waiting: Vec<_> = (0..fit).map(|_| turn()).collect();
+        assert!(waiting.iter_mut().all(|turn| turn.now_or_never().is_none()));
+        let refused = turn().now_or_never();
+        assert!(matches!(refused, Some(Err(WriteError::Overloaded { .. }))));
+        waiting.pop();
+        assert!(turn().now_or_never().is_none());
+    }
+}
