@@ -86,7 +86,7 @@ ledger() {
   wait_until 600 is_closed || die "the journal stays larger than its window"
   files=$(megabytes "$WORK/node1/periods")
   rest=$(($(megabytes "$WORK/node1") - files))
-  closed=$("$BIN" period list --output jsonl | awk -F '"transfers":"' '{ sum += $2 } END { print sum }')
+  closed=$("$BIN" period list --output json | grep --only-matching '"transfers":"[0-9]*' | awk -F '"' '{ sum += $4 } END { print sum }')
   check_row "transfers" "$count" "$count >= 100000000"
   check_row "data directory without period files, MB (at most $((count / 12500 + 4000)))" "$rest" "$rest <= $count / 12500 + 4000"
   check_row "bytes for each of the $closed transfers in files (at most 55)" "$((files * 1000000 / closed))" "$files * 1e6 <= 55 * $closed"
