@@ -57,6 +57,8 @@ free_port() {
 start() {
   local log=$1
   shift
+  # The background process opens its log later. Until then, the caller must not find the lines of an earlier process there.
+  : >"$WORK/$log.log"
   "$@" >"$WORK/$log.log" 2>&1 </dev/null &
   RUNNING=$!
 }
