@@ -350,6 +350,11 @@ impl Cluster {
         put(self.client(id), key, value, soon()).await.unwrap()
     }
 
+    /// Writes a key through node `id`, and repeats that while the node refuses it.
+    pub(in crate::raft) async fn put_until_done(&self, id: u64, key: &str, value: &str) {
+        put_by_any(&[self.client(id).clone()], key, value).await;
+    }
+
     /// A client of each running node.
     pub(in crate::raft) fn clients(&self) -> Vec<Client> {
         self.nodes

@@ -140,10 +140,7 @@ async fn a_restarted_voter_keeps_the_promise_it_forgot() {
     // And in the end the cluster goes on.
     cluster.nodes[&2].raft().runtime_config().elect(true);
     let leader = cluster.new_leader().await;
-    while put(cluster.client(leader), "new", "1", soon())
-        .await
-        .is_err()
-    {}
+    cluster.put_until_done(leader, "new", "1").await;
     let deadline = Instant::now() + Duration::from_millis(100);
     let stale = old.read(ReadLevel::Lease, deadline).await.unwrap_err();
     assert!(
@@ -173,7 +170,7 @@ async fn without_the_vote_gate_a_lease_read_is_stale() {
             assert!(Instant::now() < deadline, "node 2 does not lead");
             two.raft().trigger().elect(false).await.unwrap();
         }
-        while put(cluster.client(2), "new", "1", soon()).await.is_err() {}
+        cluster.put_until_done(2, "new", "1").await;
         let deadline = Instant::now() + Duration::from_millis(100);
         let permit = cluster.client(1).read(ReadLevel::Lease, deadline).await;
         if permit.is_ok_and(|permit| permit.effective == ReadLevel::Lease) {

@@ -120,10 +120,7 @@ async fn a_leader_whose_disk_hangs_refuses_writes_and_hands_over() {
         .map(drop)
         .unwrap_err();
     assert!(matches!(refused, WriteError::NotReady(_)), "{refused:?}");
-    while put(cluster.client(leader), "on", "1", soon())
-        .await
-        .is_err()
-    {}
+    cluster.put_until_done(leader, "on", "1").await;
     drop(hung);
     // It was committed by the others before the disk answered: told so, or told that it is not known.
     match stuck.await.unwrap() {
@@ -217,10 +214,8 @@ async fn time_in_which_nothing_ran_is_not_the_disks() {
     .await;
     // All tasks of this test are on this thread.
     std::thread::sleep(Duration::from_millis(4500));
-    // Once another write is done, every timer has come.
-    while put(cluster.client(1), "b", "1", soon()).await.is_err()
-        && put(cluster.client(3), "b", "1", soon()).await.is_err()
-    {}
+    // Timers expire in order, so the overdue one of the watchdog comes before this one.
+    tokio::time::sleep(cluster.options.heartbeat).await;
     assert!(log.oldest_unflushed() > Duration::from_secs(4));
     assert!(cluster.faults().is_empty(), "{:?}", cluster.faults());
     // What hangs on is found, though, and no later than it would have been.
@@ -248,7 +243,7 @@ async fn a_failed_sync_stops_the_node_at_once() {
     assert!(cluster.client(1).status().fault.is_some());
     assert_eq!(cluster.nodes[&1].faults.lock().unwrap().len(), 1, "once");
     let leader = cluster.new_leader().await;
-    while put(cluster.client(leader), "b", "1", soon()).await.is_err() {}
+    cluster.put_until_done(leader, "b", "1").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -61,10 +61,7 @@ async fn an_entry_replaced_by_another_leader_has_an_unknown_outcome() {
     let lost = tokio::spawn(put(cluster.client(1), "lost", "1", soon()));
     let leader = cluster.new_leader().await;
     // It refuses writes until a quorum answered it.
-    while put(cluster.client(leader), "kept", "1", soon())
-        .await
-        .is_err()
-    {}
+    cluster.put_until_done(leader, "kept", "1").await;
     cluster.net.heal();
     let outcome = lost.await.unwrap().unwrap_err();
     assert!(matches!(outcome, WriteError::Unknown(_)), "{outcome:?}");
