@@ -4,7 +4,7 @@ use clap::Subcommand;
 use serde_json::{Value, json};
 
 use super::Global;
-use super::format::{Format, Lines, show, table_of};
+use super::format::{Csv, Format, Lines, show, table_of};
 use super::output::{Result, print};
 use crate::client::request::{Ask, Repeat};
 
@@ -97,6 +97,8 @@ impl Period {
         ];
         match (global.output, periods.as_array()) {
             (Format::Table, Some(rows)) => print(&table_of(&columns, rows)),
+            (Format::Csv, Some(rows)) => print(&Csv::default().rows(rows)),
+            (Format::Jsonl, Some(rows)) => rows.iter().for_each(|row| show(Format::Jsonl, row)),
             (format, _) => show(format, periods),
         }
         Ok(())
