@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Upgrades a cluster from an older version, node by node, while clients of both versions post transfers. Prints a table and ends with 0
 # only if no request failed, every transfer is there exactly once on each node, and the new version restores a backup that the old one
-# made. One node also returns to the old version in between.
+# made. One node also returns to the old version in between. After the upgrade, the transfers must move to period files, and the old
+# version must refuse the data.
 #
 #   scripts/upgrade.sh [FROM]
 #
@@ -97,7 +98,23 @@ RESTORED=0
 printf '\n'
 check_books 1 2 3
 check_row "the new version accepts the backup of the old one" "$RESTORED" "$RESTORED == 1"
+
+say "upgrade: the upgrade ends, and the journal is closed"
+# closed NODE: the number of transfers in the period files of a node.
+closed() { curl --silent "$(url "$1" /v1/periods)" | { grep --only-matching '"transfers":"[0-9]*' || true; } | awk -F '"' '{ sum += $4 } END { print sum + 0 }'; }
+is_closed() { (($(closed 1) == POSTED && $(closed 2) == POSTED && $(closed 3) == POSTED)); }
+for node in 1 2 3; do QUORATE_FLAGS="--cut-every 1s" cluster "$BIN" restart "$node" >/dev/null; done
+"$BIN" upgrade finish >/dev/null
+POSTED=$(($(all_done) * BATCH))
+"$BIN" history set --age 1s >/dev/null
+wait_until "$PATIENCE" is_closed || true
+check_row "transfers in the period files of each node" "$(closed 1)" "$(closed 1) == $POSTED && $(closed 2) == $POSTED && $(closed 3) == $POSTED"
+check_books 1 2 3
 cluster "$BIN" down >/dev/null
+REFUSED=0
+timeout "$PATIENCE" "$OLD" serve --node-id 1 --data-dir "$WORK/cluster/node1" --listen "127.0.0.1:$((PORT + 1))" \
+  --peer-listen "127.0.0.1:$((PORT + 101))" >"$WORK/refused" 2>&1 || REFUSED=$(grep --count 'format 4' "$WORK/refused" || true)
+check_row "the old version refuses the data and names its format" "$REFUSED" "$REFUSED > 0"
 for node in 1 2 3; do
   WHOLE=0
   ! "$BIN" verify "$WORK/cluster/node$node" >"$WORK/verified" 2>&1 || WHOLE=1
