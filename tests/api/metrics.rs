@@ -9,7 +9,7 @@ use crate::nodes::{Nodes, certify, run};
 
 /// Every series and its value, after checking the page as strictly as Prometheus' own linter: each family has a help and a
 /// type before its series, its name tells its type and unit, no series stands twice, and histograms add up.
-fn series(page: &str) -> BTreeMap<String, f64> {
+pub(crate) fn series(page: &str) -> BTreeMap<String, f64> {
     let (mut types, mut helps) = (BTreeMap::new(), BTreeSet::new());
     let mut found = BTreeMap::new();
     for line in page.lines() {

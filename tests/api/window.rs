@@ -8,6 +8,7 @@ use quorate::storage::backup;
 use serde_json::{Value, json};
 
 use crate::cli::quorate;
+use crate::metrics::series;
 use crate::nodes::{Answer, Nodes, run};
 
 const JSON: [(&str, &str); 1] = [("content-type", "application/json")];
@@ -112,6 +113,16 @@ fn answers_stay_the_same_on_every_node_when_the_journal_is_closed() {
             hashes.push(hash);
         }
         assert!(hashes.iter().all(|hash| *hash == hashes[0]));
+        let members = nodes.members();
+        let url = members["members"][0]["client_url"].as_str().unwrap();
+        for (format, line) in [("jsonl", 0), ("csv", 1)] {
+            let listed = quorate(url, &["period", "list", "-o", format]).await.out;
+            let first = listed.lines().nth(line).unwrap();
+            assert!(
+                first.contains(&hashes[0]) && !first.contains('['),
+                "{listed}"
+            );
+        }
         let again = nodes.put(1, "/v1/kv/k", &key, "1").await;
         assert_eq!((again.status, again.body), (first.status, first.body));
         assert_eq!(
@@ -278,6 +289,30 @@ fn an_operator_changes_one_limit_and_keeps_the_others() {
                 .trim(),
             "[]"
         );
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn a_snapshot_does_not_keep_old_values_on_the_disk() {
+    run(async {
+        let nodes = Nodes::formed_with(1, |config| {
+            config.raft.cut_every = Duration::from_secs(1);
+            config.raft.snapshots.log_bytes = 32 << 20;
+        })
+        .await;
+        set_age(&nodes, "forever").await;
+        let bytes = || async {
+            let page = nodes.get(1, "/metrics").await.body;
+            series(std::str::from_utf8(&page).unwrap())["quorate_snapshot_bytes"]
+        };
+        let value = "x".repeat(500_000);
+        for _ in 0..80 {
+            assert!(nodes.put(1, "/v1/kv/k", &[], &value).await.status < 300);
+        }
+        nodes.wait_for(|| async { bytes().await > 30e6 }).await;
+        set_age(&nodes, "1s").await;
+        nodes.wait_for(|| async { bytes().await < 10e6 }).await;
         nodes.end().await;
     });
 }

@@ -18,9 +18,11 @@ const TICKS: u32 = 4;
 const NOTICE: Duration = Duration::from_millis(500);
 /// Pause after a failed attempt to close entries.
 const PAUSE: Duration = Duration::from_secs(10);
-/// Time between two checks of the snapshot. Under load, the next regular snapshot usually comes earlier.
-const SNAPSHOT_CHECK: Duration = Duration::from_secs(60);
-/// A new snapshot is made if that frees at least this many bytes. While the disk has room, it must also free a tenth of the snapshot.
+/// A check of the snapshot looks at each of its files, so a large snapshot is checked less often.
+const PAUSE_PER_FILE: Duration = Duration::from_millis(1);
+/// A snapshot of this age is renewed for less space. Under load, the next regular snapshot usually comes earlier.
+const SNAPSHOT_AGE: Duration = Duration::from_secs(60);
+/// No snapshot is made to free fewer bytes.
 const STALE_BYTES: u64 = 16 << 20;
 
 /// Cuts and closes the journal on one node.
@@ -34,20 +36,18 @@ pub struct Closer {
 }
 
 impl Closer {
-    /// Runs one round after another, for as long as the node runs.
+    /// Works for as long as the node runs.
     pub async fn run(self) {
-        let mut checked = (now(), self.snapshots.last());
+        // Both closing and a snapshot can take many seconds, and the disk fills while one waits for the other.
+        tokio::join!(self.keep_window(), self.keep_snapshot_fresh());
+    }
+
+    async fn keep_window(&self) {
         loop {
             if !self.close().await {
                 tokio::time::sleep(self.options.tick * TICKS).await;
             }
             self.cut().await;
-            if now() - checked.0 >= SNAPSHOT_CHECK {
-                if self.snapshots.last() == checked.1 {
-                    self.renew_snapshot().await;
-                }
-                checked = (now(), self.snapshots.last());
-            }
         }
     }
 
@@ -98,23 +98,42 @@ impl Closer {
         }
     }
 
-    /// Makes a new snapshot if the current one keeps many files on the disk that were deleted or moved.
-    async fn renew_snapshot(&self) {
-        let (state, snapshots) = (self.state.clone(), self.snapshots.clone());
-        let is_short = self.space.room() > DiskLevel::Enough;
-        let renew = move || {
-            let is_stale = snapshots.current().is_some_and(|current| {
-                let (manifest, dir) = (&current.snapshot.manifest, &current.snapshot.path);
-                let stale = manifest.stale_bytes(dir);
-                stale >= STALE_BYTES && (is_short || stale >= manifest.bytes() / 10)
-            });
-            match is_stale {
-                true => snapshots.make(&state).map(drop),
-                false => Ok(()),
+    /// Makes a new snapshot whenever the current one keeps many files on the disk that were deleted or moved.
+    async fn keep_snapshot_fresh(&self) {
+        let mut seen = (now(), self.snapshots.last());
+        loop {
+            let current = self.snapshots.current();
+            let files = current.map_or(0, |current| current.snapshot.manifest.files.len());
+            let pause = PAUSE_PER_FILE.saturating_mul(files.try_into().unwrap_or(u32::MAX));
+            tokio::time::sleep(pause.max(self.options.tick * TICKS)).await;
+            if self.snapshots.last() != seen.1 {
+                seen = (now(), self.snapshots.last());
             }
-        };
-        if let Err(error) = blocking::io(renew).await {
-            tracing::warn!("cannot make a snapshot, so deleted files stay on the disk: {error}");
+            let is_old = now() - seen.0 >= SNAPSHOT_AGE;
+            let is_short = self.space.room() > DiskLevel::Enough;
+            let much = self.options.snapshots.log_bytes / 2;
+            let (state, snapshots) = (self.state.clone(), self.snapshots.clone());
+            let renew = move || {
+                let is_stale = snapshots.current().is_some_and(|current| {
+                    let (manifest, dir) = (&current.snapshot.manifest, &current.snapshot.path);
+                    // A snapshot must read all new files, so the space that it frees must pay for that.
+                    let least = match (is_old, is_short) {
+                        (false, _) => much.max(manifest.bytes() / 4),
+                        (true, false) => manifest.bytes() / 10,
+                        (true, true) => 0,
+                    };
+                    manifest.stale_bytes(dir) >= least.max(STALE_BYTES)
+                });
+                is_stale
+                    .then(|| snapshots.make(&state).map(drop))
+                    .transpose()
+            };
+            if let Err(error) = blocking::io(renew).await {
+                tracing::warn!(
+                    "cannot make a snapshot, so deleted files stay on the disk: {error}"
+                );
+                tokio::time::sleep(SNAPSHOT_AGE).await;
+            }
         }
     }
 }
