@@ -10,6 +10,7 @@
 #                                that `quorate config show` prints, also with small caches, and must be ready 5 s after a kill
 #
 #   QUORATE_SHRINK_NODES  number of nodes for `keys` (default 3); they share one disk, so one node takes a third of the time
+#   QUORATE_SHRINK_GB     gigabytes that `keys` writes (default 50)
 #   QUORATE_SHRINK_PORT   first of the ports (default 18900)
 #
 # The script needs about 30 GB of space in TMPDIR.
@@ -20,6 +21,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 watch_itself 900 "$@"
 
 NODES=${QUORATE_SHRINK_NODES:-3}
+GB=${QUORATE_SHRINK_GB:-50}
 PORT=${QUORATE_SHRINK_PORT:-18900}
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-shrink.XXXXXX")
 FLAGS='' WRITING='' BATCH=8000
@@ -57,20 +59,21 @@ is_small() { (($(largest) <= 5000)); }
 keys() {
   local value=50000 begun written size received
   cluster up "$NODES"
-  "$BIN" bench kv-put --keys 20000 --value-bytes "$value" --ops 1005000 --clients 16 --leader-only --json \
+  "$BIN" bench kv-put --keys 20000 --value-bytes "$value" --ops "$((GB * 20100))" --clients 16 --leader-only --json \
     --endpoint "$(seq --format http://127.0.0.1:%.0f --separator , "$((PORT + 1))" "$((PORT + NODES))")" >"$WORK/report" &
   WRITING=$! begun=$SECONDS
   until is_written; do sleep 2; done
   written=$(($(done_in "$WORK/report") * value / 1000000))
-  check_row "written over 1000 MB of keys in $((SECONDS - begun)) s, MB" "$written" "$written >= 50000"
+  check_row "written over 1000 MB of keys in $((SECONDS - begun)) s, MB" "$written" "$written >= $GB * 1000"
   check_row "largest data directory meanwhile, MB (at most 8000)" "$PEAK" "$PEAK <= 8000"
   begun=$SECONDS
   until is_small || ((SECONDS - begun > 600)); do sleep 2; done
   size=$(largest)
   check_row "  $((SECONDS - begun)) s later, MB (at most 5000)" "$size" "$size <= 5000"
   begun=$SECONDS
-  cluster replace 1
-  check_row "a new node replaces another one, s (at most 60)" "$((SECONDS - begun))" "$((SECONDS - begun)) <= 60"
+  # The only voter cannot be replaced, because no other node could lead meanwhile.
+  if ((NODES > 1)); then cluster replace 1; else cluster add; fi
+  check_row "a new node gets a vote, s (at most 60)" "$((SECONDS - begun))" "$((SECONDS - begun)) <= 60"
   received=$(($(metric "$((NODES + 1))" 'quorate_snapshot_transfer_bytes_total{direction="in"}') / 1000000))
   check_row "  and receives, MB (at most 3500)" "$received" "$received > 1000 && $received <= 3500"
 }
