@@ -82,10 +82,24 @@ run_step() {
   if [[ -n ${NOTE[$name]} ]]; then RESULT[$name]=skipped; else RESULT[$name]=passed; fi
 }
 
-# report: prints the table. Fails if a step has failed.
+# excerpt NAME: prints the lines of a failed step that report a failure, or else its last lines. A service that runs the tests may keep
+# only the end of their output.
+excerpt() {
+  local log=$LOGS/$1.log
+  printf '\n== %s has failed:\n' "$1"
+  {
+    grep --text --max-count 8 --after-context 3 --extended-regexp '^(RED|FAILURE|error|## )|panicked at|FAILED' "$log" ||
+      tail --lines 20 "$log"
+  } | cut --bytes 1-300
+}
+
+# report: prints the failures and the table. Fails if a step has failed.
 report() {
   local name
   local -A count=([passed]=0 [failed]=0 [skipped]=0)
+  for name in "${STEPS[@]}"; do
+    [[ ${RESULT[$name]:-} != failed || -n $INTERRUPTED ]] || excerpt "$name"
+  done
   printf '\n%-14s %-8s %12s   %s\n' STEP RESULT TIME NOTE
   for name in "${STEPS[@]}"; do
     [[ -n ${CHOSEN[$name]:-} ]] || continue

@@ -12,7 +12,7 @@ use super::source::root;
 const STEPS: &str = r#"
 source "$ROOT/scripts/steps.sh"
 step build 1 '' 'a step that others need' 'true'
-step broken 1 build 'a failure' 'false; echo not reached'
+step broken 1 build 'a failure' 'echo RED: the cause; seq 100; false; echo not reached'
 step after 1 broken 'a step that needs the broken one' 'true'
 step later 1 after 'a step that needs it indirectly' 'true'
 step poor 1 '' 'a step without its tool' 'echo "skipped: no browser"'
@@ -62,6 +62,10 @@ fn a_failed_step_stops_only_the_steps_that_need_it() {
     ];
     assert_eq!(table(&text), expected);
     assert!(text.contains("needs broken"), "{text}");
+    assert!(
+        text.contains("broken has failed:\nRED: the cause\n"),
+        "{text}"
+    );
     assert!(text.contains("   no browser\n"), "{text}");
     assert!(
         text.ends_with("\n3 passed, 1 failed, 3 skipped\n"),
