@@ -108,10 +108,11 @@ run() { "$HARNESS" run --root "$RUNS" "$@"; }
 TOGETHER=${QUORATE_FAULTS_TOGETHER:-3}
 RUNNING=0 MADE=0 RED=0
 
-# one OPTION...: runs one fault test. Prints one line if it is green, otherwise its complete output.
+# one OPTION...: runs one fault test. Prints one line if it is green, otherwise its complete output. A run that broke no promise but met
+# too few faults or kinds of answers is repeated once.
 one() {
   local told began=$SECONDS
-  if told=$(run "$@" 2>&1); then
+  if told=$(run "$@" 2>&1) || { grep --quiet '^TOO LITTLE' <<<"$told" && say "too little happened: $*" && told=$(run "$@" 2>&1); }; then
     say "green: $* ($((SECONDS - began)) s, $(sed --quiet 's/^- \([0-9]* operations\) in.*/\1/p' <<<"$told"))"
   else
     say "RED: $*"

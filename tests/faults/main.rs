@@ -21,7 +21,7 @@
 //! | a workload, a fault | its file and its line, see [`harness`] |
 //! | something that is harmed on the disk | see [`flips`] |
 //! | a promise | its file in `promises/`, its line in `promises::ALL`, claims about it |
-//! | a rule of coverage | its line in `promises::coverage::RULES` |
+//! | a rule of coverage | its line in a table of `promises::coverage` |
 //! | a claim | its function, its line in the `ALL` of its file |
 
 mod flips;
@@ -208,6 +208,9 @@ fn check(dir: &Path, out: &Path, limits: &Limits) -> anyhow::Result<bool> {
     let report = Report::new(&evidence, promises::judge(&evidence, limits));
     report.write(&evidence, out)?;
     say(&report::summary::markdown(&report));
+    if promises::coverage::is_too_little(&evidence, &report.promises) {
+        say("TOO LITTLE happened in this run, but no promise of the nodes was broken");
+    }
     Ok(report.verdict == "green")
 }
 

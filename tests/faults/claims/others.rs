@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::promises::{Judgement, coverage, crash, is_green, judge};
+use crate::promises::{Judgement, Verdict, coverage, crash, is_green, judge};
 use crate::run::{Evidence, Exit, FinalState, Installs, Mark, Snapshots};
 
 use super::tale::evidence;
@@ -358,10 +358,20 @@ fn each_rule_of_coverage_can_fail() {
     for (run, words) in &cases {
         assert_red("coverage", run, words);
     }
-    assert!(
-        cases.len() > coverage::RULES.len() + 2,
-        "a rule without a case"
-    );
+    assert!(cases.len() > coverage::RULES + 2, "a rule without a case");
+    // Only a run in which nothing else is wrong may be repeated.
+    let is_too_little = |run: &Evidence, red: &[&'static str]| {
+        let judgement = |&promise| Judgement {
+            promise,
+            says: "",
+            verdict: Verdict::unknown("red"),
+            took_ms: 0,
+        };
+        coverage::is_too_little(run, &red.iter().map(judgement).collect::<Vec<_>>())
+    };
+    assert!(is_too_little(&sealed(3), &["coverage"]));
+    assert!(!is_too_little(&sealed(3), &["bank", "coverage"]));
+    assert!(!is_too_little(&cases[0].0, &["coverage"]));
 }
 
 fn a_promise_with_nothing_to_check_is_unknown() {

@@ -10,7 +10,7 @@ use crate::history::{Answer, Call, Happening, Level, Operation};
 use crate::run::Evidence;
 use crate::statistics;
 
-use super::{Fact, Limits, Promise, Verdict};
+use super::{Fact, Judgement, Limits, Promise, Verdict};
 
 /// Enough happened.
 pub(crate) const PROMISE: Promise = Promise {
@@ -25,37 +25,53 @@ const BANK: &str = "the bank";
 /// A function that returns the missing things.
 type Rule = fn(&Evidence) -> Vec<String>;
 
-/// Every rule with its description.
-pub(crate) const RULES: &[(&str, Rule)] = &[
-    ("the harness did not fail", harness_failures),
+/// Rules that a correct cluster can miss, by chance or on a busy machine. Each has its description.
+const OF_CHANCE: &[(&str, Rule)] = &[
     (
         "each fault was installed, and met the leader, as often as planned",
         installs,
     ),
+    ("each kind of operation was answered", answered),
+    ("snapshots were made and installed as planned", snapshots),
+    ("every node sealed its state as often as planned", seals),
+];
+
+/// The other rules.
+const STRICT: &[(&str, Rule)] = &[
+    ("the harness did not fail", harness_failures),
     (
         "nobody is in doubt whether a fault was in force",
         indeterminate,
     ),
-    ("each kind of operation was answered", answered),
     ("operations were answered at the least rate", rate),
     (
         "leases served enough of the lease reads while nothing was broken",
         lease_share,
     ),
-    ("snapshots were made and installed as planned", snapshots),
-    ("every node sealed its state as often as planned", seals),
     (
         "the final phase wrote every key and read everything at every level",
         final_phase,
     ),
 ];
 
+/// The number of rules.
+pub(crate) const RULES: usize = OF_CHANCE.len() + STRICT.len();
+
+/// Returns whether a run is red only because too little happened. Such a run proves nothing, and another one may take its place.
+pub(crate) fn is_too_little(evidence: &Evidence, judgements: &[Judgement]) -> bool {
+    let red = judgements.iter().filter(|one| !one.verdict.is_green());
+    red.map(|one| one.promise).eq([PROMISE.name])
+        && STRICT
+            .iter()
+            .all(|(_, missing)| missing(evidence).is_empty())
+}
+
 fn check(evidence: &Evidence, _: &Limits) -> Verdict {
-    let missing = RULES.iter().flat_map(|(rule, missing)| {
+    let missing = STRICT.iter().chain(OF_CHANCE).flat_map(|(rule, missing)| {
         let missing = missing(evidence).into_iter();
         missing.map(move |what| Fact::new(format!("{what} ({rule})")))
     });
-    Verdict::of(RULES.len(), missing.collect())
+    Verdict::of(RULES, missing.collect())
 }
 
 fn harness_failures(evidence: &Evidence) -> Vec<String> {
