@@ -112,7 +112,6 @@ fn keep_window(client: &Client, options: Options) {
     let closer = Closer {
         state: node.state.clone(),
         ticker: node.ticker.clone(),
-        snapshots: node.snapshots.clone(),
         space: node.vitals.space.clone(),
         faults: node.faults.clone(),
         options,

@@ -7,7 +7,6 @@ use std::time::Duration;
 use crate::machine::{Command, entry};
 use crate::raft::core::{DiskLevel, Faults, Options, blocking};
 use crate::raft::health::Space;
-use crate::raft::store::Snapshots;
 use crate::raft::write::ticks::{self, Ticker};
 use crate::storage::state::State;
 use crate::storage::{nanos, now};
@@ -18,18 +17,11 @@ const TICKS: u32 = 4;
 const NOTICE: Duration = Duration::from_millis(500);
 /// Pause after a failed attempt to close entries.
 const PAUSE: Duration = Duration::from_secs(10);
-/// A check of the snapshot looks at each of its files, so a large snapshot is checked less often.
-const PAUSE_PER_FILE: Duration = Duration::from_millis(1);
-/// A snapshot of this age is renewed for less space. Under load, the next regular snapshot usually comes earlier.
-const SNAPSHOT_AGE: Duration = Duration::from_secs(60);
-/// No snapshot is made to free fewer bytes.
-const STALE_BYTES: u64 = 16 << 20;
 
 /// Cuts and closes the journal on one node.
 pub struct Closer {
     pub state: State,
     pub ticker: Arc<Ticker>,
-    pub snapshots: Snapshots,
     pub space: Space,
     pub faults: Faults,
     pub options: Options,
@@ -38,11 +30,6 @@ pub struct Closer {
 impl Closer {
     /// Works for as long as the node runs.
     pub async fn run(self) {
-        // Both closing and a snapshot can take many seconds, and the disk fills while one waits for the other.
-        tokio::join!(self.keep_window(), self.keep_snapshot_fresh());
-    }
-
-    async fn keep_window(&self) {
         loop {
             if !self.close().await {
                 tokio::time::sleep(self.options.tick * TICKS).await;
@@ -95,45 +82,6 @@ impl Closer {
             let entry = entry::assemble(&[Command::Cut { last }], now_ns);
             // Without a majority, the answer may never come, and this node may have its own work meanwhile.
             let _ = tokio::time::timeout(PAUSE, ticks::propose(&self.ticker.raft, entry)).await;
-        }
-    }
-
-    /// Makes a new snapshot whenever the current one keeps many files on the disk that were deleted or moved.
-    async fn keep_snapshot_fresh(&self) {
-        let mut seen = (now(), self.snapshots.last());
-        loop {
-            let current = self.snapshots.current();
-            let files = current.map_or(0, |current| current.snapshot.manifest.files.len());
-            let pause = PAUSE_PER_FILE.saturating_mul(files.try_into().unwrap_or(u32::MAX));
-            tokio::time::sleep(pause.max(self.options.tick * TICKS)).await;
-            if self.snapshots.last() != seen.1 {
-                seen = (now(), self.snapshots.last());
-            }
-            let is_old = now() - seen.0 >= SNAPSHOT_AGE;
-            let is_short = self.space.room() > DiskLevel::Enough;
-            let much = self.options.snapshots.log_bytes / 2;
-            let (state, snapshots) = (self.state.clone(), self.snapshots.clone());
-            let renew = move || {
-                let is_stale = snapshots.current().is_some_and(|current| {
-                    let (manifest, dir) = (&current.snapshot.manifest, &current.snapshot.path);
-                    // A snapshot must read all new files, so the space that it frees must pay for that.
-                    let least = match (is_old, is_short) {
-                        (false, _) => much.max(manifest.bytes() / 4),
-                        (true, false) => manifest.bytes() / 10,
-                        (true, true) => 0,
-                    };
-                    manifest.stale_bytes(dir) >= least.max(STALE_BYTES)
-                });
-                is_stale
-                    .then(|| snapshots.make(&state).map(drop))
-                    .transpose()
-            };
-            if let Err(error) = blocking::io(renew).await {
-                tracing::warn!(
-                    "cannot make a snapshot, so deleted files stay on the disk: {error}"
-                );
-                tokio::time::sleep(SNAPSHOT_AGE).await;
-            }
         }
     }
 }

@@ -1,5 +1,5 @@
 //! Keeps the log short. Makes a snapshot when the part of the log after the last snapshot is large or old, and purges entries
-//! that are no longer needed.
+//! that are no longer needed. Also replaces a snapshot that keeps many *stale* files on the disk, which the state no longer uses.
 //!
 //! Each node does this independently, whether it is the leader or not. A snapshot is durable without the log, so the log may be
 //! purged up to the last entry in the snapshot. Two parts of the log are kept longer. The first is the newest part of the log
@@ -23,6 +23,12 @@ use crate::storage::{LogId, now};
 const SHORT_PART: u64 = 4;
 /// Pause after a failed attempt to make a snapshot.
 const PAUSE: Duration = Duration::from_secs(10);
+/// A search for stale files looks at each file of the snapshot, so a large snapshot is searched less often.
+const PAUSE_PER_FILE: Duration = Duration::from_millis(1);
+/// A snapshot of this age is replaced for fewer stale bytes. Under load, the next regular snapshot usually comes earlier.
+const SNAPSHOT_AGE: Duration = Duration::from_secs(60);
+/// No snapshot is made to free fewer bytes.
+const STALE_BYTES: u64 = 16 << 20;
 /// The staged files of an abandoned transfer are kept for this number of stall timeouts, so that another transfer can reuse them.
 const ABANDONED_STALLS: u32 = 10;
 
@@ -58,7 +64,8 @@ impl LogCompactor {
         let grown = self.log.bytes_from(last.map_or(0, |last| last.index + 1));
         let spare = if self.is_short() { SHORT_PART } else { 1 };
         let is_due = due.is_due(grown.saturating_mul(spare), now());
-        if applied <= last || !(is_due || self.snapshots.is_wanted(applied)) {
+        let is_behind = applied > last && (is_due || self.snapshots.is_wanted(applied));
+        if !is_behind && !self.is_stale(due).await {
             return;
         }
         let (snapshots, state) = (self.snapshots.clone(), self.state.clone());
@@ -81,6 +88,20 @@ impl LogCompactor {
                 }
             }
         }
+    }
+
+    /// Returns whether the stale files of the current snapshot are worth a new one.
+    async fn is_stale(&self, due: &mut Due) -> bool {
+        let Some(current) = self.snapshots.current().map(|current| current.snapshot) else {
+            return false;
+        };
+        let bytes = current.manifest.bytes();
+        let least = due.stale_bytes(bytes, self.is_short(), now());
+        if bytes < least || !due.may_search(current.manifest.files.len(), now()) {
+            return false;
+        }
+        let stale = blocking::run(move || current.manifest.stale_bytes(&current.path)).await;
+        stale.is_ok_and(|stale| stale >= least)
     }
 
     /// Returns whether the log must be kept as short as possible, because the disk is nearly full.
@@ -141,6 +162,8 @@ struct Due {
     every: Duration,
     last: Instant,
     not_before: Option<Instant>,
+    /// Time of the last search for stale files.
+    searched: Instant,
 }
 
 impl Due {
@@ -150,14 +173,41 @@ impl Due {
             every: options.every,
             last: now,
             not_before: None,
+            searched: now,
         }
     }
 
     /// Returns whether a snapshot is due. `grown` is the number of bytes by which the log has grown since the last snapshot. The
     /// caller must check that entries were applied since then.
     fn is_due(&self, grown: u64, now: Instant) -> bool {
-        let paused = self.not_before.is_some_and(|until| now < until);
-        !paused && (grown >= self.log_bytes || now.duration_since(self.last) >= self.every)
+        !self.is_paused(now)
+            && (grown >= self.log_bytes || now.duration_since(self.last) >= self.every)
+    }
+
+    fn is_paused(&self, now: Instant) -> bool {
+        self.not_before.is_some_and(|until| now < until)
+    }
+
+    /// Returns the size of the stale files at which a snapshot of `bytes` bytes is replaced. A snapshot must read all new files, so the
+    /// space that it frees must pay for that. `is_short` says whether the disk is nearly full.
+    fn stale_bytes(&self, bytes: u64, is_short: bool, now: Instant) -> u64 {
+        let is_old = now.duration_since(self.last) >= SNAPSHOT_AGE;
+        let least = match (is_old, is_short) {
+            (false, _) => (self.log_bytes / 2).max(bytes / 4),
+            (true, false) => bytes / 10,
+            (true, true) => 0,
+        };
+        least.max(STALE_BYTES)
+    }
+
+    /// Returns whether a snapshot with this number of `files` may be searched for stale ones now, and then records the search.
+    fn may_search(&mut self, files: usize, now: Instant) -> bool {
+        let pause = PAUSE_PER_FILE.saturating_mul(files.try_into().unwrap_or(u32::MAX));
+        let may = !self.is_paused(now) && now.duration_since(self.searched) >= pause;
+        if may {
+            self.searched = now;
+        }
+        may
     }
 
     fn made(&mut self, now: Instant) {
@@ -194,6 +244,22 @@ mod tests {
         let later = start + Duration::from_secs(61) + PAUSE;
         assert!(due.is_due(100, later));
         assert!(!due.failed(later), "it is not reported again");
+    }
+
+    #[test]
+    fn an_old_snapshot_is_replaced_for_less_space_and_for_the_least_on_a_nearly_full_disk() {
+        let start = Instant::now();
+        let mut due = Due::new(&SnapshotOptions::default(), start);
+        let (young, old) = (start + SNAPSHOT_AGE / 2, start + SNAPSHOT_AGE);
+        let mib = |snapshot: u64, is_short, at| due.stale_bytes(snapshot << 20, is_short, at) >> 20;
+        assert_eq!([1000, 4000].map(|of| mib(of, true, young)), [512, 1000]);
+        assert_eq!([100, 4000].map(|of| mib(of, false, old)), [16, 400]);
+        assert_eq!(mib(4000, true, old), 16);
+        assert!(due.may_search(1000, young));
+        assert!(!due.may_search(1000, young + Duration::from_millis(999)));
+        due.failed(old);
+        assert!(!due.may_search(1000, old));
+        assert!(due.may_search(1000, old + PAUSE));
     }
 
     #[test]
