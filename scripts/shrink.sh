@@ -24,7 +24,7 @@ NODES=${QUORATE_SHRINK_NODES:-3}
 GB=${QUORATE_SHRINK_GB:-50}
 PORT=${QUORATE_SHRINK_PORT:-18900}
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-shrink.XXXXXX")
-FLAGS='' WRITING='' BATCH=8000
+FLAGS='' WRITING='' BATCH=8000 ACCOUNTS=20000000
 export QUORATE_ENDPOINTS="http://127.0.0.1:$((PORT + 1))"
 
 build_binary
@@ -97,17 +97,15 @@ ledger() {
 
 # post COUNT: posts so many millions of transfers between evenly drawn accounts. Checks the memory of the node and its start after a kill.
 post() {
-  local flags budget peak begun took
-  awk -v run="$RANDOM" -v count="$1" 'BEGIN {
-    srand(run); print "id,debit_account,credit_account,amount"
-    for (n = 0; n < count * 1e6; n++) { from = int(rand() * 2e7); to = (from + 1 + int(rand() * (2e7 - 1))) % 2e7
-      printf "%05d-%020d,bench:%08d,bench:%08d,1\n", run, n, from, to } }' >"$WORK/transfers.csv"
+  local count flags budget peak begun took
   begun=$SECONDS
-  "$BIN" transfer batch "$WORK/transfers.csv" >/dev/null
+  "$BIN" bench transfer-batch --accounts "$ACCOUNTS" --batch "$BATCH" --ops "$(($1 * 1000000 / BATCH))" --clients 2 --json >"$WORK/report"
+  count=$(($(done_in "$WORK/report") * BATCH))
+  check_row "transfers in $((SECONDS - begun)) s" "$count" "$count == $1 * 1000000"
   read -r -a flags <<<"$FLAGS"
   budget=$("$BIN" config show --node-id 1 --data-dir "$WORK/node1" "${flags[@]}" | awk '/^memory:/ { print $3 }')
   peak=$(awk '/^VmHWM:/ { print int($2 / 1024) }' "/proc/$(<"$WORK/node1.pid")/status")
-  check_row "memory with $1 M transfers in $((SECONDS - begun)) s, MiB (at most $budget)" "$peak" "$peak <= $budget"
+  check_row "  memory, MiB (at most $budget)" "$peak" "$peak <= $budget"
   cluster kill 1
   begun=$(now_ms)
   cluster restart 1
@@ -117,7 +115,7 @@ post() {
 
 accounts() {
   cluster up 1
-  "$BIN" bench transfer --accounts 20000000 --ops 1 >/dev/null
+  "$BIN" bench transfer --accounts "$ACCOUNTS" --ops 1 >/dev/null
   post 6
   FLAGS="--state-cache-bytes 256MiB --accounts-cache-bytes 256MiB --seal-journal-bytes 192MiB --log-cache-bytes 64MiB"
   cluster restart 1

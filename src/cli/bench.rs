@@ -32,8 +32,10 @@ use crate::storage::nanos;
 const PAUSE: Duration = Duration::from_millis(20);
 /// Interval between updates of the progress bar.
 const WATCH: Duration = Duration::from_millis(20);
-/// Number of concurrent clients that create the accounts or keys before the measurement.
-const SETUP_CLIENTS: u8 = 32;
+/// Number of concurrent clients that create the keys before the measurement. Their values can be large.
+const KEY_CLIENTS: u16 = 32;
+/// The same for accounts, of which there can be many millions.
+const ACCOUNT_CLIENTS: u16 = 256;
 
 /// Measure throughput and latency.
 #[derive(Debug, Args)]
@@ -417,18 +419,30 @@ fn doubtful(request: &[u8], why: String) -> Error {
 /// Creates `count` accounts or keys with concurrent requests. Existing accounts are left unchanged.
 async fn fill(endpoints: &[Endpoint], shape: &Shape, count: u64) -> Result {
     let mut running = JoinSet::new();
-    for client in 0..u64::from(SETUP_CLIENTS).min(count) {
+    let are_keys = matches!(shape.workload, Workload::KvGet | Workload::KvPut);
+    let clients = if are_keys {
+        KEY_CLIENTS
+    } else {
+        ACCOUNT_CLIENTS
+    };
+    for client in 0..u64::from(clients).min(count) {
         let (shape, endpoints) = (shape.clone(), endpoints.to_vec());
         running.spawn(async move {
             let mut maker = Maker::new(&shape, &endpoints[0].headers, client);
             let (mut wire, mut request) = (None, Vec::new());
-            for number in (client..count).step_by(usize::from(SETUP_CLIENTS)) {
+            // A client creates its accounts in order. If its last one exists, an earlier run has created them all.
+            if !are_keys {
+                let last = count - 1 - (count - 1 - client) % u64::from(clients);
+                maker.get_account(last, &mut request);
+                if attempt(&mut wire, &endpoints[0], &request).await.is_ok() {
+                    return Ok(());
+                }
+            }
+            for number in (client..count).step_by(clients.into()) {
                 request.clear();
-                match shape.workload {
-                    Workload::KvGet | Workload::KvPut => maker.put(number, &mut request),
-                    Workload::Transfer | Workload::TransferBatch => {
-                        maker.account(number, &mut request);
-                    }
+                match are_keys {
+                    true => maker.put(number, &mut request),
+                    false => maker.account(number, &mut request),
                 }
                 persist(&mut wire, &endpoints, &request).await?;
             }

@@ -145,6 +145,12 @@ impl Maker {
         write_request(out, &self.headers, "PUT", &target, "", &self.body);
     }
 
+    /// Appends a request to `out` that reads account number `account`.
+    pub fn get_account(&self, account: u64, out: &mut Vec<u8>) {
+        let target = format!("/v1/accounts/bench:{account:08}");
+        write_request(out, &self.headers, "GET", &target, "", b"");
+    }
+
     /// Appends a request to `out` that creates account number `account`.
     pub fn account(&self, account: u64, out: &mut Vec<u8>) {
         let body = format!("{{\"id\":\"bench:{account:08}\",\"ledger\":\"bench\"}}");
