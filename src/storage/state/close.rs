@@ -37,7 +37,7 @@ const SHORT_CUT_BYTES: u64 = 16 << 20;
 /// A cut for size closes at least this many bytes or entries, so that a tiny window does not give a file each second.
 const CUT_MIN: (u64, u64) = (64 << 10, 10_000);
 /// Maximum size of the entries of one cut, in bytes. The journal of an earlier release is closed in such pieces, so that little free space
-/// is needed. If the journal exceeds its window by this size, closing no longer leaves the processors to other work.
+/// is needed.
 const PIECE_BYTES: u64 = 1 << 30;
 /// The same, while a disk is nearly full.
 const SHORT_PIECE_BYTES: u64 = 64 << 20;
@@ -188,8 +188,8 @@ impl State {
         Ok((is_due && last >= first).then_some(last))
     }
 
-    /// Closes the entries up to the next cut. Returns false if there is none, if a seal must end first, or if `goes_on` has returned
-    /// false. This call blocks the thread.
+    /// Closes the entries up to the next cut. Returns false if there is none, if a seal must end first, if the work must begin again
+    /// with a higher priority, or if `goes_on` has returned false. This call blocks the thread.
     ///
     /// # Errors
     /// If a file cannot be written, or if the state is damaged. In the first case, a later call can succeed.
@@ -202,7 +202,7 @@ impl State {
         let history = view.history()?;
         let is_closed = match history.pending {
             Some(last) if core.is_sealed(last)? || mutants::on(Mutant::FloorBeforeSeal) => {
-                core.close(last, history.backlog_bytes() >= PIECE_BYTES, goes_on)?
+                core.close(last, history.backlog_bytes(), goes_on)?
             }
             _ => false,
         };
@@ -255,11 +255,12 @@ impl Core {
         Ok(None)
     }
 
-    /// Steps 2 and 3 for the entries up to `last`. Returns false if `goes_on` has ended the work.
+    /// Steps 2 and 3 for the entries up to `last`. The journal exceeds its window by `backlog` bytes. Returns false if the work has ended
+    /// early.
     fn close(
         &self,
         last: u64,
-        is_urgent: bool,
+        backlog: u64,
         goes_on: &(dyn Fn() -> bool + Sync),
     ) -> Result<bool, Fault> {
         // The removal of these answers must reach the tables before the floor does. Otherwise, a crash could bring their keys back.
@@ -269,13 +270,18 @@ impl Core {
             forgotten = Some(after(last));
         }
         let before = *self.floor.lock();
-        // A thread cannot get its priority back, so the scan has a thread of its own.
+        // A thread cannot get its priority back, so the scan has a thread of its own. On a busy machine, a scan with low priority would
+        // take minutes. It therefore ends when the work becomes urgent, and the next call begins again.
+        let is_urgent = backlog >= self.tuning.urgent_bytes;
+        let written = &self.counters.journal_bytes;
+        let urgent_at = written.get() + self.tuning.urgent_bytes.saturating_sub(backlog);
+        let goes_on = || goes_on() && (is_urgent || written.get() < urgent_at);
         let scan = || {
             if !is_urgent {
                 // On Linux, this changes only the calling thread. If it fails, the scan merely competes with other work.
                 let _ = rustix::process::setpriority_process(None, NICE);
             }
-            Closing::new(self, before, last, forgotten).run(goes_on)
+            Closing::new(self, before, last, forgotten).run(&goes_on)
         };
         let scanned = std::thread::scope(|scope| {
             let thread = std::thread::Builder::new().name("close".to_owned());

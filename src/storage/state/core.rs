@@ -82,6 +82,8 @@ pub struct Tuning {
     pub accounts_bytes: u64,
     /// If a closed period has at least this many bytes of journal, its rows go to files, which RocksDB then ingests.
     pub ingest_closed_min: u64,
+    /// If the journal exceeds its window by this many bytes, closing no longer leaves the processors to other work.
+    pub urgent_bytes: u64,
 }
 
 impl Tuning {
@@ -107,6 +109,7 @@ impl Tuning {
             cache_bytes: options.cache_bytes - key_cache_bytes,
             accounts_bytes: options.accounts_bytes,
             ingest_closed_min: 16 << 20,
+            urgent_bytes: 1 << 30,
         }
     }
 }
@@ -497,7 +500,7 @@ impl Counter {
         now
     }
 
-    fn get(&self) -> u64 {
+    pub fn get(&self) -> u64 {
         self.0.load(Relaxed)
     }
 

@@ -539,3 +539,28 @@ fn readers_find_every_transfer_while_it_moves_to_a_file() {
         }
     });
 }
+
+#[test]
+fn a_scan_with_low_priority_ends_when_the_journal_has_grown_much() {
+    let dir = unsynced_dir();
+    let tuning = Tuning {
+        urgent_bytes: 1,
+        ..small(false)
+    };
+    let state = open(&dir.path().join("state"), tuning, None);
+    let entries = with_cuts(1, 90);
+    let mut entries = entries.chunks(1);
+    let pending = || state.view().history().unwrap().pending;
+    while pending().is_none() {
+        state.apply(entries.next().unwrap()).unwrap();
+    }
+    state.core().seal_now().unwrap();
+    let cut = pending();
+    let grow = || {
+        state.core().counters.journal_bytes.add(1);
+        true
+    };
+    assert!(!state.close_next(&grow).unwrap());
+    assert_eq!(pending(), cut);
+    assert!(state.close_next(&|| true).unwrap());
+}
