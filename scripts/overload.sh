@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # Tests a cluster under ten times the load that it can handle. Three nodes run on this machine. First, clients fill the cluster,
-# because an empty cluster has no tables to merge yet and is faster than one in permanent use. Then the script measures the peak
-# throughput with clients that wait for their answers, sends requests at ten times that rate, and measures the peak again. The
-# result is compared with the mean of both peaks. The script prints a table and ends with 0 only if every line is as promised: a
-# goodput of at least 80 % of the peak, no election, constant memory, refusals only as 429 or 503 with Retry-After, and an answer
-# to every accepted request within its deadline.
+# until it has closed a part of its journal. A new cluster has no tables to merge and no journal to close, so it is faster than one in
+# permanent use. Then the script measures the peak throughput with clients that wait for their answers, sends requests at ten times
+# that rate, and measures the peak again. The result is compared with the mean of both peaks. The script prints a table and ends
+# with 0 only if every line is as promised: a goodput of at least 80 % of the peak, no election, constant memory, refusals only as
+# 429 or 503 with Retry-After, and an answer to every accepted request within its deadline.
 #
 #   scripts/overload.sh
 #
-#   QUORATE_OVERLOAD_SECONDS  duration of the overload (default 300); filling and each peak take a tenth of it
+#   QUORATE_OVERLOAD_SECONDS  duration of the overload (default 300); each peak takes a tenth of it
 #   QUORATE_OVERLOAD_PORT     first of the ports (default 18000)
 #   QUORATE_OVERLOAD_BATCH    transfers in a request (default 500)
 #   QUORATE_OVERLOAD_CLIENTS  connections of the overload (default 1000)
@@ -20,7 +20,7 @@ set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 help_if_asked "$@"
-watch_itself 420 "$@"
+watch_itself 540 "$@"
 
 SECONDS_LONG=${QUORATE_OVERLOAD_SECONDS:-300}
 PORT=${QUORATE_OVERLOAD_PORT:-18000}
@@ -73,11 +73,12 @@ memory_mib() { awk '/^VmRSS:/ { print int($2 / 1024) }' "/proc/$(cat "$WORK/clus
 
 # watch_memory: prints a line each second: the seconds since its start, and the memory of each node in MiB.
 watch_memory() {
-  local begun=$SECONDS node
+  local begun=$SECONDS node line
   while sleep 1; do
-    printf '%d' "$((SECONDS - begun))"
-    for node in "${NODES[@]}"; do printf ' %d' "$(memory_mib "$node")"; done
-    printf '\n'
+    # The line is printed whole, because a signal ends this function at any moment.
+    line=$((SECONDS - begun))
+    for node in "${NODES[@]}"; do line+=" $(memory_mib "$node")"; done
+    say "$line"
   done
 }
 
@@ -105,7 +106,12 @@ peak() {
   bench "$PEAK_SECONDS" --clients "$PEAK_CLIENTS" >"$WORK/peak-$1"
   number ops_per_s "$WORK/peak-$1"
 }
-peak "while it fills" >/dev/null
+# is_filled: adds transfers, and says whether the leader has closed a part of its journal.
+is_filled() {
+  peak "while it fills" >/dev/null
+  [[ $(curl --silent "$(url "$leader" /metrics)" | grep '^quorate_history_closed_index ') != *' 0' ]]
+}
+wait_until 900 is_filled || die "the leader closes no part of its journal"
 peak_before=$(peak before)
 rate=$(awk "BEGIN { printf \"%d\", $FACTOR * $peak_before }")
 term_before=$(header quorate-term "$leader")

@@ -803,6 +803,17 @@ const WRITE_BUFFERS_BYTES: usize = 96 << 20;
 /// If a table has this many memtables, writes to the table wait for a flush.
 const WRITE_BUFFERS_MAX: i32 = 4;
 
+/// Maximum number of RocksDB's background threads: one flushes, and the others compact. RocksDB runs several compactions only while it is
+/// behind.
+///
+/// A compaction of a large table can take a minute on a busy machine. With one thread, the other tables would collect a file from each
+/// flush meanwhile. At 20 such files, RocksDB delays all writes and flushes, so the node would apply no entry until that compaction ends.
+const BACKGROUND_JOBS: i32 = 4;
+
+/// Numbers of files in level 0 of [`Table::Ids`] at which RocksDB delays and stops all writes. Each seal adds a file, also during a long
+/// compaction of this table. More files waste no space here, and few reads pass the filter in memory.
+const ID_FILES_MAX: (i32, i32) = (64, 96);
+
 /// Size of one partition of an index or of a filter, in bytes.
 const METADATA_BLOCK_BYTES: usize = 4 << 10;
 
@@ -817,7 +828,7 @@ pub fn database_options(access: Access) -> Result<Options, rocksdb::Error> {
     options.set_db_write_buffer_size(staggered(WRITE_BUFFERS_BYTES));
     options.set_allow_concurrent_memtable_write(false);
     options.set_paranoid_checks(true);
-    options.set_max_background_jobs(2);
+    options.set_max_background_jobs(BACKGROUND_JOBS);
     options.set_max_open_files(-1);
     options.set_bytes_per_sync(1 << 20);
     options.set_keep_log_file_num(8);
@@ -854,6 +865,10 @@ pub fn table_options(table: Table, cache: &Cache) -> Result<Options, rocksdb::Er
     options.set_block_based_table_factory(&blocks);
     options.set_write_buffer_size(staggered(table.write_buffer_bytes()));
     options.set_max_write_buffer_number(WRITE_BUFFERS_MAX);
+    if table == Table::Ids {
+        options.set_level_zero_slowdown_writes_trigger(ID_FILES_MAX.0);
+        options.set_level_zero_stop_writes_trigger(ID_FILES_MAX.1);
+    }
     options.set_compression_type(rocksdb::DBCompressionType::None);
     options.set_level_compaction_dynamic_level_bytes(true);
     Ok(options)
