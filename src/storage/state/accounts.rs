@@ -182,10 +182,17 @@ impl Accounts {
         }
     }
 
-    /// Adds the next account as it is in the table. It stays in memory only if a slot is free.
-    pub fn push_stored(&mut self, account: Account) {
+    /// Returns true if this many accounts fit into the cache.
+    pub fn has_room(&self, count: u64) -> bool {
+        count <= self.capacity as u64
+    }
+
+    /// Adds the next account as it is in the table. If it `will_change`, it is pinned. Otherwise, it stays in memory only if a slot is free.
+    pub fn push_stored(&mut self, account: Account, will_change: bool) {
         self.count += 1;
-        if self.slots.len() < self.capacity {
+        if will_change {
+            self.insert(self.count, account, self.round);
+        } else if self.has_room(self.count) {
             self.insert(self.count, account, 0);
         }
     }

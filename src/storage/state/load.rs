@@ -1,6 +1,7 @@
 //! Loads the state into memory when a database is opened: reads the stored balances and filters, then replays the later part of
 //! the journal.
 
+use super::accounts::slot;
 use super::core::{ApplierState, Loaded, Tuning};
 use super::db::layout::{
     KvCell, LedgerFixed, as_index, journal_key, page_key, parse_page, parse_small_row_key,
@@ -136,12 +137,35 @@ fn load_ledgers(db: &Db, cut: &Cut, live: &mut Live) -> Result<(), Fault> {
     Ok(())
 }
 
+/// Returns one bit for each account that existed at `cut`. The bit is set if the journal after `cut` changes the balance.
+fn changed_after(db: &Db, cut: &Cut) -> Result<Vec<u64>, Fault> {
+    let count = cut.progress.accounts;
+    let mut changed = vec![0; as_index(count.div_ceil(64))];
+    let from = journal_key(cut.index + 1, 0);
+    let mut rows = db.rows(Table::Journal, Range::whole(&from), None);
+    while let Some((key, value)) = rows.next()? {
+        // The replay reports damaged records.
+        let records = Chunk::read(db, key, value)?.records();
+        let sides = records.filter_map(|(_, bytes)| Record::decode(bytes).ok()?.sides());
+        let numbers = sides.flatten().map(|side| side.account);
+        for place in numbers.filter(|of| (1..=count).contains(of)).map(slot) {
+            changed[place / 64] |= 1 << (place % 64);
+        }
+    }
+    Ok(changed)
+}
+
 /// Loads the accounts that existed at `cut`, a point in the log, as far as they fit into the cache. Computes the totals of the ledgers by adding up the balances of
 /// their accounts. Returns the hashes of all stored pages and the checksum of the table. The hashes and the checksum also cover
 /// accounts that were created after `cut`.
 fn load_balances(db: &Db, cut: &Cut, live: &mut Live) -> Result<BalancePages, Fault> {
     let mut rows = db.all(Table::Balances);
     let count = cut.progress.accounts;
+    // This scan passes every page. The replay would otherwise read a page for each missing account, which takes many times as long.
+    let changed = match live.accounts.has_room(count) {
+        true => Vec::new(),
+        false => changed_after(db, cut)?,
+    };
     let mut pages = BalancePages::default();
     for page in 0.. {
         let damaged = |what| db.damaged(Table::Balances, format_args!("page {page} {what}"));
@@ -174,7 +198,10 @@ fn load_balances(db: &Db, cut: &Cut, live: &mut Live) -> Result<BalancePages, Fa
             };
             ledger.debits = total(ledger.debits, row.balance.debits)?;
             ledger.credits = total(ledger.credits, row.balance.credits)?;
-            live.accounts.push_stored(*row);
+            let place = as_index(live.accounts.count());
+            let bits = changed.get(place / 64).copied().unwrap_or(0);
+            live.accounts
+                .push_stored(*row, bits >> (place % 64) & 1 == 1);
         }
     }
     Ok(pages)
