@@ -109,7 +109,7 @@ peak() {
 # is_filled: adds transfers, and says whether the leader has closed a part of its journal.
 is_filled() {
   peak "while it fills" >/dev/null
-  [[ $(curl --silent "$(url "$leader" /metrics)" | grep '^quorate_history_closed_index ') != *' 0' ]]
+  curl --silent --max-time 5 "$(url "$leader" /metrics)" | grep '^quorate_history_closed_index [1-9]' >/dev/null
 }
 wait_until 900 is_filled || die "the leader closes no part of its journal"
 peak_before=$(peak before)
