@@ -382,7 +382,6 @@ fn has_port(address: &str) -> bool {
 /// - Writes that wait to be proposed, logged or sent (`queue_bytes_max`, `unflushed_bytes_max`), and the bodies of
 ///   requests and answers in progress (`bodies_bytes_max`). They share memory with the log entries that contain them,
 ///   so they never reach all of these limits at once.
-/// - The caches of account ids and of keys, which have a maximum number of entries.
 /// - Buffers for connections, for a snapshot transfer and for the regular checks for damaged files. Each takes a few
 ///   MiB.
 ///

@@ -107,7 +107,7 @@ fn end(name: &str) -> ! {
     std::process::abort();
 }
 
-// Configures the memory allocator of glibc: huge pages, few arenas, and larger caches for small blocks.
+// Configures the memory allocator of glibc: huge pages, few arenas, larger caches for small blocks, and no large ones in arenas.
 //
 // The in-memory tables of ids and accounts take hundreds of megabytes and are read in random order. With 4 KiB pages,
 // nearly every such read must also wait for a lookup in the page tables. With 2 MiB pages, hardly any read must. In a
@@ -120,6 +120,8 @@ fn end(name: &str) -> ! {
 //
 // Each thread caches free blocks of up to 1 KiB, by default 7 of each size. The commands of one log entry allocate more blocks
 // than that before they free the first one, so most blocks would take the slow way through an arena.
+//
+// By default, blocks of up to 32 MiB come from the arenas, too. The large tables of each seal would leave holes of this size there.
 
 /// Environment variable with the settings of the allocator. The allocator reads the variable once, before `main`
 /// starts.
@@ -132,13 +134,20 @@ const ARENAS: &str = "glibc.malloc.arena_max";
 const CACHED_BLOCKS: &str = "glibc.malloc.tcache_count";
 /// Value of [`CACHED_BLOCKS`]. A thread then caches at most 17 MB, and usually far less.
 const CACHED_BLOCKS_MAX: usize = 500;
+/// Setting with the size from which a block is mapped by itself, and so returns to the system when it is freed.
+const MAPPED_BYTES: &str = "glibc.malloc.mmap_threshold";
+/// Value of [`MAPPED_BYTES`]. Log entries and the blocks of memtables are smaller, so their memory is reused without page faults.
+const MAPPED_BYTES_MIN: usize = 8 << 20;
+/// Setting with the size of the free end of an arena from which it returns to the system. With [`MAPPED_BYTES`], its default is tiny.
+const TRIMMED_BYTES: &str = "glibc.malloc.trim_threshold";
+/// Value of [`TRIMMED_BYTES`].
+const TRIMMED_BYTES_MIN: usize = 32 << 20;
 /// Minimum number of arenas. With a single arena, threads would wait for each other.
 const ARENAS_MIN: usize = 2;
 
-/// Makes the allocator use huge pages, one arena per core and larger caches. To do so, the function sets `GLIBC_TUNABLES` and
-/// executes this program again in the same process. The caller must call this function before the program starts threads or
-/// opens files. Values that are already in the environment take precedence: `GLIBC_TUNABLES=glibc.malloc.hugetlb=0`
-/// disables huge pages. Other C libraries ignore the variable.
+/// Gives the allocator the settings above. To do so, the function sets `GLIBC_TUNABLES` and executes this program again in the same
+/// process. The caller must call this function before the program starts threads or opens files. Values that are already in the
+/// environment take precedence: `GLIBC_TUNABLES=glibc.malloc.hugetlb=0` disables huge pages. Other C libraries ignore the variable.
 pub fn tune_allocator() {
     let cores = available_parallelism().map_or(ARENAS_MIN, |cores| cores.get().max(ARENAS_MIN));
     let before = std::env::var_os(VARIABLE);
@@ -167,6 +176,8 @@ fn tuned(before: Option<&OsStr>, arenas: usize) -> Option<OsString> {
         (HUGE_PAGES, 1),
         (ARENAS, arenas),
         (CACHED_BLOCKS, CACHED_BLOCKS_MAX),
+        (MAPPED_BYTES, MAPPED_BYTES_MIN),
+        (TRIMMED_BYTES, TRIMMED_BYTES_MIN),
     ];
     for (setting, value) in settings {
         if said.contains(setting) {
@@ -187,19 +198,29 @@ mod tests {
     #[test]
     fn the_allocator_is_told_once_and_not_against_the_environments_will() {
         let told = |before: &str| tuned(Some(before.as_ref()), 8);
+        let with_sizes = |rest: &str| {
+            let sizes = "glibc.malloc.mmap_threshold=8388608:glibc.malloc.trim_threshold=33554432";
+            OsString::from(format!("{rest}:{sizes}"))
+        };
         let first = tuned(None, 8).unwrap();
         assert_eq!(
             first,
-            "glibc.malloc.hugetlb=1:glibc.malloc.arena_max=8:glibc.malloc.tcache_count=500"
+            with_sizes(
+                "glibc.malloc.hugetlb=1:glibc.malloc.arena_max=8:glibc.malloc.tcache_count=500"
+            )
         );
         assert_eq!(tuned(Some(&first), 8), None, "it would go on for ever");
         assert_eq!(
             told("glibc.malloc.hugetlb=0").unwrap(),
-            "glibc.malloc.hugetlb=0:glibc.malloc.arena_max=8:glibc.malloc.tcache_count=500"
+            with_sizes(
+                "glibc.malloc.hugetlb=0:glibc.malloc.arena_max=8:glibc.malloc.tcache_count=500"
+            )
         );
         assert_eq!(
             told("glibc.malloc.tcache_count=9:glibc.malloc.arena_max=2").unwrap(),
-            "glibc.malloc.tcache_count=9:glibc.malloc.arena_max=2:glibc.malloc.hugetlb=1"
+            with_sizes(
+                "glibc.malloc.tcache_count=9:glibc.malloc.arena_max=2:glibc.malloc.hugetlb=1"
+            )
         );
     }
 }

@@ -3,7 +3,7 @@
 //! Each account has one *home* slot, its number modulo the size of the cache. While all accounts fit, every account is at home, and a
 //! look-up is one access to an array. An account is *pinned* from its first change until a seal has written its page. Only an account that
 //! is not pinned can lose its slot, so the table has the current balance of every account that is not in memory. An account whose home is
-//! pinned goes to a small hash table instead. When this table is full, the next seal starts early. Nothing else writes balances.
+//! pinned goes to a small hash table instead. When this table fills up, the next seal starts early. Nothing else writes balances.
 //!
 //! The marks of the accounts are not in the pages. They stay in memory, at one byte for each account.
 
@@ -18,8 +18,12 @@ use crate::mutants::{self, Mutant};
 /// Maximum number of accounts, because the cache and the transfer index store their numbers in 32 bits.
 pub const ACCOUNTS_MAX: u64 = u32::MAX as u64;
 
-/// A seal starts when the hash table has one account for this many slots. With an even load, less than half of the slots are pinned then.
-const SLOTS_PER_SPILLED: usize = 20;
+/// A seal starts when the hash table has one account for this many slots. With an even load, a quarter of the slots are pinned then.
+/// Later seals would rewrite the pages less often, but a start would have to replay more.
+const SLOTS_PER_SPILLED: usize = 64;
+/// Entries wait for the running seal when the hash table has one account for this many slots. The table grows with the square of the
+/// pinned accounts, and a seal of all pages can take many seconds.
+const SLOTS_PER_SPILLED_MIN: usize = 8;
 
 /// An account in memory. It takes exactly one cache line.
 #[derive(Clone, Copy, Debug)]
@@ -92,9 +96,14 @@ impl Accounts {
         self.count == self.slots.len() as u64
     }
 
-    /// Returns whether the hash table has `times` the number of accounts that starts a seal.
-    pub fn is_crowded(&self, times: usize) -> bool {
-        self.spilled.len() > self.capacity / SLOTS_PER_SPILLED * times
+    /// Returns whether the hash table has enough accounts to start a seal.
+    pub fn is_crowded(&self) -> bool {
+        self.spilled.len() > self.capacity / SLOTS_PER_SPILLED
+    }
+
+    /// Returns whether the hash table must not grow before a seal has ended.
+    pub fn is_full(&self) -> bool {
+        self.spilled.len() > self.capacity / SLOTS_PER_SPILLED_MIN
     }
 
     #[inline]

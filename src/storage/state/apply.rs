@@ -67,7 +67,7 @@ impl State {
             // A reader may hold the lock for long, for example to add up all balances.
             let live = core.try_write()?;
             let fits = live.overlay.bytes + GROWTH * bytes < core.tuning.held_bytes_max;
-            if !fits || core.is_seal_due(&writer, &live, 1) {
+            if !fits || core.is_seal_due(&writer, &live) {
                 return None;
             }
         }

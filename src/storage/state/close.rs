@@ -41,7 +41,8 @@ const CUT_MIN: (u64, u64) = (64 << 10, 10_000);
 const PIECE_BYTES: u64 = 1 << 30;
 /// The same, while a disk is nearly full.
 const SHORT_PIECE_BYTES: u64 = 64 << 20;
-/// Entries of this age always stay, unless the window itself is shorter. In nanoseconds.
+/// Entries of this age stay, unless the age of the window is lower or they exceed [`Tuning::stays_bytes`](super::core::Tuning). In
+/// nanoseconds.
 const STAYS_NS: u64 = 60_000_000_000;
 /// A log time below this one does not come from a clock. In nanoseconds.
 const DATED_NS: u64 = 1_000_000_000;
@@ -165,11 +166,13 @@ impl State {
             true => index,
             false => 0,
         };
+        let beyond =
+            |bytes| partition_point(index, |last| Ok(core.journal_bytes(last, u64::MAX) > bytes));
         last = last.max(before(now_ns.saturating_sub(window.age_ns.min(STAYS_NS)))?);
+        // A fast disk can write many gigabytes in a minute.
+        last = last.max(beyond(core.tuning.stays_bytes)?);
         if !is_short {
-            let by_size = partition_point(index, |last| {
-                Ok(core.journal_bytes(last, u64::MAX) > window.bytes)
-            })?;
+            let by_size = beyond(window.bytes)?;
             let by_age = before(now_ns.saturating_sub(window.age_ns))?;
             last = last.min(
                 by_age

@@ -10,7 +10,9 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::cache::{BoundedCache, Held, VALUE_BYTES_MAX};
-use super::db::layout::{AccountFixed, IdKey, KvCell, account_id_key, journal_key, parse_position};
+use super::db::layout::{
+    AccountFixed, IdKey, KvCell, account_id_key, as_index, journal_key, parse_position,
+};
 use super::db::meta::{Floor, Tallies};
 use super::db::{Db, Table, meta};
 use super::filter::{Filter, Sizes};
@@ -31,7 +33,7 @@ pub const MARK_BYTES: u64 = 4 << 20;
 pub struct StateOptions {
     /// Number of journal bytes after which a seal begins. A seal writes recent transfers to the tables in the background.
     pub seal_journal_bytes: u64,
-    /// Size of RocksDB's block cache, which all tables share, in bytes.
+    /// Memory for the caches of keys, of account ids and of RocksDB's blocks, in bytes.
     pub cache_bytes: u64,
     /// Size of the cache for accounts, in bytes. An account takes 64.
     pub accounts_bytes: u64,
@@ -84,13 +86,20 @@ pub struct Tuning {
     pub ingest_closed_min: u64,
     /// If the journal exceeds its window by this many bytes, closing no longer leaves the processors to other work.
     pub urgent_bytes: u64,
+    /// The newest entries stay in the journal whatever its window is, but only up to this many bytes.
+    pub stays_bytes: u64,
 }
 
 impl Tuning {
     /// Returns the settings for production.
     pub fn new(options: StateOptions) -> Tuning {
-        // The cache for keys is part of the memory that the user gives to caches of the state.
+        /// Approximate memory that a cached account id takes, in bytes.
+        const NAME_BYTES: u64 = 64;
         let key_cache_bytes = (options.cache_bytes / 16).min(32 << 20);
+        let name_cache_bytes = (options.cache_bytes / 8).min(1 << 30);
+        // Blocks are read by any thread, and each arena of the allocator keeps the memory of its peak. A block cache that changes all the
+        // time therefore takes about twice its size.
+        let block_cache_bytes = (options.cache_bytes - key_cache_bytes - name_cache_bytes) / 2;
         Tuning {
             seal_journal_bytes: options.seal_journal_bytes,
             seal_recents_bytes: 384 << 20,
@@ -104,12 +113,13 @@ impl Tuning {
                 largest: 32 << 20,
                 bytes_max: 512 << 20,
             },
-            names_max: 1 << 20,
-            key_cache_bytes: usize::try_from(key_cache_bytes).unwrap_or(usize::MAX),
-            cache_bytes: options.cache_bytes - key_cache_bytes,
+            names_max: as_index(name_cache_bytes / NAME_BYTES),
+            key_cache_bytes: as_index(key_cache_bytes),
+            cache_bytes: block_cache_bytes,
             accounts_bytes: options.accounts_bytes,
             ingest_closed_min: 16 << 20,
             urgent_bytes: 1 << 30,
+            stays_bytes: 1 << 30,
         }
     }
 }

@@ -202,13 +202,15 @@ impl Db {
         &self,
         table: Table,
         keys: impl IntoIterator<Item = &'k [u8]>,
-    ) -> Result<Vec<Option<DBPinnableSlice<'_>>>, Fault> {
-        wait_for_disk(|| self.db.batched_multi_get_cf(self.handle(table), keys, true))
-            .into_iter()
-            .map(|value| {
-                value.map_err(|error| self.fault(format_args!("read of {}", table.name()), error))
-            })
-            .collect()
+    ) -> Result<Vec<Option<Vec<u8>>>, Fault> {
+        /// A value that is not copied keeps its whole block in memory, even beyond the size of the cache.
+        const KEYS_AT_ONCE: usize = 256;
+        let keys: Vec<&[u8]> = keys.into_iter().collect();
+        let read = |keys| self.db.batched_multi_get_cf(self.handle(table), keys, true);
+        let values = keys.chunks(KEYS_AT_ONCE).flat_map(read);
+        let copies = values.map(|value| value.map(|value| value.as_deref().map(<[u8]>::to_vec)));
+        wait_for_disk(|| copies.collect::<Result<_, _>>())
+            .map_err(|error| self.fault(format_args!("read of {}", table.name()), error))
     }
 
     /// Writes a batch to RocksDB's memtables. Readers see the changes when this call returns. The changes are durable after the

@@ -15,7 +15,7 @@ mod tests;
 
 /// Maximum number of records in a chunk. This number is a compromise: with small chunks, less data must be read for a single
 /// record, but the keys of the rows take more space.
-const CHUNK_RECORDS: usize = 64;
+pub const CHUNK_RECORDS: usize = 64;
 /// Version of the chunk format.
 const VERSION: u8 = 1;
 /// Flag that marks the last chunk of an entry.

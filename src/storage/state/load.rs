@@ -1,6 +1,10 @@
 //! Loads the state into memory when a database is opened: reads the stored balances and filters, then replays the later part of
 //! the journal.
 
+use std::panic::resume_unwind;
+use std::sync::mpsc;
+use std::thread::ScopedJoinHandle;
+
 use super::accounts::slot;
 use super::core::{ApplierState, Loaded, Tuning};
 use super::db::layout::{
@@ -11,13 +15,14 @@ use super::db::meta::{
     AnswersRow, AppliedRow, BalancesTally, Cut, Floor, IdsTally, MembershipRow, Origin, Sealed,
     Sealing, Searchable,
 };
+use super::db::table_checksum::Seed;
 use super::db::{Db, Range, Table, meta, table_checksum};
 use super::filter::load_filter;
-use super::journal::{Chunk, Trail};
+use super::journal::{CHUNK_RECORDS, Chunk, Trail};
 use super::live::{LedgerState, Live, Reach};
 use super::seal::{BalancePages, SealKeeper, freeze};
 use crate::machine::store::mark_range;
-use crate::machine::{ACCESS_KEY, Fault, ModIndex, Record};
+use crate::machine::{ACCESS_KEY, Account, Fault, ModIndex, Record};
 use crate::storage::Applied;
 
 /// Rows of the table `meta`: metadata of the database, such as its format version and the last applied entry.
@@ -155,39 +160,74 @@ fn changed_after(db: &Db, cut: &Cut) -> Result<Vec<u64>, Fault> {
     Ok(changed)
 }
 
-/// Loads the accounts that existed at `cut`, a point in the log, as far as they fit into the cache. Computes the totals of the ledgers by adding up the balances of
-/// their accounts. Returns the hashes of all stored pages and the checksum of the table. The hashes and the checksum also cover
-/// accounts that were created after `cut`.
+/// Number of accounts that [`scan_balances`] passes on at once.
+const ACCOUNTS_AT_ONCE: usize = 4096;
+/// Number of such parts that may wait for the cache.
+const PARTS_AHEAD: usize = 64;
+
+/// Loads the accounts that existed at `cut`, a point in the log, as far as they fit into the cache. Returns the hashes of all stored pages
+/// and the checksum of the table.
 fn load_balances(db: &Db, cut: &Cut, live: &mut Live) -> Result<BalancePages, Fault> {
+    let (count, seed) = (cut.progress.accounts, live.seed);
+    let (accounts, ledgers) = (&mut live.accounts, &mut live.ledgers);
+    // Reading the table, reading the journal and filling the cache each take seconds if there are many accounts, so they overlap.
+    std::thread::scope(|scope| {
+        let (sender, parts) = mpsc::sync_channel(PARTS_AHEAD);
+        let scan = scope.spawn(move || scan_balances(db, count, seed, ledgers, &sender));
+        let changed = (!accounts.has_room(count)).then(|| scope.spawn(|| changed_after(db, cut)));
+        let mut stored = parts.into_iter().flatten();
+        while accounts.has_room(accounts.count() + 1)
+            && let Some(account) = stored.next()
+        {
+            accounts.push_stored(account, false);
+        }
+        // The accounts that the replay changes must stay. It would otherwise read a page for each, which takes many times as long.
+        let changed = changed.map_or(Ok(Vec::new()), joined)?;
+        let will_change = |number: &u64| {
+            let bits = changed.get(slot(*number) / 64).copied().unwrap_or(0);
+            bits >> (slot(*number) % 64) & 1 == 1
+        };
+        accounts.fetch(db, (1..=accounts.count()).filter(will_change))?;
+        for account in stored {
+            accounts.push_stored(account, will_change(&(accounts.count() + 1)));
+        }
+        joined(scan)
+    })
+}
+
+fn joined<T>(thread: ScopedJoinHandle<'_, T>) -> T {
+    thread.join().unwrap_or_else(|panic| resume_unwind(panic))
+}
+
+/// Sends the first `count` accounts of the table to `parts`, and adds their balances to the totals of their `ledgers`. Returns the hashes
+/// and the checksum of all pages. Later accounts count only for these, because the replay of the journal creates them.
+fn scan_balances(
+    db: &Db,
+    count: u64,
+    seed: Seed,
+    ledgers: &mut [LedgerState],
+    parts: &mpsc::SyncSender<Vec<Account>>,
+) -> Result<BalancePages, Fault> {
     let mut rows = db.all(Table::Balances);
-    let count = cut.progress.accounts;
-    // This scan passes every page. The replay would otherwise read a page for each missing account, which takes many times as long.
-    let changed = match live.accounts.has_room(count) {
-        true => Vec::new(),
-        false => changed_after(db, cut)?,
-    };
     let mut pages = BalancePages::default();
+    let (mut part, mut left) = (Vec::new(), as_index(count));
     for page in 0.. {
         let damaged = |what| db.damaged(Table::Balances, format_args!("page {page} {what}"));
         let row = rows.next()?;
-        if row.is_none() && live.accounts.count() == count {
+        if row.is_none() && left == 0 {
             break;
         }
         let row = row.filter(|(key, _)| *key == page_key(page));
         let accounts = row
             .and_then(|(key, value)| {
-                pages.set(page, live.seed.row(key, value));
+                pages.set(page, seed.row(key, value));
                 parse_page(value)
             })
             .ok_or_else(|| damaged("is missing or invalid"))?;
-        for row in accounts
-            .iter()
-            .take(as_index(count - live.accounts.count()))
-        {
-            // A page may also contain accounts that were created after `cut`. These accounts are skipped here. They are created
-            // when the journal is replayed.
+        let accounts = &accounts[..left.min(accounts.len())];
+        for row in accounts {
             let number = as_index(row.ledger).checked_sub(1);
-            let ledger = number.and_then(|number| live.ledgers.get_mut(number));
+            let ledger = number.and_then(|number| ledgers.get_mut(number));
             let ledger = &mut ledger
                 .ok_or_else(|| damaged("names a ledger that does not exist"))?
                 .ledger;
@@ -198,10 +238,15 @@ fn load_balances(db: &Db, cut: &Cut, live: &mut Live) -> Result<BalancePages, Fa
             };
             ledger.debits = total(ledger.debits, row.balance.debits)?;
             ledger.credits = total(ledger.credits, row.balance.credits)?;
-            let place = as_index(live.accounts.count());
-            let bits = changed.get(place / 64).copied().unwrap_or(0);
-            live.accounts
-                .push_stored(*row, bits >> (place % 64) & 1 == 1);
+        }
+        part.extend_from_slice(accounts);
+        left -= accounts.len();
+        if part.len() >= ACCOUNTS_AT_ONCE || left == 0 {
+            let next = Vec::with_capacity(left.min(ACCOUNTS_AT_ONCE));
+            // The receiver is gone only after an error of its own, which it reports.
+            if parts.send(std::mem::replace(&mut part, next)).is_err() {
+                break;
+            }
         }
     }
     Ok(pages)
@@ -238,9 +283,16 @@ fn roll_forward(db: &Db, stamps: &Stamps, loaded: &mut Loaded) -> Result<(), Fau
             transfer_index: chunk.index > transfers.index,
             exact: false,
         };
+        let mut records = Vec::with_capacity(CHUNK_RECORDS);
         for (at, bytes) in chunk.records() {
-            let record = Record::decode(bytes).map_err(damaged)?;
-            loaded.live.derive(db, &record, at, reach)?;
+            records.push((at, Record::decode(bytes).map_err(damaged)?));
+        }
+        // The accounts are far apart in memory. The processor waits for several of them at once if they are read together.
+        let sides = records.iter().filter_map(|(_, record)| record.sides());
+        let numbers: Vec<u64> = sides.flatten().map(|side| side.account).collect();
+        loaded.live.accounts.fetch(db, numbers.into_iter())?;
+        for (at, record) in &records {
+            loaded.live.derive(db, record, *at, reach)?;
         }
         let bytes = (key.len() + value.len()) as u64;
         loaded.rolled_bytes += bytes;

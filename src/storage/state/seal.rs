@@ -45,8 +45,8 @@ impl Core {
     pub fn seal_if_due(self: &Arc<Core>, writer: &mut ApplierState) -> Result<(), Fault> {
         {
             let live = self.read()?;
-            let is_due = |times| self.is_seal_due(writer, &live, times);
-            if !is_due(1) || (self.is_sealing() && !is_due(2)) {
+            let must_wait = || self.has_accumulated(writer, &live, 2) || live.accounts.is_full();
+            if !self.is_seal_due(writer, &live) || (self.is_sealing() && !must_wait()) {
                 return Ok(());
             }
         }
@@ -56,12 +56,16 @@ impl Core {
         Ok(())
     }
 
+    /// Returns whether there is enough work for the next seal.
+    pub fn is_seal_due(&self, writer: &ApplierState, live: &Live) -> bool {
+        self.has_accumulated(writer, live, 1) || live.accounts.is_crowded()
+    }
+
     /// Returns whether the data since the previous seal began has reached `times` the amount for a seal.
-    pub fn is_seal_due(&self, writer: &ApplierState, live: &Live, times: usize) -> bool {
+    fn has_accumulated(&self, writer: &ApplierState, live: &Live, times: usize) -> bool {
         let (journal, recents) = (writer.journal_bytes, live.transfer_index.bytes());
         journal >= self.tuning.seal_journal_bytes.saturating_mul(times as u64)
             || recents >= self.tuning.seal_recents_bytes.saturating_mul(times)
-            || live.accounts.is_crowded(times)
     }
 
     /// Returns whether no start of the node will need the journal up to `index`, once the tables are flushed. Otherwise, starts a seal
@@ -202,7 +206,12 @@ impl Core {
                 live.accounts.unpin();
             }
         }
-        self.point("seal:published")
+        self.point("seal:published")?;
+        // Until the next flush, a start would replay the journal of this seal, too.
+        if large {
+            self.flush()?;
+        }
+        Ok(())
     }
 }
 

@@ -302,7 +302,12 @@ pub fn parse_page(value: &[u8]) -> Option<Vec<Account>> {
     if !(1..=PAGE_ACCOUNTS).contains(&count) || !value.len().is_multiple_of(PAGE_ROW) {
         return None;
     }
-    (0..count).map(|row| parse_page_row(value, row)).collect()
+    // `collect` would not know the length, and would grow the vector several times.
+    let mut accounts = Vec::with_capacity(count);
+    for row in 0..count {
+        accounts.push(parse_page_row(value, row)?);
+    }
+    Some(accounts)
 }
 
 /// Parses one account in a page of balances. `row` counts from 0.

@@ -364,6 +364,34 @@ fn the_last_minute_stays_unless_the_log_time_is_ahead() {
 }
 
 #[test]
+fn only_a_limited_part_of_the_last_minute_stays() {
+    let dir = unsynced_dir();
+    let tuning = Tuning {
+        stays_bytes: 205_000,
+        ..small(true)
+    };
+    let state = open(&dir.path().join("state"), tuning, None);
+    let window = Command::Window(Window {
+        bytes: 1,
+        ..Window::default()
+    });
+    state.apply(&[at(1, HOUR_NS, &[window])]).unwrap();
+    let value = vec![7; 10_000];
+    for index in 2..=60 {
+        let entry = at(index, HOUR_NS, &[put("k", &value)]);
+        state.apply(&[entry]).unwrap();
+    }
+    state.flush().unwrap();
+    for is_short in [false, true] {
+        let next = state.next_cut(HOUR_NS, HOUR_NS, is_short).unwrap();
+        assert!(
+            matches!(next, Some(39..=41)),
+            "twenty entries fit: {next:?}"
+        );
+    }
+}
+
+#[test]
 fn a_journal_that_lacks_an_entry_is_not_closed() {
     // The large values leave marks, and a start forgets them.
     for (bytes, restarts) in [(1, false), (300_000, false), (300_000, true)] {
