@@ -8,6 +8,7 @@
 #                     server that answers every read with the same 256 bytes over HTTP
 #   --earlier BINARY  also measure another version of Quorate
 #   --cost-max RATIO  fail if a request costs more processor time than with the earlier version, by more than this ratio
+#   --window AGE      keep the journal only for this time, such as 5s, and cut it as often; not in the earlier version
 #   --workloads LIST  of kv-put, kv-get-leader, kv-get-lease, kv-get-follower, transfer, transfer-batch (default: all)
 #   --clients N       number of concurrent clients with one request each (default 64; a sixteenth of them for batches)
 #   --seconds N       duration of each run, after a warm-up of one second (default 5)
@@ -33,7 +34,7 @@ set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-CLIENTS=64 SECONDS_EACH=5 ROUNDS=5 TO=leader JSON='' DIR='' AGAINST='' EARLIER='' COST_MAX=''
+CLIENTS=64 SECONDS_EACH=5 ROUNDS=5 TO=leader JSON='' DIR='' AGAINST='' EARLIER='' COST_MAX='' WINDOW=''
 WORKLOADS=kv-put,kv-get-leader,kv-get-lease,kv-get-follower,transfer,transfer-batch
 KEYS=10000 ACCOUNTS=10000 VALUE_BYTES=256
 ETCD_CONNECTIONS=${ETCD_CONNECTIONS:-16}
@@ -44,7 +45,7 @@ while (($# > 0)); do
       usage
       exit
       ;;
-    --against | --earlier | --cost-max | --workloads | --clients | --seconds | --rounds | --to | --json | --dir)
+    --against | --earlier | --cost-max | --window | --workloads | --clients | --seconds | --rounds | --to | --json | --dir)
       (($# > 1)) || die "$1 wants a value"
       ;;
     *) die "$1 is not an option; see --help" ;;
@@ -53,6 +54,7 @@ while (($# > 0)); do
     --against) AGAINST=$2 ;;
     --earlier) EARLIER=$(realpath "$2") ;;
     --cost-max) COST_MAX=$2 ;;
+    --window) WINDOW=$2 ;;
     --workloads) WORKLOADS=$2 ;;
     --clients) CLIENTS=$2 ;;
     --seconds) SECONDS_EACH=$2 ;;
@@ -136,8 +138,9 @@ not_running() { [[ ! -d /proc/$1 ]] || [[ $(cut --delimiter=' ' --fields=3 "/pro
 # --- Quorate: the functions a peer has too.
 
 start_quorate() {
-  "$ROOT/scripts/cluster.sh" up >&2
+  QUORATE_FLAGS="${QUORATE_FLAGS:-} ${WINDOW:+--cut-every $WINDOW}" "$ROOT/scripts/cluster.sh" up >&2
   PIDS[quorate]=$(cat "$QUORATE_DIR"/node[123].pid | paste --serial --delimiters ' ')
+  [[ -z $WINDOW ]] || "$(binary)" history set --age "$WINDOW" >&2
 }
 
 # leader_quorate: whether there is a leader with a majority. The read succeeds only with both.
