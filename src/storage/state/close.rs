@@ -15,9 +15,10 @@
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::closed::{Short, ShortRow, after, sealed};
-use super::core::{Core, MARK_BYTES};
+use super::core::{Core, MARK_BYTES, Swept};
 use super::db::layout::{FIRST, KEPT_ANSWERS, history_key, journal_key};
 use super::db::meta::{AppliedRow, Floor};
 use super::db::{Range, Table, meta};
@@ -210,11 +211,7 @@ impl State {
             _ => false,
         };
         // A crash or a snapshot can leave closed rows behind, so they are also deleted once after each start.
-        let floor = core.floor();
-        if *swept < floor {
-            core.sweep(floor)?;
-            *swept = floor;
-        }
+        core.sweep(&mut swept)?;
         Ok(is_closed)
     }
 }
@@ -366,8 +363,9 @@ impl Core {
         Ok(true)
     }
 
-    /// Deletes the journal up to `floor`.
-    fn sweep(&self, floor: u64) -> Result<(), Fault> {
+    /// Deletes the journal up to the floor, as far as `swept` says that this is still needed.
+    fn sweep(&self, swept: &mut Swept) -> Result<(), Fault> {
+        let floor = self.floor();
         let end = journal_key(floor + 1, 0);
         let is_left = || {
             let mut rows = self
@@ -375,14 +373,18 @@ impl Core {
                 .rows(Table::Journal, Range::from(&[]).to(&end), None);
             Ok::<_, Fault>(rows.next()?.is_some())
         };
-        if !is_left()? {
+        if swept.dropped < floor && is_left()? {
+            self.flush()?;
+            self.point("close:flushed")?;
+            self.db
+                .drop_files(Table::Journal, &journal_key(floor, u16::MAX))?;
+            self.point("close:dropped")?;
+        }
+        swept.dropped = floor;
+        let is_recent = |at: Instant| at.elapsed() < self.tuning.rewrite_pause;
+        if swept.rewritten >= floor || swept.rewritten_at.is_some_and(is_recent) {
             return Ok(());
         }
-        self.flush()?;
-        self.point("close:flushed")?;
-        self.db
-            .drop_files(Table::Journal, &journal_key(floor, u16::MAX))?;
-        self.point("close:dropped")?;
         // Some files have both closed and open entries. While the window is large, a later cut drops them whole. A small window is
         // rewritten instead, so that deleted values leave the disk even if no cut follows.
         if self.journal_bytes(floor, u64::MAX) <= CUT_BYTES && is_left()? {
@@ -391,7 +393,9 @@ impl Core {
             self.db.write(batch)?;
             self.flush()?;
             self.db.compact(Table::Journal, &end);
+            swept.rewritten_at = Some(Instant::now());
         }
+        swept.rewritten = floor;
         Ok(())
     }
 }

@@ -88,6 +88,8 @@ pub struct Tuning {
     pub urgent_bytes: u64,
     /// The newest entries stay in the journal whatever its window is, but only up to this many bytes.
     pub stays_bytes: u64,
+    /// Minimum time between two rewrites of a small journal. Each of them copies the whole window.
+    pub rewrite_pause: Duration,
 }
 
 impl Tuning {
@@ -120,6 +122,7 @@ impl Tuning {
             ingest_closed_min: 16 << 20,
             urgent_bytes: 1 << 30,
             stays_bytes: 1 << 30,
+            rewrite_pause: Duration::from_secs(30),
         }
     }
 }
@@ -151,6 +154,17 @@ pub struct ApplierState {
     pub membership_changed: bool,
     /// Set if the level has risen since the results were last written to the tables.
     pub level_raised: bool,
+}
+
+/// Progress of the removal of closed entries from the journal, since the database was opened.
+#[derive(Debug, Default)]
+pub struct Swept {
+    /// Floor below which whole files were last dropped.
+    pub dropped: u64,
+    /// Floor up to which the remaining files need no rewrite.
+    pub rewritten: u64,
+    /// Time of the last rewrite.
+    pub rewritten_at: Option<Instant>,
 }
 
 /// An open database, together with the state that is kept in memory.
@@ -190,8 +204,8 @@ pub struct Core {
     pub floor: Mutex<Floor>,
     /// The periods with a file, the oldest first.
     pub periods: Mutex<Vec<Period>>,
-    /// Held while a period is being closed. The value is the floor below which the journal was last deleted.
-    pub closing: Mutex<u64>,
+    /// Held while a period is being closed.
+    pub closing: Mutex<Swept>,
     /// Digests after some entries in the tables, by log index. Closing checks the journal against the nearest one.
     pub marks: Mutex<BTreeMap<u64, [u8; 32]>>,
     /// Places of the period files.

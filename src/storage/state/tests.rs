@@ -42,6 +42,7 @@ fn tuning(ingest: bool) -> Tuning {
             bytes_max: 4 << 10,
         },
         names_max: 16,
+        rewrite_pause: std::time::Duration::ZERO,
         key_cache_bytes: 2 << 10,
         cache_bytes: 1 << 20,
         ingest_closed_min: if ingest { 0 } else { u64::MAX },

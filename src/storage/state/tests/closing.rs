@@ -512,6 +512,33 @@ fn old_values_leave_the_disk() {
 }
 
 #[test]
+fn a_rewrite_of_the_journal_waits_for_its_pause_and_is_not_forgotten() {
+    let dir = unsynced_dir();
+    let tuning = Tuning {
+        rewrite_pause: std::time::Duration::MAX,
+        ..small(true)
+    };
+    let state = open(&dir.path().join("state"), tuning, None);
+    let core = state.core();
+    let is_there = |index| {
+        let row = core.db.get(Table::Journal, &journal_key(index, 0));
+        row.unwrap().is_some()
+    };
+    for last in [1, 3] {
+        let entries = [
+            at(last, last, &[put("k", b"v")]),
+            at(last + 1, last + 1, &[Command::Cut { last }]),
+        ];
+        state.apply(&entries).unwrap();
+        close_all(&state).unwrap();
+    }
+    assert_eq!([1, 3].map(is_there), [false, true]);
+    core.closing.lock().rewritten_at = None;
+    assert!(!state.close_next(&|| true).unwrap());
+    assert_eq!([3, 4].map(is_there), [false, true]);
+}
+
+#[test]
 fn lines_from_records_alone_never_contradict_those_from_the_state() {
     let (mut memory, mut told) = (Memory::new(), 0);
     for entry in with_cuts(6, 300)
