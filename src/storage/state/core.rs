@@ -1,6 +1,6 @@
 //! An open database, together with the state that is kept in memory. Installing a snapshot replaces both.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
@@ -187,6 +187,8 @@ pub struct Core {
     durable: Mutex<Option<LogId>>,
     /// Numbers of accounts, by account id.
     pub names: Mutex<BoundedCache<u64>>,
+    /// Immutable fields of the accounts that readers have asked for lately, by account number.
+    pub shown: Mutex<HashMap<u64, AccountFixed>>,
     /// Data that is kept from one seal to the next. A seal writes recent transfers to the tables in the background.
     pub keeper: Mutex<SealKeeper>,
     /// Thread of the running seal, or of the last one.
@@ -257,6 +259,7 @@ impl Core {
             path: path.to_owned(),
             counters,
             names: Mutex::new(BoundedCache::new(seed, tuning.names_max, |_, _| 1)),
+            shown: Mutex::default(),
             written: Mutex::new(log_id),
             index: AtomicU64::new(loaded.live.index),
             level: AtomicU8::new(loaded.level),

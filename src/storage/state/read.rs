@@ -160,8 +160,20 @@ impl Core {
 
     /// Returns the immutable fields of account `number`, from memory or the tables.
     pub fn fixed(&self, number: u64) -> Result<AccountFixed, Fault> {
+        /// The cache of these fields has one account for this many in the cache of ids.
+        const SHARE: usize = 32;
+        // The answer to each single transfer needs both of its accounts.
+        if let Some(fixed) = self.shown.lock().get(&number) {
+            return Ok(fixed.clone());
+        }
         let overlaid = self.read()?.overlay.account_rows.get(&number).cloned();
-        overlaid.map_or_else(|| self.account_fixed(number), Ok)
+        let fixed = overlaid.map_or_else(|| self.account_fixed(number), Ok)?;
+        let mut shown = self.shown.lock();
+        if shown.len() > self.tuning.names_max / SHARE {
+            shown.clear();
+        }
+        shown.insert(number, fixed.clone());
+        Ok(fixed)
     }
 
     /// Reads the ledger records at `positions`, from memory, the journal or period files, and calls `each` for every record.
