@@ -17,6 +17,8 @@ mod cli;
 mod client;
 #[path = "api/cluster.rs"]
 mod cluster;
+#[path = "api/events.rs"]
+mod events;
 #[path = "api/files.rs"]
 mod files;
 #[path = "api/freshness.rs"]

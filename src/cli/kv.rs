@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 
 use super::Global;
 use super::arguments::content;
+use super::feed;
 use super::format::{Format, Length, STORED, footer, list};
 use super::output::{Result, print, print_bytes, remark};
 use crate::client::kv::{Condition, Delete, Put, Tag, path};
@@ -79,6 +80,17 @@ Every write gives the key a new mod_index. `kv put`, `kv list` and `kv get -o js
         #[command(flatten)]
         amount: Length,
     },
+    /// Print the changes of keys as they happen.
+    #[command(
+        after_help = "Examples:\n  quorate kv watch config/\n  quorate kv watch config/ --since 4213.7 -o jsonl"
+    )]
+    Watch {
+        /// Only keys that begin with this text.
+        prefix: Option<String>,
+        /// Begin after this id of an event or log index [default: now].
+        #[arg(long, value_name = "ID")]
+        since: Option<String>,
+    },
 }
 
 /// The condition of a write.
@@ -135,6 +147,12 @@ impl Kv {
                     idempotency_key: when.once.key(),
                 };
                 global.write(&delete.ask()?, &[]).await
+            }
+            Kv::Watch { prefix, since } => {
+                let events = global
+                    .client()?
+                    .watch(&prefix.unwrap_or_default(), since.as_deref());
+                feed::list(global, events).await
             }
             Kv::List { prefix, amount } => {
                 let columns = [

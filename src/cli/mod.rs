@@ -11,6 +11,7 @@ mod changes;
 mod cluster;
 mod data_dir;
 mod dev;
+mod feed;
 mod format;
 mod global;
 mod import;
@@ -119,6 +120,7 @@ enum Command {
     /// Exchange journals with hledger, ledger and beancount.
     #[command(subcommand)]
     Journal(journal::Journal),
+    Feed(feed::Feed),
     /// Read and write the key-value store.
     #[command(subcommand)]
     Kv(kv::Kv),
@@ -221,6 +223,7 @@ fn run_command(command: Command, global: &Global) -> Result {
         Command::Transfer(transfer) => asking(transfer.run(global)),
         Command::Transaction(transaction) => asking(transaction.run(global)),
         Command::Journal(journal) => asking(journal.run(global)),
+        Command::Feed(feed) => asking(feed.run(global)),
         Command::Kv(kv) => asking(kv.run(global)),
         Command::Completions { shell } => {
             let mut script = Vec::new();

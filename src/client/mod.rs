@@ -30,6 +30,7 @@ mod attempt;
 mod balancer;
 mod call;
 pub mod cluster;
+pub mod events;
 pub mod kv;
 pub mod ledgers;
 mod pool;

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use crate::api::cluster::Joining;
 use crate::http::access::AccessRules;
 use crate::http::core::{Limits, Permitted, ReadTerms, Result};
+use crate::http::hub::Hub;
 use crate::http::listener::Phase;
 use crate::laboratory::Laboratory;
 use crate::raft;
@@ -66,6 +67,10 @@ pub struct Served {
     pub peers: crate::client::Pool,
     /// Held while this node changes the access list, so that concurrent changes do not have to be repeated.
     pub access_changes: tokio::sync::Mutex<()>,
+    /// The newest changes of keys, for the clients that follow them.
+    pub key_changes: Hub,
+    /// The same for the ledger.
+    pub ledger_changes: Hub,
     /// The OpenAPI document. The node creates the document when a client requests it for the first time.
     pub description: LazyLock<Bytes, Box<dyn FnOnce() -> Bytes + Send>>,
 }

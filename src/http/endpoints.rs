@@ -4,7 +4,7 @@ use crate::http::admin::{backup, cluster, faults, pages, replication, tokens, wi
 use crate::http::console;
 use crate::http::core::Limits;
 use crate::http::data::{
-    batch, changes, history, idempotency, kv, ledgers, statement, transactions, transfers,
+    batch, changes, events, history, idempotency, kv, ledgers, statement, transactions, transfers,
 };
 use crate::http::routes::Routes;
 
@@ -18,6 +18,7 @@ pub fn routes(limits: &Limits) -> Routes {
         .merge(history::routes())
         .merge(statement::routes())
         .merge(kv::routes(limits))
+        .merge(events::routes())
         .merge(idempotency::routes())
         .merge(cluster::routes())
         .merge(replication::routes())

@@ -41,6 +41,7 @@ mod doc;
 mod endpoints;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
+mod hub;
 mod input;
 pub mod listener;
 pub mod peer;

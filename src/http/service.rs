@@ -24,8 +24,8 @@ use axum::http::{
 };
 use axum::response::{IntoResponse, Response};
 use bytes::{Bytes, BytesMut};
-use futures_util::FutureExt;
 use futures_util::future::Either;
+use futures_util::{FutureExt, StreamExt};
 use http_body_util::BodyExt;
 use hyper::body::Body as HttpBody;
 use serde_json::{Value, json};
@@ -41,8 +41,9 @@ use crate::http::core::{
     Limits, Memory, NODE, Problem, REQUEST_ID, Result, SERVED_BY, SERVER_TIMING, SESSION,
     http_date, session_index_of, session_token, values,
 };
+use crate::http::hub::Hub;
 use crate::http::input::{discard_body, no_memory, read_body};
-use crate::http::listener::{Phase, Refused, Remote};
+use crate::http::listener::{Endless, Phase, Refused, Remote};
 use crate::http::routes::Router;
 use crate::http::service::admission::Admission;
 use crate::http::service::gate::Gate;
@@ -89,6 +90,8 @@ impl ClientService {
             meter,
             peers,
             access_changes: tokio::sync::Mutex::default(),
+            key_changes: Hub::default(),
+            ledger_changes: Hub::default(),
             description,
         });
         ClientService {
@@ -265,8 +268,33 @@ impl ClientService {
         }
         answer.map(|answer| match call.method {
             Method::HEAD => answer.without_body(),
+            _ if answer.response.extensions().get::<Endless>().is_some() => {
+                self.guard(call, answer)
+            }
             _ => answer,
         })
+    }
+
+    /// Ends an endless answer as soon as the sender of `call` has lost a permission. The check follows the read of each piece, so the access
+    /// list is never older than the piece.
+    fn guard(&self, call: &ClientRequest, mut answer: Answer) -> Answer {
+        let call = ClientRequest {
+            certificate: call.certificate.clone(),
+            caller: call.caller.clone(),
+            route: call.route,
+            ..ClientRequest::new(
+                call.method.clone(),
+                call.uri.clone(),
+                call.headers.clone(),
+                call.request_id.clone(),
+                &self.app.limits,
+            )
+        };
+        let gate = Arc::clone(&self.gate);
+        let is_permitted = move |_: &_| std::future::ready(gate.is_unchanged(&call));
+        let pieces = std::mem::take(answer.response.body_mut()).into_data_stream();
+        *answer.response.body_mut() = Body::from_stream(pieces.take_while(is_permitted));
+        answer
     }
 
     /// Converts an error to an error response, and adds the headers that every answer has.

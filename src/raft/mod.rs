@@ -57,8 +57,8 @@ pub use start::start;
 
 pub use crate::storage::histogram::Histogram;
 pub use crate::storage::state::{
-    AccountRow, At, History as JournalHistory, KvRow, LedgerRow, Order, Part, Period, PeriodFiles,
-    Query, StepRow, StoredAnswer, TransferRow, TrialBalance, View,
+    AccountRow, At, Happened, History as JournalHistory, KvRow, LedgerRow, Order, Part, Period,
+    PeriodFiles, Query, StepRow, StoredAnswer, TransferRow, TrialBalance, View,
 };
 pub(crate) use crate::storage::{millis, nanos, now_ns};
 

@@ -175,12 +175,18 @@ impl Nodes {
 
     /// Stops a node in good order, and starts it again at the same addresses.
     pub(crate) async fn restart(&mut self, id: u64) {
+        self.restart_with(id, |_| {}).await;
+    }
+
+    /// The same with other settings.
+    pub(crate) async fn restart_with(&mut self, id: u64, change: impl Fn(&mut Config)) {
         self.stop(id).await;
         let place = usize::try_from(id).unwrap() - 1;
         let dir = self.dir.as_ref().expect("not ended").path();
         let started = start_node(id, dir, |config| {
             config.listen = self.addresses[place].parse().unwrap();
             config.peer_listen = self.peers[place].parse().unwrap();
+            change(config);
         });
         self.nodes[place] = Some(started.await);
         self.wait_ready().await;

@@ -15,14 +15,14 @@ const JSON: [(&str, &str); 1] = [("content-type", "application/json")];
 const LIST: &str = "/v1/accounts/a/transfers";
 
 /// Sets the maximum age of the entries in the journal, as soon as the new cluster accepts that.
-async fn set_age(nodes: &Nodes, age: &str) {
+pub(crate) async fn set_age(nodes: &Nodes, age: &str) {
     let body = json!({ "age": age }).to_string();
     let set = || async { nodes.put(1, "/v1/history", &JSON, &body).await.status == 200 };
     nodes.wait_for(set).await;
 }
 
 /// Waits until node `id` has closed the entry that `written` names.
-async fn wait_closed(nodes: &Nodes, id: u64, written: &Answer) {
+pub(crate) async fn wait_closed(nodes: &Nodes, id: u64, written: &Answer) {
     let index: u64 = written.header("quorate-index").parse().unwrap();
     let is_closed = || async {
         let history = nodes
@@ -37,12 +37,12 @@ async fn wait_closed(nodes: &Nodes, id: u64, written: &Answer) {
     nodes.wait_for(is_closed).await;
 }
 
-fn transfer(id: &str) -> Value {
+pub(crate) fn transfer(id: &str) -> Value {
     json!({ "id": id, "debit_account": "a", "credit_account": "b", "amount": "5", "metadata": { "order": id } })
 }
 
 /// Forms a cluster with the accounts `a` and `b` that closes its journal within seconds. Its nodes also look for files in `archive`.
-async fn cluster(count: u64, archive: &tempfile::TempDir) -> Nodes {
+pub(crate) async fn cluster(count: u64, archive: &tempfile::TempDir) -> Nodes {
     let nodes = Nodes::formed_with(count, |config| {
         config.raft.cut_every = Duration::from_secs(1);
         config.raft.history_dirs = Some(archive.path().display().to_string());
@@ -58,7 +58,7 @@ async fn cluster(count: u64, archive: &tempfile::TempDir) -> Nodes {
 }
 
 /// Returns the place of the file with the transfer `id` on node 1, and its description.
-async fn file_of(nodes: &Nodes, id: &str) -> (PathBuf, Value) {
+pub(crate) async fn file_of(nodes: &Nodes, id: &str) -> (PathBuf, Value) {
     let time = nodes.get(1, &format!("/v1/transfers/{id}")).await.json()["created_at"].take();
     let periods = nodes.get(1, "/v1/periods").await.json();
     let mut periods = periods["periods"].as_array().unwrap().iter();

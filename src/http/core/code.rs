@@ -130,6 +130,10 @@ codes! {
         "The transfers are in a file that the node cannot reach"
         "The answer needs a period file that was deleted, moved or damaged. \"file\" and \"hash\" name it, and \"from\" and \"to\" are its times."
         "Ask for earlier or later times, ask another node, or put the file into a folder of the setting history_dirs.";
+    HistoryCompacted "history_compacted" GONE false
+        "The node no longer has these changes of keys"
+        "The changes have left the window of the journal. A watch can begin only at \"oldest_index\" or later."
+        "List the keys again, and watch them since the index of the list.";
     KeyNotFound "key_not_found" NOT_FOUND false
         "There is no such key"
         "The key does not exist at the index in the answer."

@@ -136,6 +136,20 @@ impl ReadTerms {
         }
     }
 
+    /// Adds the condition that this node answers itself. Only the leader has a lease, so such a read gets the level `leader`.
+    #[must_use]
+    pub fn here(self) -> ReadTerms {
+        let level = match self.level {
+            ReadLevel::Lease => ReadLevel::Leader,
+            level => level,
+        };
+        ReadTerms {
+            level,
+            is_local: true,
+            ..self
+        }
+    }
+
     /// Returns whether the read has no conditions except its consistency level and its deadline.
     pub fn has_only_level(&self) -> bool {
         !self.is_local && self.age_max.is_none() && self.index_min == 0

@@ -35,7 +35,8 @@ const MADE: &[&str] = &[BYTES, JSON];
 const VERSION: HeaderName = HeaderName::from_static("kv-version");
 const CREATE_INDEX: HeaderName = HeaderName::from_static("kv-create-index");
 
-fn record(row: KvRow) -> Record {
+/// Converts a key with its value to its form in JSON.
+pub fn record(row: KvRow) -> Record {
     Record::new(row.key, &row.value, row.created, row.modified, row.version)
 }
 

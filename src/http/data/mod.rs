@@ -2,6 +2,7 @@
 
 pub mod batch;
 pub mod changes;
+pub mod events;
 pub mod history;
 pub mod idempotency;
 pub mod kv;

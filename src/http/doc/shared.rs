@@ -118,6 +118,10 @@ const HEADERS: &[(&str, &str)] = &[
          before an upgrade. Absent if nothing is missing.",
     ),
     (
+        "X-Accel-Buffering",
+        "`no` in a stream of events, so that nginx passes each event on at once.",
+    ),
+    (
         "Idempotency-Replayed",
         "`true` if this is the answer of an earlier, identical request with the same idempotency key.",
     ),

@@ -17,6 +17,7 @@ use std::io;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::response::Response;
@@ -118,6 +119,11 @@ impl Default for ConnectionLimits {
 /// after the upgrade.
 #[derive(Clone, Debug)]
 pub struct ConnectionPlace(#[expect(dead_code, reason = "held for its drop")] Arc<Slot>);
+
+/// Marks a response whose body may never end. Its connection is active as long as the client takes any bytes, and is cut instead of
+/// being closed after the answer.
+#[derive(Clone, Copy, Debug)]
+pub struct Endless;
 
 /// The client of a connection.
 #[derive(Clone, Copy, Debug)]
@@ -263,6 +269,8 @@ async fn connection<A: Future<Output = Response> + Send>(
         let activity = marks.clone();
         // An `async` block would contain the future of the answer twice, and the HTTP library copies the result.
         answer(request).map(move |response| {
+            let is_endless = response.extensions().get::<Endless>().is_some();
+            activity.is_endless.store(is_endless, Ordering::Relaxed);
             activity.set(match response.status() {
                 StatusCode::SWITCHING_PROTOCOLS => IDLE,
                 _ => ANSWERED,
@@ -295,6 +303,7 @@ async fn connection<A: Future<Output = Response> + Send>(
             }
             Some((order, supervisor)) = orders.next() => {
                 match order {
+                    Order::Finish if supervisor.activity.is_endless() => return,
                     Order::Finish => serving.as_mut().graceful_shutdown(),
                     Order::Cut => return,
                 }

@@ -8,7 +8,7 @@
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -41,19 +41,27 @@ pub(crate) const ANSWERED: u32 = 3;
 /// The state of a connection: [`IDLE`], [`HEAD`], [`BUSY`] or [`ANSWERED`]. Each change also increments a counter, so that [`Watcher`] can
 /// distinguish one long wait from several short ones.
 #[derive(Debug, Default)]
-pub(crate) struct Activity(AtomicU32);
+pub(crate) struct Activity {
+    counted: AtomicU32,
+    /// Set while the last answer is [`Endless`](super::Endless).
+    pub(crate) is_endless: AtomicBool,
+}
 
 impl Activity {
     // Relaxed ordering is enough, because a single task reads and writes the value. The value is atomic only because several
     // parts of this task share it.
     pub(crate) fn set(&self, state: u32) {
-        let count = self.0.load(Ordering::Relaxed) >> 2;
-        self.0
+        let count = self.counted.load(Ordering::Relaxed) >> 2;
+        self.counted
             .store(count.wrapping_add(1) << 2 | state, Ordering::Relaxed);
     }
 
     pub(crate) fn state(&self) -> u32 {
-        self.0.load(Ordering::Relaxed) & 3
+        self.counted.load(Ordering::Relaxed) & 3
+    }
+
+    pub(crate) fn is_endless(&self) -> bool {
+        self.is_endless.load(Ordering::Relaxed)
     }
 
     fn is_idle(&self) -> bool {
@@ -87,11 +95,12 @@ impl Watcher {
         limits: &ConnectionLimits,
         pressed: bool,
     ) -> Verdict {
-        let (head, idle) = match pressed {
+        // The pauses of an endless answer are longer than the short limit.
+        let (head, idle) = match pressed && !activity.is_endless() {
             true => (limits.head.min(PRESSED), limits.idle.min(PRESSED)),
             false => (limits.head, limits.idle),
         };
-        let now = activity.0.load(Ordering::Relaxed);
+        let now = activity.counted.load(Ordering::Relaxed);
         if now != self.seen {
             self.seen = now;
             self.ticks = 0;
@@ -172,7 +181,7 @@ impl Watched {
             && self.activity.is_idle()
         {
             self.taken += len;
-            if self.taken >= PROGRESS_LEN {
+            if self.taken >= PROGRESS_LEN || self.activity.is_endless() {
                 self.taken = 0;
                 self.activity.set(self.activity.state());
             }

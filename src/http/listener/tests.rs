@@ -122,6 +122,37 @@ async fn a_request_ends_when_its_client_leaves() {
     }
 }
 
+#[tokio::test]
+async fn an_endless_answer_outlasts_the_idle_limit_but_not_the_listener() {
+    let listener = bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let address = listener.local_addr().unwrap();
+    let (phase, follow) = watch::channel(Phase::Serving);
+    let answer = |_, _| async {
+        let pieces = futures_util::stream::unfold(interval(TICK / 4), |mut pace| async {
+            pace.tick().await;
+            Some((Ok::<_, Infallible>("answer"), pace))
+        });
+        let mut response = Response::new(Body::from_stream(pieces));
+        response.extensions_mut().insert(Endless);
+        response
+    };
+    let limits = ConnectionLimits {
+        idle: TICK * 2,
+        head: Duration::ZERO,
+        ..ConnectionLimits::default()
+    };
+    let serving = tokio::spawn(serve(listener, answer, limits, None, None, follow));
+    let mut client = TcpStream::connect(address).await.unwrap();
+    client.write_all(REQUEST).await.unwrap();
+    let mut seen = Vec::new();
+    while seen.windows(6).filter(|text| text == b"answer").count() < 18 {
+        assert_ne!(client.read_buf(&mut seen).await.unwrap(), 0);
+    }
+    phase.send_replace(Phase::Closed);
+    let ended = tokio::time::timeout(Duration::from_secs(10), serving).await;
+    ended.expect("the listener ends").unwrap();
+}
+
 /// Returns the encryption for clients of a node whose certificates are in `dir`.
 fn encryption(dir: &Path) -> Encryption {
     let issued = Authority::open(dir).unwrap().issue(1, &[], 9).unwrap();

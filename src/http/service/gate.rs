@@ -153,6 +153,12 @@ impl Gate {
         }
     }
 
+    /// Returns whether the sender of `call` still has the same permissions. Unlike [`Gate::confirm`], this notices that a token has expired.
+    pub fn is_unchanged(&self, call: &ClientRequest) -> bool {
+        let is_same = |(_, caller): (_, Option<Caller>)| caller.as_ref() == Some(&call.caller);
+        !self.is_checked(call) || self.identify(call).is_ok_and(is_same)
+    }
+
     /// Returns whether the sender of `call` needs a permission.
     fn is_checked(&self, call: &ClientRequest) -> bool {
         match call.rules().need {

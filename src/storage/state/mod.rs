@@ -18,7 +18,7 @@
 //! | `handle`, `load` | opening the state, and replacing it with a snapshot |
 //! | `apply`, `seal` | applying entries, and writing recent transfers to the tables |
 //! | `close`, `closed`, `periods` | closing the old part of the journal, the rows that stay of it, and its files |
-//! | `read`, `transfers`, `search` | reads |
+//! | `read`, `transfers`, `search`, `follow` | reads |
 //! | `scrub`, `verify`, `journal_reader` | checks, sums, and the journal for tools |
 
 mod accounts;
@@ -30,6 +30,7 @@ mod core;
 mod db;
 mod dump;
 mod filter;
+mod follow;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(in crate::storage) mod fuzzing;
 mod handle;
@@ -52,6 +53,7 @@ mod tests;
 pub use self::core::{StateOptions, Stats};
 pub use close::History;
 pub use db::dirs::Unusable;
+pub use follow::{Happened, Happenings};
 pub use handle::State;
 pub use journal_reader::{LedgerSummary, Summary};
 pub use periods::{Period, PeriodFiles};

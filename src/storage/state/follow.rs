@@ -1,0 +1,185 @@
+//! Reads the changes of the state in the order of the log, for clients that follow them.
+//!
+//! Each read returns the changes of whole entries, so its result depends only on the log index where it begins. Changes of keys exist only
+//! in the journal. Changes of the ledger also come from period files.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::closed::{ShortRows, after};
+use super::core::Core;
+use super::db::layout::journal_key;
+use super::db::{Range, Table};
+use super::journal::Chunk;
+use super::periods::Period;
+use super::read::{AccountRow, At, KvRow, LedgerRow, TransferRow, View};
+use crate::machine::{ACCESS_KEY, Changed, Fault, Position, Record};
+
+/// A read ends with the entry in which it has passed this many bytes of records.
+const PART_BYTES: usize = 256 << 10;
+
+/// A change of the state. Ledgers, accounts and transfers are as they are when the change is read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Happened {
+    /// A key got this value.
+    Put(KvRow),
+    /// This key was removed.
+    Deleted(String),
+    /// A ledger was created.
+    Ledger(LedgerRow),
+    /// An account was created.
+    Account(AccountRow),
+    /// An account was closed or opened again, or its metadata was changed.
+    AccountChanged(AccountRow),
+    /// A transfer, a hold or a step was accepted.
+    Transfer(TransferRow),
+    /// The metadata of a transfer was changed.
+    TransferChanged(TransferRow),
+    /// A hold has expired.
+    Expired(TransferRow),
+}
+
+/// The changes of consecutive entries with the positions of their records. The log index is that of the last of these entries.
+pub type Happenings = At<Vec<(Position, Happened)>>;
+
+/// Function that receives the records of the journal.
+type Each<'a> = dyn FnMut(Position, Record<'_>) -> Result<(), Fault> + 'a;
+
+impl View {
+    /// Returns the next changes of keys after the entry at `index`, or `None` if this node has closed the next entry. This call may wait
+    /// for the disk.
+    pub fn key_changes(&self, index: u64) -> Result<Option<Happenings>, Fault> {
+        let mut value = Vec::new();
+        let last = self.core.follow_open(index, &mut |at, record| {
+            let happened = match record {
+                Record::KvPut(put) if put.key != ACCESS_KEY => Happened::Put(KvRow {
+                    key: put.key.to_owned(),
+                    value: Bytes::copy_from_slice(put.value),
+                    created: put.meta.created,
+                    modified: put.meta.modified,
+                    version: put.meta.version,
+                }),
+                Record::KvDeleted { key } if key != ACCESS_KEY => Happened::Deleted(key.to_owned()),
+                _ => return Ok(()),
+            };
+            value.push((at, happened));
+            Ok(())
+        })?;
+        Ok(last.map(|index| At { index, value }))
+    }
+
+    /// Returns the next changes of the ledger after the entry at `index`. Refused transfers are left out. This call may wait for the disk.
+    ///
+    /// # Errors
+    /// Also if the next changes are in a period file that this node cannot reach.
+    pub fn ledger_changes(&self, index: u64) -> Result<Happenings, Fault> {
+        let (mut value, mut transfers) = (Vec::new(), Vec::new());
+        let mut each = |at, record: Record<'_>| {
+            match record.transfer() {
+                // Transfers are read together, because they share chunks and accounts.
+                Some(transfer) => transfers.extend((transfer.refusal == 0).then_some(at)),
+                None => value.extend(self.happened(&record)?.map(|happened| (at, happened))),
+            }
+            Ok(())
+        };
+        let index = match self.core.follow_open(index, &mut each)? {
+            Some(last) => last,
+            None => self.core.follow_closed(index, &mut each)?,
+        };
+        for row in self.rows(&transfers)? {
+            if let Some(archived) = row.archived {
+                return Err((*archived).into());
+            }
+            value.push((row.position, Happened::Transfer(row)));
+        }
+        value.sort_by_key(|(at, _)| *at);
+        Ok(At { index, value })
+    }
+
+    /// Returns the change of the ledger in a record that is not a transfer.
+    fn happened(&self, record: &Record<'_>) -> Result<Option<Happened>, Fault> {
+        let transfer = |at| self.rows(&[at]).map(|mut rows| rows.pop());
+        Ok(match *record {
+            Record::LedgerCreated(new) => self.ledger(new.id)?.value.map(Happened::Ledger),
+            Record::AccountCreated(new) => self.account(new.id)?.value.map(Happened::Account),
+            Record::Ended(ended) => transfer(ended.hold)?.map(Happened::Expired),
+            Record::Changed(change) => match change.of {
+                // The change that creates the account already shows its metadata.
+                Changed::Account { is_new: true, .. } => None,
+                Changed::Account { id, .. } => {
+                    self.account(id)?.value.map(Happened::AccountChanged)
+                }
+                Changed::Transfer { at, .. } => transfer(at)?.map(Happened::TransferChanged),
+            },
+            _ => None,
+        })
+    }
+}
+
+impl Core {
+    /// Calls `each` with the records of the next entries after `index`. Returns the log index of the last of these entries. Returns `None`
+    /// instead if the next entry is closed.
+    fn follow_open(&self, index: u64, each: &mut Each<'_>) -> Result<Option<u64>, Fault> {
+        let (applied, end, recent) = {
+            let live = self.read()?;
+            let entries = &live.overlay.entries;
+            let recent = entries.range(index + 1..).map(|(_, rows)| Arc::clone(rows));
+            // Entries that are only in memory are later than those in the table.
+            let end = entries.keys().next().map_or(live.index + 1, |first| *first);
+            (live.index, end, recent.collect::<Vec<_>>())
+        };
+        let damaged = |what: String| self.db.damaged(Table::Journal, what);
+        let [from, to] = [index + 1, end.max(index + 1)].map(|index| journal_key(index, 0));
+        let mut rows = self
+            .db
+            .rows(Table::Journal, Range::from(&from).to(&to), None);
+        // A cursor keeps the rows that existed when it was created, and the floor rises before rows are deleted.
+        if index < self.floor() {
+            return Ok(None);
+        }
+        let mut bytes = 0;
+        while let Some((key, value)) = rows.next()? {
+            let chunk = Chunk::read(&self.db, key, value)?;
+            for (at, record) in chunk.records() {
+                each(at, Record::decode(record).map_err(damaged)?)?;
+            }
+            bytes += value.len();
+            if chunk.last && bytes >= PART_BYTES {
+                return Ok(Some(chunk.index));
+            }
+        }
+        for (at, record) in recent.iter().flat_map(|rows| rows.records()) {
+            each(at, Record::decode(record).map_err(damaged)?)?;
+        }
+        Ok(Some(applied.max(index)))
+    }
+
+    /// Does the same as [`Core::follow_open`] for closed entries, with the records of one period file.
+    fn follow_closed(&self, index: u64, each: &mut Each<'_>) -> Result<u64, Fault> {
+        let floor = self.floor();
+        let next = |period: &&Period| period.last > index && period.last <= floor;
+        let Some(period) = self.periods.lock().iter().find(next).copied() else {
+            return Ok(floor);
+        };
+        let range = [after(index), after(period.last)];
+        let mut rows = ShortRows::new(&self.db, range, |from| Range::from(from));
+        let (mut bytes, mut last) = (0, index);
+        while let Some(row) = rows.next()? {
+            let block = self.folders.read(&period, row.place);
+            let block = block.ok_or_else(|| Fault::from(period.archived()))?;
+            for (at, _, stored) in row.records(&self.db, &block)? {
+                if at.index <= index {
+                    continue;
+                }
+                if at.index > last && bytes >= PART_BYTES {
+                    return Ok(at.index - 1);
+                }
+                last = at.index;
+                each(at, self.db.intact(Table::History, at, stored.record())?)?;
+            }
+            bytes += block.len();
+        }
+        Ok(period.last)
+    }
+}
