@@ -266,6 +266,15 @@ impl Follower {
             u32::MAX => self.at.index,
             _ => self.at.index.saturating_sub(1),
         };
+        // Clients that connect to an idle node must not each take a turn in the hub.
+        if after >= self.app.raft.view().index() {
+            return Ok(Arc::new(Batch {
+                after,
+                last: after,
+                has_more: false,
+                notices: Vec::new(),
+            }));
+        }
         let is_of_keys = matches!(self.topic, Topic::Keys(_));
         let hub = if is_of_keys {
             &self.app.key_changes
