@@ -50,7 +50,7 @@ step build 240 setup "the optimized program" \
 step clusters 300 'build test-tools' "clusters of real processes" \
   'cargo test --release --locked --quiet --bins --test cluster'
 step models 240 build "models of the ledger and of votes, and the checkers of the fault tests" \
-  'cargo test --release --locked --test machine --test model --test faults'
+  'QUORATE_SEED=1 cargo test --release --locked --test machine --test model --test faults'
 step description 60 'build test-tools' "the answers to generated requests match the description of the API" \
   'scripts/schemathesis.sh short'
 step browser 60 'build test-tools' "the console in a browser" \
