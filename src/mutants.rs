@@ -114,6 +114,8 @@ mutants! {
     AnswerNotKept "answer-not-kept" "The answer for an idempotency key leaves with the journal, before the key expires."
     FileUnchecked "file-unchecked" "Any file with the name of a period is taken for the right one."
     CutWithOldMember "cut-with-old-member" "The journal is cut although an old node is a member."
+    RevisionShared "revision-shared" "The writes of one log entry get the same revision."
+    LeaseEndsEarly "lease-ends-early" "A lease ends after half of its time to live."
 }
 
 /// Places in the code where a test can make the process end or sleep. They lie between the steps that make data

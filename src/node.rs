@@ -21,6 +21,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use futures_util::FutureExt;
+use futures_util::future::OptionFuture;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sd_notify::NotifyState;
 use tokio::net::TcpListener;
@@ -34,7 +35,7 @@ use tower::Service;
 use crate::config::join::HostList;
 use crate::config::{Config, Layout, Stop};
 use crate::http::listener::{self, Encryption, Phase};
-use crate::http::{App, ClientService, Starting, peer};
+use crate::http::{App, ClientService, Starting, answer_etcd, peer};
 use crate::raft;
 use crate::storage::identity::DataDir;
 use crate::tls::node::Side;
@@ -96,7 +97,8 @@ const FILES: u64 = 1024;
 fn files_needed(config: &Config) -> u64 {
     // The factor 2 leaves room for connections above the limit, which stay open until their refusal is sent, and for
     // this node's own connections to the leader.
-    let connections = 2 * config.clients.connections_max + config.peers.connections_max;
+    let listeners = 1 + usize::from(config.etcd_listen.is_some());
+    let connections = 2 * listeners * config.clients.connections_max + config.peers.connections_max;
     FILES.saturating_add(u64::try_from(connections).unwrap_or(u64::MAX))
 }
 
@@ -176,6 +178,8 @@ fn notify(state: NotifyState<'_>) {
 pub struct Node {
     /// Address of the client listener.
     pub client_addr: SocketAddr,
+    /// Address of the listener for clients of etcd, if there is one.
+    pub etcd_addr: Option<SocketAddr>,
     /// Address of the peer listener.
     pub peer_addr: SocketAddr,
     raft: raft::Client,
@@ -205,6 +209,14 @@ impl Node {
         let peer_listener = bind(config.peer_listen, "--peer-listen").await?;
         let (client_addr, peer_addr) = (client_listener.local_addr()?, peer_listener.local_addr()?);
         let member = config.member(client_addr, peer_addr)?;
+        let etcd_listener = match config.etcd_listen {
+            Some(address) => Some(bind(address, "--etcd-listen").await?),
+            None => None,
+        };
+        let etcd_addr = etcd_listener
+            .as_ref()
+            .map(TcpListener::local_addr)
+            .transpose()?;
         let hosts = config.host_list()?;
         let listed = hosts.iter().flat_map(HostList::hosts);
         let urls = listed
@@ -263,20 +275,30 @@ impl Node {
         let (peer_phase, peer_follow) = watch::channel(Phase::Serving);
         let limits = (config.peers, encryption(Side::Peers));
         let peer_task = tokio::spawn(serve_peers(peer_listener, peer, limits, peer_follow));
+        let of_clients = (config.clients, encryption(Side::Etcd));
         let app = App {
             raft: client.clone(),
-            phase: client_follow,
+            phase: client_follow.clone(),
             silence_max,
             limits: requests,
             memory_budget_bytes,
             request_log: config.request_log,
             access,
             urls,
+            etcd_url: etcd_addr.map(|address| etcd_url(&member.client_url, address)),
             tls,
             joining,
             laboratory,
         };
-        front.open(ClientService::new(app));
+        let service = ClientService::new(app);
+        front.open(service.clone());
+        // Clients of etcd would not understand the answers of a starting node, so their connections wait until now.
+        let client_task = AbortOnDropHandle::new(client_task);
+        let client_task = clients.spawn(async move {
+            let serving = etcd_listener
+                .map(|listener| serve_etcd(listener, service, of_clients, client_follow));
+            drop(tokio::join!(client_task, OptionFuture::from(serving)));
+        });
         tracing::info!(
             node = config.node_id,
             version = env!("CARGO_PKG_VERSION"),
@@ -303,6 +325,7 @@ impl Node {
         let stop = config.stop;
         Ok(Node {
             client_addr,
+            etcd_addr,
             peer_addr,
             raft: client,
             client_phase,
@@ -431,6 +454,32 @@ async fn serve_clients(
         () = listener::serve(listener, answer, limits, encryption, Some(refuse), phase) => {}
         never = measuring.measure_lag() => match never {},
     }
+}
+
+/// Returns the URL of the listener for clients of etcd at `address`. If it listens everywhere, it has the host of `client_url`.
+fn etcd_url(client_url: &str, address: SocketAddr) -> String {
+    let url = client_url.parse::<http::Uri>().unwrap_or_default();
+    let scheme = url.scheme_str().unwrap_or("http");
+    match url.host() {
+        Some(host) if address.ip().is_unspecified() => {
+            format!("{scheme}://{host}:{}", address.port())
+        }
+        _ => format!("{scheme}://{address}"),
+    }
+}
+
+async fn serve_etcd(
+    listener: TcpListener,
+    service: ClientService,
+    (limits, encryption): (listener::ConnectionLimits, Option<Encryption>),
+    phase: watch::Receiver<Phase>,
+) {
+    let answer = move |remote, request| answer_etcd(service.clone(), request, remote);
+    let limits = listener::ConnectionLimits {
+        has_http2: true,
+        ..limits
+    };
+    listener::serve(listener, answer, limits, encryption, None, phase).await;
 }
 
 async fn serve_peers(

@@ -17,6 +17,8 @@ mod cli;
 mod client;
 #[path = "api/cluster.rs"]
 mod cluster;
+#[path = "api/etcd.rs"]
+mod etcd;
 #[path = "api/events.rs"]
 mod events;
 #[path = "api/files.rs"]
@@ -37,6 +39,8 @@ mod journals;
 mod kv;
 #[path = "api/ledger.rs"]
 mod ledger;
+#[path = "api/locks.rs"]
+mod locks;
 #[path = "api/metrics.rs"]
 mod metrics;
 #[path = "api/nodes.rs"]

@@ -62,7 +62,7 @@ const HOMES: &[(&str, &[&str])] = &[
     ("anyhow", &["cli", "node", "config", "raft", "storage"]),
 ];
 
-/// All that the deterministic core may name: an encoding, hashes, error derives. No clock, no disk, no network.
+/// All that the deterministic core may name: an encoding, hashes, shared buffers, error derives. No clock, no disk, no network.
 const MACHINE_CRATES: &[&str] = &[
     "serde",
     "thiserror",
@@ -71,6 +71,7 @@ const MACHINE_CRATES: &[&str] = &[
     "postcard",
     "serde_json",
     "hashbrown",
+    "bytes",
 ];
 
 /// A file tells one story. Above this length it tells several.

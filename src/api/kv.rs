@@ -8,8 +8,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{schema, text};
-use crate::machine::ModIndex;
+use super::schema;
+use super::text::{self, Text};
+use crate::machine::KvRow;
 use crate::machine::id::is_digits;
 
 /// The version of a value, such as `40.0`. An HTTP response contains the version in the header `ETag`, and a JSON record contains
@@ -61,6 +62,18 @@ pub struct Record {
     #[serde(with = "text")]
     #[schema(schema_with = schema::digits)]
     pub version: u64,
+    /// Revision of the write that created the key. Keys that were last written before level 3 have no revisions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::digits, required = false)]
+    create_revision: Option<Text<u64>>,
+    /// Revision of the last write.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::digits, required = false)]
+    mod_revision: Option<Text<u64>>,
+    /// The lease, if the key has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::digits, required = false)]
+    lease: Option<Text<u64>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -70,27 +83,33 @@ enum Encoding {
     Base64,
 }
 
-impl Record {
-    /// Creates the record of a key. `created` is the version after the first write, and `modified` is the current version.
-    pub(crate) fn new(
-        key: String,
-        value: &[u8],
-        created: ModIndex,
-        modified: ModIndex,
-        version: u64,
-    ) -> Record {
-        let (value, encoding) = match std::str::from_utf8(value) {
+impl From<KvRow> for Record {
+    fn from(row: KvRow) -> Record {
+        let (value, encoding) = match std::str::from_utf8(&row.value) {
             Ok(text) => (text.to_owned(), Encoding::Utf8),
-            Err(_) => (BASE64_STANDARD.encode(value), Encoding::Base64),
+            Err(_) => (BASE64_STANDARD.encode(&row.value), Encoding::Base64),
         };
+        let revisions = Some(row.revisions).filter(|revisions| revisions.modified > 1);
         Record {
-            key,
+            key: row.key,
             value,
             encoding,
-            create_index: Tag(created.to_string()),
-            mod_index: Tag(modified.to_string()),
-            version,
+            create_index: Tag(row.created.to_string()),
+            mod_index: Tag(row.modified.to_string()),
+            version: row.version,
+            create_revision: revisions.map(|revisions| Text(revisions.created)),
+            mod_revision: revisions.map(|revisions| Text(revisions.modified)),
+            lease: Some(Text(row.revisions.lease)).filter(|lease| lease.0 != 0),
         }
+    }
+}
+
+impl Record {
+    /// Returns the revision of the write that created the key. A key that was created later has a higher one.
+    pub fn create_revision(&self) -> u64 {
+        self.create_revision
+            .as_ref()
+            .map_or(1, |revision| revision.0)
     }
 
     /// Returns the bytes of the value, or `None` if the record contains invalid base64.
@@ -108,12 +127,14 @@ mod tests {
 
     #[test]
     fn bytes_survive_base64() {
-        let at = ModIndex {
-            index: 1,
-            command: 0,
+        let meta = crate::machine::KvMeta {
+            created: Default::default(),
+            modified: Default::default(),
+            version: 1,
+            revisions: Default::default(),
         };
         for (bytes, text) in [(&b"foo"[..], "foo"), (&[0xff, 0xfe], "//4=")] {
-            let record = Record::new("key".to_owned(), bytes, at, at, 1);
+            let record = Record::from(KvRow::new("key", meta, bytes.into()));
             assert_eq!(record.value, text);
             assert_eq!(record.bytes().as_deref(), Some(bytes));
         }

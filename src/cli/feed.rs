@@ -1,13 +1,17 @@
-//! The commands that follow changes: `quorate feed` and `quorate kv watch`.
+//! The commands that follow changes: `quorate feed`, `quorate kv watch` and `quorate kv log`.
+
+use std::io::Write as _;
+use std::process::{Command, Stdio};
 
 use clap::Args;
 use serde_json::{Value, json};
 
 use super::Global;
 use super::format::{Format, show};
-use super::output::{Failure, Result, is_lost, note, print};
-use crate::client::Error;
+use super::output::{Failure, Result, is_lost, note, print, remark};
 use crate::client::events::{Event, Events};
+use crate::client::kv::Record;
+use crate::client::{Ask, Error};
 
 /// Makes psql stop at the first error, because a later transaction would store its position and so hide the gap.
 const PREAMBLE: &str = "\\set ON_ERROR_STOP on\nset client_encoding = 'UTF8';\nset standard_conforming_strings = on;\n";
@@ -69,20 +73,76 @@ impl Feed {
 
 /// Prints one line for each change.
 pub async fn list(global: &Global, events: Events) -> Result {
-    if global.output == Format::Csv {
-        return Err(Failure::usage(
-            "changes have different fields, so they cannot be CSV: use -o jsonl",
-        ));
+    refuse_csv(global)?;
+    let each = |event: Event| {
+        if !event.is_progress() {
+            line(global, &json!(event));
+        }
+    };
+    follow(global, events, each).await
+}
+
+/// Prints one line for each change in the answer to `ask`.
+pub async fn history(global: &Global, ask: &Ask) -> Result {
+    refuse_csv(global)?;
+    let log: Value = serde_json::from_slice(&global.ask(ask).await?.body).unwrap_or_default();
+    for event in log["events"].as_array().into_iter().flatten() {
+        line(global, event);
     }
-    let each = |event: Event| match global.output {
-        _ if event.is_progress() => {}
-        Format::Table => print(&format!(
-            "{}  {}  {}\n",
-            event.id,
-            event.name,
-            summary(&event.data)
+    remark(&format!(
+        "changes after log index {}",
+        log["since"].as_str().unwrap_or_default()
+    ));
+    Ok(())
+}
+
+fn refuse_csv(global: &Global) -> Result {
+    match global.output {
+        Format::Csv => Err(Failure::usage(
+            "changes have different fields, so they cannot be CSV: use -o jsonl",
         )),
-        format => show(format, &json!(event)),
+        _ => Ok(()),
+    }
+}
+
+fn line(global: &Global, event: &Value) {
+    let [id, name] = ["id", "event"].map(|field| event[field].as_str().unwrap_or_default());
+    match global.output {
+        Format::Table => print(&format!("{id}  {name}  {}\n", summary(&event["data"]))),
+        format => show(format, event),
+    }
+}
+
+/// Runs the shell `command` for each change of a key, one at a time. A failure of the command does not end the watch.
+pub async fn exec(global: &Global, events: Events, command: &str) -> Result {
+    let run = |event: &Event| {
+        let record = serde_json::from_value::<Record>(event.data.clone()).ok();
+        let mut shell = Command::new("/bin/sh");
+        shell
+            .args(["-c", command])
+            .stdin(Stdio::piped())
+            .env("QUORATE_EVENT", &event.name);
+        let mut child = shell
+            .env(
+                "QUORATE_KEY",
+                event.data["key"].as_str().unwrap_or_default(),
+            )
+            .spawn()?;
+        if let (Some(mut input), Some(value)) =
+            (child.stdin.take(), record.and_then(|record| record.bytes()))
+        {
+            // The command need not read the value.
+            let _ = input.write_all(&value);
+        }
+        child.wait()
+    };
+    let each = |event: Event| match (!event.is_progress()).then(|| run(&event)) {
+        Some(Ok(status)) if !status.success() => note(&format!(
+            "the command for {} has ended with {status}",
+            event.id
+        )),
+        Some(Err(error)) => note(&format!("cannot run the command for {}: {error}", event.id)),
+        _ => {}
     };
     follow(global, events, each).await
 }

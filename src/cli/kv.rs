@@ -3,14 +3,16 @@
 use std::io::IsTerminal as _;
 
 use clap::{Args, Subcommand};
+use serde_json::Value;
+use serde_json::value::RawValue;
 
 use super::Global;
 use super::arguments::content;
 use super::feed;
-use super::format::{Format, Length, STORED, footer, list};
-use super::output::{Result, print, print_bytes, remark};
+use super::format::{Format, Length, STORED, footer, list, show};
+use super::output::{Exit, Failure, Result, print, print_bytes, remark};
 use crate::client::kv::{Condition, Delete, Put, Tag, path};
-use crate::client::request::Key;
+use crate::client::request::{Ask, Key, Repeat};
 
 /// The key-value store.
 #[derive(Debug, Subcommand)]
@@ -22,12 +24,15 @@ pub enum Kv {
     Get {
         /// The key.
         key: String,
+        #[command(flatten)]
+        past: AtIndex,
     },
     /// Write the value of a key.
     #[command(after_help = "Examples:
   quorate kv put greeting hello
   quorate kv put config @settings.json
   date | quorate kv put now -
+  quorate kv put session/7 alice --ttl 30m
   quorate kv put greeting hello --if-none-match '*'     only if the key does not exist
   quorate kv put note -- -x            a value that begins with a hyphen and is not a number")]
     Put {
@@ -41,6 +46,9 @@ pub enum Kv {
         /// Write only if the key does not exist.
         #[arg(long, value_name = "*", value_parser = ["*"], conflicts_with = "if_match")]
         if_none_match: Option<String>,
+        /// Remove the key after this time, unless it is written again.
+        #[arg(long, value_name = "DURATION")]
+        ttl: Option<String>,
     },
     /// Compare and set: write the value of a key only if its mod_index is still the same.
     #[command(after_help = "Examples:
@@ -79,10 +87,32 @@ Every write gives the key a new mod_index. `kv put`, `kv list` and `kv get -o js
         prefix: Option<String>,
         #[command(flatten)]
         amount: Length,
+        #[command(flatten)]
+        past: AtIndex,
+    },
+    /// Compare, read and change several keys at once.
+    #[command(after_help = r#"Example:
+  quorate kv txn '{"compare":[{"key":"a","exists":false}],"success":[{"op":"put","key":"a","value":"1"},{"op":"delete","key":"b"}]}'
+
+Ends with 4 if a condition does not hold. The operations in "failure" are then executed instead."#)]
+    Txn {
+        /// The transaction as JSON, `@FILE` for the content of a file, or `-` for standard input.
+        json: String,
+        #[command(flatten)]
+        once: Once,
+    },
+    /// List the last changes of a key, the newest first.
+    #[command(after_help = "Example:\n  quorate kv log greeting")]
+    Log {
+        /// The key.
+        key: String,
+        /// The maximum number of changes, up to 1000 [default: 100].
+        #[arg(long, value_name = "N")]
+        limit: Option<String>,
     },
     /// Print the changes of keys as they happen.
     #[command(
-        after_help = "Examples:\n  quorate kv watch config/\n  quorate kv watch config/ --since 4213.7 -o jsonl"
+        after_help = "Examples:\n  quorate kv watch config/\n  quorate kv watch config/ --since 4213.7 -o jsonl\n  quorate kv watch config/ --exec 'systemctl reload shop'"
     )]
     Watch {
         /// Only keys that begin with this text.
@@ -90,7 +120,24 @@ Every write gives the key a new mod_index. `kv put`, `kv list` and `kv get -o js
         /// Begin after this id of an event or log index [default: now].
         #[arg(long, value_name = "ID")]
         since: Option<String>,
+        /// Run this shell command for each change, with QUORATE_EVENT and QUORATE_KEY, and with the value as its input.
+        #[arg(long, value_name = "COMMAND")]
+        exec: Option<String>,
     },
+}
+
+/// The state that a read shows.
+#[derive(Debug, Args)]
+pub struct AtIndex {
+    /// Show the state after the log entry at this index.
+    #[arg(long, value_name = "INDEX")]
+    at_index: Option<String>,
+}
+
+impl AtIndex {
+    fn of(&self, ask: Ask) -> Ask {
+        ask.param("at_index", self.at_index.as_deref())
+    }
 }
 
 /// The condition of a write.
@@ -121,25 +168,26 @@ impl Kv {
     /// Runs the command.
     pub async fn run(self, global: &Global) -> Result {
         match self {
-            Kv::Get { key } => get(global, &key).await,
+            Kv::Get { key, past } => get(global, past.of(global.read(&path(&key)?))).await,
             Kv::Put {
                 key,
                 value,
                 when,
                 if_none_match,
+                ttl,
             } => {
                 let condition = match if_none_match {
                     Some(_) => Condition::Absent,
                     None => when.if_match.unwrap_or_default(),
                 };
-                put(global, key, &value, condition, when.once).await
+                put(global, key, &value, condition, when.once, ttl).await
             }
             Kv::Cas {
                 key,
                 expected,
                 value,
                 once,
-            } => put(global, key, &value, expected, once).await,
+            } => put(global, key, &value, expected, once, None).await,
             Kv::Delete { key, when } => {
                 let delete = Delete {
                     key,
@@ -148,13 +196,29 @@ impl Kv {
                 };
                 global.write(&delete.ask()?, &[]).await
             }
-            Kv::Watch { prefix, since } => {
+            Kv::Txn { json, once } => txn(global, &json, once).await,
+            Kv::Log { key, limit } => {
+                let path = path(&key)?.replacen("/kv/", "/kv-history/", 1);
+                feed::history(global, &global.read(&path).param("limit", limit.as_deref())).await
+            }
+            Kv::Watch {
+                prefix,
+                since,
+                exec,
+            } => {
                 let events = global
                     .client()?
                     .watch(&prefix.unwrap_or_default(), since.as_deref());
-                feed::list(global, events).await
+                match exec {
+                    Some(command) => feed::exec(global, events, &command).await,
+                    None => feed::list(global, events).await,
+                }
             }
-            Kv::List { prefix, amount } => {
+            Kv::List {
+                prefix,
+                amount,
+                past,
+            } => {
                 let columns = [
                     ("KEY", "/key"),
                     ("MOD_INDEX", "/mod_index"),
@@ -162,14 +226,36 @@ impl Kv {
                     ("VALUE", "/value"),
                 ];
                 let ask = global.read("/v1/kv").param("prefix", prefix.as_deref());
-                list(global, &ask, &columns, amount, None).await
+                list(global, &past.of(ask), &columns, amount, None).await
             }
         }
     }
 }
 
-async fn get(global: &Global, key: &str) -> Result {
-    let ask = global.read(&path(key)?);
+async fn txn(global: &Global, json: &str, once: Once) -> Result {
+    // The text stays as it is, so that the node notices a field that is given twice.
+    let body = content(json)?;
+    let body: &RawValue = serde_json::from_slice(&body)
+        .map_err(|error| Failure::usage(format!("the transaction is not JSON: {error}")))?;
+    let answer = global
+        .ask(&Ask::post("/v1/kv-txn", &body, Repeat::ByKey(once.key())))
+        .await?;
+    let result: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
+    show(
+        if global.output == Format::Table {
+            Format::Json
+        } else {
+            global.output
+        },
+        &result,
+    );
+    match result["succeeded"] == true {
+        true => Ok(()),
+        false => Err(Failure::new(Exit::Conflict, "a condition does not hold")),
+    }
+}
+
+async fn get(global: &Global, ask: Ask) -> Result {
     if global.output != Format::Table {
         let ask = ask.header("accept", "application/json");
         return global.show(&ask, &[]).await.map(drop);
@@ -194,6 +280,7 @@ async fn put(
     value: &str,
     condition: Condition,
     once: Once,
+    ttl: Option<String>,
 ) -> Result {
     let put = Put {
         key,
@@ -201,7 +288,9 @@ async fn put(
         condition,
         idempotency_key: once.key(),
     };
-    global.write(&put.ask()?, STORED).await
+    global
+        .write(&put.ask()?.param("ttl", ttl.as_deref()), STORED)
+        .await
 }
 
 fn matching(text: &str) -> Result<Condition, String> {

@@ -18,6 +18,7 @@ mod import;
 mod journal;
 mod kv;
 mod ledger;
+mod lock;
 mod output;
 mod serve;
 mod statement;
@@ -124,6 +125,8 @@ enum Command {
     /// Read and write the key-value store.
     #[command(subcommand)]
     Kv(kv::Kv),
+    Lock(lock::Lock),
+    Elect(lock::Elect),
     /// Measure throughput and latency.
     Bench(bench::Bench),
     /// Print the completion script of a shell.
@@ -150,8 +153,8 @@ pub fn main() -> ExitCode {
     let cli = Cli::parse();
     let prepared = match &cli.command {
         Command::Serve(_) => serve::Serve::prepare(),
-        // This command handles signals itself.
-        Command::Dev(_) => Ok(()),
+        // These commands handle signals themselves.
+        Command::Dev(_) | Command::Lock(_) | Command::Elect(_) => Ok(()),
         _ => end_by_signals(),
     };
     if let Err(failure) = prepared {
@@ -225,6 +228,8 @@ fn run_command(command: Command, global: &Global) -> Result {
         Command::Journal(journal) => asking(journal.run(global)),
         Command::Feed(feed) => asking(feed.run(global)),
         Command::Kv(kv) => asking(kv.run(global)),
+        Command::Lock(lock) => asking(lock.run(global)),
+        Command::Elect(elect) => asking(elect.run(global)),
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "quorate", &mut script);

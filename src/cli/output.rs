@@ -36,6 +36,10 @@ pub enum Exit {
     Degraded = 9,
     /// Only a part of the command was done, or its result could not be printed completely.
     Incomplete = 10,
+    /// The lock was not acquired.
+    NotAcquired = 75,
+    /// The lock was lost while the program ran.
+    Lost = 76,
 }
 
 /// The description of the exit codes in the help.

@@ -1,5 +1,7 @@
 //! Requests to the key-value store.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use serde::Deserialize;
 
@@ -180,6 +182,15 @@ impl Client {
     /// See [`Error`]. If the condition does not hold, the error is a rejection with the code `precondition_failed`.
     pub async fn put(&self, put: &Put) -> Result<Written<Stored>, Error> {
         self.write(&put.ask()?).await
+    }
+
+    /// Writes the value of a key, which is removed after `ttl` unless it is written again. `ttl` is in whole seconds.
+    ///
+    /// # Errors
+    /// See [`Client::put`].
+    pub async fn put_for(&self, put: &Put, ttl: Duration) -> Result<Written<Stored>, Error> {
+        let ttl = format!("{}ms", ttl.as_millis());
+        self.write(&put.ask()?.param("ttl", Some(&ttl))).await
     }
 
     /// Deletes a key.

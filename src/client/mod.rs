@@ -17,7 +17,8 @@
 //!   the cluster was restored, the next call fails with the code `history_changed`, and a new [`session`] begins.
 //! - **One timeout** covers all attempts of a call. Each request tells the node how much time is left.
 //!
-//! The client has no queue, sends nothing in the background and stores nothing on disk. A program that must know the
+//! The client has no queue and stores nothing on disk. Only a [`lock`] sends requests in the background.
+//! A program that must know the
 //! outcome after its own crash stores the id or the key before it sends the request.
 //!
 //! # The path of a call
@@ -33,6 +34,7 @@ pub mod cluster;
 pub mod events;
 pub mod kv;
 pub mod ledgers;
+pub mod lock;
 mod pool;
 pub mod request;
 pub mod save;

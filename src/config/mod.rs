@@ -34,6 +34,8 @@ pub struct Config {
     pub listen: SocketAddr,
     /// Address of the peer listener.
     pub peer_listen: SocketAddr,
+    /// Address of the listener for clients of etcd, if there is one.
+    pub etcd_listen: Option<SocketAddr>,
     /// Base URL that clients and other nodes use for the client listener. If absent, it is derived from the address of
     /// the listener.
     pub advertise_client_url: Option<String>,
@@ -137,6 +139,7 @@ impl Config {
             data_dir,
             listen,
             peer_listen,
+            etcd_listen: None,
             advertise_client_url: None,
             advertise_peer: None,
             tls: TlsFiles::default(),
@@ -185,10 +188,12 @@ impl Config {
         if unset.contains(&true) && unset.contains(&false) {
             bail!("set --tls-cert, --tls-key and --tls-ca together, or none of them");
         }
-        for (what, address) in [
+        let mut listeners = vec![
             ("--listen", self.listen),
             ("--peer-listen", self.peer_listen),
-        ] {
+        ];
+        listeners.extend(self.etcd_listen.map(|address| ("--etcd-listen", address)));
+        for (place, &(what, address)) in listeners.iter().enumerate() {
             let is_protected = self.insecure_no_auth || self.needs_encryption();
             if !is_protected && !address.ip().is_loopback() {
                 bail!(
@@ -197,13 +202,12 @@ impl Config {
                      With --insecure-no-auth, any client that connects can move money"
                 );
             }
-        }
-        if overlap(self.listen, self.peer_listen) {
-            bail!(
-                "--listen {} and --peer-listen {} need different ports",
-                self.listen,
-                self.peer_listen
-            );
+            if let Some((other, at)) = listeners[..place]
+                .iter()
+                .find(|(_, at)| overlap(*at, address))
+            {
+                bail!("{other} {at} and {what} {address} need different ports");
+            }
         }
         // The addresses of this machine may be absent in a file for several nodes, see `check_addresses`.
         let local = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
@@ -289,7 +293,8 @@ impl Config {
     /// Returns which requests need a token. A node that other machines can reach requires tokens, unless `insecure_no_auth` is
     /// set.
     pub fn access_rules(&self) -> AccessRules {
-        let is_local = self.listen.ip().is_loopback();
+        let mut listeners = self.etcd_listen.iter().chain([&self.listen]);
+        let is_local = listeners.all(|address| address.ip().is_loopback());
         AccessRules {
             requires_tokens: self.require_tokens || !is_local && !self.insecure_no_auth,
             is_local,

@@ -165,6 +165,8 @@ settings! {
         "Address of the client listener"
     NODE: peer_listen, Address, peer_listen, unset REQUIRED;
         "Address of the peer listener"
+    NODE: etcd_listen, Address, etcd_listen, unset "no such listener";
+        "Address of the listener for clients of etcd, with gRPC and JSON"
     NODE: advertise_client_url, Text("URL"), advertise_client_url, unset "derived from listen";
         "Base URL of the client listener for other machines"
     NODE: advertise_peer, Text("HOST:PORT"), advertise_peer, unset "same as peer_listen";
@@ -355,6 +357,7 @@ fn sample(name: &str) -> &'static str {
         "data_dir" => "\"/var/lib/quorate\"",
         "listen" => "\"127.0.0.1:7001\"",
         "peer_listen" | "advertise_peer" => "\"127.0.0.1:7101\"",
+        "etcd_listen" => "\"127.0.0.1:2379\"",
         "advertise_client_url" => "\"https://127.0.0.1:7001\"",
         "history_dirs" => "\"/mnt/archive/quorate\"",
         "quorum_loss_probe" => "\"4s\"",
@@ -588,6 +591,16 @@ impl Field for Option<String> {
             check_visible(text)?;
         }
         Ok(Some(text.to_owned()))
+    }
+}
+
+impl Field for Option<SocketAddr> {
+    fn show(&self, kind: &Kind) -> Option<String> {
+        self.as_ref()?.show(kind)
+    }
+
+    fn read(kind: &Kind, text: &str) -> Result<Option<SocketAddr>, String> {
+        SocketAddr::read(kind, text).map(Some)
     }
 }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::machine::{AccountRef, ChangeOf, Command, KvDelete, KvPut, NewTransfer};
+use crate::machine::{AccountRef, ChangeOf, Command, KeyCommand, KvDelete, KvPut, NewTransfer, Op};
 
 /// The permission that an endpoint needs. The manual has a table of all endpoints, which is generated from the routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -279,6 +279,22 @@ impl Caller {
             Command::KvPut(KvPut { key, .. }) | Command::KvDelete(KvDelete { key, .. }) => {
                 self.check_start(Scope::Keys, Access::Write, key)
             }
+            Command::Keys(KeyCommand::Compact(_)) => {
+                self.check_start(Scope::Keys, Access::Write, "")
+            }
+            // The endpoint has checked the keys of the leases.
+            Command::Keys(command) => command.ops().iter().try_for_each(|op| {
+                let keys = |access, start: &str| self.check_start(Scope::Keys, access, start);
+                match op {
+                    Op::If(all, _) => all
+                        .iter()
+                        .try_for_each(|one| keys(Access::Read, one.range.start())),
+                    Op::Skip(_) | Op::Recall(_) => Ok(()),
+                    Op::Put { key, .. } => keys(Access::Write, key),
+                    Op::Delete { range, .. } => keys(Access::Write, range.start()),
+                    Op::Get { range, .. } => keys(Access::Read, range.start()),
+                }
+            }),
             Command::CreateLedger(_) => ledger(""),
             Command::CreateAccount(account) => ledger(account.id),
             Command::Transfers(transfers) => {

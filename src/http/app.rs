@@ -1,5 +1,6 @@
 //! State that all handlers share, and the counters of requests.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicI64, AtomicU64};
 use std::sync::{Arc, LazyLock};
@@ -39,6 +40,8 @@ pub struct App {
     pub access: AccessRules,
     /// Client URLs of nodes in the settings of this node. They are valid names of the node before it belongs to a cluster.
     pub urls: Vec<String>,
+    /// URL of the listener for clients of etcd, if this node has one.
+    pub etcd_url: Option<String>,
     /// Certificates of this node, if its connections are encrypted.
     pub tls: Option<NodeTls>,
     /// Set while this node forms or joins a cluster by itself.
@@ -71,6 +74,8 @@ pub struct Served {
     pub key_changes: Hub,
     /// The same for the ledger.
     pub ledger_changes: Hub,
+    /// The last known [`App::etcd_url`] of each member.
+    pub etcd_urls: parking_lot::Mutex<BTreeMap<u64, Option<String>>>,
     /// The OpenAPI document. The node creates the document when a client requests it for the first time.
     pub description: LazyLock<Bytes, Box<dyn FnOnce() -> Bytes + Send>>,
 }

@@ -5,6 +5,7 @@ use crate::http::console;
 use crate::http::core::Limits;
 use crate::http::data::{
     batch, changes, events, history, idempotency, kv, ledgers, statement, transactions, transfers,
+    txn,
 };
 use crate::http::routes::Routes;
 
@@ -18,6 +19,7 @@ pub fn routes(limits: &Limits) -> Routes {
         .merge(history::routes())
         .merge(statement::routes())
         .merge(kv::routes(limits))
+        .merge(txn::routes())
         .merge(events::routes())
         .merge(idempotency::routes())
         .merge(cluster::routes())

@@ -14,15 +14,16 @@ use crate::http::core::{
 };
 use crate::http::data::kv::{etag, read_condition, write_condition};
 use crate::http::data::ledgers::new_account;
-use crate::http::data::{batch, changes, history, ledgers, transactions, transfers};
+use crate::http::data::{batch, changes, history, ledgers, transactions, transfers, txn};
 use crate::http::input::check_content;
 use crate::http::input::json::read_object;
 use crate::http::service::request_id;
 use crate::http::service::site::check_host;
+use crate::http::{etcd, grpc};
 use crate::machine::entry::{Entry, assemble};
 use crate::machine::{
-    BATCH_LEN_MAX, Change, ChangeOf, Command, KEY_LEN_MAX, KvPut, ModIndex, NewAccount, NewLedger,
-    metadata,
+    BATCH_LEN_MAX, Change, ChangeOf, Command, KEY_LEN_MAX, KeyCommand, KvPut, ModIndex, NewAccount,
+    NewLedger, Op, metadata,
 };
 use crate::raft::History;
 use crate::tls::names::Owner;
@@ -56,12 +57,29 @@ fn batch(bytes: &[u8]) {
     }
 }
 
+/// Checks a transaction of keys that an endpoint has read.
+fn check_txn(ops: Option<Vec<Op>>) {
+    if let Some(command) = ops
+        .map(KeyCommand::Txn)
+        .filter(|command| command.check().is_ok())
+    {
+        check_command(Command::Keys(command));
+    }
+}
+
 /// Reads a body with a single object. The first byte selects the endpoint.
 fn json(bytes: &[u8]) {
     let Some((&endpoint, body)) = bytes.split_first() else {
         return;
     };
     match endpoint {
+        b'K' => check_txn(read_object(body, txn::read_txn).ok()),
+        b'E' => check_txn(
+            serde_json::from_slice(body)
+                .ok()
+                .and_then(|txn| etcd::txn_ops(&txn)),
+        ),
+        b'G' => check_txn(grpc::decode("Txn", body).and_then(|txn| etcd::txn_ops(&txn))),
         b'0' => {
             if let Ok(draft) = read_object(body, transfers::Draft::read) {
                 check_command(Command::Transfers(vec![draft.command()]));
@@ -238,7 +256,9 @@ fn read(call: &ClientRequest) {
 
 /// Reads the request as a write to a key does.
 fn write(call: &ClientRequest) {
-    let Ok((expect, terms)) = write_condition(call, "PUT /v1/kv/{key}") else {
+    let Ok((expect, terms)) =
+        write_condition(call, call.params(&["ack", "timeout"]), "PUT /v1/kv/{key}")
+    else {
         return;
     };
     let command = terms.once(Command::KvPut(KvPut {

@@ -12,6 +12,7 @@ use serde_json::value::RawValue;
 use tokio::time::{Instant, sleep_until};
 
 use crate::machine::Position;
+use crate::raft::KeyChange;
 
 /// Minimum time between two reads of new changes. Each batch wakes all clients, so their work does not grow with the number of entries.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -30,6 +31,8 @@ pub struct Notice {
     /// The key, or the id of the ledger.
     pub subject: String,
     pub data: Box<RawValue>,
+    /// The change of a key, for clients that get it in another form.
+    pub change: Option<KeyChange>,
 }
 
 /// All changes in the entries after `after` and up to `last`.
@@ -92,8 +95,12 @@ impl Hub {
     }
 
     fn keep(&self, batch: &Arc<Batch>) {
-        let size =
-            |notice: &Notice| size_of::<Notice>() + notice.subject.len() + notice.data.get().len();
+        let size = |notice: &Notice| {
+            size_of::<Notice>()
+                + notice.subject.len()
+                + notice.data.get().len()
+                + notice.change.as_ref().map_or(0, KeyChange::bytes)
+        };
         let mut kept = self.kept.lock();
         kept.push_back((Arc::clone(batch), batch.notices.iter().map(size).sum()));
         let bytes =

@@ -17,8 +17,10 @@
 //! | `core` | requests, answers, errors, and the rules that each endpoint declares |
 //! | `listener`, `input`, `doc` | connections; bodies of requests; descriptions of endpoints |
 //! | `admin`, `data` | endpoints for operators, and for the ledger and the key-value store |
+//! | `etcd` | endpoints for clients of etcd |
 //! | `console` | pages for the browser |
 //! | `service` | the steps before and after every handler |
+//! | `grpc` | the same endpoints of etcd over gRPC |
 //!
 //! # Path of a request
 //! 1. [`listener`] accepts the connection.
@@ -39,8 +41,10 @@ mod core;
 mod data;
 mod doc;
 mod endpoints;
+mod etcd;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
+mod grpc;
 mod hub;
 mod input;
 pub mod listener;
@@ -55,4 +59,5 @@ pub use core::limits::Limits;
 pub use core::request::parse_duration;
 pub(crate) use core::time::is_date;
 pub use core::time::rfc3339_now;
+pub use grpc::answer_etcd;
 pub use service::{ClientService, Starting};

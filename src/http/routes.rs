@@ -1,6 +1,7 @@
 //! A list of endpoints, and the router that calls their handlers. Each endpoint is added together with its description, so every
 //! endpoint is documented.
 
+use std::ops::RangeTo;
 use std::pin::Pin;
 use std::sync::atomic::Ordering;
 
@@ -161,9 +162,13 @@ impl Router {
         found.map(|(_, matched)| *matched)
     }
 
-    /// Returns the value of the header `Allow` for `path`: the methods that it accepts. Returns `None` if there is no such path.
-    pub fn allowed(&self, path: &str) -> Option<HeaderValue> {
+    /// Returns the value of the header `Allow` for `path`: the methods that it accepts. Returns `None` if none of the routes at
+    /// `places` has this path.
+    pub fn allowed(&self, path: &str, places: RangeTo<usize>) -> Option<HeaderValue> {
         let Methods(methods) = self.paths.at(path).ok()?.value;
+        methods
+            .iter()
+            .find(|(_, route)| places.contains(&route.place))?;
         let names = methods.iter().map(|(method, _)| match *method {
             Method::GET => "GET,HEAD",
             _ => method.as_str(),
@@ -229,7 +234,7 @@ mod tests {
     #[test]
     fn a_path_names_its_methods() {
         let (router, _) = endpoints::routes(&Limits::default()).into_router();
-        let allowed = |path| router.allowed(path);
+        let allowed = |path| router.allowed(path, ..usize::MAX);
         assert_eq!(
             allowed("/v1/kv/a/b").unwrap(),
             "GET,HEAD,PUT,DELETE,OPTIONS"

@@ -38,8 +38,8 @@ use crate::http::admin::pages::{lines, render};
 use crate::http::app::{App, Served, Shared};
 use crate::http::core::{
     ACKNOWLEDGED_BY, APPLIED, Answer, ApiError, Bound, ClientRequest, Code, Headers, LENGTH_HEADER,
-    Limits, Memory, NODE, Problem, REQUEST_ID, Result, SERVED_BY, SERVER_TIMING, SESSION,
-    http_date, session_index_of, session_token, values,
+    Limits, Memory, NODE, Problem, REQUEST_ID, Repeat, Result, SERVED_BY, SERVER_TIMING, SESSION,
+    Share, http_date, session_index_of, session_token, values,
 };
 use crate::http::hub::Hub;
 use crate::http::input::{discard_body, no_memory, read_body};
@@ -47,7 +47,7 @@ use crate::http::listener::{Endless, Phase, Refused, Remote};
 use crate::http::routes::Router;
 use crate::http::service::admission::Admission;
 use crate::http::service::gate::Gate;
-use crate::http::{console, endpoints};
+use crate::http::{console, endpoints, etcd};
 use crate::raft::{Standing, millis};
 use crate::tls::names::Owner;
 
@@ -65,6 +65,8 @@ const COMMITTED: HeaderName = HeaderName::from_static("quorate-commit-index");
 pub struct ClientService {
     app: Shared,
     router: Arc<Router>,
+    /// Position of the first route for clients of etcd. These routes follow all others.
+    etcd_from: usize,
     bodies: Arc<Memory>,
     admission: Arc<Admission>,
     gate: Arc<Gate>,
@@ -74,7 +76,9 @@ impl ClientService {
     /// Creates the service with the shared state `app`.
     pub fn new(app: App) -> ClientService {
         let is_in_laboratory = app.laboratory.is_some();
-        let (router, meter) = endpoints::of_node(&app.limits, is_in_laboratory).into_router();
+        let routes = endpoints::of_node(&app.limits, is_in_laboratory);
+        let etcd_from = routes.listed().len();
+        let (router, meter) = routes.merge(etcd::routes()).into_router();
         let limits = app.limits.clone();
         let requires_tokens = app.access.requires_tokens;
         let describe = move || {
@@ -92,10 +96,12 @@ impl ClientService {
             access_changes: tokio::sync::Mutex::default(),
             key_changes: Hub::default(),
             ledger_changes: Hub::default(),
+            etcd_urls: Default::default(),
             description,
         });
         ClientService {
             router: Arc::new(router),
+            etcd_from,
             bodies: Memory::new(app.limits.bodies_bytes_max),
             admission: Arc::new(Admission::new(app.limits.clone(), app.raft.clone())),
             gate: Arc::new(Gate::new(app.raft.clone(), app.access, app.urls.clone())),
@@ -107,6 +113,19 @@ impl ClientService {
     /// [`ClientService::answer`]. Never returns.
     pub async fn measure_lag(&self) -> Infallible {
         self.admission.measure_lag().await
+    }
+
+    /// Returns an empty share of the memory for bodies.
+    pub(in crate::http) fn share(&self) -> Share {
+        self.bodies.share()
+    }
+
+    pub(in crate::http) fn limits(&self) -> &Limits {
+        &self.app.limits
+    }
+
+    pub(in crate::http) fn phase(&self) -> watch::Receiver<Phase> {
+        self.app.phase.clone()
     }
 
     /// Answers one request.
@@ -131,6 +150,13 @@ impl ClientService {
                 &self.app.limits,
             )
         });
+        // The client listener takes requests in the protocol of etcd only as other nodes forward them.
+        let has_etcd_route = call
+            .route
+            .is_some_and(|route| route.place >= self.etcd_from);
+        call.is_of_etcd = head.extensions.get::<etcd::OfEtcd>().is_some()
+            || (has_etcd_route && call.is_forwarded());
+        call.route = call.route.filter(|_| has_etcd_route == call.is_of_etcd);
         let remote = remote.filter(|remote| remote.is_encrypted || call.rules().is_audited);
         call.remote = remote.map(|remote| remote.address);
         let line = self.app.request_log.then(|| Box::new(Line::new(&call)));
@@ -255,15 +281,17 @@ impl ClientService {
 
     /// Serves the request on this node by calling its handler.
     pub(crate) async fn route(&self, call: &ClientRequest) -> Result {
-        if !call.is_safe() {
+        let is_read = call.rules().repeat == Repeat::Read;
+        if !is_read {
             self.gate.confirm_write(call).await?;
         }
         let Some(matched) = call.route else {
-            return answer_unmatched(call, self.router.allowed(call.uri.path()));
+            let allowed = self.router.allowed(call.uri.path(), ..self.etcd_from);
+            return answer_unmatched(call, allowed);
         };
         let answer = self.router.serve(&self.app, call, matched).await;
         // An error can also show data, for example that a key does not exist.
-        if call.is_safe() && !matches!(answer, Err(ApiError::NotLeader { .. })) {
+        if is_read && !matches!(answer, Err(ApiError::NotLeader { .. })) {
             self.gate.confirm(call)?;
         }
         answer.map(|answer| match call.method {
@@ -378,6 +406,9 @@ impl ClientService {
         if problem.code == Code::Internal {
             let request_id = call.request_id.as_str();
             tracing::error!(request_id, "a request failed: {}", problem.detail);
+        }
+        if call.is_of_etcd {
+            return etcd::render(call, &problem);
         }
         let has_token = call.headers.contains_key(header::AUTHORIZATION);
         if let Some(challenge) = problem.code.challenge(has_token) {

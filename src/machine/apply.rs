@@ -1,6 +1,6 @@
 //! Applies a log entry to the state.
 
-use crate::machine::commands::{Command, ModIndex, Touched, agenda};
+use crate::machine::commands::{Command, ModIndex, Reviser, Touched, agenda};
 use crate::machine::reply::Reply;
 use crate::machine::store::{Fault, Store};
 use crate::machine::{entry, idempotency};
@@ -36,7 +36,11 @@ pub fn apply<S: Store>(
     let wrong = |what: String| Fault::new(format!("log entry {index}: {what}"));
     let entry = entry::Entry::parse(bytes).map_err(wrong)?;
     let time_ns = log_time(last_time_ns, entry.stamp_ns).map_err(wrong)?;
-    agenda::step(store, last_time_ns, time_ns, entry.count)?;
+    let mut reviser = Reviser::new(index, time_ns);
+    if entry.level > entry::RULES {
+        reviser.begin(store)?;
+    }
+    agenda::step(store, &mut reviser, last_time_ns, entry.count)?;
     let mut replies =
         Vec::with_capacity(usize::try_from(entry.count).map_err(|err| wrong(err.to_string()))?);
     let mut touched = Touched::default();
@@ -50,16 +54,19 @@ pub fn apply<S: Store>(
             match idempotency::known(store, once)? {
                 Some(reply) => reply,
                 None => {
-                    let reply = once.command.execute(store, at, time_ns, &mut touched)?;
+                    let reply =
+                        once.command
+                            .execute(store, at, time_ns, &mut touched, &mut reviser)?;
                     idempotency::remember(store, once, time_ns, &reply)?;
                     reply
                 }
             }
         } else {
-            command.execute(store, at, time_ns, &mut touched)?
+            command.execute(store, at, time_ns, &mut touched, &mut reviser)?
         };
         replies.push(reply);
     }
+    reviser.end(store)?;
     touched.assert_balanced(store);
     Ok(Outcome {
         time_ns,

@@ -11,9 +11,11 @@ mod tests;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
+use bytes::Bytes;
+
 use super::apply::{Outcome, apply};
 use super::commands::agenda::Upcoming;
-use super::commands::{Balance, KvMeta, StepRecord};
+use super::commands::{Balance, KeyRange, KvMeta, StepRecord};
 use super::digest;
 use super::id::{AccountNumber, LedgerNumber};
 use super::record::{Position, Record};
@@ -33,7 +35,7 @@ pub struct Memory {
     accounts: Vec<AccountRow>,
     account_numbers: BTreeMap<String, AccountNumber>,
     transfers: BTreeMap<String, Position>,
-    kv: BTreeMap<String, (KvMeta, Vec<u8>)>,
+    kv: BTreeMap<String, (KvMeta, Bytes)>,
     /// References to the stored answers, by idempotency key.
     answers: BTreeMap<String, Answer>,
     /// Idempotency keys by the position of their answer, the oldest first.
@@ -52,7 +54,7 @@ pub struct Memory {
     applied: u64,
     time_ns: u64,
     digest: [u8; 32],
-    /// True if the values of keys are removed as soon as the digest contains them.
+    /// True if the records of keys are removed as soon as the digest contains them.
     drops_values: bool,
     /// Log index of the entry that is being applied, and the records that it has journaled so far.
     open: Option<(u64, Vec<Vec<u8>>)>,
@@ -80,7 +82,7 @@ impl Memory {
         }
     }
 
-    /// Creates an empty state that does not keep the values of keys. It needs less memory, and has the same digests.
+    /// Creates an empty state that keeps only the present values of keys. It needs less memory, and has the same digests.
     pub fn without_values() -> Memory {
         Memory {
             drops_values: true,
@@ -138,7 +140,7 @@ impl Memory {
         }
         self.digest = chain.finish();
         for record in records.iter_mut().filter(|_| self.drops_values) {
-            if let Ok(Record::KvPut(_)) = Record::decode(record) {
+            if let Ok(Record::KvPut(_) | Record::KvWas(_)) = Record::decode(record) {
                 *record = Vec::new();
             }
         }
@@ -178,8 +180,9 @@ impl Memory {
     /// Returns true if `record` is consistent with the state before it.
     fn fits(&self, record: &Record<'_>) -> bool {
         match record {
-            Record::KvPut(_) => true,
-            Record::KvDeleted { key } => self.kv.contains_key(*key),
+            Record::KvPut(_) | Record::Row(..) => true,
+            Record::KvWas(old) => self.value(old.key) == Some((old.meta, old.value)),
+            Record::KvDeleted { key, .. } => self.kv.contains_key(*key),
             Record::LedgerCreated(new) => {
                 new.number == self.ledger_count() + 1 && !self.ledger_numbers.contains_key(new.id)
             }
@@ -230,9 +233,7 @@ impl Memory {
 
     /// Returns the metadata and the value of a key.
     pub fn value(&self, key: &str) -> Option<(KvMeta, &[u8])> {
-        self.kv
-            .get(key)
-            .map(|(meta, value)| (*meta, value.as_slice()))
+        self.kv.get(key).map(|(meta, value)| (*meta, &value[..]))
     }
 
     /// Returns the position and the encoded form of every record in the journal, in order. Records of the open entry
@@ -251,7 +252,7 @@ impl Memory {
     }
 
     /// Sets or removes a small row. Returns its old value.
-    fn set_row(&mut self, (key, value): RowChange) -> RowChange {
+    fn replace_row(&mut self, (key, value): RowChange) -> RowChange {
         let old = match value {
             Some(value) => self.rows.insert(key.clone(), value),
             None => self.rows.remove(&key),
@@ -267,11 +268,13 @@ impl Memory {
     /// Updates the state according to `record`, which is at `position` in the journal.
     fn derive(&mut self, record: &Record<'_>, position: Position) {
         for change in record.rows(position) {
-            let old = self.set_row(change);
+            let old = self.replace_row(change);
             self.old_rows.push((position.record, old));
         }
         match *record {
             Record::StoodStill { .. }
+            | Record::KvWas(_)
+            | Record::Row(..)
             | Record::Ended(_)
             | Record::Changed(_)
             | Record::Window(_)
@@ -279,11 +282,10 @@ impl Memory {
             #[cfg(test)]
             Record::Noted(_) => {}
             Record::KvPut(put) => {
-                let value: &[u8] = if self.drops_values { &[] } else { put.value };
-                let row = (put.meta, value.to_vec());
+                let row = (put.meta, Bytes::copy_from_slice(put.value));
                 self.kv.insert(put.key.to_owned(), row);
             }
-            Record::KvDeleted { key } => {
+            Record::KvDeleted { key, .. } => {
                 self.kv
                     .remove(key)
                     .expect("only a key that exists is deleted");
@@ -430,6 +432,16 @@ impl Store for Memory {
         Ok(self.kv.get(key).map(|(meta, _)| *meta))
     }
 
+    fn kv_value(&mut self, key: &str, len_max: usize) -> Result<Option<Bytes>, Fault> {
+        let value = self.kv.get(key).map(|(_, value)| value.clone());
+        Ok(value.filter(|value| value.len() <= len_max))
+    }
+
+    fn kv_range(&mut self, range: &KeyRange, max: usize) -> Result<Vec<(String, KvMeta)>, Fault> {
+        let keys = range.of(&self.kv).take(max);
+        Ok(keys.map(|(key, (meta, _))| (key.clone(), *meta)).collect())
+    }
+
     fn find_answer(&mut self, key: &str) -> Result<Option<Answer>, Fault> {
         Ok(self.answers.get(key).copied())
     }
@@ -510,7 +522,7 @@ impl Store for Memory {
                 assert!(changes_rows, "{record:?} cannot be undone");
             }
             while let Some((_, old)) = self.old_rows.pop_if(|(record, _)| *record == newest) {
-                self.set_row(old);
+                self.replace_row(old);
             }
         }
         Ok(())

@@ -14,6 +14,11 @@
 //! | 9 hold expired | entry u64, record u32, debit account u64, credit account u64, due time u64, pending sums as in a step |
 //! | 10 changed | see `commands/changes.rs` |
 //! | 11 stood still | total time u64 |
+//! | 12 key written in a revision | first revision u64, revision u64, lease u64, replaced write 12, then as kind 1 |
+//! | 13 key removed in a revision | revision u64, replaced write 12, key |
+//! | 14 copy of an old value | as kind 12 |
+//! | 15 small row set | key length u16, key, value |
+//! | 16 small row removed | key |
 //! | 18 window | age u64, entries u64, bytes u64 |
 //! | 19 cut | last closed log index u64 |
 //!
@@ -30,7 +35,7 @@ use serde::{Deserialize, Serialize};
 use super::bytes::{Reader, push, utf8};
 use super::commands::agenda;
 use super::commands::{
-    AccountRecord, ChangeRecord, EndedRecord, KvPutRecord, LedgerRecord, StepRecord,
+    AccountRecord, ChangeRecord, EndedRecord, KvPutRecord, LedgerRecord, ModIndex, StepRecord,
     TransferRecord, Window, cut_key,
 };
 #[cfg(test)]
@@ -62,7 +67,15 @@ pub enum Record<'a> {
     KvDeleted {
         /// The key.
         key: &'a str,
+        /// Revision of the removal, or 0 if revisions have not begun.
+        revision: u64,
+        /// Modification index of the removed value. It is zero if revisions have not begun.
+        was: ModIndex,
     },
+    /// The next change of a key replaces this value.
+    KvWas(KvPutRecord<'a>),
+    /// A small row got this key and value, or was removed.
+    Row(&'a [u8], Option<&'a [u8]>),
     /// A ledger was created.
     LedgerCreated(LedgerRecord<'a>),
     /// An account was created.
@@ -107,6 +120,11 @@ const STEP: u8 = 8;
 const ENDED: u8 = 9;
 const CHANGED: u8 = 10;
 const STOOD_STILL: u8 = 11;
+const REVISED_PUT: u8 = 12;
+const REVISED_DELETED: u8 = 13;
+const WAS: u8 = 14;
+const ROW_SET: u8 = 15;
+const ROW_REMOVED: u8 = 16;
 const WINDOW: u8 = 18;
 const CUT: u8 = 19;
 
@@ -120,8 +138,26 @@ impl<'a> Record<'a> {
     pub fn encode(&self, out: &mut Vec<u8>) {
         match self {
             Record::Transfer(transfer) => transfer.encode(push(TRANSFER, out)),
+            Record::KvPut(put) if put.meta.revisions.modified > 1 => {
+                put.encode_revised(push(REVISED_PUT, out))
+            }
             Record::KvPut(put) => put.encode(push(PUT, out)),
-            Record::KvDeleted { key } => push(DELETED, out).extend_from_slice(key.as_bytes()),
+            Record::KvDeleted {
+                key, revision: 0, ..
+            } => push(DELETED, out).extend_from_slice(key.as_bytes()),
+            Record::KvDeleted { key, revision, was } => {
+                push(REVISED_DELETED, out).extend_from_slice(&revision.to_le_bytes());
+                was.encode(out);
+                out.extend_from_slice(key.as_bytes());
+            }
+            Record::KvWas(old) => old.encode_revised(push(WAS, out)),
+            Record::Row(key, Some(value)) => {
+                let len = u16::try_from(key.len()).expect("the key of a small row is short");
+                push(ROW_SET, out).extend_from_slice(&len.to_le_bytes());
+                out.extend_from_slice(key);
+                out.extend_from_slice(value);
+            }
+            Record::Row(key, None) => push(ROW_REMOVED, out).extend_from_slice(key),
             Record::LedgerCreated(ledger) => ledger.encode(push(LEDGER, out)),
             Record::AccountCreated(account) => account.encode(push(ACCOUNT, out)),
             Record::Step(step) => step.encode(push(STEP, out)),
@@ -175,10 +211,12 @@ impl<'a> Record<'a> {
             Record::Transfer(_)
             | Record::KvPut(_)
             | Record::KvDeleted { .. }
+            | Record::KvWas(_)
             | Record::LedgerCreated(_)
             | Record::AccountCreated(_)
             | Record::Answered(_)
             | Record::AnswerForgotten(_) => Vec::new(),
+            Record::Row(key, value) => vec![(key.to_vec(), value.map(<[u8]>::to_vec))],
             Record::Step(step) => step.rows(at),
             Record::Ended(ended) => ended.rows(),
             Record::Changed(change) => change.rows(),
@@ -202,7 +240,25 @@ impl<'a> Record<'a> {
             PUT => Record::KvPut(KvPutRecord::decode(&mut reader)?),
             DELETED => Record::KvDeleted {
                 key: utf8(reader.remainder(), "key")?,
+                revision: 0,
+                was: ModIndex::default(),
             },
+            REVISED_PUT => {
+                let put = KvPutRecord::decode_revised(&mut reader)?;
+                check_revision(put.meta.revisions.modified)?;
+                Record::KvPut(put)
+            }
+            REVISED_DELETED => Record::KvDeleted {
+                revision: check_revision(reader.u64("revision")?)?,
+                was: ModIndex::decode(&mut reader)?,
+                key: utf8(reader.remainder(), "key")?,
+            },
+            WAS => Record::KvWas(KvPutRecord::decode_revised(&mut reader)?),
+            ROW_SET => {
+                let len = reader.u16("key length")?;
+                Record::Row(reader.take(len.into(), "key")?, Some(reader.remainder()))
+            }
+            ROW_REMOVED => Record::Row(reader.remainder(), None),
             LEDGER => Record::LedgerCreated(LedgerRecord::decode(&mut reader)?),
             ACCOUNT => Record::AccountCreated(AccountRecord::decode(&mut reader)?),
             ANSWERED => Record::Answered(AnswerRecord::decode(&mut reader)?),
@@ -222,5 +278,12 @@ impl<'a> Record<'a> {
             NOTE => Record::Noted(NoteRecord::decode(&mut reader)?),
             kind => return Err(format!("unknown record kind {kind}")),
         })
+    }
+}
+
+fn check_revision(revision: u64) -> Result<u64, String> {
+    match revision {
+        0 | 1 => Err(format!("no change has revision {revision}")),
+        _ => Ok(revision),
     }
 }

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::commands::{Balance, Ending, KvMeta, ModIndex, TransferRecord, refusal};
+use super::commands::{Balance, Done, Ending, KvMeta, ModIndex, TransferRecord, refusal};
 use super::record::Position;
 
 /// The reply to one command.
@@ -36,6 +36,13 @@ pub enum Reply {
     Transfers(Vec<TransferResult>),
     /// The account, the transfer or the window has the new values.
     Changed,
+    /// A command for keys or leases was executed.
+    Keys {
+        /// The newest revision after the command.
+        revision: u64,
+        /// The results of the executed operations, in order.
+        results: Vec<Done>,
+    },
     /// The command was executed before with the same idempotency key, and this reply repeats the first one. Such a reply is never
     /// stored, so it is not decoded either. Otherwise, damaged data could contain any number of replies within each other.
     #[serde(skip_deserializing)]
@@ -194,6 +201,18 @@ pub enum Rejection {
     TransferNotFound,
     /// The metadata would exceed a limit after the change.
     MetadataTooLarge,
+    /// The lease does not exist, or has ended.
+    LeaseNotFound,
+    /// A lease with this id exists.
+    LeaseExists,
+    /// The transaction writes a key that it also writes or removes elsewhere.
+    DuplicateKey,
+    /// The transaction concerns too many keys, or would return too many bytes.
+    TxnTooLarge,
+    /// The past of the keys is no longer known at this point.
+    Compacted,
+    /// The revision does not exist yet.
+    FutureRevision,
 }
 
 /// The limit of an account that a refused transfer would have exceeded.
@@ -313,6 +332,12 @@ impl Rejection {
             | Rejection::AccountNotFound
             | Rejection::TransferNotFound
             | Rejection::MetadataTooLarge
+            | Rejection::LeaseNotFound
+            | Rejection::LeaseExists
+            | Rejection::DuplicateKey
+            | Rejection::TxnTooLarge
+            | Rejection::Compacted
+            | Rejection::FutureRevision
             | Rejection::ExistsWithDifferentFields { .. }
             | Rejection::AmountMustNotBeZero
             | Rejection::AccountsMustDiffer
@@ -399,6 +424,12 @@ impl Rejection {
             Rejection::AccountNotFound => "account_not_found",
             Rejection::TransferNotFound => "transfer_not_found",
             Rejection::MetadataTooLarge => "metadata_too_large",
+            Rejection::LeaseNotFound => "lease_not_found",
+            Rejection::LeaseExists => "exists_with_different_fields",
+            Rejection::DuplicateKey => "duplicate_key",
+            Rejection::TxnTooLarge => "txn_too_large",
+            Rejection::Compacted => "history_compacted",
+            Rejection::FutureRevision => "index_not_reached",
         }
     }
 }

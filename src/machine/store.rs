@@ -4,8 +4,10 @@
 //! There are two implementations. [`super::memory::Memory`] uses standard collections, and is meant for tests and
 //! models. `storage::state` uses RocksDB.
 
+use bytes::Bytes;
+
 use super::commands::agenda::Upcoming;
-use super::commands::{Balance, KvMeta, Limits, NewTransfer, Past, TransferRecord};
+use super::commands::{Balance, KeyRange, KvMeta, Limits, NewTransfer, Past, TransferRecord};
 use super::id::{AccountNumber, LedgerNumber};
 use super::record::{Position, Record};
 use crate::mutants::{self, Mutant};
@@ -227,6 +229,10 @@ pub trait Store {
 
     /// Returns the metadata of a key, or `None` if the key does not exist.
     fn kv(&mut self, key: &str) -> Result<Option<KvMeta>, Fault>;
+    /// Returns the value of a key, unless the key does not exist or the value has more than `len_max` bytes.
+    fn kv_value(&mut self, key: &str, len_max: usize) -> Result<Option<Bytes>, Fault>;
+    /// Returns the first `max` keys in `range` with their metadata, in order.
+    fn kv_range(&mut self, range: &KeyRange, max: usize) -> Result<Vec<(String, KvMeta)>, Fault>;
 
     /// Returns the stored answer for an idempotency key.
     fn find_answer(&mut self, key: &str) -> Result<Option<Answer>, Fault>;
@@ -252,6 +258,10 @@ pub trait Store {
     /// Journals `record` as the next record of this entry, and makes the changes that it describes. Returns the
     /// position of the record.
     fn append(&mut self, record: &Record<'_>) -> Result<Position, Fault>;
+    /// Journals a record that only sets or removes this small row.
+    fn set_row(&mut self, (key, value): RowChange) -> Result<(), Fault> {
+        self.append(&Record::Row(&key, value.as_deref())).map(drop)
+    }
     /// Returns the number of records that this entry has journaled so far, as a mark for [`Store::undo_to`].
     fn mark(&self) -> u32;
     /// Removes the records of this entry from number `mark` on, the newest first, and undoes their changes. These

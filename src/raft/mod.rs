@@ -57,8 +57,9 @@ pub use start::start;
 
 pub use crate::storage::histogram::Histogram;
 pub use crate::storage::state::{
-    AccountRow, At, Happened, History as JournalHistory, KvRow, LedgerRow, Order, Part, Period,
-    PeriodFiles, Query, StepRow, StoredAnswer, TransferRow, TrialBalance, View,
+    AccountRow, At, Happened, History as JournalHistory, KeyChange, KvPage, KvRow, LeaseRow,
+    LedgerRow, Order, Part, Period, PeriodFiles, Query, StepRow, StoredAnswer, TransferRow,
+    TrialBalance, View, When,
 };
 pub(crate) use crate::storage::{millis, nanos, now_ns};
 

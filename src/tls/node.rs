@@ -60,6 +60,7 @@ pub struct NodeTls {
 struct Loaded {
     content: Content,
     clients: Arc<ServerConfig>,
+    etcd: Arc<ServerConfig>,
     peers: Arc<ServerConfig>,
     /// The authorities that this node trusts.
     roots: Arc<RootCertStore>,
@@ -74,6 +75,8 @@ struct Loaded {
 pub enum Side {
     /// The listener for clients. Clients can have a certificate.
     Clients,
+    /// The listener for clients of etcd, which can also use HTTP/2.
+    Etcd,
     /// The listener for other nodes. Each node needs its certificate.
     Peers,
 }
@@ -200,6 +203,7 @@ impl NodeTls {
             let current = self.current.read();
             let config = match side {
                 Side::Clients => &current.clients,
+                Side::Etcd => &current.etcd,
                 Side::Peers => &current.peers,
             };
             (config.clone(), current.roots.clone())
@@ -314,6 +318,8 @@ fn parse(files: &TlsFiles, content: Content, node_id: u64) -> Result<(Loaded, Ou
         .with_single_cert(chain.clone(), key()?)
         .map_err(mismatch)?;
     clients.alpn_protocols = vec![b"http/1.1".to_vec()];
+    let mut etcd = clients.clone();
+    etcd.alpn_protocols.insert(0, b"h2".to_vec());
     let peers = builder(&[&TLS13])
         .with_client_cert_verifier(required)
         .with_single_cert(chain.clone(), key()?)
@@ -326,6 +332,7 @@ fn parse(files: &TlsFiles, content: Content, node_id: u64) -> Result<(Loaded, Ou
     let loaded = Loaded {
         content,
         clients: Arc::new(clients),
+        etcd: Arc::new(etcd),
         peers: Arc::new(peers),
         roots,
         expiry,

@@ -173,6 +173,12 @@ impl Nodes {
         node.stop().await.expect("it stops");
     }
 
+    /// The address of the listener of a node for clients of etcd.
+    pub(crate) fn etcd_address(&self, id: u64) -> String {
+        let node = self.nodes[usize::try_from(id).unwrap() - 1].as_ref();
+        node.unwrap().etcd_addr.unwrap().to_string()
+    }
+
     /// Stops a node in good order, and starts it again at the same addresses.
     pub(crate) async fn restart(&mut self, id: u64) {
         self.restart_with(id, |_| {}).await;
@@ -182,6 +188,14 @@ impl Nodes {
     pub(crate) async fn restart_with(&mut self, id: u64, change: impl Fn(&mut Config)) {
         self.stop(id).await;
         let place = usize::try_from(id).unwrap() - 1;
+        // A program that another test is just starting has a copy of the lock until its `exec`.
+        let lock = std::fs::File::open(self.data_dir(id).join("lock"));
+        self.wait_for(|| async {
+            lock.as_ref()
+                .ok()
+                .is_none_or(|lock| lock.try_lock().is_ok() && lock.unlock().is_ok())
+        })
+        .await;
         let dir = self.dir.as_ref().expect("not ended").path();
         let started = start_node(id, dir, |config| {
             config.listen = self.addresses[place].parse().unwrap();

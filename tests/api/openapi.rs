@@ -136,6 +136,8 @@ fn every_example_of_a_body_is_understood() {
             "/v1/transfers/batch",
             "/v1/transactions",
             "/v1/transactions/batch",
+            "/v1/kv-txn",
+            "/v1/leases",
         ] {
             let operation = &paths.iter().find(|(known, _)| known == path).expect("it").1["post"];
             let example = &operation["requestBody"]["content"]["application/json"]["example"];

@@ -451,6 +451,30 @@ def test_keys(browser):
     tab.end()
 
 
+def test_live_keys(browser):
+    """The page follows other clients, shows the history of a key, and keeps its time to live."""
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("keys")
+    page.get_by_label("Keys that begin with").fill("live/")
+    page.get_by_text("New key").click()
+    for name, text in {"key": "live/a", "ttl": "1h", "value": "first"}.items():
+        page.locator(f"#new-key [name={name}]").fill(text)
+    page.locator("#new-key button").click()
+    expect(page.locator("#editor")).to_contain_text("left of a time to live of 3600s")
+    expect(page.locator("#keys")).to_contain_text("first")
+    page.locator("#editor textarea").fill("second")
+    put("live/b", "from outside")
+    expect(page.locator("#changes")).to_contain_text("from outside")
+    expect(page.locator("#keys")).to_contain_text("from outside")
+    page.get_by_role("button", name="Save").click()
+    expect(page.locator("#editor")).to_contain_text("Version 2, 6 bytes, ")
+    page.get_by_role("button", name="Show history").click()
+    expect(page.locator("#history .value-cell")).to_have_text(["second", "first"])
+    tab.shoot("live-keys")
+    tab.end()
+
+
 def test_lines(browser):
     """A new value keeps its lines."""
     tab = Tab(browser)

@@ -213,9 +213,15 @@ fn records<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Record<'a>> {
                 created,
                 modified,
                 version: numbers.account[2],
+                revisions: Default::default(),
             },
+            was: Default::default(),
         }),
-        Record::KvDeleted { key: &texts.key },
+        Record::KvDeleted {
+            key: &texts.key,
+            revision: 0,
+            was: Default::default(),
+        },
         Record::LedgerCreated(LedgerRecord {
             number: numbers.code,
             id: &ids[0],

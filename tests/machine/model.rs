@@ -290,6 +290,7 @@ impl Model {
             created: first.at,
             modified: last.at,
             version: life.len() as u64,
+            revisions: Default::default(),
         };
         Some((meta, last.value.clone()?))
     }

@@ -342,7 +342,7 @@ impl Seen {
                 }
                 Reply::KvDeleted { .. } => self.count("deleted"),
                 Reply::Ledger { .. } | Reply::Account { .. } => {}
-                Reply::Changed => self.count("changed"),
+                Reply::Changed | Reply::Keys { .. } => self.count("changed"),
                 Reply::Replayed(_) => self.count("replayed"),
             }
         }
@@ -497,7 +497,9 @@ fn without_positions(reply: &Reply) -> String {
         Reply::Rejected(Rejection::IdempotencyKeyReused { .. }) => "reused".to_owned(),
         Reply::Replayed(before) => format!("replayed {}", without_positions(&before.reply)),
         Reply::Changed => "changed".to_owned(),
-        Reply::Rejected(_) | Reply::Ledger { .. } | Reply::Account { .. } => format!("{reply:?}"),
+        Reply::Rejected(_) | Reply::Ledger { .. } | Reply::Account { .. } | Reply::Keys { .. } => {
+            format!("{reply:?}")
+        }
     }
 }
 

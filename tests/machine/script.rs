@@ -304,6 +304,7 @@ fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
             ChangeOf::Account { id, .. } | ChangeOf::Transfer { id, .. } => id,
         },
         Command::Window(_) | Command::Cut { .. } => "journal",
+        Command::Keys(_) => "keys",
         Command::Keyed(once) => return write_reply(out, &once.command, reply),
     };
     match reply {
@@ -315,6 +316,7 @@ fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
             created,
             modified,
             version,
+            ..
         }) => {
             line(
                 out,
@@ -323,6 +325,7 @@ fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
                 ),
             );
         }
+        Reply::Keys { .. } => line(out, format_args!("{name}: {reply:?}")),
         Reply::Changed => line(out, format_args!("{name}: changed")),
         Reply::KvDeleted { was } => line(out, format_args!("{name}: deleted, was {was}")),
         Reply::Replayed(before) => {
@@ -410,7 +413,7 @@ fn show_record(record: &Record<'_>) -> String {
         Record::KvPut(KvPutRecord { key, meta, .. }) => {
             format!("put {key} at {} version {}", meta.modified, meta.version)
         }
-        Record::KvDeleted { key } => format!("deleted {key}"),
+        Record::KvDeleted { key, .. } => format!("deleted {key}"),
         Record::LedgerCreated(LedgerRecord {
             number,
             id,
@@ -443,7 +446,9 @@ fn show_record(record: &Record<'_>) -> String {
             format!("forgot {key}, answered at {at}")
         }
         Record::StoodStill { total_ns } => format!("stood still for {total_ns} ns"),
-        Record::Window(_) | Record::Cut { .. } => format!("{record:?}"),
+        Record::Window(_) | Record::Cut { .. } | Record::KvWas(_) | Record::Row(..) => {
+            format!("{record:?}")
+        }
     }
 }
 

@@ -132,12 +132,16 @@ codes! {
         "Ask for earlier or later times, ask another node, or put the file into a folder of the setting history_dirs.";
     HistoryCompacted "history_compacted" GONE false
         "The node no longer has these changes of keys"
-        "The changes have left the window of the journal. A watch can begin only at \"oldest_index\" or later."
+        "The changes have left the window of the journal. A watch or a read of the past needs \"oldest_index\" or a later index."
         "List the keys again, and watch them since the index of the list.";
     KeyNotFound "key_not_found" NOT_FOUND false
         "There is no such key"
         "The key does not exist at the index in the answer."
         "Write the key. If it was written a moment ago, read at level leader.";
+    LeaseNotFound "lease_not_found" NOT_FOUND false
+        "There is no such lease"
+        "The lease has ended, and its keys are removed. The lease that \"ttl\" creates for one key cannot take others."
+        "Stop the work that depends on the lease, and create a new one.";
     MethodNotAllowed "method_not_allowed" METHOD_NOT_ALLOWED false
         "The path does not take this method"
         "The path exists and takes other methods."
@@ -290,6 +294,14 @@ codes! {
         "The metadata would be too large"
         "With the new pairs, the object would have more than 32 pairs or 16 KiB of metadata."
         "Remove other pairs: send null as their value.";
+    DuplicateKey "duplicate_key" UNPROCESSABLE_ENTITY false
+        "The transaction changes a key twice"
+        "An operation writes a key that another one writes or removes."
+        "Keep one operation for each key.";
+    TxnTooLarge "txn_too_large" UNPROCESSABLE_ENTITY false
+        "The transaction concerns too many keys"
+        "A transaction can compare, read and remove 100,000 keys, and can return 2 MiB."
+        "Use longer prefixes, or list the keys instead.";
     WrongKind "wrong_kind" UNPROCESSABLE_ENTITY false
         "The step does not fit the earlier transfer"
         "Only a hold can be captured or voided, only money that has moved can be refunded, and a refused transfer cannot be changed."

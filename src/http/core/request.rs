@@ -74,6 +74,8 @@ pub struct ClientRequest {
     pub access_version: Option<ModIndex>,
     /// Route that the request matches, if there is one.
     pub route: Option<Matched>,
+    /// True if the request is in the protocol of etcd.
+    pub is_of_etcd: bool,
     /// True if the answer must have a `Content-Length`. HTTP/1.0 has no chunked bodies, so without this header, such a client
     /// could not detect that a body is incomplete.
     pub needs_length: bool,
@@ -111,6 +113,7 @@ impl ClientRequest {
             caller: Caller::unknown(),
             access_version: None,
             route: None,
+            is_of_etcd: false,
             needs_length: false,
             key_has_quotes: AtomicBool::new(false),
             session_index: 0,

@@ -6,18 +6,20 @@
 
 use std::convert::Infallible;
 use std::fmt::Write as _;
+use std::iter::repeat;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue};
 use bytes::Bytes;
-use futures_util::{StreamExt, stream};
+use futures_util::{Stream, StreamExt, stream};
 use serde::Serialize;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 use utoipa::ToSchema;
 
+use crate::api::kv::Record;
 use crate::api::ledgers::Ledger;
 use crate::api::schema;
 use crate::http::access::{Access, READ_ALL_LEDGERS, READ_KEYS, Scope};
@@ -35,13 +37,17 @@ use crate::http::hub::{Batch, Notice};
 use crate::http::listener::{Endless, Phase};
 use crate::http::routes::Routes;
 use crate::machine::id::is_digits;
-use crate::machine::{Position, Step};
-use crate::raft::{self, Happened, ReadLevel, TransferRow};
+use crate::machine::{KeyRange, KvRow, Position, Step};
+use crate::raft::{self, Happened, KeyChange, ReadLevel, TransferRow};
 
 const EVENTS: &str = "text/event-stream";
 const MADE: &[&str] = &[JSON, EVENTS];
 /// Maximum time between two events of a stream.
 const PROGRESS: Duration = Duration::from_secs(5);
+/// Size of the previous values after which the other changes of a batch come without them, in bytes.
+const PREVIOUS_BYTES_MAX: usize = 16 << 20;
+/// Maximum number of changes in the history of a key.
+const LOG_MAX: usize = 1000;
 /// Header that makes nginx pass each event on at once.
 const BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
@@ -54,11 +60,36 @@ pub fn routes() -> Routes {
             "GET /v1/kv-watch",
             Rules::read(READ_KEYS),
             watch,
-            about("watchKeys", "kv", "Follow the changes of keys", keys).query(
-                "prefix",
-                "Only keys that start with this prefix.",
-                schema::text(),
-            ),
+            about("watchKeys", "kv", "Follow the changes of keys", keys)
+                .query(
+                    "prefix",
+                    "Only keys that start with this prefix.",
+                    schema::text(),
+                )
+                .query(
+                    "prev",
+                    "Adds `prev`, the record before the change, if the node still has it.",
+                    schema::flag(),
+                ),
+        )
+        .route(
+            "GET /v1/kv-history/{*key}",
+            Rules::read(READ_KEYS),
+            log,
+            Operation::new(
+                "getKeyHistory",
+                "kv",
+                "List the last changes of a key",
+                format!("The node reads its whole journal. {keys}"),
+            )
+            .reads()
+            .path("key", "The key, percent-encoded.", schema::key())
+            .query(
+                "limit",
+                "The maximum number of changes. The default is 100.",
+                schema::integer(1, LOG_MAX),
+            )
+            .answers::<KeyLog>(200, "The changes."),
         )
         .route(
             "GET /v1/feed",
@@ -116,18 +147,18 @@ struct Event {
 
 /// The changes that a client follows.
 #[derive(Clone, Debug)]
-enum Topic {
-    /// Those of the keys with this prefix.
-    Keys(String),
+pub enum Topic {
+    /// Those of these keys.
+    Keys(KeyRange),
     /// Those of the ledger with this id, or of all ledgers.
     Ledger(Option<String>),
 }
 
 async fn watch(app: &Shared, call: &ClientRequest) -> Result {
-    let params = call.params(&[&["since", "prefix"], READ_PARAMS].concat());
+    let params = call.params(&[&["since", "prefix", "prev"], READ_PARAMS].concat());
     let prefix = params.get("prefix").unwrap_or_default().into_owned();
     call.check_access(Scope::Keys, Access::Read, &prefix)?;
-    follow(app, call, params, Topic::Keys(prefix)).await
+    follow(app, call, params, Topic::Keys(KeyRange::prefix(&prefix))).await
 }
 
 async fn feed(app: &Shared, call: &ClientRequest) -> Result {
@@ -146,7 +177,7 @@ enum Since {
 }
 
 /// Returns the position after all records of the entry at `index`.
-fn end_of(index: u64) -> Position {
+pub fn end_of(index: u64) -> Position {
     Position {
         index,
         record: u32::MAX,
@@ -189,6 +220,12 @@ async fn follow(
 ) -> Result {
     let terms = call.read_terms(&mut params).here();
     let since = read_since(call, &mut params, &topic);
+    let wants_previous = params.choice(
+        "prev",
+        Code::InvalidValue,
+        &["false", "true"],
+        [false, true],
+    ) == Some(true);
     params.problems.finish()?;
     let seen = match since {
         Since::After(at) => at.index,
@@ -218,45 +255,52 @@ async fn follow(
         app: app.clone(),
         topic,
         at,
+        wants_previous,
         needs_leader: terms.level != ReadLevel::Follower,
     };
     // The first changes are read before the answer begins, so that a client that is too late gets an error response.
     let batch = follower.read().await?;
+    let events = follower.events(&batch).await?;
     if choose_media(&call.headers, MADE)? == JSON {
-        let event = |notice: &Notice| Event {
-            id: notice.at.to_string(),
-            event: notice.name,
-            data: notice.data.clone(),
-        };
         let page = EventPage {
-            events: follower.wanted(&batch).map(event).collect(),
+            events,
             since: batch.last.to_string(),
             has_more: batch.last < index,
         };
         return Ok(Answer::json(&page).read(index, &permit));
     }
-    let first = follower.take(&batch);
-    let first = follower.end(first);
+    let first = follower.text(&events);
     let rest = stream::unfold(follower, |mut follower| async move {
-        Some((follower.next().await?, follower))
+        Some((follower.next().await.ok()?, follower))
     });
+    Ok(endless(app, EVENTS, first, rest).read(index, &permit))
+}
+
+/// Returns an answer with the piece `first` and then the `rest`. It ends when this node stops.
+pub fn endless(
+    app: &Shared,
+    media: &'static str,
+    first: Bytes,
+    rest: impl Stream<Item = Bytes> + Send + 'static,
+) -> Answer {
     let mut phase = app.phase.clone();
     let stops = async move { drop(phase.wait_for(|phase| *phase > Phase::Serving).await) };
-    let events = stream::iter([first]).chain(rest.take_until(stops));
-    let body = Body::from_stream(events.map(Ok::<_, Infallible>));
-    let mut answer = Answer::stream(EVENTS, body).read(index, &permit);
+    let pieces = stream::iter([first]).chain(rest.take_until(stops));
+    let mut answer = Answer::stream(media, Body::from_stream(pieces.map(Ok::<_, Infallible>)));
     answer.response.extensions_mut().insert(Endless);
-    Ok(answer.header(BUFFERING, HeaderValue::from_static("no")))
+    answer.header(BUFFERING, HeaderValue::from_static("no"))
 }
 
 /// A client that follows changes.
-struct Follower {
-    app: Shared,
-    topic: Topic,
+pub struct Follower {
+    pub app: Shared,
+    pub topic: Topic,
     /// The client has all changes up to this position.
-    at: Position,
+    pub at: Position,
+    /// Set if the client also wants the keys as they were before their changes.
+    pub wants_previous: bool,
     /// Set if the stream must end when this node has lost touch with the leader.
-    needs_leader: bool,
+    pub needs_leader: bool,
 }
 
 impl Follower {
@@ -285,48 +329,18 @@ impl Follower {
             .await
     }
 
-    fn wanted<'b>(&self, batch: &'b Batch) -> impl Iterator<Item = &'b Notice> {
-        batch.notices.iter().filter(|notice| {
-            let is_of_topic = match &self.topic {
-                Topic::Keys(prefix) => notice.subject.starts_with(prefix),
-                Topic::Ledger(id) => id.as_ref().is_none_or(|id| *id == notice.subject),
-            };
-            is_of_topic && notice.at > self.at
-        })
+    /// Returns the time by which a client must get a sign of life.
+    pub fn due() -> Instant {
+        Instant::now() + PROGRESS
     }
 
-    /// Returns the events in `batch` that the client lacks, and moves on to the end of the batch.
-    fn take(&mut self, batch: &Batch) -> String {
-        let mut text = String::new();
-        for Notice { at, name, data, .. } in self.wanted(batch) {
-            let _ = write!(text, "id: {at}\nevent: {name}\ndata: {data}\n\n");
-        }
-        self.at = end_of(batch.last);
-        text
-    }
-
-    /// Adds the event `progress`, which tells the client that it has all changes up to a log index.
-    fn end(&self, mut text: String) -> Bytes {
-        let index = self.at.index;
-        let _ = write!(
-            text,
-            "id: {index}\nevent: progress\ndata: {{\"index\":\"{index}\"}}\n\n"
-        );
-        text.into()
-    }
-
-    /// Waits for the next events. Returns `None` if the stream must end.
-    async fn next(&mut self) -> Option<Bytes> {
-        let due = Instant::now() + PROGRESS;
-        while Instant::now() < due {
-            if !self.app.raft.wait_applied(self.at.index + 1, due).await {
-                break;
-            }
-            let batch = self.read().await.ok()?;
-            let text = self.take(&batch);
-            if !text.is_empty() {
-                return Some(self.end(text));
-            }
+    /// Waits for the next changes, but only until `due`.
+    ///
+    /// # Errors
+    /// If the stream must end.
+    pub async fn wait(&self, due: Instant) -> Result<Option<Arc<Batch>>> {
+        if Instant::now() < due && self.app.raft.wait_applied(self.at.index + 1, due).await {
+            return self.read().await.map(Some);
         }
         // On a node that is cut off, silence would look as if nothing had changed.
         let deadline = Instant::now() + self.app.silence_max;
@@ -338,9 +352,136 @@ impl Follower {
             patience: deadline,
             deadline,
         };
-        self.app.raft.read_with(&terms).await.ok()?;
-        Some(self.end(String::new()))
+        self.app.raft.read_with(&terms).await?;
+        Ok(None)
     }
+
+    /// Returns the changes in `batch` that the client lacks, and moves on to the end of the batch. Each comes with the previous state of
+    /// its key, if the client wants that and this node still has it.
+    pub async fn take<'b>(&mut self, batch: &'b Batch) -> Result<Vec<(&'b Notice, Option<KvRow>)>> {
+        let is_wanted = |notice: &&Notice| {
+            let is_of_topic = match &self.topic {
+                Topic::Keys(range) => range.contains(&notice.subject),
+                Topic::Ledger(id) => id.as_ref().is_none_or(|id| *id == notice.subject),
+            };
+            is_of_topic && notice.at > self.at
+        };
+        let wanted: Vec<&Notice> = batch.notices.iter().filter(is_wanted).collect();
+        let mut previous = Vec::new();
+        if self.wants_previous && !wanted.is_empty() {
+            let changes: Vec<_> = wanted
+                .iter()
+                .filter_map(|notice| notice.change.clone())
+                .collect();
+            let view = self.app.raft.view();
+            previous = blocking(move || {
+                let (mut rows, mut bytes) = (Vec::new(), 0);
+                while let Some(change) = changes
+                    .get(rows.len())
+                    .filter(|_| bytes < PREVIOUS_BYTES_MAX)
+                {
+                    let row = view.previous(change, 0)?.ok().flatten();
+                    bytes += row.as_ref().map_or(0, |row| row.value.len());
+                    rows.push(row);
+                }
+                Ok(rows)
+            })
+            .await?;
+        }
+        self.at = end_of(batch.last);
+        Ok(wanted
+            .into_iter()
+            .zip(previous.into_iter().chain(repeat(None)))
+            .collect())
+    }
+
+    /// Does the same as [`Follower::take`], and returns events.
+    async fn events(&mut self, batch: &Batch) -> Result<Vec<Event>> {
+        let taken = self.take(batch).await?.into_iter();
+        Ok(taken
+            .map(|(notice, previous)| Event::new(notice, previous))
+            .collect())
+    }
+
+    /// Returns `events` as text. The event `progress` follows, which tells the client that it has all changes up to a log index.
+    fn text(&self, events: &[Event]) -> Bytes {
+        let (mut text, index) = (String::new(), self.at.index);
+        for Event { id, event, data } in events {
+            let _ = write!(text, "id: {id}\nevent: {event}\ndata: {data}\n\n");
+        }
+        let _ = write!(
+            text,
+            "id: {index}\nevent: progress\ndata: {{\"index\":\"{index}\"}}\n\n"
+        );
+        text.into()
+    }
+
+    /// Waits for the next events.
+    async fn next(&mut self) -> Result<Bytes> {
+        let due = Follower::due();
+        while let Some(batch) = self.wait(due).await? {
+            let events = self.events(&batch).await?;
+            if !events.is_empty() {
+                return Ok(self.text(&events));
+            }
+        }
+        Ok(self.text(&[]))
+    }
+}
+
+impl Event {
+    fn new(notice: &Notice, previous: Option<KvRow>) -> Event {
+        let data = notice.change.as_ref().filter(|_| previous.is_some());
+        let data = data.and_then(|change| key_data(change, previous).ok());
+        Event {
+            id: notice.at.to_string(),
+            event: notice.name,
+            data: data.unwrap_or_else(|| notice.data.clone()),
+        }
+    }
+}
+
+/// Returns the object of the event for a change of a key.
+fn key_data(change: &KeyChange, previous: Option<KvRow>) -> serde_json::Result<Box<RawValue>> {
+    let new = change.new.clone().map(Record::from);
+    let Some(previous) = previous else {
+        return new.map_or_else(
+            || to_raw_value(&json!({ "key": change.key })),
+            |new| to_raw_value(&new),
+        );
+    };
+    let mut data = new.map_or_else(|| json!({ "key": change.key }), |new| json!(new));
+    data["prev"] = json!(Record::from(previous));
+    to_raw_value(&data)
+}
+
+/// The last changes of a key.
+#[derive(Debug, Serialize, ToSchema)]
+struct KeyLog {
+    /// The newest change comes first.
+    events: Vec<Event>,
+    /// The list has all changes after this log index.
+    since: String,
+}
+
+async fn log(app: &Shared, call: &ClientRequest) -> Result {
+    let key = kv::key_after(call, "/v1/kv-history/")?.into_owned();
+    let mut params = call.params(&[&["limit"], READ_PARAMS].concat());
+    let terms = call.read_terms(&mut params);
+    let limit = params.digits("limit", 1..=LOG_MAX, "a number from 1 to 1000");
+    params.problems.finish()?;
+    call.check_access(Scope::Keys, Access::Read, &key)?;
+    let permit = app.permit(terms).await?;
+    let (view, bytes_max) = (app.raft.view(), app.limits.page_bytes_max);
+    let found =
+        blocking(move || view.kv_log(&key, limit.unwrap_or(LOG_MAX / 10), bytes_max)).await?;
+    let (changes, since) = found.value;
+    let event = |(at, change)| Event::new(&notice((at, Happened::Key(change))), None);
+    let log = KeyLog {
+        events: changes.into_iter().map(event).collect(),
+        since: since.to_string(),
+    };
+    Ok(Answer::json(&log).read(found.index, &permit))
 }
 
 /// Reads the changes of keys, or else those of the ledger, after the entry at `after`.
@@ -374,9 +515,17 @@ fn notice((at, happened): (Position, Happened)) -> Notice {
         let ledger = row.ledger.clone().unwrap_or_default();
         (name, ledger, to_raw_value(&Transfer::from(row)))
     };
+    let mut change = None;
     let (name, subject, data) = match happened {
-        Happened::Put(row) => ("put", row.key.clone(), to_raw_value(&kv::record(row))),
-        Happened::Deleted(key) => ("delete", key.clone(), to_raw_value(&json!({ "key": key }))),
+        Happened::Key(of_key) => {
+            let name = if of_key.new.is_some() {
+                "put"
+            } else {
+                "delete"
+            };
+            let of_key = change.insert(of_key);
+            (name, of_key.key.clone(), key_data(of_key, None))
+        }
         Happened::Ledger(row) => ("ledger", row.id.clone(), to_raw_value(&Ledger::from(row))),
         Happened::Account(row) => (
             "account",
@@ -403,5 +552,6 @@ fn notice((at, happened): (Position, Happened)) -> Notice {
         name,
         subject,
         data: data.expect("our own types are JSON"),
+        change,
     }
 }

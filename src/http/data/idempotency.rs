@@ -90,6 +90,16 @@ pub struct Terms<'c> {
 pub const WRITE_PARAMS: &[&str] = &["ack", "timeout"];
 
 impl Terms<'_> {
+    /// Returns the terms of a write without an idempotency key.
+    pub fn plain(deadline: Instant) -> Terms<'static> {
+        Terms {
+            deadline,
+            waits_for_all: false,
+            route: "",
+            key: None,
+        }
+    }
+
     /// Wraps `command` with the idempotency key, so that it is executed only once. Returns `command` unchanged if the request has
     /// no key.
     pub fn once<'a>(&'a self, command: Command<'a>) -> Command<'a> {
@@ -227,6 +237,9 @@ fn result(reply: &Reply) -> Value {
             json!({ "result": "transfers", "transfers": each })
         }
         Reply::Changed => json!({ "result": "changed" }),
+        Reply::Keys { revision, .. } => {
+            json!({ "result": "executed", "revision": revision.to_string() })
+        }
         Reply::Replayed(before) => result(&before.reply),
     }
 }

@@ -17,31 +17,46 @@ use crate::api::text::Text;
 use crate::http::access::{Access, READ_KEYS, Scope, WRITE_KEYS};
 use crate::http::app::{Shared, blocking};
 use crate::http::core::{
-    Answer, ApiError, BYTES, BodyLimit, ClientRequest, Code, Indexed, JSON, Limits, Place, Problem,
-    Problems, Range, Repeat, Result, Rules, choose_media, list_params, mod_index_value,
+    Answer, ApiError, BYTES, BodyLimit, ClientRequest, Code, Indexed, JSON, Limits, Params,
+    Permitted, Place, Problem, Problems, Range, ReadTerms, Repeat, Result, Rules, choose_media,
+    list_params, mod_index_value,
 };
 use crate::http::data::idempotency::{Terms, WRITE_PARAMS, write};
+use crate::http::data::txn::{
+    LEASE, TTL, execute, lease_schema, parse_lease, parse_ttl, results, ttl_schema,
+};
 use crate::http::doc::Operation;
 use crate::http::routes::Routes;
 use crate::machine::{
-    ACCESS_KEY, Command, Expect, KEY_LEN_MAX, KvDelete, KvMeta, KvPut, ModIndex, Rejection, Reply,
-    VALUE_LEN_MAX,
+    ACCESS_KEY, Attach, Command, Compare, Done, Expect, KEY_LEN_MAX, KeyCommand, KeyRange,
+    KvDelete, KvPut, ModIndex, Op, Rejection, Relation, Reply, Target, VALUE_LEN_MAX,
 };
-use crate::raft::KvRow;
+use crate::raft::{At, KvPage, When, Written};
 
 const KV: &str = "/v1/kv/";
 /// Media types of the answer to a read of one key.
 const MADE: &[&str] = &[BYTES, JSON];
+/// The parameters of a read of one key, and those of a write.
+const GET_PARAMS: &[&str] = &[
+    "at_index",
+    "consistency",
+    "max_staleness",
+    "min_index",
+    "on_stale",
+    "route",
+    "timeout",
+];
+const PUT_PARAMS: &[&str] = &["ack", "lease", "timeout", "ttl"];
 const VERSION: HeaderName = HeaderName::from_static("kv-version");
 const CREATE_INDEX: HeaderName = HeaderName::from_static("kv-create-index");
 
-/// Converts a key with its value to its form in JSON.
-pub fn record(row: KvRow) -> Record {
-    Record::new(row.key, &row.value, row.created, row.modified, row.version)
+pub fn key(call: &ClientRequest) -> Result<std::borrow::Cow<'_, str>> {
+    key_after(call, KV)
 }
 
-pub fn key(call: &ClientRequest) -> Result<std::borrow::Cow<'_, str>> {
-    let key = call.path_tail(KV)?;
+/// Returns the key that follows `prefix` in the path.
+pub fn key_after<'c>(call: &'c ClientRequest, prefix: &str) -> Result<std::borrow::Cow<'c, str>> {
+    let key = call.path_tail(prefix)?;
     let detail = match (1..=KEY_LEN_MAX).contains(&key.len()) {
         true if key == ACCESS_KEY => "the cluster uses this key itself".to_owned(),
         true => return Ok(key),
@@ -53,12 +68,57 @@ pub fn key(call: &ClientRequest) -> Result<std::borrow::Cow<'_, str>> {
     Err(ApiError::invalid(Place::parameter("key"), detail))
 }
 
+/// Reads a page of at most `limit` keys, from the present state or from the one after the entry at `at_index`.
+async fn read_page(
+    app: &Shared,
+    terms: ReadTerms,
+    range: KeyRange,
+    at_index: Option<u64>,
+    limit: usize,
+) -> Result<(Permitted, At<KvPage>)> {
+    let permit = app.permit(terms.after(at_index.unwrap_or(0))).await?;
+    let (view, bytes_max) = (app.raft.view(), app.limits.page_bytes_max);
+    let when = at_index.map_or(When::Now, When::Index);
+    let found = blocking(
+        move || match view.kv_list(&range, when, limit, bytes_max)? {
+            Ok(page) => Ok(Ok(page)),
+            Err(_) => Ok(Err(view.counter()?.value)),
+        },
+    );
+    match (found.await?, at_index) {
+        (Ok(page), None) => Ok((permit, page)),
+        (Ok(page), Some(index)) => Ok((permit.of_earlier_state(), At { index, ..page })),
+        (Err(None), _) => {
+            let detail = "the past of keys is known only after the upgrade is finished: see `quorate status`";
+            Err(ApiError::new(Code::UpgradePending, detail))
+        }
+        (Err(Some(counter)), _) => {
+            let oldest = counter.oldest_index;
+            let detail = match at_index < Some(oldest) {
+                true => format!("the keys are known only from log index {oldest} on"),
+                false => "a value that was replaced since then has left the journal".to_owned(),
+            };
+            let problem = Problem::new(Code::HistoryCompacted, detail);
+            Err(problem.with("oldest_index", oldest.to_string()).into())
+        }
+    }
+}
+
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let key = key(call)?;
-    let terms = call.only_read_terms()?;
+    let mut params = call.params(GET_PARAMS);
+    let (terms, at_index) = (call.read_terms(&mut params), params.index("at_index"));
+    params.problems.finish()?;
     call.check_access(Scope::Keys, Access::Read, &key)?;
-    let permit = app.permit(terms).await?;
-    let found = app.raft.view().kv(&key)?;
+    let (permit, found) = match at_index {
+        None => (app.permit(terms).await?, app.raft.view().kv(&key)?),
+        Some(_) => {
+            let read = read_page(app, terms, KeyRange::key(&*key), at_index, 1);
+            let (permit, At { index, mut value }) = Box::pin(read).await?;
+            let value = value.rows.pop();
+            (permit, At { index, value })
+        }
+    };
     let row = found
         .value
         .ok_or_else(|| ApiError::absent(Code::KeyNotFound, &key, found.index, &permit))?;
@@ -66,7 +126,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let tag = etag(row.modified, is_json);
     let (version, created) = (row.version, mod_index_value("", row.created, ""));
     let answer = match read_condition(&call.headers, row.modified, &tag) {
-        ReadCondition::Holds if is_json => Answer::at(found.index, record(row)),
+        ReadCondition::Holds if is_json => Answer::at(found.index, Record::from(row)),
         ReadCondition::Holds => Answer::bytes(BYTES, row.value),
         ReadCondition::NotModified => Answer::not_modified(),
         ReadCondition::Fails => {
@@ -85,20 +145,21 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
 }
 
 async fn list(app: &Shared, call: &ClientRequest) -> Result {
-    let mut params = call.params(&list_params(&["prefix"]));
+    let mut params = call.params(&list_params(&["prefix", "at_index"]));
     let terms = call.read_terms(&mut params);
     let prefix = params.get("prefix").unwrap_or_default().into_owned();
-    let range = Range::read(&mut params, "kv", &[&prefix]);
+    let (range, at_index) = (
+        Range::read(&mut params, "kv", &[&prefix]),
+        params.index("at_index"),
+    );
     params.problems.finish()?;
     call.check_access(Scope::Keys, Access::Read, &prefix)?;
-    let permit = app.permit(terms).await?;
-    let (view, after, limit) = (app.raft.view(), range.after.clone(), range.limit);
-    let bytes_max = app.limits.page_bytes_max;
-    let found = blocking(move || view.kv_list(&prefix, after.as_deref(), limit, bytes_max)).await?;
+    let keys = KeyRange::prefix(&prefix).after(range.after.as_deref());
+    let (permit, found) = read_page(app, terms, keys, at_index, range.limit).await?;
     // `has_more` describes the same state as the rows. Keys that were written later do not count.
     let (rows, has_more) = (found.value.rows, found.value.more);
     let next = rows.last().filter(|_| has_more).map(|row| row.key.clone());
-    let rows = rows.into_iter().map(record).collect();
+    let rows = rows.into_iter().map(Record::from).collect();
     let page = range.page_to(found.index, rows, next);
     Ok(page.answer(call).read(found.index, &permit))
 }
@@ -119,39 +180,101 @@ struct Put {
 
 async fn put(app: &Shared, call: &ClientRequest) -> Result {
     let key = key(call)?;
-    let (expect, terms) = write_condition(call, "PUT /v1/kv/{key}")?;
-    let command = Command::KvPut(KvPut {
+    let mut params = call.params(PUT_PARAMS);
+    let lease = read_lease(&mut params);
+    let (expect, terms) = write_condition(call, params, "PUT /v1/kv/{key}")?;
+    let put = KvPut {
         key: &key,
         value: &call.body,
         expect,
-    });
-    let pending = write(app, call, &terms, command);
-    let written = pending
-        .await
-        .map_err(|error| error.check(|| check_url(call)))?;
-    match written.reply {
-        Reply::KvPut(KvMeta {
-            created,
-            modified,
-            version,
-        }) => {
-            let body = Put {
-                index: Text(written.index),
-                mod_index: modified.to_string(),
-                create_index: created.to_string(),
-                version: Text(version),
-            };
-            let status = match version {
-                1 => StatusCode::CREATED,
-                _ => StatusCode::OK,
-            };
-            let answer = Answer::json(&body).status(status).written(&written);
-            Ok(answer
-                .header(header::ETAG, etag(modified, false))
-                .header(VERSION, version.into()))
+    };
+    let written = match lease {
+        None => write(app, call, &terms, Command::KvPut(put)).await,
+        Some(lease) => Box::pin(put_leased(app, call, &terms, put, lease)).await,
+    };
+    let written = written.map_err(|error| error.check(|| check_url(call)))?;
+    let (created, modified, version) = match &written.reply {
+        Reply::KvPut(meta) => (meta.created, meta.modified, meta.version),
+        _ => match results(&written)?.1 {
+            [_, Done::Put(row, _)] => (row.created, row.modified, row.version),
+            [_, Done::Got(rows)] => {
+                let current = rows.first().map(|row| row.modified);
+                let problem = Problem::from(Rejection::PreconditionFailed { current });
+                return Err(problem.written(&written).into());
+            }
+            _ => return Err(ApiError::lost("key")),
+        },
+    };
+    let body = Put {
+        index: Text(written.index),
+        mod_index: modified.to_string(),
+        create_index: created.to_string(),
+        version: Text(version),
+    };
+    let status = match version {
+        1 => StatusCode::CREATED,
+        _ => StatusCode::OK,
+    };
+    let answer = Answer::json(&body).status(status).written(&written);
+    Ok(answer
+        .header(header::ETAG, etag(modified, false))
+        .header(VERSION, version.into()))
+}
+
+/// Reads the parameters `ttl` and `lease`.
+fn read_lease(params: &mut Params<'_>) -> Option<Attach> {
+    let (name, text, wanted, lease) = match (params.get("ttl"), params.get("lease")) {
+        (None, None) => return None,
+        (Some(text), None) => ("ttl", text.clone(), TTL, parse_ttl(&text).map(Attach::Own)),
+        (None, Some(text)) => (
+            "lease",
+            text.clone(),
+            LEASE,
+            parse_lease(&text).map(Attach::To),
+        ),
+        (Some(_), Some(_)) => {
+            params.wrong("ttl", "\"ttl\" and \"lease\" exclude each other");
+            return None;
         }
-        _ => Err(ApiError::refused(&written)),
+    };
+    if lease.is_none() {
+        params.wrong(name, format!("{text:?} is not {wanted}"));
     }
+    lease
+}
+
+/// Writes a key with a lease. This is a transaction, which reads the key instead if the condition does not hold.
+async fn put_leased(
+    app: &Shared,
+    call: &ClientRequest,
+    terms: &Terms<'_>,
+    put: KvPut<'_>,
+    lease: Attach,
+) -> Result<Written> {
+    let range = KeyRange::key(put.key);
+    let condition = match put.expect {
+        Expect::Any => None,
+        Expect::Absent => Some((Relation::Equal, Target::Version(0))),
+        Expect::Present => Some((Relation::Greater, Target::Version(0))),
+        Expect::At(at) => Some((Relation::Equal, Target::Index(at))),
+    };
+    let condition = condition.map(|(relation, target)| Compare {
+        range: range.clone(),
+        relation,
+        target,
+    });
+    let success = Op::Put {
+        key: put.key.to_owned(),
+        value: Some(call.body.clone()),
+        lease,
+        previous: false,
+    };
+    let failure = Op::Get {
+        range,
+        values: false,
+    };
+    let ops = Op::branch(Vec::from_iter(condition), vec![success], vec![failure]);
+    execute(app, call, terms, KeyCommand::Txn(ops)).await
 }
 
 /// The result of a deletion.
@@ -169,7 +292,7 @@ struct Deleted {
 
 async fn delete(app: &Shared, call: &ClientRequest) -> Result {
     let key = key(call)?;
-    let (expect, terms) = write_condition(call, "DELETE /v1/kv/{key}")?;
+    let (expect, terms) = write_condition(call, call.params(WRITE_PARAMS), "DELETE /v1/kv/{key}")?;
     let command = Command::KvDelete(KvDelete { key: &key, expect });
     let pending = write(app, call, &terms, command);
     let written = pending
@@ -197,6 +320,7 @@ pub fn routes(limits: &Limits) -> Routes {
         "The keys are sorted by their bytes and listed with their values. A page has {} at most.",
         schema::size(limits.page_bytes_max)
     );
+    let past = "Shows the state after the log entry at this index. The entry must still be in the journal.";
     let rules = Rules::write(WRITE_KEYS, Repeat::ByKey).large(BodyLimit::Value, 1);
     Routes::default()
         .route(
@@ -206,6 +330,7 @@ pub fn routes(limits: &Limits) -> Routes {
             Operation::new("listKeys", "kv", "List keys", list_about)
                 .reads()
                 .pages()
+                .query("at_index", past, schema::integer(0, usize::MAX))
                 .query("prefix", "Only keys that start with this prefix.", schema::text())
                 .answers::<Page<Record>>(200, "A page of keys."),
         )
@@ -219,6 +344,7 @@ pub fn routes(limits: &Limits) -> Routes {
                 "Returns the bytes that were written, or a JSON record.",
             )
             .reads()
+            .query("at_index", past, schema::integer(0, usize::MAX))
             .reads_header(
                 "If-None-Match",
                 "Tags of the answers that the client already has, or `*`.",
@@ -247,6 +373,8 @@ pub fn routes(limits: &Limits) -> Routes {
                 "Write a key",
                 "Creates the key or replaces its value. The value can be any bytes. The write can depend on a condition.",
             ))
+            .query("ttl", "Removes the key after this time, unless it is written again.", ttl_schema())
+            .query("lease", "Removes the key when this lease ends.", lease_schema())
             .takes_bytes(BYTES, limits.value_bytes_max)
             .answers::<Put>(201, "The key was created.")
             .answers::<Put>(200, "The value was replaced.")
@@ -319,14 +447,7 @@ impl Tag<'_> {
     /// Returns the version in the tag, or `None` if the tag does not come from this store. The version must be written exactly as
     /// this store writes it. For example, it must not have leading zeros.
     fn version(self) -> Option<ModIndex> {
-        let text = self.opaque.strip_suffix(JSON_SUFFIX);
-        let text = text.unwrap_or(self.opaque);
-        let (index, command) = text.split_once('.')?;
-        let at = ModIndex {
-            index: index.parse().ok()?,
-            command: command.parse().ok()?,
-        };
-        (at.to_string() == text).then_some(at)
+        ModIndex::parse(self.opaque.strip_suffix(JSON_SUFFIX).unwrap_or(self.opaque))
     }
 }
 
@@ -417,9 +538,9 @@ pub fn read_condition(headers: &HeaderMap, at: ModIndex, etag: &HeaderValue) -> 
 /// Returns the condition of a write, together with its deadline and its idempotency key.
 pub fn write_condition<'c>(
     call: &'c ClientRequest,
+    mut params: Params<'_>,
     route: &'static str,
 ) -> Result<(Expect, Terms<'c>)> {
-    let mut params = call.params(WRITE_PARAMS);
     let terms = call.terms_with(route, &mut params);
     let problems = &mut params.problems;
     let matching = guard(&call.headers, header::IF_MATCH, "If-Match", problems);

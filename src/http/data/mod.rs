@@ -13,6 +13,7 @@ pub mod statement;
 pub mod steps;
 pub mod transactions;
 pub mod transfers;
+pub mod txn;
 
 use std::fmt::Display;
 

@@ -63,7 +63,9 @@ fn every_route_declares_its_load() {
         let is_write = route.method != Method::GET;
         // A smaller window frees space, so it must be accepted while other writes are refused.
         let is_admin = route.path.starts_with("/v1/cluster") || route.path == "/v1/history";
-        assert_eq!(route.rules.is_shed, is_write && !is_admin, "{}", route.path);
+        // A lease must not end because its renewal was refused.
+        let is_kept = is_admin || route.path.starts_with("/v1/leases/");
+        assert_eq!(route.rules.is_shed, is_write && !is_kept, "{}", route.path);
     }
     let (router, _) = routes.into_router();
     assert!(router.find(&Method::POST, "/v1/nowhere").is_none());

@@ -7,6 +7,7 @@
 //! A node stops in several steps (see [`Phase`]). Clients that use several nodes therefore have time to switch to another node,
 //! and see no failed requests.
 
+mod http2;
 pub(crate) mod limit;
 mod stream;
 
@@ -89,6 +90,8 @@ pub struct ConnectionLimits {
     pub headers_max: usize,
     /// Maximum length of a request head, in bytes.
     pub head_len_max: usize,
+    /// Set if clients can use HTTP/2, too.
+    pub has_http2: bool,
 }
 
 impl ConnectionLimits {
@@ -111,6 +114,7 @@ impl Default for ConnectionLimits {
             idle: Duration::from_secs(75),
             headers_max: 64,
             head_len_max: 32 << 10,
+            has_http2: false,
         }
     }
 }
@@ -181,6 +185,24 @@ pub async fn serve<A: Future<Output = Response> + Send + 'static>(
                     address: from,
                     is_encrypted: matches!(stream, MaybeTls::Right(_)),
                 };
+                let is_http2 = limits.has_http2
+                    && tokio::select! {
+                        is_spoken = http2::is_spoken(&stream) => is_spoken,
+                        () = tokio::time::sleep(limits.idle) => return,
+                        _ = closing.wait_for(|phase| *phase == Phase::Closed) => return,
+                    };
+                if is_http2 {
+                    let answer = move |request| answer(remote, request);
+                    let closed = || *phase.borrow() == Phase::Closed;
+                    let limits = (limits.idle, limits.head_len_max, TICK);
+                    return Box::pin(http2::connection(
+                        (stream, certified),
+                        answer,
+                        limits,
+                        closed,
+                    ))
+                    .await;
+                }
                 connection(
                     stream,
                     move |request| answer(remote, request),

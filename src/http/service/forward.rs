@@ -10,9 +10,10 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use serde_json::Value;
 
+use crate::client::answer::parsed;
 use crate::client::{Content, SendError, authority};
 use crate::http::core::{
-    ApiError, CONSISTENCY_HEADER, ClientRequest, Code, LENGTH_HEADER, Problem, READ_PARAMS,
+    ApiError, CONSISTENCY_HEADER, ClientRequest, Code, INDEX, LENGTH_HEADER, Problem, READ_PARAMS,
     ReadTerms, Result, SERVED_BY, add_forward, deadline,
 };
 use crate::http::data::kv::plain_tag;
@@ -50,7 +51,9 @@ const EFFECTIVE_HEADERS: [HeaderName; 6] = [
 
 /// Parameters that a leader of an older release refuses, although this node has accepted them. A point at the end stands for any name
 /// after it.
-const NEW_PARAMETERS: [&str; 7] = [
+const NEW_PARAMETERS: [&str; 9] = [
+    "ttl",
+    "lease",
     "ack",
     "on_refusal",
     "at",
@@ -88,6 +91,14 @@ impl ClientService {
                 Ok(Ok(mut response)) => {
                     if call.is_safe() {
                         read_terms(call).check_forwarded(response.headers_mut())?;
+                    }
+                    // A client of etcd expects that its next read from this node sees the write.
+                    if let Some(index) =
+                        parsed(response.headers(), INDEX).filter(|_| call.is_of_etcd)
+                        && !self.app.raft.wait_applied(index, deadline(call)).await
+                    {
+                        let detail = "this node has not applied the write in time";
+                        return Err(ApiError::new(Code::CommitTimeout, detail));
                     }
                     return Ok(response.into());
                 }

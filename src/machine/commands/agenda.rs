@@ -15,7 +15,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::steps;
+use super::{Reviser, leases, steps};
 use crate::machine::idempotency::{self, FORGET_MIN};
 use crate::machine::{Fault, Record, RowChange, Store};
 use crate::mutants::{self, Mutant};
@@ -27,7 +27,7 @@ const LEASE_TICK_NS: u64 = GAP_MAX_NS / 2;
 /// First byte of the key of an item.
 const ITEM: u8 = b'a';
 /// Key of the small row with the total time in which the cluster stood still.
-const STANDSTILL: &[u8] = b"c";
+pub const STANDSTILL: &[u8] = b"c";
 
 /// The clock that decides when an item is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,9 +125,13 @@ pub fn now<S: Store>(store: &mut S, clock: Clock, time_ns: u64) -> Result<u64, F
 
 /// Returns the total time in which the cluster stood still.
 fn standstill<S: Store>(store: &mut S) -> Result<u64, Fault> {
-    let row = store.row(STANDSTILL)?;
-    let total = row.as_deref().and_then(<[u8]>::first_chunk);
-    Ok(total.map_or(0, |total| u64::from_le_bytes(*total)))
+    store.row(STANDSTILL).map(parse_standstill)
+}
+
+/// Decodes the small row [`STANDSTILL`].
+pub fn parse_standstill(row: Option<Vec<u8>>) -> u64 {
+    let total = row.and_then(|row| row.first_chunk().copied());
+    total.map_or(0, u64::from_le_bytes)
 }
 
 /// Returns the small row for this total time in which the cluster stood still.
@@ -149,14 +153,15 @@ fn first<S: Store>(store: &mut S, clock: Clock) -> Result<Option<u64>, Fault> {
     Ok(first)
 }
 
-/// Handles everything that is due at the beginning of an entry with log time `time_ns`. `last_time_ns` is the log time of the
+/// Handles everything that is due at the beginning of the entry of `reviser`. `last_time_ns` is the log time of the
 /// previous entry, and `commands` is the number of commands.
 pub(in crate::machine) fn step<S: Store>(
     store: &mut S,
+    reviser: &mut Reviser,
     last_time_ns: u64,
-    time_ns: u64,
     commands: u32,
 ) -> Result<(), Fault> {
+    let time_ns = reviser.time_ns;
     idempotency::forget(store, time_ns, commands)?;
     // For nearly all entries, nothing else is due. This check reads only memory.
     let Upcoming([log_ns, lease_ns]) = *store.upcoming();
@@ -190,7 +195,7 @@ pub(in crate::machine) fn step<S: Store>(
                 continue;
             }
             let item = Item::parse(&key).expect("the range contains only items");
-            end(store, &item, now_ns)?;
+            end(store, reviser, &item, now_ns)?;
         }
     }
     Ok(())
@@ -199,11 +204,8 @@ pub(in crate::machine) fn step<S: Store>(
 /// Lets the commands of its object handle a due item. They must remove it or file it again. `now_ns` is the time of its clock.
 fn end<S: Store>(
     store: &mut S,
+    reviser: &mut Reviser,
     item: &Item<'_>,
-    #[cfg_attr(
-        not(test),
-        expect(unused_variables, reason = "holds are never prolonged")
-    )]
     now_ns: u64,
 ) -> Result<(), Fault> {
     #[cfg(test)]
@@ -212,6 +214,7 @@ fn end<S: Store>(
     }
     match item.kind {
         steps::HOLD => steps::expire(store, item),
+        leases::LEASE => leases::expire(store, reviser, item, now_ns),
         kind => Err(Fault::new(format!("unknown kind {kind} in the agenda"))),
     }
 }
@@ -220,10 +223,15 @@ fn end<S: Store>(
 /// entry. Returns `None` if nothing ends by itself.
 pub fn next_due<S: Store>(store: &mut S, last_time_ns: u64) -> Result<Option<u64>, Fault> {
     let lease = first(store, Clock::Lease)?;
+    // If the last entry has left due items, the next one is needed at once.
+    let pause_ns = match lease {
+        Some(due_ns) if due_ns <= now(store, Clock::Lease, last_time_ns)? => 0,
+        _ => LEASE_TICK_NS,
+    };
     let dues = [
         idempotency::next_expiry(store)?,
         first(store, Clock::Log)?,
-        lease.map(|_| last_time_ns.saturating_add(LEASE_TICK_NS)),
+        lease.map(|_| last_time_ns.saturating_add(pause_ns)),
     ];
     Ok(dues.into_iter().flatten().min())
 }

@@ -15,7 +15,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Balance, Decision, ModIndex, Step, StepRecord, TransferRecord, refusal};
+use super::{Balance, Reviser, Step, StepRecord, TransferRecord, refusal};
 use crate::machine::bytes::Reader;
 use crate::machine::id::AccountNumber;
 use crate::machine::{Fault, Position, Record, Rejection, Reply, RowChange, Store};
@@ -99,18 +99,22 @@ pub fn parse_cut_key(key: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(last))
 }
 
-/// Decides about a cut after the entry at `last`. `at` is the position of the command. All nodes must close the same periods, so a cut
-/// has no effect unless it goes beyond every earlier one. A former leader may have proposed it long ago.
-pub(super) fn decide_cut<S: Store>(
+/// Executes a cut after the entry at `last`. All nodes must close the same periods, so a cut has no effect unless it goes beyond every
+/// earlier one. A former leader may have proposed it long ago.
+pub(super) fn cut<S: Store>(
     store: &mut S,
+    reviser: &mut Reviser,
     last: u64,
-    at: ModIndex,
-) -> Result<Decision<'static>, Fault> {
+) -> Result<Reply, Fault> {
     let is_forever = Window::of(store.row(WINDOW_KEY)?.as_deref())?.age_ns == Window::FOREVER;
-    let is_next = (1..at.index).contains(&last)
+    let is_next = (1..reviser.index).contains(&last)
         && !is_forever
         && store.rows(&cut_key(last), &[CUT + 1], 1)?.is_empty();
-    Ok((is_next.then_some(Record::Cut { last }), Reply::Changed))
+    if is_next {
+        store.append(&Record::Cut { last })?;
+        reviser.cut(store, last)?;
+    }
+    Ok(Reply::Changed)
 }
 
 /// Everything that later commands can ask about a transfer. It stays on every node for ever, so its encoding with `postcard` must not

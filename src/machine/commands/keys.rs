@@ -8,11 +8,15 @@
 //! the reply is [`Rejection::PreconditionFailed`]. If the delete has no condition, or requires that the key does not
 //! exist, the reply is [`Rejection::KeyNotFound`].
 
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{Decision, refuse};
+use super::revisions::Reviser;
 use crate::machine::bytes::Reader;
-use crate::machine::{Fault, Record, Rejection, Reply, Store};
+use crate::machine::{Fault, Rejection, Reply, Store};
 use crate::mutants::{self, Mutant};
 
 /// Maximum length of a key in the key-value store, in bytes.
@@ -84,9 +88,158 @@ pub struct KvMeta {
     pub modified: ModIndex,
     /// Number of writes since the key was created. The creation counts as 1.
     pub version: u64,
+    /// Revisions and lease of the key. The stored format of a reply has no room for them.
+    #[serde(skip)]
+    pub revisions: Revisions,
 }
 
-/// Record of a key that was written.
+/// The revisions of a key, and its lease.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Revisions {
+    /// Revision of the write that created the key.
+    pub created: u64,
+    /// Revision of the last write to the key.
+    pub modified: u64,
+    /// Id of the lease, or 0.
+    pub lease: u64,
+}
+
+impl Default for Revisions {
+    /// Returns those of a key that was written before revisions began.
+    fn default() -> Revisions {
+        Revisions {
+            created: 1,
+            modified: 1,
+            lease: 0,
+        }
+    }
+}
+
+impl KvMeta {
+    /// Returns the metadata of a key after the write at `at`, which has this revision and no lease. `old` is the metadata before it.
+    #[inline]
+    pub(super) fn after(old: Option<KvMeta>, at: ModIndex, revision: Option<u64>) -> KvMeta {
+        let revisions = revision.map(|modified| Revisions {
+            created: old.map_or(modified, |old| old.revisions.created),
+            modified,
+            lease: 0,
+        });
+        KvMeta {
+            created: old.map_or(at, |old| old.created),
+            modified: at,
+            version: old.map_or(1, |old| old.version.saturating_add(1)),
+            revisions: revisions.unwrap_or_default(),
+        }
+    }
+}
+
+/// A key with its value.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KvRow {
+    /// The key.
+    pub key: String,
+    /// Value of the key.
+    pub value: Bytes,
+    /// Modification index of the write that created the key.
+    pub created: ModIndex,
+    /// Modification index of the last write to the key.
+    pub modified: ModIndex,
+    /// Number of writes to the key since it was created, including the write that created it.
+    pub version: u64,
+    /// Revisions and lease of the key.
+    pub revisions: Revisions,
+}
+
+impl KvRow {
+    /// Joins the parts of a key.
+    pub fn new(key: &str, meta: KvMeta, value: Bytes) -> KvRow {
+        KvRow {
+            key: key.to_owned(),
+            value,
+            created: meta.created,
+            modified: meta.modified,
+            version: meta.version,
+            revisions: meta.revisions,
+        }
+    }
+}
+
+/// The keys from one bound (inclusive) to another (exclusive), in byte order. The bounds need not be UTF-8.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyRange {
+    /// The lower bound.
+    pub from: Vec<u8>,
+    /// The upper bound.
+    pub to: Vec<u8>,
+}
+
+impl KeyRange {
+    /// Returns the range with only this key.
+    pub fn key(key: impl AsRef<[u8]>) -> KeyRange {
+        KeyRange::until(key.as_ref(), 0)
+    }
+
+    /// Returns the range of the keys that start with `prefix`.
+    pub fn prefix(prefix: &str) -> KeyRange {
+        // No text in UTF-8 contains this byte.
+        KeyRange::until(prefix.as_bytes(), u8::MAX)
+    }
+
+    fn until(from: &[u8], last: u8) -> KeyRange {
+        KeyRange {
+            from: from.to_vec(),
+            to: [from, &[last]].concat(),
+        }
+    }
+
+    /// Leaves out the keys up to `key`, if there is one.
+    #[must_use]
+    pub fn after(self, key: Option<&str>) -> KeyRange {
+        let next = key.map(|key| KeyRange::key(key).to).unwrap_or_default();
+        let from = self.from.max(next);
+        KeyRange { from, ..self }
+    }
+
+    /// Returns true if `key` is in the range.
+    pub fn contains(&self, key: &str) -> bool {
+        (&self.from[..]..&self.to[..]).contains(&key.as_bytes())
+    }
+
+    /// Returns the key, if the range has room for only one.
+    pub fn only(&self) -> Option<&str> {
+        let key = self.to.strip_suffix(&[0]).filter(|key| *key == self.from)?;
+        std::str::from_utf8(key).ok()
+    }
+
+    /// Returns the longest text that all keys in the range start with.
+    pub fn start(&self) -> &str {
+        let pairs = self.from.iter().zip(&self.to);
+        let common = pairs.take_while(|(from, to)| from == to).count();
+        // A range such as `app/` to `app0` ends right after a longer prefix.
+        let is_longer = match (&self.from[common..], &self.to[common..]) {
+            ([from, ..], [to]) => from.checked_add(1) == Some(*to),
+            _ => false,
+        };
+        text_before(&self.from[..common.saturating_add(is_longer.into())])
+    }
+
+    /// Returns the entries of `map` that are in the range.
+    pub fn of<'m, V>(
+        &self,
+        map: &'m BTreeMap<String, V>,
+    ) -> impl Iterator<Item = (&'m String, &'m V)> {
+        map.range::<str, _>((Bound::Included(text_before(&self.from)), Bound::Unbounded))
+            .skip_while(|(key, _)| key.as_bytes() < &self.from[..])
+            .take_while(|(key, _)| key.as_bytes() < &self.to[..])
+    }
+}
+
+/// Returns the beginning of `bytes` that is UTF-8.
+fn text_before(bytes: &[u8]) -> &str {
+    bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid())
+}
+
+/// Record of a key that was written, or the copy of an old value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KvPutRecord<'a> {
     /// The key.
@@ -95,6 +248,8 @@ pub struct KvPutRecord<'a> {
     pub value: &'a [u8],
     /// New metadata of the key.
     pub meta: KvMeta,
+    /// Modification index of the write that this one replaces. It is zero for a new key, and before revisions begin.
+    pub was: ModIndex,
 }
 
 impl<'a> KvPut<'a> {
@@ -117,27 +272,23 @@ impl<'a> KvPut<'a> {
         Ok(KvPut { key, value, expect })
     }
 
-    /// Decides about the write, whose modification index is `at`.
-    pub(super) fn decide<S: Store>(
+    /// Executes the write, whose modification index is `at`.
+    pub(super) fn execute<S: Store>(
         &self,
         store: &mut S,
         at: ModIndex,
-    ) -> Result<Decision<'a>, Fault> {
-        let current = store.kv(self.key)?;
-        if let Err(rejection) = check(self.expect, current) {
-            return Ok(refuse(rejection));
+        reviser: &mut Reviser,
+    ) -> Result<Reply, Fault> {
+        let old = store.kv(self.key)?;
+        if let Err(rejection) = check(self.expect, old) {
+            return Ok(Reply::Rejected(rejection));
         }
-        let (created, version) = current.map_or((at, 1), |meta| {
-            (meta.created, meta.version.saturating_add(1))
-        });
-        let meta = KvMeta {
-            created,
-            modified: at,
-            version,
-        };
-        let (key, value) = (self.key, self.value);
-        let record = Record::KvPut(KvPutRecord { key, value, meta });
-        Ok((Some(record), Reply::KvPut(meta)))
+        let revision = revise(store, reviser, self.key)?;
+        let meta = KvMeta::after(old, at, revision);
+        reviser.change(store, revision, self.key, old, Some((meta, self.value)))?;
+        // A repeated command gets the stored reply, which must be equal.
+        let revisions = Revisions::default();
+        Ok(Reply::KvPut(KvMeta { revisions, ..meta }))
     }
 }
 
@@ -151,16 +302,28 @@ impl<'a> KvDelete<'a> {
         Ok(KvDelete { key, expect })
     }
 
-    pub(super) fn decide<S: Store>(&self, store: &mut S) -> Result<Decision<'a>, Fault> {
-        let current = store.kv(self.key)?;
-        Ok(match (check(self.expect, current), current) {
-            (Err(rejection), _) => refuse(rejection),
-            (Ok(()), None) => refuse(Rejection::KeyNotFound),
-            (Ok(()), Some(KvMeta { modified: was, .. })) => (
-                Some(Record::KvDeleted { key: self.key }),
-                Reply::KvDeleted { was },
-            ),
-        })
+    pub(super) fn execute<S: Store>(
+        &self,
+        store: &mut S,
+        reviser: &mut Reviser,
+    ) -> Result<Reply, Fault> {
+        let old = store.kv(self.key)?;
+        let was = match check(self.expect, old).and(old.ok_or(Rejection::KeyNotFound)) {
+            Ok(old) => old.modified,
+            Err(rejection) => return Ok(Reply::Rejected(rejection)),
+        };
+        let revision = revise(store, reviser, self.key)?;
+        reviser.change(store, revision, self.key, old, None)?;
+        Ok(Reply::KvDeleted { was })
+    }
+}
+
+/// Takes the revision for a change of `key`. The access list takes none, because clients would see a gap.
+#[inline]
+fn revise<S: Store>(store: &mut S, reviser: &mut Reviser, key: &str) -> Result<Option<u64>, Fault> {
+    match key {
+        ACCESS_KEY => Ok(None),
+        _ => reviser.next(store),
     }
 }
 
@@ -224,12 +387,22 @@ fn key_len(key: &str) -> [u8; 2] {
 }
 
 impl ModIndex {
-    fn encode(self, out: &mut Vec<u8>) {
+    /// Parses the text form. It must be exactly what [`Display`](std::fmt::Display) writes, without leading zeros.
+    pub fn parse(text: &str) -> Option<ModIndex> {
+        let (index, command) = text.split_once('.')?;
+        let at = ModIndex {
+            index: index.parse().ok()?,
+            command: command.parse().ok()?,
+        };
+        (at.to_string() == text).then_some(at)
+    }
+
+    pub(in crate::machine) fn encode(self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.index.to_le_bytes());
         out.extend_from_slice(&self.command.to_le_bytes());
     }
 
-    fn decode(reader: &mut Reader<'_>) -> Result<ModIndex, String> {
+    pub(in crate::machine) fn decode(reader: &mut Reader<'_>) -> Result<ModIndex, String> {
         Ok(ModIndex {
             index: reader.u64("entry index")?,
             command: reader.u32("command position")?,
@@ -253,11 +426,41 @@ impl<'a> KvPutRecord<'a> {
             created: ModIndex::decode(reader)?,
             modified: ModIndex::decode(reader)?,
             version: reader.u64("version")?,
+            revisions: Revisions::default(),
         };
         Ok(KvPutRecord {
             key: reader.text(key_len.into(), "key")?,
             value: reader.remainder(),
             meta,
+            was: ModIndex::default(),
         })
+    }
+
+    /// Encodes the record with its revisions.
+    pub(in crate::machine) fn encode_revised(&self, out: &mut Vec<u8>) {
+        let Revisions {
+            created,
+            modified,
+            lease,
+        } = self.meta.revisions;
+        for number in [created, modified, lease] {
+            out.extend_from_slice(&number.to_le_bytes());
+        }
+        self.was.encode(out);
+        self.encode(out);
+    }
+
+    pub(in crate::machine) fn decode_revised(
+        reader: &mut Reader<'a>,
+    ) -> Result<KvPutRecord<'a>, String> {
+        let revisions = Revisions {
+            created: reader.u64("first revision")?,
+            modified: reader.u64("revision")?,
+            lease: reader.u64("lease")?,
+        };
+        let was = ModIndex::decode(reader)?;
+        let mut record = KvPutRecord::decode(reader)?;
+        (record.meta.revisions, record.was) = (revisions, was);
+        Ok(record)
     }
 }

@@ -17,6 +17,7 @@
 //! | change | 7, object u8 (0 account, 1 transfer, 2 account to reopen, 3 account to close), id length u8, id, for a transfer the length u16 of its original metadata and this metadata, metadata |
 //! | set the window | 8, age u64, entries u64, bytes u64 |
 //! | cut | 9, last closed log index u64 |
+//! | transaction of keys, lease or compaction | 10, then see `commands/txn.rs` |
 //!
 //! A command borrows its strings: from the request body when it is encoded, and from the bytes of the log entry when it
 //! is applied. The strings of a large batch of transfers are therefore never copied one by one.
@@ -28,21 +29,27 @@ pub mod agenda;
 mod changes;
 mod history;
 mod keys;
+mod leases;
 mod ledgers;
 #[cfg(test)]
 mod notes;
+mod revisions;
 mod steps;
 mod transfers;
+mod txn;
 
 pub use accounts::*;
 pub use changes::*;
 pub use history::*;
 pub use keys::*;
+pub use leases::*;
 pub use ledgers::*;
 #[cfg(test)]
 pub use notes::*;
+pub use revisions::*;
 pub use steps::*;
 pub use transfers::*;
+pub use txn::*;
 
 use super::bytes::{Reader, push};
 use super::entry;
@@ -75,6 +82,8 @@ pub enum Command<'a> {
         /// Log index of the last closed entry.
         last: u64,
     },
+    /// Execute a transaction of keys, or change a lease.
+    Keys(KeyCommand),
     /// Execute a command unless its idempotency key was used before. A repeated command gets the first reply again.
     Keyed(KeyedCommand<'a>),
     /// Write or remove a note. Only tests use this command, to test what a command can do without code in the stores.
@@ -91,6 +100,7 @@ const ONCE: u8 = 6;
 const CHANGE: u8 = 7;
 const WINDOW: u8 = 8;
 const CUT: u8 = 9;
+const KEYS: u8 = 10;
 
 /// The decision about a command: the record of its result, or `None` if the command changes nothing, and the reply.
 type Decision<'a> = (Option<Record<'a>>, Reply);
@@ -112,6 +122,7 @@ impl<'a> Command<'a> {
             Command::Change(change) => change.encode(push(CHANGE, out)),
             Command::Window(window) => window.encode(push(WINDOW, out)),
             Command::Cut { last } => push(CUT, out).extend_from_slice(&last.to_le_bytes()),
+            Command::Keys(command) => command.encode(push(KEYS, out)),
             Command::Keyed(once) => once.encode(push(ONCE, out)),
             #[cfg(test)]
             Command::Note(note) => note.encode(push(NOTE, out)),
@@ -135,6 +146,7 @@ impl<'a> Command<'a> {
             ACCOUNT => Command::CreateAccount(NewAccount::decode(reader)?),
             TRANSFERS => Command::Transfers(decode_batch(reader)?),
             CHANGE => Command::Change(Change::decode(reader)?),
+            KEYS => Command::Keys(KeyCommand::decode(reader)?),
             WINDOW => Command::Window(Window::decode(reader)?),
             CUT => Command::Cut {
                 last: reader.u64("last closed index")?,
@@ -155,10 +167,12 @@ impl<'a> Command<'a> {
         at: ModIndex,
         time_ns: u64,
         touched: &mut Touched,
+        reviser: &mut Reviser,
     ) -> Result<Reply, Fault> {
         let (record, reply) = match self {
-            Command::KvPut(put) => put.decide(store, at)?,
-            Command::KvDelete(delete) => delete.decide(store)?,
+            Command::KvPut(put) => return put.execute(store, at, reviser),
+            Command::KvDelete(delete) => return delete.execute(store, reviser),
+            Command::Keys(command) => return command.execute(store, at, reviser),
             Command::CreateLedger(new) => new.decide(store)?,
             Command::CreateAccount(new) => new.decide(store)?,
             Command::Transfers(batch) => {
@@ -166,7 +180,7 @@ impl<'a> Command<'a> {
             }
             Command::Change(change) => return change.execute(store),
             Command::Window(window) => (Some(Record::Window(*window)), Reply::Changed),
-            Command::Cut { last } => decide_cut(store, *last, at)?,
+            Command::Cut { last } => return cut(store, reviser, *last),
             #[cfg(test)]
             Command::Note(note) => return note.execute(store, at, time_ns),
             Command::Keyed(_) => {
@@ -188,7 +202,7 @@ impl<'a> Command<'a> {
             Command::Transfers(batch) if batch.iter().any(NewTransfer::needs_level_3) => 3,
             Command::CreateAccount(new) if !new.metadata.is_empty() => 3,
             Command::Cut { .. } if mutants::on(Mutant::CutWithOldMember) => entry::RULES,
-            Command::Change(_) | Command::Window(_) | Command::Cut { .. } => 3,
+            Command::Change(_) | Command::Window(_) | Command::Cut { .. } | Command::Keys(_) => 3,
             Command::KvPut(_)
             | Command::KvDelete(_)
             | Command::CreateLedger(_)
@@ -199,10 +213,11 @@ impl<'a> Command<'a> {
         }
     }
 
-    /// Returns true if the command only deletes data. While a disk is nearly full, only such commands are accepted.
+    /// Returns true if the command only deletes data or renews a lease. While a disk is nearly full, only such commands are accepted.
     pub fn only_deletes(&self) -> bool {
         match self {
             Command::KvDelete(_) | Command::Window(_) | Command::Cut { .. } => true,
+            Command::Keys(command) => !command.adds(),
             Command::Keyed(once) => once.command.only_deletes(),
             Command::KvPut(_)
             | Command::CreateLedger(_)

@@ -100,6 +100,7 @@ impl<'a> Note<'a> {
             created: ModIndex::default(),
             modified: at,
             version: store.rows(b"n", b"o", 5)?.len() as u64,
+            revisions: Default::default(),
         }))
     }
 }

@@ -118,6 +118,7 @@ fn the_bytes_of_a_reply_are_fixed_and_lead_back_to_it() {
                 created: at,
                 modified: at,
                 version: 1,
+                revisions: Default::default(),
             }),
             b"\x01\xac\x02\x01\xac\x02\x01\x01",
         ),

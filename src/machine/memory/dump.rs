@@ -61,6 +61,9 @@ impl Memory {
                 meta.version,
                 value.escape_ascii()
             )?;
+            if meta.revisions.modified > 1 {
+                writeln!(out, "key {key:?} {:?}", meta.revisions)?;
+            }
         }
         for (id, at) in &self.transfers {
             writeln!(out, "transfer {id} at {at}")?;

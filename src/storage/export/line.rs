@@ -154,7 +154,7 @@ pub(in crate::storage) fn pair(
                 continue;
             }
             Record::KvPut(put) => ("put", put.meta.modified.to_string()),
-            Record::KvDeleted { key } => ("delete", (*key).to_owned()),
+            Record::KvDeleted { key, .. } => ("delete", (*key).to_owned()),
             Record::LedgerCreated(new) => ("ledger", new.id.to_owned()),
             Record::AccountCreated(new) => ("account", new.id.to_owned()),
             _ => match record.transfer() {
@@ -385,6 +385,7 @@ fn described(command: &Command<'_>, blank: &Line) -> Line {
             }
             ("change", id, value, None)
         }
+        Command::Keys(command) => ("keys", "", json!(command), None),
         _ => ("other", "", Value::Null, None),
     };
     Line {

@@ -9,23 +9,26 @@
 //! The results of small entries stay in the overlay until enough of them fill a batch. Code that needs the results in the tables
 //! calls [`Core::write_held`] first.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
+
+use bytes::Bytes;
 
 use super::cache::Held;
 use super::core::{ApplierState, Core, MARK_BYTES};
 use super::db::layout::{IdKey, KvCell, small_row_key};
 use super::db::meta::{AppliedRow, MembershipRow, Origin, Tallies};
-use super::db::{DbBatch, Table, meta, wait_for_disk};
+use super::db::{DbBatch, Range, Table, meta, wait_for_disk};
 use super::handle::State;
 use super::journal::EntryRows;
 use super::live::{Live, Overlay, Reach};
 use crate::machine::agenda::Upcoming;
 use crate::machine::id::{AccountNumber, LedgerNumber};
 use crate::machine::{
-    Account, AccountRef, Answer, Fault, KvMeta, Ledger, NewTransfer, OldAnswer, Outcome, Past,
-    Position, Record, Reply, RowChange, SmallRow, Store, agenda,
+    Account, AccountRef, Answer, Fault, KeyRange, KvMeta, Ledger, NewTransfer, OldAnswer, Outcome,
+    Past, Position, Record, Reply, RowChange, SmallRow, Store, agenda,
 };
 use crate::mutants::{self, Mutant};
 use crate::storage::{Kind, LogEntry};
@@ -412,8 +415,7 @@ impl<'a> Applier<'a> {
         let Some(row) = self.core.db.get(Table::Kv, key.as_bytes())? else {
             return Ok(None);
         };
-        let (db, cell) = (&self.core.db, KvCell::decode(&row));
-        let cell = db.intact(Table::Kv, format_args!("of {key:?}"), cell)?;
+        let cell = KvCell::read(&self.core.db, key, &row)?;
         let held = Held::new(cell, self.live.seed.row(key.as_bytes(), &row));
         self.live.keys.set(key, held.clone());
         Ok(Some(held))
@@ -521,6 +523,44 @@ impl Store for Applier<'_> {
         Ok(self.held(key)?.map(|held| held.meta))
     }
 
+    fn kv_value(&mut self, key: &str, len_max: usize) -> Result<Option<Bytes>, Fault> {
+        if let Some(cell) = self.live.overlay.kv.get(key) {
+            let value = cell.as_ref().map(|cell| cell.value.clone());
+            return Ok(value.filter(|value| value.len() <= len_max));
+        }
+        let Some(held) = self.held(key)?.filter(|held| held.len <= len_max) else {
+            return Ok(None);
+        };
+        if let Some(cell) = held.cell() {
+            return Ok(Some(cell.value));
+        }
+        let row = self.core.db.get(Table::Kv, key.as_bytes())?;
+        let row = row.as_deref().unwrap_or_default();
+        Ok(Some(KvCell::read(&self.core.db, key, row)?.value))
+    }
+
+    fn kv_range(&mut self, range: &KeyRange, max: usize) -> Result<Vec<(String, KvMeta)>, Fault> {
+        let (db, newer) = (&self.core.db, &self.live.overlay.kv);
+        let held = range
+            .of(newer)
+            .filter_map(|(key, cell)| Some((key.clone(), cell.as_ref()?.meta)));
+        let mut found: BTreeMap<String, KvMeta> = held.take(max).collect();
+        let (to, mut left) = (range.to.as_slice().max(&range.from), max);
+        wait_for_disk(|| {
+            let mut rows = db.rows(Table::Kv, Range::from(&range.from).to(to), None);
+            while left > 0
+                && let Some((key, value)) = rows.next()?
+            {
+                let (key, cell) = KvCell::read_row(db, key, value)?;
+                if !newer.contains_key(&key) {
+                    found.insert(key, cell.meta);
+                    left -= 1;
+                }
+            }
+            Ok(found.into_iter().take(max).collect())
+        })
+    }
+
     fn find_answer(&mut self, key: &str) -> Result<Option<Answer>, Fault> {
         self.core.find_answer(self.live, key)
     }
@@ -572,7 +612,7 @@ impl Store for Applier<'_> {
             Record::Transfer(transfer) => self.refused += u64::from(transfer.refusal != 0),
             // The first version of a key does not replace a row.
             Record::KvPut(put) if put.meta.version > 1 => self.replace(put.key)?,
-            Record::KvDeleted { key } => self.replace(key)?,
+            Record::KvDeleted { key, .. } => self.replace(key)?,
             _ => {
                 self.refused += u64::from(record.transfer().is_some_and(|new| new.refusal != 0));
                 for (key, _) in record.rows(at) {

@@ -162,6 +162,8 @@ pub struct Held {
     pub meta: KvMeta,
     /// Hash of the key's row. It is needed to remove the row from the table checksum.
     pub hash: u64,
+    /// Length of the value, in bytes.
+    pub len: usize,
     /// Value of the key. `None` if it is too large for the cache.
     value: Option<Bytes>,
 }
@@ -170,8 +172,14 @@ impl Held {
     /// Describes the row `cell`, whose hash is `hash`.
     pub fn new(cell: KvCell, hash: u64) -> Held {
         let KvCell { meta, value } = cell;
-        let value = (value.len() <= VALUE_BYTES_MAX).then_some(value);
-        Held { meta, hash, value }
+        let len = value.len();
+        let value = (len <= VALUE_BYTES_MAX).then_some(value);
+        Held {
+            meta,
+            hash,
+            len,
+            value,
+        }
     }
 
     /// Returns the row, if its value is cached.

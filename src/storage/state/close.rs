@@ -98,6 +98,17 @@ impl View {
         })
     }
 
+    /// Returns the size of the files of all tables, in bytes.
+    pub fn disk_bytes(&self) -> Result<u64, Fault> {
+        Ok(self
+            .core
+            .db
+            .table_bytes()?
+            .iter()
+            .map(|(_, bytes)| bytes)
+            .sum())
+    }
+
     /// Returns the periods that this node has closed, the oldest first.
     pub fn periods(&self) -> Vec<Period> {
         self.core.periods.lock().clone()
@@ -229,25 +240,20 @@ impl Core {
     fn first_open(&self, floor: u64) -> Result<Option<(u64, u64)>, Fault> {
         let mut from = floor + 1;
         while let Some((index, time_ns)) = self.next_entry(from, u64::MAX - 1)? {
-            let is_cut = |bytes: &[u8]| matches!(Record::decode(bytes), Ok(Record::Cut { .. }));
             let recent = self.read()?.overlay.entries.get(&index).map(Arc::clone);
-            let kinds: Vec<bool> = match recent {
-                Some(rows) => rows
-                    .records()
-                    .take(2)
-                    .map(|(_, bytes)| is_cut(bytes))
-                    .collect(),
+            let is_cut = match recent {
+                Some(rows) => is_only_cut(rows.records()),
                 None => {
                     let key = journal_key(index, 0);
                     let Some(value) = self.db.get(Table::Journal, &key)? else {
                         // The entry was closed meanwhile.
                         return Ok(None);
                     };
-                    let records = Chunk::read(&self.db, &key, &value)?.records();
-                    records.take(2).map(|(_, bytes)| is_cut(bytes)).collect()
+                    let chunk = Chunk::read(&self.db, &key, &value)?;
+                    chunk.last && is_only_cut(chunk.records())
                 }
             };
-            if kinds != [true] {
+            if !is_cut {
                 return Ok(Some((index, time_ns)));
             }
             from = index + 1;
@@ -398,6 +404,13 @@ impl Core {
         swept.rewritten = floor;
         Ok(())
     }
+}
+
+/// Returns true if `records` are a cut and the small rows that it changes.
+fn is_only_cut<'a>(records: impl Iterator<Item = (Position, &'a [u8])>) -> bool {
+    let mut records = records.map(|(_, bytes)| Record::decode(bytes));
+    matches!(records.next(), Some(Ok(Record::Cut { .. })))
+        && records.all(|record| matches!(record, Ok(Record::Row(..))))
 }
 
 #[expect(

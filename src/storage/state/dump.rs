@@ -100,8 +100,7 @@ fn dump_ledger(core: &Core, out: &mut String) -> Result<(), Fault> {
 fn dump_keys(core: &Core, out: &mut String) -> Result<(), Fault> {
     let mut rows = core.db.all(Table::Kv);
     while let Some((key, value)) = rows.next()? {
-        let key = std::str::from_utf8(key).map_err(|error| core.db.damaged(Table::Kv, error))?;
-        let cell = KvCell::decode(value).ok_or_else(|| core.db.damaged(Table::Kv, key))?;
+        let (key, cell) = KvCell::read_row(&core.db, key, value)?;
         let meta = cell.meta;
         line(
             out,
@@ -113,6 +112,9 @@ fn dump_keys(core: &Core, out: &mut String) -> Result<(), Fault> {
                 cell.value.escape_ascii()
             ),
         );
+        if meta.revisions.modified > 1 {
+            line(out, format_args!("key {key:?} {:?}", meta.revisions));
+        }
     }
     Ok(())
 }

@@ -5,16 +5,15 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-
 use super::closed::{ShortRows, after};
 use super::core::Core;
 use super::db::layout::journal_key;
 use super::db::{Range, Table};
 use super::journal::Chunk;
+use super::keys::KeyChange;
 use super::periods::Period;
-use super::read::{AccountRow, At, KvRow, LedgerRow, TransferRow, View};
-use crate::machine::{ACCESS_KEY, Changed, Fault, Position, Record};
+use super::read::{AccountRow, At, LedgerRow, TransferRow, View};
+use crate::machine::{Changed, Fault, KeyRange, Position, Record};
 
 /// A read ends with the entry in which it has passed this many bytes of records.
 const PART_BYTES: usize = 256 << 10;
@@ -22,10 +21,8 @@ const PART_BYTES: usize = 256 << 10;
 /// A change of the state. Ledgers, accounts and transfers are as they are when the change is read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Happened {
-    /// A key got this value.
-    Put(KvRow),
-    /// This key was removed.
-    Deleted(String),
+    /// A key was written or removed.
+    Key(KeyChange),
     /// A ledger was created.
     Ledger(LedgerRow),
     /// An account was created.
@@ -44,28 +41,15 @@ pub enum Happened {
 pub type Happenings = At<Vec<(Position, Happened)>>;
 
 /// Function that receives the records of the journal.
-type Each<'a> = dyn FnMut(Position, Record<'_>) -> Result<(), Fault> + 'a;
+pub type Each<'a> = dyn FnMut(Position, Record<'_>) -> Result<(), Fault> + 'a;
 
 impl View {
     /// Returns the next changes of keys after the entry at `index`, or `None` if this node has closed the next entry. This call may wait
     /// for the disk.
     pub fn key_changes(&self, index: u64) -> Result<Option<Happenings>, Fault> {
         let mut value = Vec::new();
-        let last = self.core.follow_open(index, &mut |at, record| {
-            let happened = match record {
-                Record::KvPut(put) if put.key != ACCESS_KEY => Happened::Put(KvRow {
-                    key: put.key.to_owned(),
-                    value: Bytes::copy_from_slice(put.value),
-                    created: put.meta.created,
-                    modified: put.meta.modified,
-                    version: put.meta.version,
-                }),
-                Record::KvDeleted { key } if key != ACCESS_KEY => Happened::Deleted(key.to_owned()),
-                _ => return Ok(()),
-            };
-            value.push((at, happened));
-            Ok(())
-        })?;
+        let mut each = |at, change| value.push((at, Happened::Key(change)));
+        let last = self.next_changes([index, u64::MAX], &KeyRange::prefix(""), &mut each)?;
         Ok(last.map(|index| At { index, value }))
     }
 
@@ -83,7 +67,7 @@ impl View {
             }
             Ok(())
         };
-        let index = match self.core.follow_open(index, &mut each)? {
+        let index = match self.core.follow_open([index, u64::MAX], &mut each)? {
             Some(last) => last,
             None => self.core.follow_closed(index, &mut each)?,
         };
@@ -118,16 +102,24 @@ impl View {
 }
 
 impl Core {
-    /// Calls `each` with the records of the next entries after `index`. Returns the log index of the last of these entries. Returns `None`
-    /// instead if the next entry is closed.
-    fn follow_open(&self, index: u64, each: &mut Each<'_>) -> Result<Option<u64>, Fault> {
+    /// Calls `each` with the records of the next entries after `index` and up to `last`. Returns the log index of the last of these
+    /// entries. Returns `None` instead if the next entry is closed.
+    pub fn follow_open(
+        &self,
+        [index, last]: [u64; 2],
+        each: &mut Each<'_>,
+    ) -> Result<Option<u64>, Fault> {
         let (applied, end, recent) = {
             let live = self.read()?;
             let entries = &live.overlay.entries;
-            let recent = entries.range(index + 1..).map(|(_, rows)| Arc::clone(rows));
+            let applied = live.index.min(last);
+            let recent = entries
+                .range(index + 1..)
+                .take_while(|(at, _)| **at <= last);
+            let recent = recent.map(|(_, rows)| Arc::clone(rows));
             // Entries that are only in memory are later than those in the table.
             let end = entries.keys().next().map_or(live.index + 1, |first| *first);
-            (live.index, end, recent.collect::<Vec<_>>())
+            (applied, end.min(applied + 1), recent.collect::<Vec<_>>())
         };
         let damaged = |what: String| self.db.damaged(Table::Journal, what);
         let [from, to] = [index + 1, end.max(index + 1)].map(|index| journal_key(index, 0));

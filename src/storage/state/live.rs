@@ -213,7 +213,9 @@ impl Live {
                 };
                 self.derive_ledger(new.number, fixed, reach);
             }
-            &Record::KvPut(KvPutRecord { key, value, meta }) if reach.rows => {
+            &Record::KvPut(KvPutRecord {
+                key, value, meta, ..
+            }) if reach.rows => {
                 let cell = KvCell {
                     meta,
                     value: Bytes::copy_from_slice(value),
@@ -224,7 +226,7 @@ impl Live {
                 self.overlay.bytes += key.len() + value.len();
                 self.overlay.kv.insert(key.to_owned(), Some(cell));
             }
-            &Record::KvDeleted { key } if reach.rows => {
+            &Record::KvDeleted { key, .. } if reach.rows => {
                 if key == ACCESS_KEY {
                     self.access = None;
                 }

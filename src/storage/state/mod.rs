@@ -18,7 +18,7 @@
 //! | `handle`, `load` | opening the state, and replacing it with a snapshot |
 //! | `apply`, `seal` | applying entries, and writing recent transfers to the tables |
 //! | `close`, `closed`, `periods` | closing the old part of the journal, the rows that stay of it, and its files |
-//! | `read`, `transfers`, `search`, `follow` | reads |
+//! | `read`, `keys`, `transfers`, `search`, `follow` | reads |
 //! | `scrub`, `verify`, `journal_reader` | checks, sums, and the journal for tools |
 
 mod accounts;
@@ -36,6 +36,7 @@ pub(in crate::storage) mod fuzzing;
 mod handle;
 mod journal;
 mod journal_reader;
+mod keys;
 mod live;
 mod load;
 mod periods;
@@ -56,14 +57,15 @@ pub use db::dirs::Unusable;
 pub use follow::{Happened, Happenings};
 pub use handle::State;
 pub use journal_reader::{LedgerSummary, Summary};
+pub use keys::{KeyChange, KeyLog, KvPage, LeaseRow, Recalled, When};
 pub use periods::{Period, PeriodFiles};
 pub use read::{
-    AccountRow, At, KvPage, KvRow, LedgerRow, Order, StepRow, StoredAnswer, TransferRow,
-    TrialBalance, View,
+    AccountRow, At, LedgerRow, Order, StepRow, StoredAnswer, TransferRow, TrialBalance, View,
 };
 pub use search::{Part, Query};
 pub use verify::VerifyReport;
 
+pub use crate::machine::KvRow;
 pub use crate::storage::{Applied, Pace};
 
 pub(in crate::storage) use db::meta::Floor;

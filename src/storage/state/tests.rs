@@ -22,6 +22,7 @@ mod closing;
 mod crashes;
 mod damage;
 mod journal_reader;
+mod keys;
 mod pages;
 mod reads;
 mod table_checksum;

@@ -1,13 +1,64 @@
 // The page "Keys": browse and edit the key-value store.
 
-import { html, useState } from './vendor/preact.js';
+import { html, useEffect, useState } from './vendor/preact.js';
 import { ask, json, keyPath } from './api.js';
-import { Act, Action, Field, Problem, Request, useData, useList } from './parts.js';
+import { Act, Action, Field, Problem, Request, query, useData, useList } from './parts.js';
 import { here } from './watch.js';
 
 const LIMIT = 50;
 /** The number of characters of a value that the list shows. */
 const PREVIEW = 80;
+
+/** The pause between two requests for changes, in milliseconds. */
+const POLL_MS = 1000;
+/** The number of live changes that the page shows. */
+const CHANGES = 10;
+
+const preview = (record) => record.encoding === 'utf8' ? record.value.slice(0, PREVIEW) : html`<i>not text</i>`;
+
+const Changes = ({ id, events }) => html`<div class="scroll"><table id=${id}>
+  <thead><tr><th class="number">Log index</th><th>Key</th><th>Value</th></tr></thead>
+  <tbody>${events.map(({ id, event, data }) => html`<tr key=${id}>
+    <td class="number">${id.split('.')[0]}</td><th scope="row">${data.key}</th>
+    <td class="value-cell">${event === 'put' ? preview(data) : html`<i>removed</i>`}</td>
+  </tr>`)}</tbody>
+</table></div>`;
+
+/**
+ * Returns the newest changes of the keys with this prefix since `list` was read. Calls `changed` after each of them, unless a new list would
+ * take away further pages that the user has loaded.
+ */
+function useChanges(prefix, list, isPaged, changed) {
+  const [events, setEvents] = useState([]);
+  useEffect(() => setEvents([]), [prefix]);
+  useEffect(() => {
+    let [since, timer, isCurrent] = [list?.index, 0, true];
+    const poll = async () => {
+      const page = await json(here(), 'GET', `/v1/kv-watch?${query({ prefix, since })}`).catch((failure) => failure);
+      if (!isCurrent) return;
+      if (page.code === 'history_compacted' || (page.events?.length && !isPaged)) changed();
+      const newest = page.events?.slice(-CHANGES).reverse() ?? [];
+      if (newest.length) setEvents((old) => [...newest, ...old.filter(({ id }) => !newest.some((one) => one.id === id))].slice(0, CHANGES));
+      // A busy cluster changes more than a page can show.
+      since = page.has_more ? '' : page.since ?? since;
+      timer = setTimeout(poll, POLL_MS);
+    };
+    if (list) timer = setTimeout(poll, POLL_MS);
+    return () => {
+      isCurrent = false;
+      clearTimeout(timer);
+    };
+  }, [prefix, list, isPaged]);
+  return events;
+}
+
+/** Shows the last changes of a key on request, because the node must read its whole journal. */
+function History({ name }) {
+  const [log, setLog] = useState(null);
+  const load = async () => setLog(await json(here(), 'GET', keyPath(name).replace('/kv/', '/kv-history/')));
+  return html`<${Act} act=${load}>Show history<//>
+    ${log && html`<${Changes} id="history" events=${log.events} /><p class="quiet">All changes after log index ${log.since}</p>`}`;
+}
 
 /** Returns the text with this line end in all lines. */
 const withLineEnd = (text, end) => text.replace(/\r\n|\r|\n/g, end);
@@ -19,12 +70,14 @@ function Editor({ name, turn, done }) {
     // A text field forgets the line ends, so a value can be edited only if all of them are the same.
     const end = text.includes('\r\n') ? '\r\n' : '\n';
     const isText = new TextEncoder().encode(text).length === bytes.length && !text.includes('\uFFFD') && withLineEnd(text, end) === text;
-    return { tag: headers.get('etag'), version: headers.get('kv-version'), text, end, isText, length: bytes.length };
+    const { lease: id } = await json(here(), 'GET', keyPath(name), undefined, { headers: { Accept: 'application/json' } });
+    const lease = id && await json(here(), 'GET', `/v1/leases/${id}`).catch(() => ({ id }));
+    return { lease, tag: headers.get('etag'), version: headers.get('kv-version'), text, end, isText, length: bytes.length };
   }, [turn]);
   if (!data) return html`<${Problem} failure=${failure} />`;
   const condition = { 'If-Match': data.tag };
   const save = async ({ value }) => {
-    await ask(here(), 'PUT', keyPath(name), { headers: condition, body: withLineEnd(value, data.end) });
+    await ask(here(), 'PUT', keyPath(name) + (data.lease ? `?lease=${data.lease.id}` : ''), { headers: condition, body: withLineEnd(value, data.end) });
     done(name);
   };
   const remove = async () => {
@@ -33,11 +86,12 @@ function Editor({ name, turn, done }) {
   };
   const removal = html`<${Act} act=${remove}>Delete<//>`;
   return html`<section id="editor"><h2>${name}</h2><${Problem} failure=${failure} />
-    <p class="quiet">Version ${data.version}, ${data.length} bytes</p>
+    <p class="quiet">Version ${data.version}, ${data.length} bytes${data.lease?.ttl && `, ${data.lease.left} left of a time to live of ${data.lease.ttl}`}</p>
     ${data.isText ? html`<${Action} label="Save" send=${save} key=${data.tag}>
       <label class="wide">Value<textarea name="value" rows="6" spellcheck=${false} defaultValue=${data.text}></textarea></label>
       ${removal}<//>` : html`<p>The value is not text with uniform line ends, so it cannot be edited here.</p>${removal}`}
     <${Request} url=${here()} path=${keyPath(name)} />
+    <${History} name=${name} key=${data.tag} />
   </section>`;
 }
 
@@ -46,20 +100,24 @@ export function Keys() {
   const [name, setName] = useState('');
   const load = (cursor) => json(here(), 'GET', `/v1/kv?${new URLSearchParams({ prefix, limit: LIMIT, ...(cursor && { cursor }) })}`);
   const [turn, setTurn] = useState(0);
-  const { rows, source, failure, more } = useList(load, [prefix, turn]);
+  // The editor does not follow the changes, because it would lose what the user has typed.
+  const [seen, setSeen] = useState(0);
+  const { rows, first, source, failure, more } = useList(load, [prefix, turn, seen]);
+  const events = useChanges(prefix, first, rows !== first?.data, () => setSeen((seen) => seen + 1));
   const refresh = () => setTurn((turn) => turn + 1);
   const done = (key) => {
     setName(key);
     refresh();
   };
-  const create = async ({ key, value }, form) => {
-    await ask(here(), 'PUT', keyPath(key), { headers: { 'If-None-Match': '*' }, body: withLineEnd(value, '\n') });
+  const create = async ({ key, value, ttl }, form) => {
+    await ask(here(), 'PUT', keyPath(key) + (ttl && `?${query({ ttl })}`), { headers: { 'If-None-Match': '*' }, body: withLineEnd(value, '\n') });
     form.reset();
     done(key);
   };
   return html`<div class="bar"><h1>Keys</h1><button type="button" onClick=${refresh}>Refresh</button></div>
     <details><summary>New key</summary><${Action} id="new-key" label="Create" send=${create}>
       <${Field} label="Key" name="key" required />
+      <${Field} label="Time to live" name="ttl" placeholder="such as 30s; empty for none" />
       <label class="wide">Value<textarea name="value" rows="3" spellcheck=${false}></textarea></label>
     <//></details>
     <div class="bar"><${Field} label="Keys that begin with" value=${prefix} onInput=${(event) => setPrefix(event.target.value)} />
@@ -67,13 +125,14 @@ export function Keys() {
     <${Problem} failure=${failure} />
     ${failure?.code === 'forbidden' && html`<p>If the token permits only keys that begin with a certain text, enter that text above.</p>`}
     <div class="scroll"><table id="keys">
-      <thead><tr><th>Key</th><th>Value</th><th class="number">Version</th></tr></thead>
+      <thead><tr><th>Key</th><th>Value</th><th class="number">Version</th><th>Expires</th></tr></thead>
       <tbody>${rows?.map((row) => html`<tr key=${row.key} class=${row.key === name ? 'chosen' : ''}>
         <th scope="row"><button type="button" class="link" aria-expanded=${row.key === name} onClick=${() => setName(row.key)}>${row.key}</button></th>
-        <td class="value-cell">${row.encoding === 'utf8' ? row.value.slice(0, PREVIEW) : html`<i>not text</i>`}</td>
-        <td class="number">${row.version}</td>
+        <td class="value-cell">${preview(row)}</td>
+        <td class="number">${row.version}</td><td>${row.lease && 'with its lease'}</td>
       </tr>`)}</tbody>
     </table></div>
     ${rows?.length === 0 && html`<p class="quiet">No keys.</p>`}${more}
-    ${name && html`<${Editor} name=${name} turn=${turn} done=${done} key=${name} />`}`;
+    ${name && html`<${Editor} name=${name} turn=${turn} done=${done} key=${name} />`}
+    ${events.length > 0 && html`<section><h2>Live changes</h2><${Changes} id="changes" events=${events} /></section>`}`;
 }

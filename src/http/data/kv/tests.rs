@@ -26,7 +26,8 @@ const AT: ModIndex = ModIndex {
 #[test]
 fn conditions_of_writes_come_from_headers() {
     let of = |headers: &[(&str, &str)]| {
-        write_condition(&call(Method::PUT, "/v1/kv/a", headers, ""), "PUT")
+        let call = call(Method::PUT, "/v1/kv/a", headers, "");
+        write_condition(&call, call.params(&[]), "PUT")
             .map(|(expect, _)| expect)
             .ok()
     };
@@ -60,7 +61,7 @@ fn conditions_of_writes_come_from_headers() {
 fn a_weak_tag_cannot_guard_a_write_and_the_refusal_says_why() {
     let headers = [("if-match", "W/\"40.2\"")];
     let call = call(Method::PUT, "/v1/kv/a", &headers, "");
-    let Err(ApiError::Problem(problem)) = write_condition(&call, "PUT") else {
+    let Err(ApiError::Problem(problem)) = write_condition(&call, call.params(&[]), "PUT") else {
         panic!("it was taken")
     };
     assert!(problem.detail.contains("compress"), "{}", problem.detail);

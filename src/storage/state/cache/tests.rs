@@ -12,6 +12,7 @@ fn held(version: u64, value: &'static [u8]) -> Held {
         created: at,
         modified: at,
         version,
+        revisions: Default::default(),
     };
     let value = Bytes::from_static(value);
     Held::new(KvCell { meta, value }, version)

@@ -4,7 +4,9 @@
 
 use bytes::Bytes;
 
-use crate::machine::{Account, Answer, Balance, KvMeta, Limits, ModIndex, OldAnswer, Position};
+use crate::machine::{
+    Account, Answer, Balance, KvMeta, Limits, ModIndex, OldAnswer, Position, Revisions,
+};
 
 /// Number of accounts in one page of balances.
 pub const PAGE_ACCOUNTS: usize = 32;
@@ -334,21 +336,35 @@ pub struct KvCell {
 }
 
 impl KvCell {
+    /// Bit of the version which says that the revisions and the lease follow. Rows from before revisions began do not have them.
+    const REVISED: u64 = 1 << 63;
+
     pub fn encode(&self) -> Vec<u8> {
         let KvMeta {
             created,
             modified,
             version,
+            revisions,
         } = self.meta;
-        [
-            &created.index.to_le_bytes()[..],
-            &created.command.to_le_bytes(),
-            &modified.index.to_le_bytes(),
-            &modified.command.to_le_bytes(),
-            &version.to_le_bytes(),
-            &self.value,
-        ]
-        .concat()
+        let mut row = Vec::with_capacity(56 + self.value.len());
+        for at in [created, modified] {
+            row.extend_from_slice(&at.index.to_le_bytes());
+            row.extend_from_slice(&at.command.to_le_bytes());
+        }
+        let numbers = match revisions.modified {
+            0 | 1 => &[version][..],
+            _ => &[
+                version | KvCell::REVISED,
+                revisions.created,
+                revisions.modified,
+                revisions.lease,
+            ],
+        };
+        numbers
+            .iter()
+            .for_each(|number| row.extend_from_slice(&number.to_le_bytes()));
+        row.extend_from_slice(&self.value);
+        row
     }
 
     pub fn decode(row: &[u8]) -> Option<KvCell> {
@@ -359,11 +375,20 @@ impl KvCell {
                 command: take_u32(&mut rest)?,
             })
         };
-        let meta = KvMeta {
+        let mut meta = KvMeta {
             created: at()?,
             modified: at()?,
             version: take_u64(&mut rest)?,
+            revisions: Revisions::default(),
         };
+        if meta.version & KvCell::REVISED != 0 {
+            meta.version &= !KvCell::REVISED;
+            meta.revisions = Revisions {
+                created: take_u64(&mut rest)?,
+                modified: take_u64(&mut rest).filter(|modified| *modified > 1)?,
+                lease: take_u64(&mut rest)?,
+            };
+        }
         Some(KvCell {
             meta,
             value: Bytes::copy_from_slice(rest),

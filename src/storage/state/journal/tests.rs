@@ -8,6 +8,8 @@ fn rows(records: usize) -> EntryRows {
     for n in 0..records {
         let at = rows.push(&Record::KvDeleted {
             key: &format!("key {n}"),
+            revision: 0,
+            was: Default::default(),
         });
         assert_eq!(usize::try_from(at.record), Ok(n));
     }

@@ -105,7 +105,11 @@ fn journal_beyond_the_last_entry_applied_is_refused_at_open() {
     let core = state.core();
     let mut rows = EntryRows::default().restart(50);
     rows.time_ns = u64::MAX;
-    rows.push(&Record::KvDeleted { key: "k" });
+    rows.push(&Record::KvDeleted {
+        key: "k",
+        revision: 0,
+        was: Default::default(),
+    });
     let mut value = Vec::new();
     let (key, _) = rows.chunk(0, &mut value);
     let mut batch = core.db.batch();

@@ -17,7 +17,7 @@ use crate::storage::LogEntry;
 use crate::storage::state::db::Table;
 use crate::storage::state::db::layout::{IdKey, position};
 use crate::storage::state::handle::State;
-use crate::storage::state::{KvRow, Order, Query, StepRow, TransferRow, View};
+use crate::storage::state::{KvRow, Order, Query, StepRow, TransferRow, View, When};
 use crate::storage::testing::commands;
 
 /// Everything the reads of `view` should give, from the records of `memory`.
@@ -385,12 +385,13 @@ fn check_lists(view: &View, memory: &Memory, expected: &Expected) {
         assert_eq!(view.account(&row.id).unwrap().value.as_ref(), Some(row));
     }
     assert_eq!(view.account("nobody").unwrap().value, None);
-    let keys = view.kv_list("", None, 1000, 1 << 30).unwrap().value.rows;
-    let small = view
-        .kv_list("key/", Some("key/1"), 3, 100)
-        .unwrap()
-        .value
-        .rows;
+    let list = |prefix, after, limit, bytes_max| {
+        let range = crate::machine::KeyRange::prefix(prefix).after(after);
+        let page = view.kv_list(&range, When::Now, limit, bytes_max);
+        page.unwrap().unwrap().value
+    };
+    let keys = list("", None, 1000, 1 << 30).rows;
+    let small = list("key/", Some("key/1"), 3, 100).rows;
     let wanted = keys.iter().filter(|row| &row.key[..] > "key/1").take(3);
     let fits = |found: &[KvRow]| {
         found.len() <= 1
@@ -403,7 +404,7 @@ fn check_lists(view: &View, memory: &Memory, expected: &Expected) {
     assert!(fits(&small) && small.is_empty() == (wanted.clone().count() == 0));
     assert!(wanted.zip(&small).all(|(a, b)| a == b), "{small:?}");
     for limit in 1..=keys.len() + 1 {
-        let page = view.kv_list("", None, limit, 1 << 30).unwrap().value;
+        let page = list("", None, limit, 1 << 30);
         assert_eq!(page.more, limit < keys.len(), "{limit} of {}", keys.len());
         assert_eq!(page.rows, keys[..limit.min(keys.len())]);
     }

@@ -330,6 +330,16 @@ pub(super) const CASES: &[Case] = &[
         By::Test("raft::tests::upgrades::the_journal_is_not_cut_while_a_node_is_old"),
         &[FAILED],
     ),
+    case(
+        Mutant::RevisionShared,
+        By::Test("machine::commands::txn::tests::each_changing_command_takes_the_next_revision"),
+        &[FAILED],
+    ),
+    case(
+        Mutant::LeaseEndsEarly,
+        By::Test("machine::commands::txn::tests::a_lease_outlives_its_ttl_and_every_outage"),
+        &[FAILED],
+    ),
 ];
 
 /// The findings of the simulation if acknowledged writes or votes are lost.

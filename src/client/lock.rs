@@ -1,0 +1,218 @@
+//! Locks and elections.
+//!
+//! Each candidate for the lock `NAME` writes the key `NAME/LEASE`, with the id of its lease in hexadecimal digits. The candidate whose key
+//! has the lowest revision of creation holds the lock. Clients of etcd use the same keys, so both kinds exclude each other.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde::Deserialize;
+use serde_json::json;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio_util::task::AbortOnDropHandle;
+
+use super::answer::{Error, Page, Read, Written};
+use super::kv::{Condition, Put, Record, Stored};
+use super::ledgers::Range;
+use super::request::{Ask, Key, Repeat};
+use super::{Client, Level};
+use crate::api::text;
+
+/// Pause before a failed request is sent again.
+const PAUSE: Duration = Duration::from_millis(100);
+
+#[derive(Debug, Deserialize)]
+struct Granted {
+    #[serde(with = "text")]
+    id: u64,
+}
+
+/// A candidate for a lock. A task renews its lease in the background. If the value is dropped, the lock is free after its time to live.
+#[derive(Debug)]
+pub struct Lock {
+    client: Client,
+    prefix: String,
+    lease: u64,
+    revision: u64,
+    /// The lease is certain to live until this time. The channel closes when the key is known to be gone.
+    valid: watch::Receiver<Instant>,
+    _renewing: AbortOnDropHandle<()>,
+}
+
+impl Client {
+    /// Waits until this client holds the lock `name`. `ttl` is the time to live in whole seconds.
+    ///
+    /// # Errors
+    /// See [`Client::campaign`] and [`Lock::acquire`].
+    pub async fn lock(&self, name: &str, ttl: Duration) -> Result<Lock, Error> {
+        let mut lock = self.campaign(name, Bytes::new(), ttl).await?;
+        lock.acquire().await?;
+        Ok(lock)
+    }
+
+    /// Joins the queue for the lock `name`. Others see `value` while this candidate holds the lock.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn campaign(&self, name: &str, value: Bytes, ttl: Duration) -> Result<Lock, Error> {
+        let (sent, body) = (
+            Instant::now(),
+            json!({ "ttl": format!("{}ms", ttl.as_millis()) }),
+        );
+        let grant = Ask::post("/v1/leases", &body, Repeat::ByKey(Key::make()));
+        let lease = self.write::<Granted>(&grant).await?.value.id;
+        let prefix = format!("{name}/");
+        let put = Put::new(format!("{prefix}{lease:x}"), value).only_if(Condition::Absent);
+        let ask = put.ask()?.param("lease", Some(&lease.to_string()));
+        let _: Written<Stored> = self.write(&ask).await?;
+        let (confirmed, valid) = watch::channel(sent + ttl);
+        let renewing = tokio::spawn(renew(self.clone(), lease, put.key, ttl, confirmed));
+        Ok(Lock {
+            client: self.clone(),
+            prefix,
+            lease,
+            revision: 0,
+            valid,
+            _renewing: AbortOnDropHandle::new(renewing),
+        })
+    }
+
+    /// Returns the key of the holder of the lock `name`, if there is one.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn holder(&self, name: &str) -> Result<Option<Record>, Error> {
+        let (queue, _) = self.queue(&format!("{name}/")).await?;
+        Ok(queue.into_iter().next())
+    }
+
+    /// Returns the candidates in their order, and a log index after which a watch misses no change of them.
+    async fn queue(&self, prefix: &str) -> Result<(Vec<Record>, u64), Error> {
+        let (mut queue, mut first, mut range) = (Vec::new(), None, Range::default());
+        loop {
+            let ask = Ask::read("/v1/kv", Level::Leader).param("prefix", Some(prefix));
+            let page: Read<Page<Record>> = self.read(&range.of(ask)).await?;
+            let index = *first.get_or_insert(page.index);
+            queue.extend(page.value.data);
+            range.cursor = page.value.next_cursor;
+            if range.cursor.is_none() {
+                queue.sort_by_key(Record::create_revision);
+                return Ok((queue, index));
+            }
+        }
+    }
+}
+
+/// Renews a lease three times within its time to live. Returns when the lease or its key is gone.
+async fn renew(
+    client: Client,
+    lease: u64,
+    key: String,
+    ttl: Duration,
+    confirmed: watch::Sender<Instant>,
+) {
+    let ask = Ask::post(
+        format!("/v1/leases/{lease}/renew"),
+        &json!({}),
+        Repeat::ById,
+    );
+    loop {
+        let due = *confirmed.borrow() - ttl * 2 / 3;
+        sleep_until(due).await;
+        // The lease counts from a moment between sending and the answer, so only the time of sending is safe.
+        let sent = Instant::now();
+        match timeout(ttl / 3, client.ask(&ask)).await {
+            Ok(Ok(_)) => confirmed.send_modify(|until| *until = sent + ttl),
+            Ok(Err(Error::Rejection(refused))) if refused.problem.code == "lease_not_found" => {
+                return;
+            }
+            _ => {
+                sleep(PAUSE).await;
+                continue;
+            }
+        }
+        // An operator can break a lock by deleting its key.
+        if matches!(timeout(ttl / 6, client.get(&key)).await, Ok(Ok(None))) {
+            return;
+        }
+    }
+}
+
+impl Lock {
+    /// Returns the key of this candidate.
+    pub fn key(&self) -> String {
+        format!("{}{:x}", self.prefix, self.lease)
+    }
+
+    /// Returns a number that is higher for each later holder. A store that refuses lower numbers is safe from a holder that was frozen.
+    pub fn revision(&self) -> u64 {
+        self.revision
+    }
+
+    /// Waits until this candidate holds the lock, also through outages of the cluster.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if the candidate has lost its key meanwhile. For the others, see [`Error`].
+    pub async fn acquire(&mut self) -> Result<(), Error> {
+        loop {
+            match self.advance().await {
+                Ok(true) => return Ok(()),
+                Ok(false) => {}
+                Err(Error::Unavailable(_)) => sleep(PAUSE).await,
+                Err(Error::Rejection(refused)) if refused.problem.code == "history_compacted" => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// Returns true if this candidate holds the lock. Otherwise, waits until that may have changed.
+    async fn advance(&mut self) -> Result<bool, Error> {
+        let (key, (queue, index)) = (self.key(), self.client.queue(&self.prefix).await?);
+        let gone = || Error::Invalid(format!("the key {key:?} has left the queue of the lock"));
+        let place = queue
+            .iter()
+            .position(|record| record.key == key)
+            .ok_or_else(gone)?;
+        self.revision = queue[place].create_revision();
+        let Some(ahead) = place.checked_sub(1).map(|ahead| &queue[ahead].key) else {
+            // After an outage, the holder must wait for a renewal.
+            let is_valid = self.valid.wait_for(|until| *until > Instant::now()).await;
+            return is_valid.map(|_| true).map_err(|_| gone());
+        };
+        // Each candidate waits only for the one before it, so a release wakes only one.
+        let mut events = self.client.watch(&self.prefix, Some(&index.to_string()));
+        loop {
+            let event = events.next().await?;
+            if event.name == "delete" && [ahead, &key].iter().any(|key| event.data["key"] == **key)
+            {
+                return Ok(false);
+            }
+        }
+    }
+
+    /// Returns when the lock is lost, or when no renewal has made it safe for longer than `margin`. The holder must then stop its work.
+    pub async fn lost(&self, margin: Duration) {
+        let mut valid = self.valid.clone();
+        loop {
+            let until = *valid.borrow_and_update() - margin;
+            tokio::select! {
+                biased;
+                changed = valid.changed() => if changed.is_err() { return },
+                () = sleep_until(until) => return,
+            }
+        }
+    }
+
+    /// Releases the lock, or leaves the queue.
+    ///
+    /// # Errors
+    /// See [`Error`]. A rejection with the code `lease_not_found` means that the lock was lost before.
+    pub async fn release(self) -> Result<(), Error> {
+        let ask = Ask::delete(
+            format!("/v1/leases/{}", self.lease),
+            Repeat::ByKey(Key::make()),
+        );
+        self.client.ask(&ask).await.map(drop)
+    }
+}

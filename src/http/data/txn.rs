@@ -1,0 +1,475 @@
+//! The endpoints for transactions of keys, and for leases.
+
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use bytes::Bytes;
+use serde::Serialize;
+use serde_json::json;
+use utoipa::ToSchema;
+use utoipa::openapi::Object;
+
+use crate::api::kv::Record;
+use crate::api::schema;
+use crate::api::text::Text;
+use crate::http::access::{Access, READ_KEYS, Scope, WRITE_KEYS};
+use crate::http::app::{Shared, blocking};
+use crate::http::core::{
+    Answer, ApiError, BodyLimit, ClientRequest, Code, Indexed, Place, Repeat, Result, Rules,
+};
+use crate::http::data::idempotency::{Terms, write};
+use crate::http::doc::Operation;
+use crate::http::input::fields::{Fields, describe};
+use crate::http::input::json::read_object;
+use crate::http::parse_duration;
+use crate::http::routes::Routes;
+use crate::machine::id::is_digits;
+use crate::machine::{
+    Attach, Command, Compare, Done, KEY_LEN_MAX, KeyCommand, KeyRange, ModIndex, OPS_MAX, Op,
+    Relation, Reply, TTL_MAX, Target,
+};
+use crate::raft::{LeaseRow, Written};
+
+const LEASES: &str = "/v1/leases/";
+/// Describes a valid time to live in errors.
+pub const TTL: &str = "a duration in whole seconds, such as 30s or 2h";
+/// Describes a valid id of a lease in errors.
+pub const LEASE: &str = "the id of a lease";
+
+pub fn routes() -> Routes {
+    let of_lease = |id, summary, about: &str| {
+        Operation::new(id, "kv", summary, about).path("id", "The lease.", lease_schema())
+    };
+    // An overloaded node must not let leases end.
+    let keeps = Rules {
+        is_shed: false,
+        ..Rules::write(WRITE_KEYS, Repeat::ByKey)
+    };
+    let example = json!({
+        "compare": [{ "key": "a", "exists": false }],
+        "success": [{ "op": "put", "key": "a", "value": "1" }, { "op": "delete", "prefix": "old/" }],
+        "failure": [{ "op": "get", "key": "a" }],
+    });
+    let renewals = "The keys of a lease are removed when it ends. It lives at least its time to live after the last confirmed renewal \
+        was sent. Without faults, it ends within three more seconds.";
+    Routes::default()
+        .route(
+            "POST /v1/kv-txn",
+            Rules::write(WRITE_KEYS, Repeat::ByKey).large(BodyLimit::Batch, 1),
+            txn,
+            Operation::new(
+                "runKeyTransaction",
+                "kv",
+                "Change several keys at once",
+                "Executes `success` if all conditions hold, and `failure` otherwise. Each operation sees the changes before it.",
+            )
+            .writes()
+            .takes(describe(read_txn), example)
+            .answers::<TxnResult>(200, "The results of the executed operations."),
+        )
+        .route(
+            "POST /v1/leases",
+            Rules::write(WRITE_KEYS, Repeat::ByKey),
+            grant,
+            Operation::new("createLease", "kv", "Create a lease", renewals)
+                .writes()
+                .takes(describe(read_grant), json!({ "ttl": "30s" }))
+                .answers::<Indexed<Lease>>(201, "The lease."),
+        )
+        .route(
+            "GET /v1/leases/{id}",
+            Rules::read(READ_KEYS),
+            show,
+            of_lease("getLease", "Get a lease", "The client must be able to read all its keys.")
+                .reads()
+                .answers::<Indexed<Lease>>(200, "The lease with its keys."),
+        )
+        .route(
+            "POST /v1/leases/{id}/renew",
+            Rules {
+                repeat: Repeat::ByState,
+                ..keeps
+            },
+            renew,
+            of_lease("renewLease", "Renew a lease", renewals)
+                .waits()
+                .answers::<Indexed<Lease>>(200, "The time to live has begun again."),
+        )
+        .route(
+            "DELETE /v1/leases/{id}",
+            keeps,
+            revoke,
+            of_lease("revokeLease", "End a lease", "Removes its keys, 1000 at a time.")
+                .writes()
+                .answers::<Indexed<Lease>>(200, "The lease has ended."),
+        )
+}
+
+pub fn ttl_schema() -> Object {
+    schema::pattern("^[1-9][0-9]{0,5}[smh]$")
+}
+
+pub fn lease_schema() -> Object {
+    schema::pattern("^[1-9][0-9]{0,18}$")
+}
+
+/// Parses a time to live. The result is in seconds.
+pub fn parse_ttl(text: &str) -> Option<u64> {
+    let is_valid =
+        |ttl: &Duration| ttl.subsec_nanos() == 0 && (1..=TTL_MAX).contains(&ttl.as_secs());
+    Some(parse_duration(text).filter(is_valid)?.as_secs())
+}
+
+pub fn parse_lease(text: &str) -> Option<u64> {
+    text.parse().ok().filter(|id| *id > 0 && is_digits(text))
+}
+
+/// Returns the lease `id` from the state of this node.
+///
+/// # Errors
+/// If the sender lacks `access` to one of its keys.
+pub async fn find_lease(
+    app: &Shared,
+    call: &ClientRequest,
+    id: u64,
+    access: Access,
+) -> Result<crate::raft::At<Option<LeaseRow>>> {
+    let view = app.raft.view();
+    let found = blocking(move || view.lease(id)).await?;
+    let mut keys = found.value.iter().flat_map(|lease| &lease.keys);
+    if keys.any(|key| call.check_access(Scope::Keys, access, key).is_err()) {
+        // The name of the key must stay secret.
+        let detail = "the lease has a key outside the scope of the token";
+        return Err(ApiError::new(Code::Forbidden, detail));
+    }
+    Ok(found)
+}
+
+/// Writes `command` as [`write()`] does. A sender with a limit to certain keys may use only leases without other keys.
+pub async fn execute(
+    app: &Shared,
+    call: &ClientRequest,
+    terms: &Terms<'_>,
+    command: KeyCommand,
+) -> Result<Written> {
+    command
+        .check()
+        .map_err(|detail| ApiError::new(Code::InvalidValue, detail))?;
+    let attached = command.ops().iter().filter_map(|op| match op {
+        Op::Put {
+            lease: Attach::To(id @ 1..),
+            ..
+        } => Some(*id),
+        _ => None,
+    });
+    let leases: Vec<u64> = match command {
+        KeyCommand::Renew(id) | KeyCommand::Revoke(id) => vec![id],
+        _ => attached.collect(),
+    };
+    if !leases.is_empty() && call.check_access(Scope::Keys, Access::Write, "").is_err() {
+        app.raft
+            .read(crate::raft::ReadLevel::Leader, terms.deadline)
+            .await?;
+        for id in leases {
+            find_lease(app, call, id, Access::Write).await?;
+        }
+    }
+    write(app, call, terms, Command::Keys(command)).await
+}
+
+/// Returns the revision and the results of an executed command, or its refusal.
+pub fn results(written: &Written) -> Result<(u64, &[Done])> {
+    match &written.reply {
+        Reply::Keys { revision, results } => Ok((*revision, results)),
+        _ => Err(ApiError::refused(written)),
+    }
+}
+
+/// The result of a transaction.
+#[derive(Debug, Serialize, ToSchema)]
+struct TxnResult {
+    /// Whether all conditions held.
+    succeeded: bool,
+    results: Vec<OpResult>,
+    /// The newest revision after the transaction.
+    #[schema(schema_with = schema::digits)]
+    revision: Text<u64>,
+    /// The log index of this write.
+    #[schema(schema_with = schema::digits)]
+    index: Text<u64>,
+}
+
+/// The result of an operation.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+enum OpResult {
+    /// The new `mod_index` of the key.
+    ModIndex(String),
+    /// The number of removed keys.
+    Deleted(u64),
+    /// The keys that were read.
+    Keys(Vec<Record>),
+}
+
+async fn txn(app: &Shared, call: &ClientRequest) -> Result {
+    call.expect_json()?;
+    let terms = call.terms("POST /v1/kv-txn")?;
+    let ops = read_object(&call.body, read_txn)?;
+    let written = execute(app, call, &terms, KeyCommand::Txn(ops)).await?;
+    let (revision, done) = results(&written)?;
+    let results = done.iter().cloned().filter_map(|done| match done {
+        Done::Put(row, _) => Some(OpResult::ModIndex(row.modified.to_string())),
+        Done::Deleted(count, _) => Some(OpResult::Deleted(count)),
+        Done::Got(rows) => Some(OpResult::Keys(rows.into_iter().map(Record::from).collect())),
+        Done::If(_) | Done::Lease { .. } => None,
+    });
+    let body = TxnResult {
+        succeeded: done.first() == Some(&Done::If(true)),
+        results: results.collect(),
+        revision: Text(revision),
+        index: Text(written.index),
+    };
+    Ok(Answer::json(&body).written(&written))
+}
+
+pub fn read_txn(fields: &mut Fields<'_, '_>) -> Vec<Op> {
+    let conditions = fields
+        .about("The conditions. Each has a key and one more field.")
+        .objects("compare", false, None, read_condition);
+    let success = fields
+        .about("The operations if all conditions hold.")
+        .objects("success", false, None, read_op);
+    let failure = fields
+        .about("The operations otherwise.")
+        .objects("failure", false, None, read_op);
+    for (name, len) in [
+        ("compare", conditions.len()),
+        ("success", success.len()),
+        ("failure", failure.len()),
+    ] {
+        if len > OPS_MAX {
+            fields.wrong(
+                name,
+                format!("{name:?} has {len} elements, but at most {OPS_MAX} are allowed"),
+            );
+        }
+    }
+    let [success, failure] = [success, failure].map(|ops| ops.into_iter().flatten().collect());
+    Op::branch(conditions.into_iter().flatten().collect(), success, failure)
+}
+
+fn read_key(fields: &mut Fields<'_, '_>) -> Option<String> {
+    let parse = |key: &str| {
+        (1..=KEY_LEN_MAX)
+            .contains(&key.len())
+            .then(|| key.to_owned())
+    };
+    fields
+        .about("The key.")
+        .parsed("key", schema::key, "1 to 1024 bytes", parse)
+}
+
+fn read_value(fields: &mut Fields<'_, '_>, about: &'static str) -> Option<Bytes> {
+    let value = fields
+        .about(about)
+        .parsed("value", schema::text, "a string", |text| {
+            Some(text.to_owned())
+        });
+    let is_base64 = fields
+        .about("The encoding of the value. The default is `utf8`.")
+        .choice("encoding", &["utf8", "base64"], |name| match name {
+            "utf8" | "base64" => Some(name == "base64"),
+            _ => None,
+        });
+    if is_base64 != Some(true) {
+        return value.map(Bytes::from);
+    }
+    let decoded = BASE64_STANDARD.decode(value?).unwrap_or_else(|_| {
+        fields.wrong("value", "\"value\" is not base64");
+        Vec::new()
+    });
+    Some(decoded.into())
+}
+
+fn read_condition(fields: &mut Fields<'_, '_>) -> Option<Compare> {
+    let key = read_key(fields);
+    let exists = fields
+        .about("Whether the key must exist.")
+        .optional_flag("exists");
+    let at = fields
+        .about("The version tag that the key must have.")
+        .parsed(
+            "mod_index",
+            schema::mod_index,
+            "a tag such as \"40.0\"",
+            ModIndex::parse,
+        );
+    let value = read_value(fields, "The value that the key must have.");
+    let (relation, target) = match (exists, at, value) {
+        (Some(true), None, None) => (Relation::Greater, Target::Version(0)),
+        (Some(false), None, None) => (Relation::Equal, Target::Version(0)),
+        (None, Some(at), None) => (Relation::Equal, Target::Index(at)),
+        (None, None, Some(value)) => (Relation::Equal, Target::Value(value)),
+        _ => {
+            fields.wrong(
+                "key",
+                "a condition needs one of \"exists\", \"mod_index\" and \"value\"",
+            );
+            return None;
+        }
+    };
+    if key.is_none() {
+        fields.missing("key");
+    }
+    let range = KeyRange::key(key?);
+    Some(Compare {
+        range,
+        relation,
+        target,
+    })
+}
+
+fn read_op(fields: &mut Fields<'_, '_>) -> Option<Op> {
+    const NAMES: &[&str] = &["put", "delete", "get"];
+    let name = fields.about("The operation.").text(
+        "op",
+        "put, delete or get",
+        || schema::one_of(NAMES),
+        |name| NAMES.contains(&name),
+    );
+    let key = read_key(fields);
+    let prefix = fields
+        .about("Instead of `key`: get or delete all keys that start with this prefix.")
+        .parsed("prefix", schema::text, "a string", |prefix| {
+            Some(KeyRange::prefix(prefix))
+        });
+    let value = read_value(fields, "The value to put.");
+    let lease =
+        fields
+            .about("The lease of the key.")
+            .parsed("lease", lease_schema, LEASE, parse_lease);
+    let ttl = read_ttl(
+        fields,
+        "Instead of `lease`: the time after which the key is removed.",
+    );
+    let lease = match (lease, ttl) {
+        (Some(_), Some(_)) => {
+            fields.wrong("ttl", "\"ttl\" and \"lease\" exclude each other");
+            None
+        }
+        _ => lease.map(Attach::To).or(ttl.map(Attach::Own)),
+    };
+    let (previous, values) = (false, true);
+    let range = match (&*name, key, prefix, value, lease) {
+        ("put", Some(key), None, value @ Some(_), lease) => {
+            let lease = lease.unwrap_or(Attach::To(0));
+            return Some(Op::Put {
+                key,
+                value,
+                lease,
+                previous,
+            });
+        }
+        ("delete" | "get", Some(key), None, None, None) => KeyRange::key(key),
+        ("delete" | "get", None, Some(range), None, None) => range,
+        ("", ..) => return None,
+        _ => {
+            let detail =
+                "put needs \"key\" and \"value\"; get and delete take only \"key\" or \"prefix\"";
+            fields.wrong("op", detail);
+            return None;
+        }
+    };
+    Some(match &*name {
+        "get" => Op::Get { range, values },
+        _ => Op::Delete { range, previous },
+    })
+}
+
+fn read_ttl(fields: &mut Fields<'_, '_>, about: &'static str) -> Option<u64> {
+    fields
+        .about(about)
+        .parsed("ttl", ttl_schema, TTL, parse_ttl)
+}
+
+fn read_grant(fields: &mut Fields<'_, '_>) -> u64 {
+    let ttl = fields
+        .about("The time to live.")
+        .text("ttl", TTL, ttl_schema, |text| parse_ttl(text).is_some());
+    parse_ttl(&ttl).unwrap_or_default()
+}
+
+/// A lease.
+#[derive(Debug, Serialize, ToSchema)]
+struct Lease {
+    #[schema(schema_with = schema::digits)]
+    id: Text<u64>,
+    /// The time to live, such as `30s`.
+    ttl: String,
+    /// The part of it that is left. Only a read shows it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    left: Option<String>,
+    /// The keys. Only a read shows them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    keys: Option<Vec<String>>,
+}
+
+fn lease_id(call: &ClientRequest) -> Result<u64> {
+    let id = call.path_id(LEASES)?;
+    let wrong = || ApiError::invalid(Place::parameter("id"), format!("{id:?} is not {LEASE}"));
+    parse_lease(&id).ok_or_else(wrong)
+}
+
+async fn show(app: &Shared, call: &ClientRequest) -> Result {
+    let id = lease_id(call)?;
+    let permit = app.permit(call.only_read_terms()?).await?;
+    let found = find_lease(app, call, id, Access::Read).await?;
+    let absent = || ApiError::absent(Code::LeaseNotFound, &id.to_string(), found.index, &permit);
+    let row = found.value.ok_or_else(absent)?;
+    let lease = Lease {
+        id: Text(id),
+        ttl: format!("{}s", row.ttl),
+        left: Some(format!("{}s", row.left)),
+        keys: Some(row.keys),
+    };
+    Ok(Answer::at(found.index, lease).read(found.index, &permit))
+}
+
+async fn grant(app: &Shared, call: &ClientRequest) -> Result {
+    call.expect_json()?;
+    let terms = call.terms("POST /v1/leases")?;
+    let ttl = read_object(&call.body, read_grant)?;
+    let answer = change(app, call, &terms, KeyCommand::Grant { id: 0, ttl }).await?;
+    Ok(answer.status(StatusCode::CREATED))
+}
+
+async fn renew(app: &Shared, call: &ClientRequest) -> Result {
+    // A stored answer would confirm a renewal that has not happened, so an idempotency key has no effect.
+    let terms = Terms::plain(call.only_deadline()?);
+    change(app, call, &terms, KeyCommand::Renew(lease_id(call)?)).await
+}
+
+async fn revoke(app: &Shared, call: &ClientRequest) -> Result {
+    let terms = call.terms("DELETE /v1/leases/{id}")?;
+    change(app, call, &terms, KeyCommand::Revoke(lease_id(call)?)).await
+}
+
+async fn change(
+    app: &Shared,
+    call: &ClientRequest,
+    terms: &Terms<'_>,
+    command: KeyCommand,
+) -> Result {
+    let written = execute(app, call, terms, command).await?;
+    let (_, &[Done::Lease { id, ttl }]) = results(&written)? else {
+        return Err(ApiError::lost("lease"));
+    };
+    let lease = Lease {
+        id: Text(id),
+        ttl: format!("{ttl}s"),
+        left: None,
+        keys: None,
+    };
+    Ok(Answer::at(written.index, lease).written(&written))
+}

@@ -1,0 +1,91 @@
+//! Leases of etcd.
+
+use serde_json::{Value, json};
+
+use super::message::{
+    Message, OUT_OF_RANGE, answer, body, catch_up, encoded, error, execute, object, refusal,
+    with_header,
+};
+use crate::http::access::{Access, Scope};
+use crate::http::app::{Shared, blocking};
+use crate::http::core::{Answer, ClientRequest, Result};
+use crate::http::data::txn::find_lease;
+use crate::machine::{Done, KeyCommand, TTL_MAX};
+
+/// Shortest time to live that etcd grants with its default settings, in seconds.
+const TTL_MIN: u64 = 2;
+
+fn id(body: &Value) -> Result<u64> {
+    Ok(Message(body).number("ID")?.cast_unsigned())
+}
+
+/// Returns the message for the lease in `results`. A lease that has ended has only the id that the client has asked for.
+fn granted(asked: u64, results: &[Done]) -> Value {
+    let (id, ttl) = match results {
+        [Done::Lease { id, ttl }] => (*id, *ttl),
+        _ => (asked, 0),
+    };
+    object([("ID", id.cast_signed().into()), ("TTL", ttl.into())])
+}
+
+pub async fn grant(app: &Shared, call: &ClientRequest) -> Result {
+    let body = body(call)?;
+    let ttl = u64::try_from(Message(&body).number("TTL")?).unwrap_or(0);
+    let (id, ttl) = (id(&body)?, ttl.max(TTL_MIN));
+    if ttl > TTL_MAX {
+        return Err(error(OUT_OF_RANGE, "too large lease TTL"));
+    }
+    let (index, done) = execute(app, call, KeyCommand::Grant { id, ttl }).await?;
+    let (revision, results) = done.map_err(refusal)?;
+    Ok(answer(app, revision, granted(id, &results)).index(index))
+}
+
+pub async fn renew(app: &Shared, call: &ClientRequest) -> Result {
+    let id = id(&body(call)?)?;
+    let (index, done) = execute(app, call, KeyCommand::Renew(id)).await?;
+    let (revision, results) = match done {
+        Ok(done) => done,
+        Err(_) => (catch_up(app, call, true).await?.revision, Vec::new()),
+    };
+    let result = with_header(app, revision, granted(id, &results));
+    Ok(Answer::json(&json!({ "result": result })).index(index))
+}
+
+pub async fn revoke(app: &Shared, call: &ClientRequest) -> Result {
+    let id = id(&body(call)?)?;
+    let (index, done) = execute(app, call, KeyCommand::Revoke(id)).await?;
+    Ok(answer(app, done.map_err(refusal)?.0, object([])).index(index))
+}
+
+pub async fn show(app: &Shared, call: &ClientRequest) -> Result {
+    let body = body(call)?;
+    let (id, has_keys) = (id(&body)?, Message(&body).flag("keys")?);
+    let counter = catch_up(app, call, false).await?;
+    let lease = find_lease(app, call, id, Access::Read).await?.value;
+    let keys = lease
+        .iter()
+        .filter(|_| has_keys)
+        .flat_map(|lease| &lease.keys);
+    let message = object([
+        ("ID", id.cast_signed().into()),
+        (
+            "TTL",
+            lease
+                .as_ref()
+                .map_or(-1, |lease| lease.left.cast_signed())
+                .into(),
+        ),
+        ("grantedTTL", lease.as_ref().map(|lease| lease.ttl).into()),
+        ("keys", keys.map(encoded).collect()),
+    ]);
+    Ok(answer(app, counter.revision, message))
+}
+
+pub async fn list(app: &Shared, call: &ClientRequest) -> Result {
+    call.check_access(Scope::Keys, Access::Read, "")?;
+    let counter = catch_up(app, call, false).await?;
+    let view = app.raft.view();
+    let ids = blocking(move || view.leases()).await?.into_iter();
+    let leases = ids.map(|id| granted(id, &[])).collect();
+    Ok(answer(app, counter.revision, object([("leases", leases)])))
+}

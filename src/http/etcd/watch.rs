@@ -1,0 +1,178 @@
+//! Watches of etcd. A request creates one watch, whose messages are lines of JSON.
+
+use bytes::Bytes;
+use serde_json::{Value, json};
+
+use super::message::{
+    Message, UNIMPLEMENTED, body, catch_up, encoded, error, key_value, object, with_header,
+};
+use crate::http::access::{Access, Scope};
+use crate::http::app::{Shared, blocking};
+use crate::http::core::{Answer, ClientRequest, JSON, Result};
+use crate::http::data::events::{Follower, Topic, end_of, endless};
+use crate::http::hub::Batch;
+use crate::machine::KvRow;
+use crate::raft::{KeyChange, When};
+
+/// Number of quiet intervals after which a client gets a notice of progress without having asked. An idle connection would be closed.
+const QUIET_MAX: u32 = 6;
+
+/// A watch.
+struct Watch {
+    follower: Follower,
+    id: i64,
+    /// The first wanted revision.
+    start: u64,
+    /// The client has all changes up to this revision.
+    revision: u64,
+    /// Whether the client leaves out writes, and removals.
+    skips: [bool; 2],
+    wants_progress: bool,
+}
+
+pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
+    let body = body(call)?;
+    let request = Message(&body).message("create_request")?;
+    let request =
+        request.ok_or_else(|| error(UNIMPLEMENTED, "a request can only create a watch"))?;
+    let (range, filters) = (
+        request.range()?,
+        request.choices("filters", &["NOPUT", "NODELETE"])?,
+    );
+    call.check_access(Scope::Keys, Access::Read, range.start())?;
+    let counter = catch_up(app, call, false).await?;
+    if range.from >= range.to {
+        let why = "mvcc: watcher range is empty";
+        let refused =
+            json!({ "watch_id": "-1", "created": true, "canceled": true, "cancel_reason": why });
+        return Ok(Answer::json(
+            &json!({ "result": with_header(app, counter.revision, refused) }),
+        ));
+    }
+    let start = match request.number("start_revision")? {
+        0 => counter.revision + 1,
+        start => u64::try_from(start).unwrap_or(0),
+    };
+    let (view, keys) = (app.raft.view(), range.clone());
+    let (after, compacted, puts) = blocking(move || {
+        let ((after, is_complete), counter) = view.revision_start(start)?;
+        let (mut compacted, mut puts) =
+            (counter.map_or(0, |counter| counter.compacted), Vec::new());
+        // Clients begin at the revision of their last read, even if nothing has changed for days. Like etcd, a node then still
+        // knows the writes of this revision from the keys themselves.
+        if !is_complete && start == compacted && start > 1 {
+            let scanned = view.kv_scan(&keys, When::Revision(start), &mut |row| {
+                puts.extend(Some(row).filter(|row| row.revisions.modified == start));
+                true
+            })?;
+            compacted += u64::from(scanned.is_err());
+        }
+        Ok((after, compacted, puts))
+    })
+    .await?;
+    let watch = Watch {
+        follower: Follower {
+            app: app.clone(),
+            topic: Topic::Keys(range),
+            at: end_of(after),
+            wants_previous: request.flag("prev_kv")?,
+            needs_leader: true,
+        },
+        id: request.number("watch_id")?,
+        start,
+        revision: counter.revision.min(start.saturating_sub(1)).max(1),
+        skips: [0, 1].map(|filter| filters.contains(&filter)),
+        wants_progress: request.flag("progress_notify")?,
+    };
+    let mut first = watch
+        .line(counter.revision, object([("created", true.into())]))
+        .to_vec();
+    if start < compacted {
+        first.extend(watch.cancelled(compacted));
+        return Ok(Answer::bytes(JSON, first.into()));
+    }
+    if !puts.is_empty() && !watch.skips[0] {
+        let events = puts.iter().map(|row| object([("kv", key_value(row))]));
+        first.extend(watch.line(start, object([("events", events.collect())])));
+    }
+    let rest = futures_util::stream::unfold(Some(watch), |watch| async move {
+        let mut watch = watch?;
+        match watch.next().await {
+            Some(line) => Some((line, Some(watch))),
+            None => Some((watch.last().await?, None)),
+        }
+    });
+    Ok(endless(app, JSON, first.into(), rest))
+}
+
+impl Watch {
+    fn line(&self, revision: u64, mut message: Value) -> Bytes {
+        if self.id != 0 {
+            message["watch_id"] = self.id.to_string().into();
+        }
+        let result = with_header(&self.follower.app, revision, message);
+        format!("{}\n", json!({ "result": result })).into()
+    }
+
+    fn cancelled(&self, compacted: u64) -> Bytes {
+        self.line(
+            0,
+            object([
+                ("canceled", true.into()),
+                ("compact_revision", compacted.into()),
+            ]),
+        )
+    }
+
+    /// Waits for the next message. Returns `None` if the watch must end.
+    async fn next(&mut self) -> Option<Bytes> {
+        for _ in 0..if self.wants_progress { 1 } else { QUIET_MAX } {
+            let due = Follower::due();
+            while let Some(batch) = self.follower.wait(due).await.ok()? {
+                let events = self.take(&batch).await.ok()?;
+                if !events.is_empty() {
+                    return Some(self.line(self.revision, object([("events", events.into())])));
+                }
+            }
+        }
+        Some(self.line(self.revision, object([])))
+    }
+
+    /// Returns the last message of a watch that has fallen out of the journal. Other watches end without one, and their clients resume.
+    async fn last(&self) -> Option<Bytes> {
+        let view = self.follower.app.raft.view();
+        let counter = blocking(move || view.counter()).await.ok()?.value?;
+        (self.revision < counter.compacted).then(|| self.cancelled(counter.compacted + 1))
+    }
+
+    async fn take(&mut self, batch: &Batch) -> Result<Vec<Value>> {
+        let taken = self.follower.take(batch).await?.into_iter();
+        let events =
+            taken.filter_map(|(notice, previous)| self.event(notice.change.as_ref()?, previous));
+        let events = events.collect();
+        let last = batch
+            .notices
+            .last()
+            .and_then(|notice| notice.change.as_ref());
+        self.revision = self.revision.max(last.map_or(0, |change| change.revision));
+        Ok(events)
+    }
+
+    fn event(&self, change: &KeyChange, previous: Option<KvRow>) -> Option<Value> {
+        let is_delete = change.new.is_none();
+        if change.revision < self.start || self.skips[usize::from(is_delete)] {
+            return None;
+        }
+        let deleted = || {
+            object([
+                ("key", encoded(&change.key)),
+                ("mod_revision", change.revision.into()),
+            ])
+        };
+        Some(object([
+            ("type", is_delete.then_some("DELETE").into()),
+            ("kv", change.new.as_ref().map_or_else(deleted, key_value)),
+            ("prev_kv", previous.map(|row| key_value(&row)).into()),
+        ]))
+    }
+}

@@ -1,0 +1,163 @@
+//! A call that has many watches. Each of them is a watch of the gateway, and they take turns.
+
+use std::collections::BTreeMap;
+
+use futures_util::stream::{self, AbortHandle, BoxStream, SelectAll};
+use futures_util::{StreamExt, TryStreamExt};
+use serde_json::{Value, json};
+
+use super::call::{Messages, Sender, Status, next, number};
+
+/// Maximum number of watches in one call.
+const WATCHES_MAX: usize = 10_000;
+
+/// One watch.
+struct Watch {
+    end: AbortHandle,
+    /// The client has all changes up to this revision.
+    revision: i64,
+    wants_progress: bool,
+}
+
+struct Watches {
+    sender: Sender,
+    /// The requests, until the client has sent its last one.
+    requests: Option<Messages>,
+    watches: BTreeMap<i64, Watch>,
+    messages: SelectAll<BoxStream<'static, Result<(i64, Value), Status>>>,
+    next_id: i64,
+    /// The answer to a request for progress, until all watches have reached its revision.
+    progress: Option<Value>,
+}
+
+/// Returns the answers to `requests`.
+pub fn watches(sender: Sender, requests: Messages) -> Messages {
+    let watches = Watches {
+        sender,
+        requests: Some(requests),
+        watches: BTreeMap::new(),
+        messages: SelectAll::new(),
+        next_id: 0,
+        progress: None,
+    };
+    let answers = stream::try_unfold(watches, |mut watches| async move {
+        loop {
+            if let Some(answer) = watches.step().await? {
+                return Ok(Some((answer, watches)));
+            }
+        }
+    });
+    answers.boxed()
+}
+
+impl Watches {
+    /// Handles the next request or message, and returns what the client gets of it.
+    async fn step(&mut self) -> Result<Option<Value>, Status> {
+        let watches = &self.watches;
+        let is_reached = |progress: &mut Value| {
+            let revision = number(&progress["header"]["revision"]);
+            watches.values().all(|watch| watch.revision >= revision)
+        };
+        if let Some(progress) = self.progress.take_if(is_reached) {
+            return Ok(Some(progress));
+        }
+        let request = async { Some(self.requests.as_mut()?.next().await) };
+        tokio::select! {
+            Some(request) = request => match request {
+                Some(request) => self.handle(&request?).await,
+                None => {
+                    self.requests = None;
+                    Ok(None)
+                }
+            },
+            Some(message) = self.messages.next() => message.map(|(id, message)| self.pass(id, message)),
+            // The client ends the call.
+            else => std::future::pending().await,
+        }
+    }
+
+    fn pass(&mut self, id: i64, mut message: Value) -> Option<Value> {
+        let watch = self.watches.get_mut(&id)?;
+        watch.revision = number(&message["header"]["revision"]);
+        if message["canceled"] == true {
+            self.watches.remove(&id)?.end.abort();
+        } else if message["events"].is_null() && !watch.wants_progress {
+            return None;
+        }
+        message["watch_id"] = id.to_string().into();
+        Some(message)
+    }
+
+    async fn handle(&mut self, request: &Value) -> Result<Option<Value>, Status> {
+        if let Some(create) = request.get("create_request") {
+            return self.create(create.clone()).await.map(Some);
+        }
+        let header = self.sender.ask("maintenance/status", &json!({})).await?["header"].take();
+        if request.get("progress_request").is_some() {
+            self.progress = Some(json!({ "header": header, "watch_id": "-1" }));
+        }
+        let id = request
+            .get("cancel_request")
+            .map(|cancel| cancel["watch_id"].as_i64().unwrap_or(0));
+        Ok(id
+            .and_then(|id| self.watches.remove_entry(&id))
+            .map(|(id, watch)| {
+                watch.end.abort();
+                json!({ "header": header, "watch_id": id.to_string(), "canceled": true })
+            }))
+    }
+
+    async fn create(&mut self, mut create: Value) -> Result<Value, Status> {
+        let refused = |why: &str| json!({ "header": {}, "watch_id": "-1", "created": true, "canceled": true, "cancel_reason": why });
+        let asked = create["watch_id"].as_i64().filter(|id| *id != 0);
+        if asked.is_some_and(|id| self.watches.contains_key(&id)) {
+            return Ok(refused(
+                "mvcc: duplicate watch ID provided on the WatchStream",
+            ));
+        }
+        if self.watches.len() >= WATCHES_MAX {
+            return Ok(refused("the call has too many watches"));
+        }
+        // A request for progress needs the progress of every watch.
+        let wants_progress = std::mem::replace(&mut create["progress_notify"], true.into()) == true;
+        let mut messages = match self
+            .sender
+            .open("watch", &json!({ "create_request": create }))
+            .await
+        {
+            Err(Status(7, why)) => {
+                return Ok(refused(&format!(
+                    "rpc error: code = PermissionDenied desc = {why}"
+                )));
+            }
+            opened => opened?,
+        };
+        let mut created = next(&mut messages).await?;
+        if created["canceled"] == true {
+            return Ok(created);
+        }
+        while self.watches.contains_key(&self.next_id) {
+            self.next_id += 1;
+        }
+        let id = asked.unwrap_or(self.next_id);
+        self.next_id += i64::from(asked.is_none());
+        // If a watch ends by itself, the client must resume all of them, perhaps on another node.
+        let messages = messages.chain(stream::iter([Err(Status::unavailable())]));
+        let (messages, end) = stream::abortable(messages.map_ok(move |message| (id, message)));
+        self.messages.push(messages.boxed());
+        let revision = match create["start_revision"].as_i64() {
+            None | Some(0) => number(&created["header"]["revision"]),
+            Some(_) => 0,
+        };
+        self.watches.insert(
+            id,
+            Watch {
+                end,
+                revision,
+                wants_progress,
+            },
+        );
+        created["watch_id"] = id.to_string().into();
+        Ok(created)
+    }
+}

@@ -1,0 +1,228 @@
+//! Revisions, and the past of keys.
+//!
+//! A command that changes at least one key takes the next *revision*, and all its changes share it. The log index cannot serve as this
+//! number, because one entry has many commands. Revisions begin when the cluster reaches level 3. Earlier keys have revision 1.
+//!
+//! The past of keys is in the journal. The record of a change names the write that it replaces. That write leaves the journal first, so
+//! a copy of an old value precedes the change. Values that were written since the last *mark* need no copy, which keeps frequent writes
+//! cheap. A mark also tells readers where a revision is in the journal. The past is therefore complete from the oldest mark on, except
+//! for values that were too large for a copy.
+//!
+//! | key | value |
+//! |---|---|
+//! | `r` | the [`Counter`] |
+//! | `R`, revision u64 (big-endian) | log index u64 of the entry with this revision; a mark |
+
+use serde::{Deserialize, Serialize};
+
+use super::{KvMeta, KvPutRecord, ModIndex, Revisions, leases};
+use crate::machine::{Fault, Record, Rejection, SmallRow, Store};
+use crate::mutants::{self, Mutant};
+
+/// Key of the small row with the [`Counter`].
+pub const COUNTER_KEY: &[u8] = b"r";
+/// First byte of the key of a mark.
+const MARK: u8 = b'R';
+/// Minimum log time between two marks, in nanoseconds.
+const MARK_NS: u64 = 10_000_000_000;
+/// Maximum length of an old value that is copied, in bytes. Larger copies would let deletions fill a disk.
+pub const COPIED_LEN_MAX: usize = 16 << 10;
+/// Maximum length of all copies in one entry, in bytes.
+const COPIES_LEN_MAX: usize = 16 << 20;
+/// Number of records after which an entry accepts no further command that can change many keys.
+pub(super) const RECORDS_MAX: u32 = 500_000;
+
+/// The newest revision, and the part of the past that can be read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Counter {
+    /// Revision of the last change, or 1.
+    pub revision: u64,
+    /// Oldest revision that can be read, or 0.
+    pub compacted: u64,
+    /// Oldest log index at which keys can be read.
+    pub oldest_index: u64,
+    /// Revision of the last mark. It is 0 if there is none.
+    mark: u64,
+    /// Log time of the last mark.
+    mark_ns: u64,
+}
+
+impl Counter {
+    /// Decodes the small row with the counter. Without this row, revisions have not begun.
+    pub fn of(row: Option<Vec<u8>>) -> Result<Option<Counter>, Fault> {
+        let counter = row.map(|row| postcard::from_bytes(&row)).transpose();
+        counter.map_err(|error| Fault::damage(format!("the counter of revisions: {error}")))
+    }
+
+    /// Checks that the keys can be read at `revision`.
+    pub fn check(&self, revision: u64) -> Result<(), Rejection> {
+        match revision {
+            _ if revision > self.revision => Err(Rejection::FutureRevision),
+            _ if revision < self.compacted => Err(Rejection::Compacted),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Returns the key of the small row for a mark at `revision`.
+pub fn revision_key(revision: u64) -> Vec<u8> {
+    [&[MARK], &revision.to_be_bytes()[..]].concat()
+}
+
+/// Returns the revision and the log index of a mark.
+pub fn parse_revision((key, value): &SmallRow) -> Option<(u64, u64)> {
+    let revision = u64::from_be_bytes(*key.last_chunk()?);
+    Some((revision, u64::from_le_bytes(*value.first_chunk()?)))
+}
+
+/// Changes keys while one entry is applied. It journals the counter only once, at the end of the entry.
+#[derive(Debug)]
+pub(in crate::machine) struct Reviser {
+    pub(super) index: u64,
+    pub(super) time_ns: u64,
+    /// The counter before the entry and now. Entries that change no key do not read it.
+    counters: Option<[Option<Counter>; 2]>,
+    copies_len: usize,
+}
+
+impl Reviser {
+    /// Begins the entry at `index`, whose log time is `time_ns`.
+    pub(in crate::machine) fn new(index: u64, time_ns: u64) -> Reviser {
+        Reviser {
+            index,
+            time_ns,
+            counters: None,
+            copies_len: 0,
+        }
+    }
+
+    #[inline]
+    fn counter<S: Store>(&mut self, store: &mut S) -> Result<&mut Option<Counter>, Fault> {
+        let [_, now] = match &mut self.counters {
+            Some(counters) => counters,
+            none => none.insert([Counter::of(store.row(COUNTER_KEY)?)?; 2]),
+        };
+        Ok(now)
+    }
+
+    /// Lets revisions begin, unless they have. Returns the counter.
+    pub(in crate::machine) fn begin<S: Store>(
+        &mut self,
+        store: &mut S,
+    ) -> Result<&mut Counter, Fault> {
+        let first = Counter {
+            revision: 1,
+            oldest_index: self.index,
+            ..Counter::default()
+        };
+        Ok(self.counter(store)?.get_or_insert(first))
+    }
+
+    /// Takes the next revision. Returns `None` if revisions have not begun.
+    #[inline]
+    pub(super) fn next<S: Store>(&mut self, store: &mut S) -> Result<Option<u64>, Fault> {
+        let (index, time_ns) = (self.index, self.time_ns);
+        self.counter(store)?;
+        let Some([before, Some(counter)]) = &mut self.counters else {
+            return Ok(None);
+        };
+        let has_taken = before.is_some_and(|before| before.revision < counter.revision);
+        if !(has_taken && mutants::on(Mutant::RevisionShared)) {
+            counter.revision = counter.revision.saturating_add(1);
+        }
+        if counter.mark == 0 || time_ns.saturating_sub(counter.mark_ns) >= MARK_NS {
+            (counter.mark, counter.mark_ns) = (counter.revision, time_ns);
+            let row = (revision_key(counter.mark), Some(index.to_le_bytes().into()));
+            store.set_row(row)?;
+        }
+        Ok(Some(counter.revision))
+    }
+
+    /// Changes `key` from `old` to `new`, or removes it. `revision` is the result of [`Reviser::next`].
+    #[inline]
+    pub(super) fn change<S: Store>(
+        &mut self,
+        store: &mut S,
+        revision: Option<u64>,
+        key: &str,
+        old: Option<KvMeta>,
+        new: Option<(KvMeta, &[u8])>,
+    ) -> Result<(), Fault> {
+        let old = old.filter(|_| revision.is_some());
+        let lease = |meta: Option<KvMeta>| meta.map_or(0, |meta| meta.revisions.lease);
+        let leases = [old, new.map(|(meta, _)| meta)].map(lease);
+        if leases[0] != leases[1] {
+            leases::move_key(store, key, leases)?;
+        }
+        if let Some(meta) = old {
+            self.copy(store, key, meta)?;
+        }
+        let was = old.map_or_else(ModIndex::default, |meta| meta.modified);
+        store.append(&match new {
+            Some((meta, value)) => Record::KvPut(KvPutRecord {
+                key,
+                value,
+                meta,
+                was,
+            }),
+            None => Record::KvDeleted {
+                key,
+                revision: revision.unwrap_or(0),
+                was,
+            },
+        })?;
+        Ok(())
+    }
+
+    /// Journals a copy of the value of `key`, if it is older than the last mark.
+    #[inline]
+    fn copy<S: Store>(&mut self, store: &mut S, key: &str, meta: KvMeta) -> Result<(), Fault> {
+        let mark = self.counter(store)?.map_or(0, |counter| counter.mark);
+        let Revisions { modified, .. } = meta.revisions;
+        if modified >= mark || self.copies_len >= COPIES_LEN_MAX {
+            return Ok(());
+        }
+        if let Some(value) = store.kv_value(key, COPIED_LEN_MAX)? {
+            self.copies_len = self.copies_len.saturating_add(value.len());
+            store.append(&Record::KvWas(KvPutRecord {
+                key,
+                value: &value,
+                meta,
+                was: ModIndex::default(),
+            }))?;
+        }
+        Ok(())
+    }
+
+    /// Gives up the past up to the entry at `last`, which a cut has closed.
+    pub(super) fn cut<S: Store>(&mut self, store: &mut S, last: u64) -> Result<(), Fault> {
+        let Some(counter) = self.counter(store)? else {
+            return Ok(());
+        };
+        counter.oldest_index = counter.oldest_index.max(last.saturating_add(1));
+        let (mut from, end) = (revision_key(0), revision_key(u64::MAX));
+        while let Some(row) = store.rows(&from, &end, 1)?.pop() {
+            let (revision, index) =
+                parse_revision(&row).ok_or_else(|| Fault::damage("a mark of a revision"))?;
+            if index > last {
+                counter.compacted = counter.compacted.max(revision.saturating_sub(1));
+                return Ok(());
+            }
+            from.clone_from(&row.0);
+            store.set_row((row.0, None))?;
+        }
+        (counter.compacted, counter.mark) = (counter.revision, 0);
+        Ok(())
+    }
+
+    /// Ends the entry.
+    pub(in crate::machine) fn end<S: Store>(self, store: &mut S) -> Result<(), Fault> {
+        match self.counters {
+            Some([before, Some(now)]) if before != Some(now) => {
+                let value = postcard::to_allocvec(&now).expect("a counter is plain data");
+                store.set_row((COUNTER_KEY.to_vec(), Some(value)))
+            }
+            _ => Ok(()),
+        }
+    }
+}

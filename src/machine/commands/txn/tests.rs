@@ -1,0 +1,250 @@
+use super::*;
+use crate::machine::testing::{delete, put};
+use crate::machine::{Command, Memory, agenda, entry};
+
+const SECOND_NS: u64 = 1_000_000_000;
+
+/// A state in which revisions have begun, with a clock.
+struct Keys {
+    memory: Memory,
+    now_ns: u64,
+}
+
+impl Keys {
+    fn new() -> Keys {
+        let mut memory = Memory::new();
+        memory
+            .apply(1, &entry::assemble(&[put("old", b"")], 0))
+            .unwrap();
+        memory.apply(2, &entry::switch(entry::LEVEL)).unwrap();
+        let now_ns = 100 * SECOND_NS;
+        Keys { memory, now_ns }
+    }
+
+    fn entry(&mut self, commands: &[Command<'_>]) -> Vec<Reply> {
+        let bytes = entry::assemble(commands, self.now_ns);
+        self.memory
+            .apply(self.memory.applied() + 1, &bytes)
+            .unwrap()
+            .replies
+    }
+
+    fn run(&mut self, command: KeyCommand) -> Result<(u64, Vec<Done>), Rejection> {
+        match self.entry(&[Command::Keys(command)]).remove(0) {
+            Reply::Keys { revision, results } => Ok((revision, results)),
+            Reply::Rejected(rejection) => Err(rejection),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Lets time pass as on an idle cluster: with each tick that the state asks for.
+    fn idle(&mut self, millis: u64) {
+        let end_ns = self.now_ns + millis * 1_000_000;
+        let mut last_ns = self.memory.time_ns();
+        while let Some(due_ns) = agenda::next_due(&mut self.memory, last_ns)
+            .unwrap()
+            .filter(|due| *due <= end_ns)
+        {
+            self.now_ns = due_ns;
+            self.entry(&[]);
+            last_ns = self.memory.time_ns();
+        }
+        self.now_ns = end_ns;
+    }
+
+    fn revisions(&self, key: &str) -> Option<[u64; 2]> {
+        let revisions = self.memory.value(key)?.0.revisions;
+        Some([revisions.created, revisions.modified])
+    }
+
+    /// Returns the number of small rows that belong to leases.
+    fn lease_rows(&mut self) -> usize {
+        self.memory.rows(b"a", b"b", 9).unwrap().len()
+            + self.memory.rows(b"e", b"l", 9).unwrap().len()
+    }
+}
+
+fn write(key: &str, lease: Attach) -> Op {
+    Op::Put {
+        key: key.to_owned(),
+        value: Some(Bytes::from_static(b"v")),
+        lease,
+        previous: false,
+    }
+}
+
+fn remove(prefix: &str) -> Op {
+    let (range, previous) = (KeyRange::prefix(prefix), false);
+    Op::Delete { range, previous }
+}
+
+fn get(prefix: &str) -> Op {
+    let (range, values) = (KeyRange::prefix(prefix), true);
+    Op::Get { range, values }
+}
+
+const PLAIN: Attach = Attach::To(0);
+
+#[test]
+fn each_changing_command_takes_the_next_revision() {
+    let mut keys = Keys::new();
+    assert_eq!(keys.revisions("old"), Some([1, 1]));
+    let txn = |ops| Command::Keys(KeyCommand::Txn(ops));
+    keys.entry(&[
+        put("a", b""),
+        txn(vec![write("b", PLAIN), write("c", PLAIN)]),
+        delete("none"),
+        txn(vec![remove("none")]),
+        put(ACCESS_KEY, b""),
+        Command::Keys(KeyCommand::Grant { id: 0, ttl: 5 }),
+        put("old", b""),
+    ]);
+    let found = ["a", "b", "c", "old"].map(|key| keys.revisions(key).unwrap());
+    assert_eq!(found, [[2, 2], [3, 3], [3, 3], [1, 4]]);
+    let all = keys.run(KeyCommand::Txn(vec![remove(""), get("")]));
+    assert_eq!(
+        all,
+        Ok((5, vec![Done::Deleted(4, vec![]), Done::Got(vec![])]))
+    );
+    assert!(keys.memory.value(ACCESS_KEY).is_some());
+}
+
+#[test]
+fn conditions_see_the_keys_before_the_transaction_and_reads_see_its_changes() {
+    let mut keys = Keys::new();
+    let absent = || {
+        vec![Compare {
+            range: KeyRange::key("a"),
+            relation: Relation::Equal,
+            target: Target::Created(0),
+        }]
+    };
+    let inner = Op::branch(absent(), vec![get("a")], vec![write("inner", PLAIN)]);
+    let ops = Op::branch(
+        absent(),
+        [vec![write("a", PLAIN)], inner].concat(),
+        vec![remove("a")],
+    );
+    let (_, results) = keys.run(KeyCommand::Txn(ops.clone())).unwrap();
+    let [
+        Done::If(true),
+        Done::Put(..),
+        Done::If(true),
+        Done::Got(rows),
+    ] = &results[..]
+    else {
+        panic!("{results:?}");
+    };
+    assert_eq!((rows.len(), &rows[0].value[..]), (1, &b"v"[..]));
+    let again = keys.run(KeyCommand::Txn(ops));
+    assert_eq!(
+        again,
+        Ok((3, vec![Done::If(false), Done::Deleted(1, vec![])]))
+    );
+}
+
+#[test]
+fn a_refused_transaction_changes_nothing() {
+    let mut keys = Keys::new();
+    let large = vec![0; VALUE_LEN_MAX];
+    keys.entry(&[put("large/1", &large), put("large/2", &large)]);
+    let records = keys.memory.journal().count();
+    for (last, rejection) in [
+        (write("b", Attach::To(7)), Rejection::LeaseNotFound),
+        (write("b", Attach::Keep), Rejection::KeyNotFound),
+        (write("a", PLAIN), Rejection::DuplicateKey),
+        (remove("a"), Rejection::DuplicateKey),
+        (get("large/"), Rejection::TxnTooLarge),
+    ] {
+        let ops = vec![write("a", Attach::Own(5)), remove("old"), last];
+        assert_eq!(keys.run(KeyCommand::Txn(ops)), Err(rejection));
+    }
+    assert_eq!(keys.memory.journal().count(), records);
+    assert!(
+        KeyCommand::Txn(vec![write(ACCESS_KEY, PLAIN)])
+            .check()
+            .is_err()
+    );
+}
+
+#[test]
+fn a_lease_outlives_its_ttl_and_every_outage() {
+    let mut keys = Keys::new();
+    keys.run(KeyCommand::Grant { id: 7, ttl: 5 }).unwrap();
+    assert_eq!(
+        keys.run(KeyCommand::Grant { id: 7, ttl: 9 }),
+        Err(Rejection::LeaseExists)
+    );
+    let ops = ["a", "b", "freed"].map(|key| write(key, Attach::To(7)));
+    keys.run(KeyCommand::Txn(ops.to_vec())).unwrap();
+    keys.entry(&[put("freed", b"")]);
+    for _ in 0..3 {
+        keys.idle(5000);
+        keys.now_ns += 3600 * SECOND_NS;
+        keys.run(KeyCommand::Renew(7)).unwrap();
+    }
+    keys.idle(5000);
+    assert!(keys.revisions("a").is_some());
+    keys.idle(2500);
+    let left = ["a", "b", "freed"].map(|key| keys.revisions(key).is_some());
+    assert_eq!((left, keys.lease_rows()), ([false, false, true], 0));
+    assert_eq!(
+        keys.run(KeyCommand::Renew(7)),
+        Err(Rejection::LeaseNotFound)
+    );
+    assert_eq!(keys.run(KeyCommand::Txn(vec![])), Ok((4, vec![])));
+    assert_eq!(agenda::next_due(&mut keys.memory, 0).unwrap(), None);
+}
+
+#[test]
+fn the_lease_of_one_key_ends_with_its_value() {
+    let mut keys = Keys::new();
+    for _ in 0..2 {
+        keys.run(KeyCommand::Txn(vec![write("a", Attach::Own(5))]))
+            .unwrap();
+        assert_eq!(keys.lease_rows(), 3);
+    }
+    let id = keys.memory.value("a").unwrap().0.revisions.lease;
+    let other = KeyCommand::Txn(vec![write("b", Attach::To(id))]);
+    assert_eq!(keys.run(other), Err(Rejection::LeaseNotFound));
+    keys.entry(&[put("a", b"")]);
+    assert_eq!(keys.lease_rows(), 0);
+}
+
+#[test]
+fn a_lease_with_many_keys_ends_in_steps_without_a_pause() {
+    let mut keys = Keys::new();
+    keys.run(KeyCommand::Grant { id: 7, ttl: 500 }).unwrap();
+    for part in 0..25 {
+        let ops = (0..100).map(|key| write(&format!("k/{part}/{key}"), Attach::To(7)));
+        keys.run(KeyCommand::Txn(ops.collect())).unwrap();
+    }
+    let count = |keys: &mut Keys| {
+        keys.memory
+            .kv_range(&KeyRange::prefix("k/"), 9999)
+            .unwrap()
+            .len()
+    };
+    keys.run(KeyCommand::Revoke(7)).unwrap();
+    assert_eq!(count(&mut keys), 1500);
+    let late = KeyCommand::Txn(vec![write("late", Attach::To(7))]);
+    assert_eq!(keys.run(late), Err(Rejection::LeaseNotFound));
+    keys.idle(1);
+    assert_eq!((count(&mut keys), keys.lease_rows()), (0, 0));
+}
+
+#[test]
+fn a_range_starts_with_what_all_its_keys_start_with() {
+    for (from, to, start) in [
+        (&b"app/"[..], &b"app0"[..], "app/"),
+        (b"app/x", b"app0", "app/"),
+        (b"app/", b"app/\xff", "app/"),
+        (b"app/", b"app0\0", "app"),
+        (b"app/", b"app1", "app"),
+        (b"app/", b"\xff", ""),
+        (b"a\xc3\xa9", b"a\xc3\xab", "a"),
+    ] {
+        let (from, to) = (from.to_vec(), to.to_vec());
+        assert_eq!(KeyRange { from, to }.start(), start);
+    }
+}

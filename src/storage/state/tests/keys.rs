@@ -1,0 +1,228 @@
+//! Transactions, leases and reads of the past, against the machine's memory, which forgets nothing.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+
+use super::closing::{close_all, open_part, small};
+use super::workload::Workload;
+use super::{open, unsynced_dir};
+use crate::machine::testing::{delete, put};
+use crate::machine::{
+    Attach, COPIED_LEN_MAX, Command, Compare, KeyCommand, KeyRange, KvRow, Memory, Op, Record,
+    Rejection, Relation, Target, entry,
+};
+use crate::storage::state::{State, When};
+use crate::storage::{Kind, LogEntry, LogId};
+
+const KEYS: [&str; 6] = ["a", "a/1", "a/2", "a/\u{e9}", "b", "c"];
+
+fn key(random: &mut Workload) -> &'static str {
+    KEYS[usize::try_from(random.below(6)).unwrap()]
+}
+
+fn range(random: &mut Workload) -> KeyRange {
+    match random.below(3) {
+        0 => KeyRange::key(key(random)),
+        1 => KeyRange::prefix(key(random)),
+        _ => KeyRange {
+            from: key(random).bytes().take(3).collect(),
+            to: key(random).into(),
+        },
+    }
+}
+
+/// Returns a value that can be too large for the cache, but not for a copy.
+fn value(random: &mut Workload) -> Vec<u8> {
+    let text = random.below(1000).to_string();
+    text.repeat(if random.below(5) == 0 { 3000 } else { 1 })
+        .into()
+}
+
+fn op(random: &mut Workload) -> Op {
+    let (range, previous, values) = (range(random), true, true);
+    match random.below(6) {
+        0 => Op::Delete { range, previous },
+        1 => Op::Get { range, values },
+        _ => Op::Put {
+            key: key(random).to_owned(),
+            value: (random.below(9) > 0).then(|| value(random).into()),
+            lease: match random.below(6) {
+                0 => Attach::Own(1 + random.below(5)),
+                1 => Attach::To(1 + random.below(2)),
+                2 => Attach::Keep,
+                _ => Attach::To(0),
+            },
+            previous,
+        },
+    }
+}
+
+fn command(random: &mut Workload, index: u64) -> Command<'static> {
+    let id = 1 + random.below(2);
+    Command::Keys(match random.below(24) {
+        0..6 => return put(key(random), value(random).leak()),
+        6 | 7 => return delete(key(random)),
+        8 if index > 30 => {
+            return Command::Cut {
+                last: index - 1 - random.below(30),
+            };
+        }
+        9 | 10 => KeyCommand::Grant { id, ttl: 4 },
+        11 => KeyCommand::Renew(id),
+        12 => KeyCommand::Revoke(id),
+        _ => {
+            let condition = Compare {
+                range: range(random),
+                relation: Relation::Less,
+                target: Target::Value(value(random).into()),
+            };
+            let [success, failure] = [(); 2].map(|()| vec![op(random), op(random)]);
+            KeyCommand::Txn(Op::branch(vec![condition], success, failure))
+        }
+    })
+}
+
+fn apply(state: &State, memory: &mut Memory, body: Vec<u8>) {
+    let index = memory.applied() + 1;
+    let wanted = memory.apply(index, &body).unwrap().replies;
+    let id = LogId {
+        term: 1,
+        node: 1,
+        index,
+    };
+    let (kind, body) = (Kind::Commands, body.into());
+    assert_eq!(
+        state.apply(&[LogEntry { id, kind, body }]).unwrap(),
+        [wanted]
+    );
+}
+
+/// Returns the keys at `when`, from all records since the beginning.
+fn replayed(memory: &Memory, when: When) -> Vec<KvRow> {
+    let mut keys = BTreeMap::new();
+    for (at, bytes) in memory.journal() {
+        let (key, revision, row) = match Record::decode(bytes).unwrap() {
+            Record::KvPut(put) => {
+                let row = KvRow::new(put.key, put.meta, Bytes::copy_from_slice(put.value));
+                (put.key, row.revisions.modified, Some(row))
+            }
+            Record::KvDeleted { key, revision, .. } => (key, revision, None),
+            _ => continue,
+        };
+        match when {
+            When::Index(index) if at.index > index => break,
+            When::Revision(last) if revision > last => break,
+            _ => keys.insert(key, row),
+        };
+    }
+    keys.into_values().flatten().collect()
+}
+
+fn read(state: &State, range: &KeyRange, when: When) -> Result<Vec<KvRow>, Rejection> {
+    let page = state.view().kv_list(range, when, 99, 1 << 30).unwrap();
+    page.map(|page| page.value.rows)
+}
+
+#[test]
+fn every_state_since_the_oldest_mark_can_be_read_through_cuts_and_restarts() {
+    let mut reads = 0;
+    for seed in 0..2 {
+        let (dir, mut random) = (unsynced_dir(), Workload::new(seed));
+        let root = dir.path().join("state");
+        let (mut state, mut memory) = (open(&root, small(false), None), Memory::new());
+        apply(
+            &state,
+            &mut memory,
+            entry::assemble(&[put("a", b"old"), put("c", b"old")], 0),
+        );
+        apply(&state, &mut memory, entry::switch(entry::LEVEL));
+        for index in 3..=300 {
+            let commands: Vec<_> = (0..=random.below(3))
+                .map(|_| command(&mut random, index))
+                .collect();
+            apply(
+                &state,
+                &mut memory,
+                entry::assemble(&commands, index * 900_000_000),
+            );
+            if index % 15 > 0 {
+                continue;
+            }
+            let counter = state.view().counter().unwrap().value.unwrap();
+            let oldest = When::Index(counter.oldest_index);
+            // A node answers in the same way before and after it has closed a cut.
+            let before = read(&state, &KeyRange::prefix(""), oldest);
+            close_all(&state).unwrap();
+            if index % 60 == 0 {
+                state.close().unwrap();
+                drop(state);
+                assert_eq!(State::verify(&root).unwrap().problems, [""; 0]);
+                state = open(&root, small(false), None);
+                assert_eq!(state.dump().unwrap(), open_part(&memory.dump(), &state));
+            }
+            assert_eq!(read(&state, &KeyRange::prefix(""), oldest), before);
+            assert!(before.is_err() || before == Ok(replayed(&memory, oldest)));
+            for revision in counter.compacted.max(1)..=counter.revision {
+                let (range, when) = (range(&mut random), When::Revision(revision));
+                let mut wanted = replayed(&memory, when);
+                wanted.retain(|row| range.contains(&row.key));
+                assert_eq!(read(&state, &range, when), Ok(wanted), "{when:?}");
+                reads += 1;
+            }
+            let when = When::Index(index - 1);
+            if let Ok(rows) = read(&state, &KeyRange::prefix(""), when) {
+                assert_eq!(rows, replayed(&memory, when));
+            }
+            for (when, rejection) in [
+                (When::Index(counter.oldest_index - 1), Rejection::Compacted),
+                (
+                    When::Revision(counter.revision + 1),
+                    Rejection::FutureRevision,
+                ),
+            ] {
+                assert_eq!(read(&state, &KeyRange::key("a"), when), Err(rejection));
+            }
+        }
+        assert!(state.view().counter().unwrap().value.unwrap().compacted > 100);
+    }
+    assert!(reads > 400, "{reads}");
+}
+
+#[test]
+fn a_large_value_that_has_left_the_journal_gives_an_error_and_no_other_value() {
+    let dir = unsynced_dir();
+    let (state, mut memory) = (
+        open(&dir.path().join("state"), small(false), None),
+        Memory::new(),
+    );
+    let values = [COPIED_LEN_MAX, COPIED_LEN_MAX + 1].map(|len| vec![7; len]);
+    apply(&state, &mut memory, entry::switch(entry::LEVEL));
+    let steps: [&[Command<'_>]; 4] = [
+        &[put("copied", &values[0]), put("large", &values[1])],
+        &[],
+        &[put("copied", b""), delete("large")],
+        &[Command::Cut { last: 2 }],
+    ];
+    for (commands, minute) in steps.into_iter().zip(1..) {
+        if minute == 4 {
+            assert_eq!(
+                read(&state, &KeyRange::prefix(""), When::Index(3))
+                    .unwrap()
+                    .len(),
+                2
+            );
+        }
+        apply(
+            &state,
+            &mut memory,
+            entry::assemble(commands, minute * 60_000_000_000),
+        );
+    }
+    for _ in 0..2 {
+        let old = |key| read(&state, &KeyRange::key(key), When::Index(3));
+        assert_eq!(old("copied").unwrap()[0].value, values[0]);
+        assert_eq!(old("large"), Err(Rejection::Compacted));
+        close_all(&state).unwrap();
+    }
+}

@@ -1,0 +1,301 @@
+//! The parts of etcd's API that the comparisons with etcd do not judge: tokens, listeners, failures, cuts and elections.
+
+use std::time::Duration;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use futures_util::FutureExt;
+use http_body_util::{BodyExt, Full};
+use hyper::body::Incoming;
+use hyper::client::conn::http2;
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use quorate::config::Config;
+use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+
+use crate::locks::upgraded;
+use crate::nodes::{Nodes, run};
+use crate::permissions::create;
+use crate::window::{set_age, wait_closed};
+
+fn listen(config: &mut Config) {
+    config.etcd_listen = Some("127.0.0.1:0".parse().unwrap());
+    config.raft.cut_every = Duration::from_secs(1);
+}
+
+fn bytes(text: &str) -> String {
+    BASE64_STANDARD.encode(text)
+}
+
+/// The answer of the gateway, as a sequence of messages.
+struct Messages(tokio::io::Lines<BufReader<TcpStream>>);
+
+impl Messages {
+    async fn open(address: &str, headers: &str, path: &str, body: &Value) -> Messages {
+        let (mut stream, body) = (TcpStream::connect(address).await.unwrap(), body.to_string());
+        let head = format!(
+            "POST /v3/{path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n{headers}"
+        );
+        let request = format!("{head}content-length: {}\r\n\r\n{body}", body.len());
+        stream.write_all(request.as_bytes()).await.unwrap();
+        Messages(BufReader::new(stream).lines())
+    }
+
+    async fn next(&mut self) -> Value {
+        loop {
+            let line = tokio::time::timeout(Duration::from_secs(30), self.0.next_line()).await;
+            let line = line.unwrap().unwrap().expect("a message");
+            if line.starts_with('{') {
+                return serde_json::from_str(&line).unwrap();
+            }
+        }
+    }
+}
+
+async fn call(address: &str, headers: &str, path: &str, body: Value) -> Value {
+    Messages::open(address, headers, path, &body)
+        .await
+        .next()
+        .await
+}
+
+#[test]
+fn a_token_of_a_client_of_etcd_has_its_scope() {
+    run(async {
+        let nodes = Nodes::formed_with(3, |config| {
+            listen(config);
+            config.require_tokens = true;
+        })
+        .await;
+        let admin = create(&nodes, None, "admin", &["admin"]).await;
+        upgraded(&nodes, Some(&admin)).await;
+        let secret = create(&nodes, Some(&admin), "app", &["keys:read:app/"]).await;
+        let [admin, app] = [&admin, &secret].map(|token| format!("authorization: {token}\r\n"));
+        for at in (1..=3).map(|id| nodes.etcd_address(id)) {
+            let login = |name| {
+                call(
+                    &at,
+                    "",
+                    "auth/authenticate",
+                    json!({ "name": name, "password": secret }),
+                )
+            };
+            assert_eq!(
+                (&login("app").await["token"], &login("admin").await["code"]),
+                (&json!(secret), &json!(3))
+            );
+            let all = json!({ "key": bytes("\0"), "range_end": bytes("\0") });
+            call(&at, &admin, "kv/deleterange", all.clone()).await;
+            assert_eq!(
+                call(&at, &admin, "kv/range", all.clone()).await["count"],
+                Value::Null
+            );
+            call(&at, &admin, "kv/put", json!({ "key": bytes("app/a") })).await;
+            let own =
+                json!({ "key": bytes("app/"), "range_end": bytes("app0"), "serializable": true });
+            assert_eq!(call(&at, &app, "kv/range", own.clone()).await["count"], "1");
+            assert_eq!(
+                call(
+                    &at,
+                    &app,
+                    "kv/txn",
+                    json!({ "success": [{ "request_range": own }] })
+                )
+                .await["succeeded"],
+                true
+            );
+            let wide = json!({ "key": bytes("app/"), "range_end": bytes("app1"), "revision": 1 });
+            for (path, body) in [
+                ("kv/range", wide.clone()),
+                ("kv/txn", json!({ "compare": [all] })),
+                ("kv/txn", json!({ "failure": [{ "request_range": wide }] })),
+                (
+                    "kv/txn",
+                    json!({ "success": [{ "request_delete_range": own }] }),
+                ),
+                ("watch", json!({ "create_request": wide })),
+                ("lease/leases", json!({})),
+                ("lease/grant", json!({})),
+                ("kv/compaction", json!({})),
+            ] {
+                assert_eq!(call(&at, &app, path, body).await["code"], 7, "{path}");
+            }
+            assert_eq!(call(&at, "", "kv/range", own.clone()).await["code"], 3);
+            assert_eq!(
+                call(&at, "authorization: wrong\r\n", "kv/range", own).await["code"],
+                16
+            );
+        }
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn each_listener_has_its_protocol_and_a_lost_majority_is_a_passing_fault() {
+    run(async {
+        let mut nodes = Nodes::formed_with(3, listen).await;
+        upgraded(&nodes, None).await;
+        let (at, key) = (nodes.etcd_address(1), json!({ "key": bytes("a") }));
+        assert_eq!(
+            nodes.post(1, "/v3/kv/put", &key).await.problem().1,
+            "not_found"
+        );
+        assert_eq!(call(&at, "", "../v1/kv-txn", json!({})).await["code"], 5);
+        assert_eq!(
+            call(&at, "origin: http://127.0.0.1:9\r\n", "kv/put", key.clone()).await["code"],
+            3
+        );
+        assert_eq!(nodes.get(1, "/v1/kv/a").await.status, 404);
+        let members = call(&at, "", "cluster/member/list", json!({})).await["members"].clone();
+        assert_eq!(
+            members[2]["clientURLs"],
+            json!([format!("http://{}", nodes.etcd_address(3))])
+        );
+        nodes.stop(2).await;
+        nodes.stop(3).await;
+        let timeout = "quorate-timeout: 500ms\r\n";
+        for path in ["kv/put", "kv/range", "lease/keepalive"] {
+            assert_eq!(
+                call(&at, timeout, path, key.clone()).await["code"],
+                14,
+                "{path}"
+            );
+        }
+        assert_eq!(
+            call(&at, "", "cluster/member/list", json!({})).await["members"],
+            members
+        );
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn a_watch_can_begin_at_the_last_revision_after_it_has_left_the_journal() {
+    run(async {
+        let nodes = Nodes::formed_with(1, listen).await;
+        upgraded(&nodes, None).await;
+        nodes.put(1, "/v1/kv/a", &[], "2").await;
+        let last = nodes.put(1, "/v1/kv/a", &[], "3").await;
+        set_age(&nodes, "1s").await;
+        wait_closed(&nodes, 1, &last).await;
+        set_age(&nodes, "1h").await;
+        let watch = async |start: u64| {
+            let request = json!({ "create_request": { "key": bytes("a"), "start_revision": start, "prev_kv": true } });
+            let mut messages = Messages::open(&nodes.etcd_address(1), "", "watch", &request).await;
+            assert_eq!(messages.next().await["result"]["created"], true);
+            (messages.next().await["result"].clone(), messages)
+        };
+        assert_eq!(watch(2).await.0["compact_revision"], "3");
+        let (first, mut messages) = watch(3).await;
+        assert_eq!(first["events"][0]["kv"]["value"], bytes("3"));
+        nodes.put(1, "/v1/kv/a", &[], "4").await;
+        let event = &messages.next().await["result"]["events"][0];
+        assert_eq!(
+            (&event["kv"]["mod_revision"], &event["prev_kv"]["value"]),
+            (&json!("4"), &json!(bytes("3")))
+        );
+        nodes.end().await;
+    });
+}
+
+/// Returns a field of Protocol Buffers with fewer than 128 bytes.
+fn field(number: u8, bytes: &[u8]) -> Vec<u8> {
+    [&[number << 3 | 2, bytes.len().try_into().unwrap()], bytes].concat()
+}
+
+/// Begins a call of gRPC with one message, on a connection of its own.
+async fn begin(address: &str, method: &str, message: &[u8]) -> Incoming {
+    let stream = TokioIo::new(TcpStream::connect(address).await.unwrap());
+    let (mut sender, connection) = http2::handshake(TokioExecutor::new(), stream)
+        .await
+        .unwrap();
+    tokio::spawn(connection);
+    let body = [&[0, 0, 0, 0, message.len().try_into().unwrap()], message].concat();
+    let request = http::Request::post(format!("http://{address}/{method}"))
+        .header("content-type", "application/grpc");
+    let request = request.body(Full::new(bytes::Bytes::from(body))).unwrap();
+    sender.send_request(request).await.unwrap().into_body()
+}
+
+/// Returns the next message of a call as text, or its status.
+async fn receive(call: &mut Incoming) -> Result<String, String> {
+    let frame = tokio::time::timeout(Duration::from_secs(30), call.frame()).await;
+    match frame.unwrap().unwrap().unwrap().into_data() {
+        Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+        Err(end) => Err(end.trailers_ref().unwrap()["grpc-status"]
+            .to_str()
+            .unwrap()
+            .to_owned()),
+    }
+}
+
+#[test]
+fn the_election_service_elects_one_candidate_at_a_time() {
+    run(async {
+        let nodes = Nodes::formed_with(3, listen).await;
+        upgraded(&nodes, None).await;
+        let at = nodes.etcd_address(2);
+        let election = async |method: &str, message: &[u8]| {
+            begin(&at, &format!("v3electionpb.Election/{method}"), message).await
+        };
+        let queued = async |count: usize| {
+            let has = || async {
+                nodes.get(1, "/v1/kv?prefix=e/").await.json()["data"]
+                    .as_array()
+                    .unwrap()
+                    .len()
+                    == count
+            };
+            nodes.wait_for(has).await;
+        };
+        let name = field(1, b"e");
+        assert_eq!(
+            receive(&mut election("Leader", &name).await).await,
+            Err("2".to_owned())
+        );
+        let (mut observer, mut calls) = (election("Observe", &name).await, Vec::new());
+        for (lease, value) in [(1, "first"), (2, "leaves"), (3, "ended"), (4, "last")] {
+            call(&at, "", "lease/grant", json!({ "ID": lease, "TTL": 600 })).await;
+            calls.push(
+                election(
+                    "Campaign",
+                    &[&name[..], &[2 << 3, lease], &field(3, value.as_bytes())].concat(),
+                )
+                .await,
+            );
+            queued(lease.into()).await;
+        }
+        assert!(receive(&mut calls[0]).await.unwrap().contains("e/1"));
+        assert!(receive(&mut observer).await.unwrap().contains("first"));
+        drop(calls.remove(1));
+        queued(3).await;
+        call(&at, "", "lease/revoke", json!({ "ID": 3 })).await;
+        // The key of the first candidate has revision 2.
+        let leader = |revision| {
+            field(
+                1,
+                &[&field(2, b"e/1")[..], &[3 << 3, revision, 4 << 3, 1]].concat(),
+            )
+        };
+        let proclaim = async |revision| {
+            receive(
+                &mut election("Proclaim", &[leader(revision), field(2, b"news")].concat()).await,
+            )
+            .await
+        };
+        assert_eq!(
+            (proclaim(3).await, proclaim(2).await.is_ok()),
+            (Err("2".to_owned()), true)
+        );
+        assert!(receive(&mut observer).await.unwrap().contains("news"));
+        assert!(calls[2].frame().now_or_never().is_none());
+        receive(&mut election("Resign", &leader(2)).await)
+            .await
+            .unwrap();
+        assert_eq!(receive(&mut calls[1]).await, Err("2".to_owned()));
+        assert!(receive(&mut calls[2]).await.unwrap().contains("e/4"));
+        assert!(receive(&mut observer).await.unwrap().contains("last"));
+        nodes.end().await;
+        assert_eq!(receive(&mut observer).await, Err("14".to_owned()));
+    });
+}
