@@ -18,6 +18,7 @@
 #   QUORATE_PORT  node N serves clients on QUORATE_PORT + N and peers on QUORATE_PORT + 100 + N (default 7000)
 #   QUORATE_BIN   a built binary to run instead of building one
 #   QUORATE_FLAGS more flags for `quorate serve`
+#   QUORATE_ETCD_PORT  if set, node N also serves clients of etcd on QUORATE_ETCD_PORT + N
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -176,7 +177,7 @@ check_ports() {
   busy=$(busy_ports)
   for node in "$@"; do
     ! running "$node" || continue
-    for port in $((PORT + node)) $((PORT + 100 + node)); do
+    for port in $((PORT + node)) $((PORT + 100 + node)) ${QUORATE_ETCD_PORT:+$((QUORATE_ETCD_PORT + node))}; do
       ! grep --quiet --line-regexp "$port" <<<"$busy" ||
         die "node $node needs port $port, but another process listens there. Nothing was started. Choose another QUORATE_PORT:
   a cluster uses the ports from QUORATE_PORT + 1 to QUORATE_PORT + 199, so two clusters need values 200 apart"
@@ -189,6 +190,7 @@ start_node() {
   ! running "$node" || return 0
   wait_until "$STOP_SECONDS" stopped "$node" || die "the last process of node $node does not end"
   read -r -a flags <<<"${QUORATE_FLAGS:-}"
+  [[ -z ${QUORATE_ETCD_PORT:-} ]] || flags+=(--etcd-listen "127.0.0.1:$((QUORATE_ETCD_PORT + node))")
   nohup "$(binary)" serve --node-id "$node" --data-dir "$DIR/node$node" \
     --listen "$(client_addr "$node")" --peer-listen "$(peer_addr "$node")" ${flags[@]+"${flags[@]}"} \
     </dev/null >>"$DIR/node$node.log" 2>&1 &

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Runs the systems with which scripts/bench.sh compares Quorate. Each system has three nodes on loopback, and a majority syncs
 # every write before it is acknowledged. All settings that are not mentioned below keep their defaults. scripts/bench.sh sources
-# this file.
+# this file. scripts/etcd.sh and scripts/patroni.sh use it to install etcd and PostgreSQL.
 #
 # Each system NAME has the functions install_NAME, start_NAME (which sets PIDS[NAME]), leader_NAME (prints the endpoints, the
 # leader first; fails while there is no leader) and fill_NAME ENDPOINTS (creates the data that the workloads read).
@@ -13,12 +13,12 @@ PEER_PORT=${QUORATE_BENCH_PORT:-17500}
 # shellcheck disable=SC2034  # read by bench.sh
 PEER_SECONDS=60
 
-# install_packages NAME...: installs Debian packages. Debian would start their services, but the benchmark starts its own nodes. A
+# install_packages NAME...: installs Debian packages. Debian would start their services, but the scripts start their own nodes. A
 # temporary policy prevents this.
 install_packages() {
   local policy=/usr/sbin/policy-rc.d made='' as_root=()
   [[ $(id --user) -eq 0 ]] || as_root=(sudo)
-  say "bench: installing $*" >&2
+  say "$(basename "$0" .sh): installing $*" >&2
   if [[ ! -e $policy ]]; then
     made=yes
     printf '#!/bin/sh\nexit 101\n' | "${as_root[@]}" tee "$policy" >/dev/null
