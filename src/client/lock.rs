@@ -35,6 +35,7 @@ pub struct Lock {
     prefix: String,
     lease: u64,
     revision: u64,
+    ttl: Duration,
     /// The lease is certain to live until this time. The channel closes when the key is known to be gone.
     valid: watch::Receiver<Instant>,
     _renewing: AbortOnDropHandle<()>,
@@ -73,6 +74,7 @@ impl Client {
             prefix,
             lease,
             revision: 0,
+            ttl,
             valid,
             _renewing: AbortOnDropHandle::new(renewing),
         })
@@ -176,8 +178,12 @@ impl Lock {
             .ok_or_else(gone)?;
         self.revision = queue[place].create_revision();
         let Some(ahead) = place.checked_sub(1).map(|ahead| &queue[ahead].key) else {
-            // After an outage, the holder must wait for a renewal.
-            let is_valid = self.valid.wait_for(|until| *until > Instant::now()).await;
+            // After an outage, the holder waits for a renewal. Otherwise, it would have to stop its work at once.
+            let margin = self.ttl / 2;
+            let is_valid = self
+                .valid
+                .wait_for(|until| *until > Instant::now() + margin)
+                .await;
             return is_valid.map(|_| true).map_err(|_| gone());
         };
         // Each candidate waits only for the one before it, so a release wakes only one.

@@ -261,7 +261,7 @@ impl ClientService {
         let Some(len) = exact.and_then(|len| usize::try_from(len).ok()) else {
             return Ok(answer);
         };
-        if len < HELD_LEN_MIN || !call.is_safe() {
+        if len < HELD_LEN_MIN || call.rules().repeat != Repeat::Read {
             return Ok(answer);
         }
         let mut share = self.bodies.share();
