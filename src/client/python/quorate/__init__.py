@@ -1,0 +1,39 @@
+"""Client of Quorate, a replicated ledger and key-value store. The manual is docs/clients.md in its repository."""
+
+from __future__ import annotations
+
+from typing import Sequence
+
+from ._blocking import Client
+from ._call import Caller, Error, File, Level, Refused, Unavailable, Unknown
+from ._client import AsyncClient
+from ._io import AsyncIo, BlockingIo
+from ._lock import Lock, LockLost
+from ._records import Account, Amount, Change, Entry, Event, Listing, Posting, StatementLine, Transfer
+
+__all__ = [
+    "connect", "connect_async", "Client", "AsyncClient", "Level", "Lock",
+    "Error", "Refused", "Unavailable", "Unknown", "LockLost",
+    "Account", "Amount", "Change", "Entry", "Event", "Listing", "Posting", "StatementLine", "Transfer",
+]
+
+
+def connect(
+    endpoints: str | Sequence[str], *, token: str | None = None, token_file: File | None = None, ca: File | None = None,
+    timeout: float = 10, consistency: Level = "leader", session: str | None = None,
+) -> Client:
+    """Creates a client, which threads can share. It connects at the first request.
+
+    `endpoints` are the URLs of the nodes, as a list or separated by commas. `ca` is the file with their certificate authority.
+    `timeout` is the time in seconds for all attempts of one request. `consistency` is the level of reads.
+    `session` continues the session of another client.
+    """
+    return Client(AsyncClient(Caller(BlockingIo, endpoints, token, token_file, ca, timeout, consistency, session)))
+
+
+def connect_async(
+    endpoints: str | Sequence[str], *, token: str | None = None, token_file: File | None = None, ca: File | None = None,
+    timeout: float = 10, consistency: Level = "leader", session: str | None = None,
+) -> AsyncClient:
+    """Creates a client for one event loop of asyncio. The arguments are those of `connect`."""
+    return AsyncClient(Caller(AsyncIo, endpoints, token, token_file, ca, timeout, consistency, session))

@@ -1,0 +1,90 @@
+"""The blocking form of the client. Its methods have the arguments and the documentation of `AsyncClient`."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from functools import wraps
+from typing import TYPE_CHECKING, Any, AsyncGenerator, Callable, Coroutine, Generator, Iterator, TypeVar
+
+from ._client import AsyncClient
+from ._io import finish
+from ._lock import Lock
+
+if TYPE_CHECKING:
+    from typing_extensions import Concatenate, ParamSpec
+
+    P = ParamSpec("P")
+T = TypeVar("T")
+
+
+def call(method: Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Client, P], T]:
+    @wraps(method)
+    def run(self: Client, /, *args: P.args, **options: P.kwargs) -> T:
+        return finish(method(self._inner, *args, **options))
+
+    return run
+
+
+def each(method: Callable[Concatenate[AsyncClient, P], AsyncGenerator[T, None]]) -> Callable[Concatenate[Client, P], Generator[T, None, None]]:
+    @wraps(method)
+    def run(self: Client, /, *args: P.args, **options: P.kwargs) -> Generator[T, None, None]:
+        items = method(self._inner, *args, **options)
+        try:
+            while True:
+                yield finish(items.__anext__())
+        except StopAsyncIteration:
+            return
+        finally:
+            finish(items.aclose())
+
+    return run
+
+
+class Client:
+    """A blocking client; see `connect`. A call raises `Refused`, `Unavailable` or `Unknown` if it fails."""
+
+    def __init__(self, inner: AsyncClient) -> None:
+        self._inner = inner
+
+    def __enter__(self) -> Client:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    @property
+    def session(self) -> str | None:
+        """The newest state that this client has seen. Another client continues from it with `session=`."""
+        return self._inner.session
+
+    @contextmanager
+    def lock(self, name: str, *, ttl: int = 10) -> Iterator[Lock]:
+        """Waits for a lock and holds it during the block. Leaving the block raises `LockLost` if the lock was lost."""
+        held = self._inner.lock(name, ttl=ttl)
+        lock = finish(held.__aenter__())
+        try:
+            yield lock
+        except BaseException as error:
+            finish(held.__aexit__(type(error), error, error.__traceback__))
+            raise
+        finish(held.__aexit__(None, None, None))
+
+    close = call(AsyncClient.close)
+    create_ledger = call(AsyncClient.create_ledger)
+    create_account = call(AsyncClient.create_account)
+    account = call(AsyncClient.account)
+    transfer = call(AsyncClient.transfer)
+    hold = call(AsyncClient.hold)
+    capture = call(AsyncClient.capture)
+    void = call(AsyncClient.void)
+    refund = call(AsyncClient.refund)
+    transaction = call(AsyncClient.transaction)
+    get_transfer = call(AsyncClient.get_transfer)
+    transfers = each(AsyncClient.transfers)
+    statement = each(AsyncClient.statement)
+    feed = each(AsyncClient.feed)
+    get = call(AsyncClient.get)
+    put = call(AsyncClient.put)
+    delete = call(AsyncClient.delete)
+    keys = call(AsyncClient.keys)
+    watch = each(AsyncClient.watch)

@@ -1,0 +1,264 @@
+"""Sends a request, and repeats it until its outcome is certain or its time has passed."""
+
+from __future__ import annotations
+
+import json
+import math
+import os
+import random
+import re
+import ssl
+import threading
+import time
+from typing import Any, AsyncGenerator, Callable, Dict, Literal, Mapping, NamedTuple, Sequence, Union
+from urllib.parse import quote, urlencode
+
+import httpx
+
+from ._io import Io
+
+File = Union[str, "os.PathLike[str]"]
+Json = Dict[str, Any]
+Level = Literal["leader", "lease", "follower"]
+
+# A node sends an event at least every five seconds.
+SILENCE_MAX = 12
+# httpx passes on some errors of TLS unchanged.
+BROKEN = (httpx.RequestError, ssl.SSLError)
+SESSION = re.compile(r"(v1\.[0-9a-f]{8}\.[0-9]+)\.([0-9]+)")
+
+
+class Error(Exception):
+    """A call has failed. The subclass tells whether it may have changed something."""
+
+
+class Refused(Error):
+    """The call changed nothing, and a repetition would be refused too."""
+
+    def __init__(self, problem: Json) -> None:
+        super().__init__(problem)
+        #: The problem document of the node.
+        self.problem = problem
+        #: The stable error code, such as `exceeds_credits`.
+        self.code: str = problem["code"]
+
+    def __str__(self) -> str:
+        return describe(self.problem)
+
+
+class Unavailable(Error):
+    """No node executed the call in time. It changed nothing, and a repetition may succeed."""
+
+
+class Unknown(Error):
+    """The change may have been made, or may still be made. Repeat the call with the same id or idempotency key."""
+
+    def __init__(self, why: str, idempotency_key: str | None = None) -> None:
+        super().__init__(why)
+        #: The key that a repetition of `put` or `delete` needs.
+        self.idempotency_key = idempotency_key
+
+
+class Answer(NamedTuple):
+    """The success of a request. `data` is empty for a stream."""
+
+    data: Json
+    response: httpx.Response
+    node: int
+
+
+def describe(problem: Json) -> str:
+    details = [error["detail"] for error in problem.get("errors", [])] or [problem.get("detail", "")]
+    return f"{'; '.join(details)} ({problem['code']})"
+
+
+def segment(name: str) -> str:
+    """Encodes an id or a key for a path. Dots are encoded too, because HTTP libraries remove `..` from paths."""
+    if not isinstance(name, str) or not name:
+        raise ValueError(f"an id or a key must be a string that is not empty, not {name!r}")
+    return quote(name, safe="").replace(".", "%2E")
+
+
+def keyed(key: str | None = None) -> dict[str, str]:
+    """Returns the header that makes a write safe to repeat."""
+    return {"idempotency-key": os.urandom(16).hex() if key is None else key}
+
+
+def is_endpoint(url: str) -> bool:
+    try:
+        return bool(re.fullmatch(r"https?://[^/?#@\s]+/?", url) and httpx.URL(url).host) and 0 <= (httpx.URL(url).port or 0) < 2**16
+    except httpx.InvalidURL:
+        return False
+
+
+def document(body: bytes) -> Json:
+    try:
+        data = json.loads(body)
+    except ValueError:
+        return {}
+    return data if isinstance(data, dict) else {}
+
+
+class Caller:
+    """The nodes of one cluster, and the session with them."""
+
+    def __init__(
+        self, io: Callable[[ssl.SSLContext], Io], endpoints: str | Sequence[str], token: str | None, token_file: File | None,
+        ca: File | None, timeout: float, level: Level, session: str | None,
+    ) -> None:
+        urls = re.findall(r"[^,\s]+", endpoints) if isinstance(endpoints, str) else list(endpoints)
+        # The message does not show the endpoints, because they may contain a password.
+        if not urls or not all(map(is_endpoint, urls)):
+            raise ValueError("endpoints must be URLs such as http://127.0.0.1:7001, without a user or a path")
+        if not 0 < timeout < math.inf:
+            raise ValueError(f"timeout must be a positive number of seconds, not {timeout!r}")
+        if level not in ("leader", "lease", "follower"):
+            raise ValueError(f"consistency must be leader, lease or follower, not {level!r}")
+        if session is not None and not SESSION.fullmatch(session):
+            raise ValueError(f"session must be the session of another client, not {session!r}")
+        if token_file is not None:
+            if token is not None:
+                raise ValueError("give either a token or a token file, not both")
+            with open(token_file, encoding="utf-8-sig") as file:
+                token = file.read()
+        if token is not None and not re.fullmatch(r"[!-~]+", token.strip()):
+            raise ValueError("the token is empty, or has characters that no token has")
+        self._headers = {} if token is None else {"authorization": f"Bearer {token.strip()}"}
+        self._urls = [url.rstrip("/") for url in urls]
+        self._node = 0
+        self._timeout = timeout
+        self._guard = threading.Lock()
+        self.level = level
+        self.session = session
+        self.io = io(ssl.create_default_context(cafile=ca))
+
+    @property
+    def history(self) -> str:
+        """The cluster and its epoch. It changes when the cluster is restored."""
+        return (self.session or "").rpartition(".")[0]
+
+    def _saw(self, token: str, has_changed: bool) -> None:
+        """Keeps the newest session token. Answers can arrive in any order."""
+        seen = SESSION.fullmatch(token)
+        with self._guard:
+            known = SESSION.fullmatch(self.session or "")
+            if has_changed or (seen and (not known or seen[1] != known[1] or int(seen[2]) > int(known[2]))):
+                self.session = token if seen else None
+
+    def _failed(self, node: int) -> int:
+        """Returns the next node. Later calls also begin there."""
+        following = (node + 1) % len(self._urls)
+        if self._node == node:
+            self._node = following
+        return following
+
+    async def call(
+        self, method: str, path: str, query: Mapping[str, object] = {}, body: Json | bytes | None = None,
+        headers: Mapping[str, str] = {}, timeout: float | None = None,
+    ) -> Answer:
+        """Sends a request. A write must be safe to repeat, by its id or by its idempotency key."""
+        for name, value in headers.items():
+            if not re.fullmatch(r"[!-~]+", value):
+                raise ValueError(f"{name} must consist of visible ASCII characters, not {value!r}")
+        is_read, is_stream = method == "GET", headers.get("accept") == "text/event-stream"
+        query = {"consistency": self.level, **query} if is_read else query
+        parameters = urlencode({name: value for name, value in query.items() if value is not None})
+        target = f"{path}?{parameters}" if parameters else path
+        sent = {"accept": "application/json", **self._headers, **headers}
+        if isinstance(body, dict):
+            body, sent["content-type"] = json.dumps(body).encode(), "application/json"
+
+        timeout = self._timeout if timeout is None else timeout
+        deadline, share, pause_max = time.monotonic() + timeout, min(2, timeout / 4), 0.02
+        node, doubt, why, was_answered = self._node, "", "the timeout is too short for a request", False
+        refusing: set[int] = set()
+        while (limit := min(share, deadline - time.monotonic())) > 0:
+            url, pause = self._urls[node], random.uniform(0, pause_max)
+            # The node gets less time, so that its answer arrives before the client gives up.
+            sent["quorate-timeout"] = f"{max(1, int(min(limit, 60) * 900))}ms"
+            sent.pop("quorate-session", None)
+            if self.session:
+                sent["quorate-session"] = self.session
+            limits = httpx.Timeout(limit).as_dict()
+            request = httpx.Request(method, url + target, content=body, headers=sent, extensions={"timeout": limits})
+            began = time.monotonic()
+            try:
+                response = await self.io.send(request)
+                is_success = response.is_success and "quorate-served-by" in response.headers
+                if is_success and is_stream:
+                    limits["read"] = SILENCE_MAX
+                    self._saw(response.headers.get("quorate-session", ""), False)
+                    return Answer({}, response, node)
+                try:
+                    data = document(b"".join([chunk async for chunk in self.io.chunks(response)]))
+                finally:
+                    await self.io.drop(response)
+            except BROKEN as error:
+                failure = f"{url}: {str(error) or type(error).__name__}"
+                may_be_applied = not isinstance(error, (httpx.ConnectError, httpx.ConnectTimeout))
+                # An answer says more than a node that does not answer.
+                why = why if was_answered else failure
+            else:
+                status = response.status_code
+                self._saw(response.headers.get("quorate-session", ""), data.get("code") == "history_changed")
+                if is_success and data:
+                    return Answer(data, response, node)
+                if status >= 400 and "code" in data and "outcome" in data:
+                    failure, may_be_applied = describe(data), data["outcome"] != "not_applied"
+                    is_passing = data.get("retryable") or status >= 500 or (status == 421 and data["code"] != "wrong_host")
+                    if not may_be_applied and not is_passing:
+                        # Only the replicated state remembers a refusal. Another node may have accepted the earlier attempt.
+                        if doubt and data.get("index") is None:
+                            raise Unknown(f"{doubt}; then {failure}", headers.get("idempotency-key"))
+                        raise Refused(data)
+                    refusing.clear()
+                else:
+                    failure = f"{url} answers HTTP {status}, but not as a node of Quorate does"
+                    # A proxy may have forwarded the request before it failed or stopped waiting.
+                    may_be_applied = not 400 <= status < 500 or status in (408, 499)
+                    if not may_be_applied and status not in (404, 421, 425, 429):
+                        refusing.add(node)
+                    if len(refusing) == len(self._urls) and not doubt:
+                        raise Refused({"code": f"http_{status}", "status": status, "detail": failure, "outcome": "not_applied"})
+                why, was_answered = failure, True
+                # The leader is overloaded. Another node would only forward the request to it.
+                if status == 429 and re.fullmatch(r"[0-9]{1,9}", rest := response.headers.get("retry-after", "")):
+                    pause += int(rest) * random.uniform(1, 1.2)
+            if may_be_applied and not is_read:
+                doubt = doubt or failure
+            if time.monotonic() - began >= limit * 0.9:
+                share *= 2
+            node, pause_max = self._failed(node), min(1, pause_max * 2)
+            # An attempt without time for its answer could only turn a certain outcome into an unknown one.
+            if time.monotonic() + pause + 0.05 > deadline:
+                break
+            await self.io.sleep(pause)
+        raise Unknown(doubt, headers.get("idempotency-key")) if doubt else Unavailable(why)
+
+    async def pages(self, path: str, query: Mapping[str, object]) -> AsyncGenerator[Json, None]:
+        """Reads all pages of a list."""
+        cursor = None
+        while True:
+            page = (await self.call("GET", path, {**query, "limit": 1000, "cursor": cursor})).data
+            yield page
+            if not (cursor := page["next_cursor"]):
+                return
+
+    async def events(self, path: str, query: Mapping[str, object], since: str | None) -> AsyncGenerator[tuple[str, str, Json], None]:
+        """Yields the id, the name and the data of each event. If a node fails, the next one continues after the last event."""
+        while True:
+            _, response, node = await self.call("GET", path, {**query, "since": since}, headers={"accept": "text/event-stream"})
+            unread = b""
+            try:
+                async for chunk in self.io.chunks(response):
+                    *whole, unread = (unread + chunk).split(b"\n\n")
+                    for event in whole:
+                        fields = dict(line.partition(": ")[::2] for line in event.decode().split("\n"))
+                        since = fields["id"]
+                        yield since, fields["event"], json.loads(fields["data"])
+            except BROKEN:
+                pass
+            finally:
+                await self.io.drop(response)
+            self._failed(node)
+            await self.io.sleep(random.uniform(0.02, 0.1))
