@@ -1,0 +1,349 @@
+// Sends a request, and repeats it until its outcome is certain or its time has passed.
+
+/** An object of the HTTP API. */
+export type Json = Record<string, any>;
+
+/** The level of reads. */
+export type Level = "leader" | "lease" | "follower";
+
+/** Options of a client. */
+export interface Options {
+  /** The token of this client. */
+  token?: string;
+  /** The file with the token. Only in Node.js. */
+  tokenFile?: string;
+  /** The file with the certificate authority of the nodes. Only in Node.js. */
+  ca?: string;
+  /** Seconds for all attempts of one request. The default is 10. */
+  timeout?: number;
+  /** The level of reads. The default is `leader`. */
+  consistency?: Level;
+  /** The session of another client, which this one continues. */
+  session?: string;
+}
+
+/** A call has failed. The subclass tells whether it may have changed something. */
+export class QuorateError extends Error {}
+
+/** The call changed nothing, and a repetition would be refused too. */
+export class Refused extends QuorateError {
+  override name = "Refused";
+  /** The stable error code, such as `exceeds_credits`. */
+  readonly code: string;
+
+  /** `problem` is the problem document of the node. */
+  constructor(readonly problem: Json) {
+    super(describe(problem));
+    this.code = problem.code;
+  }
+}
+
+/** No node executed the call in time. It changed nothing, and a repetition may succeed. */
+export class Unavailable extends QuorateError {
+  override name = "Unavailable";
+}
+
+/** The change may have been made, or may still be made. Repeat the call with the same id or idempotency key. */
+export class Unknown extends QuorateError {
+  override name = "Unknown";
+
+  /** A repetition of `put` or `delete` needs `idempotencyKey`. */
+  constructor(why: string, readonly idempotencyKey?: string) {
+    super(why);
+  }
+}
+
+/** A transport throws this if it is certain that no byte of the request was sent. */
+export class NotSent extends Error {}
+
+export interface Reply {
+  status: number;
+  header(name: string): string | undefined;
+  body: AsyncIterable<Uint8Array>;
+}
+
+export type Transport = (
+  url: string,
+  request: { method: string; headers: Record<string, string>; body?: Uint8Array; signal: AbortSignal },
+) => Promise<Reply>;
+
+type Query = Record<string, string | undefined>;
+
+interface Ask {
+  query?: Query;
+  body?: Json | Uint8Array;
+  headers?: Record<string, string>;
+  /** In milliseconds. */
+  timeout?: number;
+  signal?: AbortSignal;
+}
+
+/** A node sends an event at least every five seconds. */
+const SILENCE_MAX = 12_000;
+const SESSION = /^(v1\.[0-9a-f]{8}\.\d+)\.(\d+)$/;
+
+function describe(problem: Json): string {
+  const details = problem.errors?.map((error: Json) => error.detail).join("; ");
+  return `${details || problem.detail} (${problem.code})`;
+}
+
+/** Encodes an id or a key for a path. */
+export function segment(name: string | undefined): string {
+  if (typeof name !== "string" || !name) throw new TypeError(`an id or a key must be a string that is not empty, not ${JSON.stringify(name)}`);
+  if (name === "." || name === "..") throw new TypeError(`"${name}" cannot be an id or a key here, because a URL cannot contain it`);
+  return encodeURIComponent(name);
+}
+
+/** Returns the header that makes a write safe to repeat. */
+export function keyed(key?: string): Record<string, string> {
+  const random = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0"));
+  return { "idempotency-key": key ?? random().join("") };
+}
+
+/** Refuses unknown options, because a typo must not weaken a request. */
+export function only(rest: object): void {
+  const [name] = Object.keys(rest);
+  if (name !== undefined) throw new TypeError(`there is no option ${name}`);
+}
+
+/** Waits, but not beyond the abort of the signal. */
+export function sleep(milliseconds: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const wake = () => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", wake);
+      resolve();
+    };
+    // A timer with a longer time would fire at once.
+    const timer = setTimeout(wake, signal?.aborted ? 0 : Math.min(milliseconds, 2 ** 31 - 1));
+    signal?.addEventListener("abort", wake);
+  });
+}
+
+function isEndpoint(url: string): boolean {
+  try {
+    return /^https?:\/\/[^/?#@\s]+\/?$/.test(url) && new URL(url).pathname === "/";
+  } catch {
+    return false;
+  }
+}
+
+async function document(body: AsyncIterable<Uint8Array>): Promise<Json | undefined> {
+  const decoder = new TextDecoder();
+  let text = "";
+  for await (const chunk of body) text += decoder.decode(chunk, { stream: true });
+  try {
+    return JSON.parse(text) ?? undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Ends one attempt when its time has passed, or when the caller aborts. */
+class Limit extends AbortController {
+  #timer?: ReturnType<typeof setTimeout>;
+
+  constructor(private readonly outer?: AbortSignal) {
+    super();
+    outer?.addEventListener("abort", this.#end);
+  }
+
+  #end = () => this.abort();
+
+  /** Sets the remaining time. Without an argument, there is no limit. */
+  set(milliseconds?: number): void {
+    clearTimeout(this.#timer);
+    if (milliseconds !== undefined) this.#timer = setTimeout(this.#end, milliseconds);
+  }
+
+  clear(): void {
+    this.set();
+    this.outer?.removeEventListener("abort", this.#end);
+  }
+}
+
+/** The nodes of one cluster, and the session with them. */
+export class Caller {
+  readonly level: Level;
+  session: string | undefined;
+  readonly #transport: Transport;
+  readonly #urls: string[];
+  readonly #headers: Record<string, string> = {};
+  readonly #timeout: number;
+  #node = 0;
+
+  constructor(transport: Transport, endpoints: string | readonly string[], options: Omit<Options, "tokenFile" | "ca">) {
+    const { token, timeout = 10, consistency = "leader", session, ...rest } = options;
+    only(rest);
+    const urls = (typeof endpoints === "string" ? endpoints.match(/[^,\s]+/g) : endpoints) ?? [];
+    // The message does not show the endpoints, because they may contain a password.
+    if (urls.length === 0 || !urls.every(isEndpoint)) {
+      throw new TypeError("endpoints must be URLs such as http://127.0.0.1:7001, without a user or a path");
+    }
+    if (!Number.isFinite(timeout) || timeout <= 0) throw new TypeError(`timeout must be a positive number of seconds, not ${timeout}`);
+    if (!["leader", "lease", "follower"].includes(consistency)) {
+      throw new TypeError(`consistency must be leader, lease or follower, not ${consistency}`);
+    }
+    if (session !== undefined && !SESSION.test(session)) throw new TypeError(`session must be the session of another client, not ${session}`);
+    if (token !== undefined) {
+      if (!/^[!-~]+$/.test(token.trim())) throw new TypeError("the token is empty, or has characters that no token has");
+      this.#headers.authorization = `Bearer ${token.trim()}`;
+    }
+    this.#transport = transport;
+    this.#urls = urls.map((url) => url.replace(/\/$/, ""));
+    this.#timeout = timeout * 1000;
+    this.level = consistency;
+    this.session = session;
+  }
+
+  /** The cluster and its epoch. It changes when the cluster is restored. */
+  get history(): string | undefined {
+    return SESSION.exec(this.session ?? "")?.[1];
+  }
+
+  /** Keeps the newest session token. Answers can arrive in any order. */
+  #saw(token: string | undefined, hasChanged: boolean): void {
+    const seen = SESSION.exec(token ?? "");
+    const known = SESSION.exec(this.session ?? "");
+    if (hasChanged || (seen && (!known || seen[1] !== known[1] || BigInt(seen[2]!) > BigInt(known[2]!)))) this.session = seen?.[0];
+  }
+
+  /** Returns the next node. Later calls also begin there. */
+  #failed(node: number): number {
+    const following = (node + 1) % this.#urls.length;
+    if (this.#node === node) this.#node = following;
+    return following;
+  }
+
+  /** Sends a request. A write must be safe to repeat, by its id or by its idempotency key. */
+  async call(method: string, path: string, ask: Ask = {}): Promise<Json> {
+    return (await this.#attempts(method, path, ask)).data;
+  }
+
+  async #attempts(method: string, path: string, { query, body, headers = {}, timeout = this.#timeout, signal }: Ask) {
+    for (const [name, value] of Object.entries(headers)) {
+      if (!/^[!-~]+$/.test(value)) throw new TypeError(`${name} must consist of visible ASCII characters, not ${JSON.stringify(value)}`);
+    }
+    const isRead = method === "GET";
+    const pairs = Object.entries<string | undefined>({ consistency: isRead ? this.level : undefined, ...query });
+    const parameters = new URLSearchParams(pairs.filter((pair): pair is [string, string] => pair[1] !== undefined)).toString();
+    const target = parameters ? `${path}?${parameters}` : path;
+    const sent: Record<string, string> = { accept: "application/json", ...this.#headers, ...headers };
+    const isJson = body !== undefined && !(body instanceof Uint8Array);
+    const bytes = isJson ? new TextEncoder().encode(JSON.stringify(body)) : body;
+    if (isJson) sent["content-type"] = "application/json";
+
+    const deadline = performance.now() + timeout;
+    const refusing = new Set<number>();
+    let [node, share, pauseMax] = [this.#node, Math.min(2000, timeout / 4), 20];
+    let [doubt, why, wasAnswered] = ["", "the timeout is too short for a request", false];
+    for (let time; (time = Math.min(share, deadline - performance.now())) > 0; ) {
+      signal?.throwIfAborted();
+      const [url, limit, began] = [this.#urls[node]!, new Limit(signal), performance.now()];
+      let pause = Math.random() * pauseMax;
+      // The node gets less time, so that its answer arrives before the client gives up.
+      sent["quorate-timeout"] = `${Math.max(1, Math.floor(Math.min(time, 60_000) * 0.9))}ms`;
+      delete sent["quorate-session"];
+      if (this.session) sent["quorate-session"] = this.session;
+      let reply: Reply | undefined, data: Json | undefined;
+      let [failure, mayBeApplied] = ["", true];
+      limit.set(time);
+      try {
+        reply = await this.#transport(url + target, { method, headers: sent, body: bytes, signal: limit.signal });
+        const isSuccess = reply.status >= 200 && reply.status < 300 && reply.header("quorate-served-by") !== undefined;
+        const isStream = isSuccess && sent.accept === "text/event-stream";
+        data = isStream ? {} : await document(reply.body);
+        this.#saw(reply.header("quorate-session"), data?.code === "history_changed");
+        if (!isStream) limit.clear();
+        if (isSuccess && data) return { data, reply, node, limit };
+      } catch (error) {
+        limit.clear();
+        signal?.throwIfAborted();
+        failure = `${url}: ${limit.signal.aborted ? "no answer in time" : (error as Error).message}`;
+        [reply, mayBeApplied] = [undefined, !(error instanceof NotSent)];
+        // An answer says more than a node that does not answer.
+        if (!wasAnswered) why = failure;
+      }
+      if (reply) {
+        const { status } = reply;
+        if (status >= 400 && data?.code && data.outcome) {
+          [failure, mayBeApplied] = [describe(data), data.outcome !== "not_applied"];
+          const isPassing = data.retryable || status >= 500 || (status === 421 && data.code !== "wrong_host");
+          if (!mayBeApplied && !isPassing) {
+            // Only the replicated state remembers a refusal. Another node may have accepted the earlier attempt.
+            if (doubt && data.index == null) throw new Unknown(`${doubt}; then ${failure}`, headers["idempotency-key"]);
+            throw new Refused(data);
+          }
+          refusing.clear();
+        } else {
+          failure = `${url} answers HTTP ${status}, but not as a node of Quorate does`;
+          // A proxy may have forwarded the request before it failed or stopped waiting.
+          mayBeApplied = status < 400 || status >= 500 || [408, 499].includes(status);
+          if (!mayBeApplied && ![404, 421, 425, 429].includes(status)) refusing.add(node);
+          if (refusing.size === this.#urls.length && !doubt) {
+            throw new Refused({ code: `http_${status}`, status, detail: failure, outcome: "not_applied" });
+          }
+        }
+        [why, wasAnswered] = [failure, true];
+        // The leader is overloaded. Another node would only forward the request to it.
+        if (status === 429) pause += (Number(reply.header("retry-after")) || 0) * (1000 + Math.random() * 200);
+      }
+      if (mayBeApplied && !isRead) doubt ||= failure;
+      if (performance.now() - began >= time * 0.9) share *= 2;
+      [node, pauseMax] = [this.#failed(node), Math.min(1000, pauseMax * 2)];
+      // An attempt without time for its answer could only turn a certain outcome into an unknown one.
+      if (performance.now() + pause + 50 > deadline) break;
+      await sleep(pause, signal);
+    }
+    throw doubt ? new Unknown(doubt, headers["idempotency-key"]) : new Unavailable(why);
+  }
+
+  /** Reads all pages of a list. */
+  async *pages(path: string, query: Query): AsyncGenerator<Json, void> {
+    let cursor: string | undefined;
+    do {
+      const page = await this.call("GET", path, { query: { ...query, limit: "1000", cursor } });
+      yield page;
+      cursor = page.next_cursor;
+    } while (cursor);
+  }
+
+  /** Reads all keys with a prefix, and the log index of the first page. */
+  async list(query: Query): Promise<{ rows: Json[]; index: string }> {
+    const pages = [];
+    for await (const page of this.pages("/v1/kv", query)) pages.push(page);
+    return { rows: pages.flatMap((page) => page.data), index: pages[0]!.index };
+  }
+
+  /** Yields each event. If a node fails, the next one continues after the last event. */
+  async *events(path: string, query: Query, since?: string, signal?: AbortSignal): AsyncGenerator<{ id: string; kind: string; data: Json }, void> {
+    for (;;) {
+      const ask = { query: { ...query, since }, headers: { accept: "text/event-stream" }, signal };
+      const { reply, node, limit } = await this.#attempts("GET", path, ask);
+      const [chunks, decoder] = [reply.body[Symbol.asyncIterator](), new TextDecoder()];
+      try {
+        for (let unread = ""; ; ) {
+          limit.set(SILENCE_MAX);
+          const chunk = await chunks.next().catch(() => undefined);
+          // The time that the caller needs for an event is not silence of the node.
+          limit.set();
+          if (!chunk || chunk.done) break;
+          const whole = (unread + decoder.decode(chunk.value, { stream: true })).split("\n\n");
+          unread = whole.pop()!;
+          for (const event of whole) {
+            const field = (name: string) => event.split("\n").find((line) => line.startsWith(name))!.slice(name.length);
+            since = field("id: ");
+            yield { id: since, kind: field("event: "), data: JSON.parse(field("data: ")) };
+            signal?.throwIfAborted();
+          }
+        }
+      } finally {
+        limit.clear();
+        limit.abort();
+      }
+      signal?.throwIfAborted();
+      this.#failed(node);
+      await sleep(20 + Math.random() * 80, signal);
+    }
+  }
+}

@@ -1,0 +1,25 @@
+// Client of Quorate, a replicated ledger and key-value store. The manual is docs/clients.md in its repository.
+
+import { Caller, type Options, type Transport } from "./call.js";
+import { Client } from "./client.js";
+
+export { type Level, type Options, QuorateError, Refused, Unavailable, Unknown } from "./call.js";
+export type { Client } from "./client.js";
+export { type Lock, LockLost } from "./lock.js";
+export type { Account, Amount, Change, Entry, Event, Listing, Metadata, Posting, StatementLine, Transfer } from "./records.js";
+
+/** `fetch` does not tell whether a failed request was sent, so each failure of a write leaves its outcome unknown. */
+const transport: Transport = async (url, request) => {
+  const response = await fetch(url, { ...(request as RequestInit), cache: "no-store", redirect: "manual" });
+  async function* body() {
+    const reader = response.body?.getReader();
+    for (let chunk; (chunk = await reader?.read()) && !chunk.done; ) yield chunk.value;
+  }
+  return { status: response.status, header: (name) => response.headers.get(name) ?? undefined, body: body() };
+};
+
+/** Creates a client. `endpoints` are the URLs of the nodes, as a list or separated by commas. It connects at the first request. */
+export function connect(endpoints: string | readonly string[], { tokenFile, ca, ...options }: Options = {}): Client {
+  if (tokenFile !== undefined || ca !== undefined) throw new TypeError("only Node.js can read the files tokenFile and ca");
+  return new Client(new Caller(transport, endpoints, options));
+}
