@@ -3,7 +3,9 @@
 #
 #   quorate-VERSION-linux-ARCH.tar.gz   for any Linux system
 #   quorate_VERSION_ARCH.deb            for Debian, Ubuntu and similar systems; only built on such a system
-#   SHA256SUMS                          the checksums of both
+#   quorate-VERSION-py3-none-any.whl    the client for Python; only built with pip
+#   quorate-VERSION.tgz                 the client for TypeScript; only built with npm
+#   SHA256SUMS                          the checksums of all
 #
 #   scripts/package.sh
 #
@@ -157,6 +159,7 @@ else
   say "dpkg-deb is missing: no .deb is built"
 fi
 progress "building the .tar.gz" 5 build_tar
+progress "building the clients" 15 "$ROOT/scripts/package-clients.sh" "$WORK/out"
 (cd "$WORK/out" && sha256sum -- * >"$WORK/SHA256SUMS" && mv "$WORK/SHA256SUMS" .)
 rm --recursive --force "$TARGET/packages"
 mv "$WORK/out" "$TARGET/packages"
