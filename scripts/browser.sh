@@ -15,7 +15,7 @@ help_if_asked "$@"
 
 PORT=7700
 TARGET=$(realpath --canonicalize-missing "${CARGO_TARGET_DIR:-$ROOT/target}")
-chromium=${QUORATE_CHROMIUM:-$(command -v chromium || command -v chromium-browser || command -v google-chrome || true)}
+chromium=$(find_chromium)
 if [[ -z $chromium || ! -x $(playwright)/bin/python ]]; then
   say "skipped: Chromium or Playwright is missing; see scripts/setup.sh tests"
   exit

@@ -39,6 +39,13 @@ schemathesis() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/schemathesis-$SC
 PLAYWRIGHT_VERSION=1.66.1
 playwright() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/playwright-$PLAYWRIGHT_VERSION"; }
 
+# So is the type checker for Python.
+MYPY_VERSION=2.5.0
+mypy_folder() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/mypy-$MYPY_VERSION"; }
+
+# find_chromium: the path of the browser for the tests, or nothing.
+find_chromium() { printf '%s' "${QUORATE_CHROMIUM:-$(command -v chromium || command -v chromium-browser || command -v google-chrome || true)}"; }
+
 # duration SECONDS: prints a duration in words, such as "1 min 20 s".
 duration() {
   if (($1 < 60)); then printf '%d s' "$1"; else printf '%d min %d s' "$(($1 / 60))" "$(($1 % 60))"; fi

@@ -48,6 +48,9 @@ missing_packages() {
   [[ -n $TESTS ]] || return 0
   has pgrep || say procps
   has_venv || say python3-venv
+  python3 -m pip --version >/dev/null 2>&1 || say python3-pip
+  has npm || say npm
+  has jq || say jq
   [[ ${1:-} != required ]] || return 0
   # Some tests need these and are skipped without them: a browser, wrong clocks, network namespaces, and programs that read journals.
   has chromium || has chromium-browser || has google-chrome || say chromium
@@ -90,6 +93,9 @@ if [[ -n $TESTS ]]; then
   if [[ ! -x $(schemathesis)/bin/schemathesis ]]; then
     progress "installing schemathesis $SCHEMATHESIS_VERSION" 30 install_python "schemathesis==$SCHEMATHESIS_VERSION" "$(schemathesis)" ||
       die "schemathesis cannot be installed from PyPI"
+  fi
+  if [[ ! -x $(mypy_folder)/bin/mypy ]]; then
+    progress "installing mypy $MYPY_VERSION" 20 install_python "mypy==$MYPY_VERSION" "$(mypy_folder)" || die "mypy cannot be installed from PyPI"
   fi
   if [[ ! -x $(playwright)/bin/python ]]; then
     progress "installing Playwright $PLAYWRIGHT_VERSION" 20 install_python "playwright==$PLAYWRIGHT_VERSION" "$(playwright)" ||

@@ -1,0 +1,503 @@
+"""Tests of the clients for Python and TypeScript. scripts/client-check.sh runs them."""
+
+import itertools
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import threading
+import time
+import unittest
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+
+from support import BIN, BUSY, CLUSTER, FULL, HERE, PORT, PYTHON, ROOT, SPARE_PORTS, WORK, Case, Cluster, Failure
+from support import forward, hang, lose_answer, problem, run, wait_until
+
+STREAM = {"quorate-served-by": "1", "content-type": "text/event-stream"}
+
+
+def setUpModule():
+    unittest.enterModuleContext(CLUSTER)
+
+
+def any_request(_):
+    return True
+
+
+def fields(rows, *names):
+    return [tuple(row[name] for name in names) for row in rows]
+
+
+class Requests:
+    """Tests with healthy nodes."""
+
+    def test_a_repeated_transfer_moves_money_once(self):
+        answers = [self.q.transfer(self.tid, self.wallet, self.bank, {"decimal": "0.050"}, code=7, metadata={"a": "b"}) for _ in "12"]
+        self.assertEqual(fields(answers, "amount", "created", "code", "metadata"), [("0.05", new, 7, {"a": "b"}) for new in (True, False)])
+        self.assertEqual(self.balance(), "99.95")
+        self.assertEqual(fields([self.q.account(self.bank)], "balance", "available", "asset"), [("-99.95", "-99.95", "USD")])
+        self.assertIsNone(self.q.account(self.bank, at="2100-01-01")["available"])
+        self.assertEqual(self.connect(*CLUSTER.urls).get_transfer(self.tid)["amount"], "0.05")
+        self.assertIsNone(self.q.get_transfer("none"))
+
+    def test_a_refusal_has_its_code_and_its_reason(self):
+        with self.fails("Refused", "only 100.00 USD available") as caught:
+            self.pay(self.q, "100.01")
+        self.assertEqual(caught.exception.code, "exceeds_credits")
+        with self.fails("Refused", "(credit_account_not_found)"):
+            self.connect(*CLUSTER.urls).transfer(f"{self.tid}2", self.wallet, "nobody", "1")
+
+    def test_amounts_are_exact_in_every_scale(self):
+        for scale, amount, minor in [(0, "70", "70"), (8, "0.00000001", "1"), (2, f"{2**128 // 100}.55", str(2**128 - 1))]:
+            ledger = f"{self.name}-{scale}"
+            self.q.create_ledger(ledger, "X", scale)
+            accounts = [self.q.create_account(f"{ledger}:{side}", ledger)["id"] for side in "ab"]
+            self.assertEqual(self.connect(*CLUSTER.urls).transfer(ledger, *accounts, {"decimal": amount})["amount"], amount)
+            self.assertEqual(CLUSTER.ask("GET", f"/v1/transfers/{ledger}")["amount"], minor)
+            self.assertEqual(self.q.account(accounts[0])["available"], f"-{amount}")
+
+    def test_invalid_input_gets_a_clear_error(self):
+        for amount in [1.5, 150, "1,50", "-1", "1e2", "", "1\n", "\u0661", {"decimal": "NaN"}, {"decimal": "1E+999999999"}]:
+            with self.fails("Invalid", "an amount must be"):
+                self.pay(self.q, amount)
+        with self.fails("Invalid", "2 decimal places"):
+            self.pay(self.q, "1.005")
+        with self.fails("Invalid"):
+            self.q.refund(self.tid, self.name, "1.00")
+        self.assertEqual(self.balance(), "100.00")
+        for key, value, options, text in [
+            ("", "v", {}, "not empty"), ("k", 5, {}, "a value must"), ("k", "v", {"ttl": 0.5}, "whole number of seconds"),
+            ("k", "v", {"idempotency_key": "a\nb"}, "ASCII"), ("k", "v", {"absent": True}, "absent"),
+        ]:
+            with self.fails("Invalid", text):
+                self.q.put(key, value, **options)
+        for endpoints in ["", "127.0.0.1:7001", "http://127.0.0.1/v1", "http://127.0.0.1:70001", "http://user:secret@127.0.0.1"]:
+            with self.fails("Invalid", "endpoints must be") as caught:
+                self.connect(endpoints)
+            self.assertNotIn("secret", caught.exception.message)
+        for name, value in {"timeout": 0, "consistency": "any", "session": "5", "token": "a b"}.items():
+            with self.fails("Invalid", name):
+                self.connect(*CLUSTER.urls, **{name: value})
+
+    def test_holds_are_captured_voided_and_refunded(self):
+        hold, capture, void, refund = (f"{self.tid}{step}" for step in "hcvr")
+        self.assertEqual(self.q.hold(hold, self.wallet, self.bank, "30", expires_in=600)["remaining"], "30.00")
+        self.assertIn("expires_at", CLUSTER.ask("GET", f"/v1/transfers/{hold}"))
+        self.assertEqual(self.q.account(self.wallet)["available"], "70.00")
+        steps = self.connect(*CLUSTER.urls).capture(capture, hold, amount="10", keep=True)
+        steps += self.q.void(void, hold) + self.q.refund(refund, capture, amount="2.5")
+        self.assertEqual(fields(steps, "kind", "of", "amount"), [("capture", hold, "10.00"), ("void", hold, "20.00"), ("refund", capture, "2.50")])
+        self.assertEqual(self.balance(), "92.50")
+
+    def test_a_transaction_is_posted_whole_or_not_at_all(self):
+        def postings(*amounts):
+            return [{"posting": {"debit_account": self.wallet, "credit_account": self.bank, "amount": amount}} for amount in amounts]
+
+        with self.fails("Refused", "exceeds_credits"):
+            self.q.transaction(f"{self.tid}x", postings("60", "60"))
+        self.assertEqual(fields(self.q.transaction(self.tid, postings("1", "2")), "amount", "created"), [("1.00", True), ("2.00", True)])
+        self.assertEqual(self.balance(), "97.00")
+        self.assertEqual(fields(self.q.refund(f"{self.tid}r", self.tid), "amount"), [("2.00",), ("1.00",)])
+
+    def test_lists_have_all_pages_and_keep_to_their_period(self):
+        ids = [f"{self.tid}{number}" for number in range(1001)]
+        batch = [{"id": id, "debit_account": self.wallet, "credit_account": self.bank, "amount": "1"} for id in ids]
+        CLUSTER.ask("POST", "/v1/transfers/batch", {"transfers": batch})
+        time = self.q.get_transfer(ids[0])["created_at"]
+        self.assertEqual([row["id"] for row in self.q.transfers(self.wallet, since=time)], ids)
+        lines = fields(self.q.statement(self.wallet, until=time), "type", "credit", "balance")
+        self.assertEqual(lines, [("opening", None, "0.00"), ("transfer", "100.00", "100.00"), ("closing", None, "100.00")])
+
+    def test_the_feed_shows_transfers_and_resumes_after_an_event(self):
+        feed = self.q.feed(ledger=self.name, since="0")
+        events = list(itertools.islice(feed, 4))
+        self.assertEqual([event["kind"] for event in events], ["ledger", "account", "account", "transfer"])
+        self.pay(self.q)
+        resumed = self.connect(*CLUSTER.urls).feed(ledger=self.name, since=events[3]["id"])
+        for stream in (feed, resumed):
+            self.assertEqual(fields([stream.next()["transfer"]], "id", "amount"), [(self.tid, "1.00")])
+            stream.stop()
+
+    def test_keys_keep_their_bytes_and_their_conditions(self):
+        key = f"{self.name}/../a b+?#%\u00e9"
+        tag = self.q.put(key, {"hex": "ff00"}, if_absent=True)
+        self.assertEqual(fields([self.q.get(key)], "key", "value", "tag"), [(key, "ff00", tag)])
+        listing = self.q.keys(f"{self.name}/../a b+")
+        self.assertEqual(fields(listing["entries"], "key"), [(key,)])
+        # Some functions that split lines also split at this character.
+        newer = self.q.put(key, "\u2028", if_tag=tag)
+        for write in (lambda: self.q.put(key, "x", if_absent=True), lambda: self.q.put(key, "x", if_tag=tag), lambda: self.q.delete(key, if_tag=tag)):
+            with self.fails("Refused", "precondition_failed"):
+                write()
+        self.q.delete(key, if_tag=newer)
+        self.assertIsNone(self.q.get(key))
+        watch = self.q.watch(f"{self.name}/", since=listing["index"])
+        self.assertEqual((watch.next()["entry"]["value"], watch.next()["entry"]), ("e280a8", None))
+        watch.stop()
+
+    def test_a_dead_node_is_passed_over(self):
+        self.assertTrue(self.pay(self.connect(self.dead(), CLUSTER.urls[1]))["created"])
+
+
+class Retries:
+    """Tests with nodes and proxies that fail in a chosen way."""
+
+    def test_a_lost_answer_is_asked_for_again(self):
+        self.assertFalse(self.pay(self.connect(self.proxy(lose_answer, forward)))["created"])
+        self.assertEqual(self.balance(), "99.00")
+        self.connect(self.proxy(lose_answer, forward)).put(self.name, "v", if_absent=True)
+        self.connect(self.proxy(lose_answer, forward)).delete(self.name)
+
+    def test_an_unknown_write_is_settled_with_its_key(self):
+        with self.fails("Unknown") as caught:
+            self.connect(self.proxy(lose_answer, FULL)).put(self.name, "v", if_absent=True)
+        self.q.put(self.name, "v", if_absent=True, idempotency_key=caught.exception.idempotency_key)
+
+    def test_each_series_of_answers_has_its_outcome(self):
+        unproven, proven = problem(403, "forbidden"), problem(422, "exceeds_credits", index="5")
+        for error, *script in [
+            ("Unavailable", BUSY, FULL), ("Unavailable", problem(421, "not_leader"), FULL), ("Unavailable", (404, {}, b""), FULL),
+            ("Refused", unproven), ("Refused", BUSY, unproven), ("Refused", None, proven), ("Refused", (413, {}, b"")),
+            ("Unknown", None, FULL), ("Unknown", None, unproven), ("Unknown", problem(504, "timeout", "unknown"), FULL),
+            ("Unknown", (502, {}, b""), FULL), ("Unknown", (408, {}, b""), FULL), ("Unknown", None, (413, {}, b""), FULL),
+            ("Unknown", (200, {"quorate-served-by": "1"}, b'{"id'), FULL), ("Unknown", (200, {}, b'{"ok": true}'), FULL),
+        ]:
+            with self.subTest(script), self.fails(error):
+                self.connect(self.proxy(*script)).delete(self.name)
+        with self.fails("Unknown"):
+            self.connect(self.proxy(hang), timeout=0.4).delete(self.name)
+
+    def test_reads_and_unsent_writes_are_never_unknown(self):
+        with self.fails("Unavailable"):
+            self.connect(self.dead(), self.dead(), timeout=0.3).put(self.name, "v")
+        with self.fails("Unavailable"):
+            self.connect(self.proxy(None, picks=any_request), timeout=0.3).get(self.name)
+
+    def test_a_failed_read_after_a_write_does_not_deny_the_write(self):
+        proxy = self.proxy(problem(401, "invalid_token"), picks=lambda request: request.command == "GET")
+        with self.fails("Unknown", "has accepted"):
+            self.connect(proxy).refund(self.tid, self.name)
+        self.assertEqual(self.balance(), "0.00")
+
+    def test_a_silent_node_is_passed_over_and_then_avoided(self):
+        silent = self.proxy(hang, picks=any_request)
+        client = self.connect(silent, CLUSTER.urls[0], timeout=2)
+        client.put(self.name, "v")
+        client.get(self.name)
+        self.assertEqual(len(silent.picked), 1)
+
+    def test_pauses_grow_and_follow_the_wish_of_a_node(self):
+        busy = self.proxy(BUSY, picks=any_request)
+        with self.fails("Unavailable", "no_leader"):
+            self.connect(busy, timeout=1).get(self.name)
+        self.assertIn(len(busy.picked), range(2, 20))
+        full = self.proxy(problem(429, "overloaded", retryable=True, headers={"retry-after": "1"}), forward)
+        self.connect(full).put(self.name, "v")
+        self.assertGreaterEqual(full.picked[1].time - full.picked[0].time, 1)
+
+    def test_requests_carry_the_newest_session(self):
+        first, newest, older, restored = "v1.0000000a.1.9", "v1.0000000a.1.10", "v1.0000000a.1.8", "v1.0000000b.2.3"
+        script = [problem(404, "key_not_found", headers={"quorate-session": token}) for token in (newest, older, restored)]
+        proxy = self.proxy(*script, problem(410, "history_changed"), script[0], picks=any_request)
+        client = self.connect(proxy, session=first, consistency="follower")
+        for _ in script:
+            client.get("k")
+        with self.fails("Refused", "history_changed"):
+            client.get("k")
+        client.get("k")
+        self.assertEqual([request.headers["quorate-session"] for request in proxy.picked], [first, newest, newest, restored, None])
+        self.assertEqual((client.session(), proxy.picked[0].path), (newest, "/v1/kv/k?consistency=follower"))
+
+    def test_decimal_places_are_read_again_in_a_new_history(self):
+        def restored(request):
+            status, headers, body = forward(request)
+            return status, {**headers, "quorate-session": "v1.0000000b.2.3"}, body.replace(b'"100.00"', b'"10.000"')
+
+        client = self.connect(self.proxy(restored, forward, picks=any_request))
+        client.account(self.wallet)
+        with self.fails("Refused", "history_changed"):
+            client.get(self.name)
+        self.pay(client)
+        self.assertEqual(self.balance(), "99.00")
+
+    def test_a_watch_resumes_after_its_last_whole_event(self):
+        def event(id):
+            return f'id: {id}\nevent: delete\ndata: {{"key":"k"}}\n\n'.encode()
+
+        def idle(request):
+            request.write(200, STREAM, event("6.0"))
+            # A stream may be silent for longer than an attempt may take.
+            request.server.ended.wait(0.8)
+            request.wfile.write(event("6.1"))
+
+        first = self.proxy((200, STREAM, event("5.0") + event("6.0")[:20]), problem(410, "history_compacted"), picks=any_request)
+        second = self.proxy(idle, picks=any_request)
+        watch = self.connect(first, second, timeout=2).watch("k")
+        self.assertEqual([watch.next()["id"] for _ in range(3)], ["5.0", "6.0", "6.1"])
+        with self.fails("Refused", "history_compacted"):
+            watch.next()
+        self.assertEqual([re.search("since=([^&]*)", request.path)[1] for request in (second.picked[0], first.picked[1])], ["5.0", "6.1"])
+
+    def test_a_limited_token_pays_through_an_encrypted_connection(self):
+        folder, port, peer = WORK / self.name, next(SPARE_PORTS), f"127.0.0.1:{next(SPARE_PORTS)}"
+        url, ca, token = f"https://localhost:{port}", str(folder / "ca.pem"), folder / "token"
+        run(BIN, "certs", "--dir", folder, "1=localhost,127.0.0.1")
+        run(BIN, "certs", "--dir", folder, "--user", "admin")
+        serve = f"serve --node-id 1 --data-dir data --listen 127.0.0.1:{port} --peer-listen {peer} --require-tokens"
+        tls = "--tls-cert node-1.pem --tls-key node-1.key --tls-ca ca.pem"
+        node = self.enterContext(subprocess.Popen([BIN, *serve.split(), *tls.split()], cwd=folder, stderr=subprocess.DEVNULL))
+        self.addCleanup(node.kill)
+        admin = (BIN, "--endpoint", url, "--ca", ca, "--cert", folder / "user-admin.pem")
+        client = self.connect(url, ca=ca, token=run(*admin, "init", "--member", f"1={peer},{url}"))
+        client.create_ledger("usd", "USD", 2)
+        accounts = [client.create_account(id, "usd")["id"] for id in ("shop:a", "shop:b", "other")]
+        client.transfer("out", accounts[0], accounts[2], "2")
+        token.write_text(run(*admin, "token", "create", "shop", "--scope", "ledger:write:shop:"))
+        self.assertEqual(self.connect(url, ca=ca, token_file=str(token)).transfer("t", *accounts[:2], "1")["amount"], "1.00")
+        self.assertEqual(fields(self.connect(url, ca=ca, token_file=str(token)).transfers(accounts[0]), "amount"), [("2.00",), ("1.00",)])
+        with self.fails("Refused", "token"):
+            self.connect(url, ca=ca).get("k")
+        with self.fails("Unavailable", "certificate"):
+            self.connect(url, timeout=0.5).put("k", "v")
+
+
+class Locks:
+    """Tests of leases and locks."""
+
+    def contenders(self):
+        return sorted(CLUSTER.rows(f"/v1/kv?prefix={self.name}/"), key=lambda row: int(row["create_revision"]))
+
+    def renewals(self, *script):
+        return self.proxy(*script, picks=lambda request: request.path.endswith("/renew"))
+
+    def test_a_key_with_a_ttl_has_a_lease(self):
+        self.q.put(f"{self.name}/k", "v", ttl=60)
+        self.assertIn("lease", self.contenders()[0])
+
+    def test_a_lock_goes_to_its_contenders_in_their_order(self):
+        holder, waiting = self.q.lock(self.name), []
+        for count in (2, 3):
+            waiting.append(self.q.begin("lock", self.name))
+            wait_until(lambda: len(self.contenders()) == count)
+        rows = self.contenders()
+        self.assertEqual([row["key"] for row in rows], [f"{self.name}/{int(row['lease']):x}" for row in rows])
+        for row in rows:
+            self.assertEqual(holder.revision(), int(row["create_revision"]))
+            self.assertFalse(any(future.done() for future in waiting))
+            holder.leave()
+            holder = waiting and waiting.pop(0).result(4)
+        self.assertEqual(self.contenders(), [])
+
+    def test_a_lock_is_read_from_the_leader_and_outlives_its_ttl(self):
+        reads, renewals = self.proxy(forward, picks=lambda request: request.command == "GET"), self.renewals(None, forward)
+        self.connect(reads, consistency="follower").lock(self.name).leave()
+        self.assertIn("consistency=leader", reads.picked[0].path)
+        lock = self.connect(renewals).lock(self.name, ttl=2)
+        wait_until(lambda: len(renewals.picked) > 4 or lock.lost())
+        lock.leave()
+
+    def test_the_ttl_counts_from_the_sending(self):
+        def late(request):
+            answer = forward(request)
+            request.server.ended.wait(0.5)
+            return answer
+
+        proxy = self.renewals(late, hang)
+        lock = self.connect(proxy).lock(self.name, ttl=4)
+        wait_until(lock.lost)
+        self.assertAlmostEqual(time.monotonic() - proxy.picked[0].time, 4, delta=0.4)
+        with self.fails("LockLost"):
+            lock.leave()
+
+    def test_a_paused_holder_learns_of_its_loss(self):
+        lock = self.q.lock(self.name, ttl=1)
+        self.driver.process.send_signal(signal.SIGSTOP)
+        try:
+            wait_until(lambda: not self.contenders())
+        finally:
+            self.driver.process.send_signal(signal.SIGCONT)
+        for step in (lock.check, lock.leave):
+            with self.fails("LockLost"):
+                step()
+
+    def test_a_revoked_lease_loses_the_lock_before_its_ttl(self):
+        lock = self.q.lock(self.name, ttl=60)
+        CLUSTER.ask("DELETE", f"/v1/leases/{self.contenders()[0]['lease']}")
+        with self.fails("LockLost"):
+            lock.leave()
+        lock, began = self.q.lock(self.name, ttl=3), time.monotonic()
+        CLUSTER.ask("DELETE", f"/v1/leases/{self.contenders()[0]['lease']}")
+        wait_until(lock.lost)
+        self.assertLess(time.monotonic() - began, 2.5)
+        with self.fails("LockLost"):
+            lock.leave()
+
+    def test_a_contender_without_its_key_fails(self):
+        holder, waiting = self.q.lock(self.name), self.q.begin("lock", self.name)
+        CLUSTER.ask("DELETE", f"/v1/kv/{wait_until(lambda: self.contenders()[1:])[0]['key']}")
+        with self.fails("LockLost", "was deleted"):
+            waiting.result(4)
+        holder.leave()
+
+
+class Kills:
+    """The test with killed leaders. The books of the cluster must contain exactly the transfers that the client reported."""
+
+    def test_transfers_are_posted_once_while_leaders_are_killed(self):
+        total, kills, workers = int(os.environ["TRANSFERS"]), int(os.environ["KILLS"]), 8
+        # Short timeouts make the outcomes `Unavailable` and `Unknown` frequent.
+        clients = [self.connect(*CLUSTER.urls[at:], *CLUSTER.urls[:at], timeout=0.5, consistency="follower") for at in range(3)]
+        posted, counts, permits = [], [Counter() for _ in range(workers)], threading.Semaphore(0)
+
+        def settle(count, call, *args):
+            """Returns the result of a call, or None if the client says that it changed nothing."""
+            is_open = False
+            for _ in range(200):
+                try:
+                    return call(*args)
+                except Failure as failure:
+                    count[failure.error] += 1
+                    if failure.error not in ("Unknown", "Unavailable"):
+                        raise
+                    is_open |= failure.error == "Unknown"
+                    if not is_open:
+                        return None
+            self.fail(f"{args} stays unknown")
+
+        def work(worker):
+            client, count, account = clients[worker % 3], counts[worker], f"{self.name}:{worker}"
+            self.q.create_account(account, self.name)
+            ids, seen = (f"{account}.{number}" for number in itertools.count()), 0
+            for done in range(1, total // workers + 1):
+                self.assertTrue(permits.acquire(timeout=60))
+                while not settle(count, client.transfer, id := next(ids), self.bank, account, "1"):
+                    pass
+                posted.append(id)
+                if done % 25 == 0:
+                    # With the session of the write, every node must show the write.
+                    reader = self.connect(CLUSTER.urls[done % 3], timeout=0.5, consistency="follower", session=client.session())
+                    if own := settle(Counter(), reader.account, account):
+                        self.assertEqual(own["balance"], f"{done}.00")
+                if bank := settle(Counter(), client.account, self.bank):
+                    count["reads"] += 1
+                    self.assertGreaterEqual(-float(bank["balance"]), max(seen, 100 + done))
+                    seen = -float(bank["balance"])
+                if done % 10 == 0:
+                    try:
+                        self.assertIsNone(settle(count, client.transfer, next(ids), self.wallet, account, "500"))
+                    except Failure as failure:
+                        self.assertEqual(failure.code, "exceeds_credits")
+
+        with ThreadPoolExecutor(workers) as pool:
+            running, share = [pool.submit(work, worker) for worker in range(workers)], total // kills
+            for kill in range(kills):
+                permits.release(share)
+                wait_until(lambda: len(posted) >= share * kill + share // 2 or any(job.done() and job.result() for job in running))
+                leader = CLUSTER.leader()
+                os.kill(int((WORK / f"cluster-{PORT}/node{leader}.pid").read_text()), signal.SIGKILL)
+                wait_until(lambda: len(posted) >= share * (kill + 1) or any(job.done() and job.result() for job in running))
+                CLUSTER.do("restart", leader)
+            permits.release(total)
+            for job in running:
+                job.result()
+        self.assertCountEqual([row["id"] for row in CLUSTER.rows(f"/v1/transfers?ledger={self.name}")], [self.name, *posted])
+        self.assertEqual(len(posted), total)
+        print(f"\n{type(self).__name__}: {total} transfers, {kills} leaders killed, {dict(sum(counts, Counter()))}", file=sys.stderr)
+
+
+class Blocking(Requests, Retries, Locks, Kills, Case):
+    command = [PYTHON, HERE / "driver.py", "blocking"]
+
+
+class Async(Requests, Retries, Locks, Kills, Case):
+    command = [PYTHON, HERE / "driver.py", "async"]
+
+
+class Node(Requests, Retries, Locks, Kills, Case):
+    command = ["node", "driver.mjs"]
+
+    def test_a_signal_ends_a_watch(self):
+        with self.fails("TimeoutError"):
+            self.q.watch(self.name, signal=200).next()
+
+    def test_signals_end_the_wait_for_a_lock_and_tell_of_its_loss(self):
+        lock = self.connect(self.renewals(hang)).lock(self.name, ttl=2)
+        with self.fails("TimeoutError"):
+            self.q.lock(self.name, signal=200)
+        self.assertEqual(len(self.contenders()), 1)
+        wait_until(lock.aborted)
+        with self.fails("LockLost"):
+            lock.leave()
+
+
+@unittest.skipUnless(os.environ["CHROMIUM"], "Chromium or Playwright is missing")
+class Browser(Requests, Case):
+    command = [os.environ["PLAYWRIGHT"], HERE / "driver_browser.py", os.environ["CHROMIUM"], CLUSTER.urls[0], WORK]
+
+
+class Manual(unittest.TestCase):
+    """Runs the recipes of docs/clients.md and the checkouts, each language against a new node."""
+
+    text = (ROOT / "docs/clients.md").read_text().partition("\n## Recipes\n")[2]
+
+    def blocks(self, language):
+        blocks = re.findall(rf"^```{language}\n(.*?)^```$", self.text, re.DOTALL | re.MULTILINE)
+        self.assertEqual(len(blocks), 10, language)
+        return blocks
+
+    def follow(self, recipes, checkout=None):
+        with Cluster(1, PORT + 200) as cluster:
+            env = {**os.environ, "QUORATE_ENDPOINTS": cluster.urls[0]}
+            self.assertEqual(run(*recipes, env=env), "".join(self.blocks("text")))
+            if checkout:
+                self.assertEqual(run(*checkout, env=env), "paid\npaid\nout of stock\nnot enough money\n")
+                alice = cluster.ask("GET", "/v1/accounts/alice")
+                self.assertEqual((alice["balance"]["balance"], alice["available"]), ("1750", "1750"))
+
+    def write(self, language, ending):
+        (WORK / f"recipes.{ending}").write_text("\n".join(self.blocks(language)))
+        if ending != "sh":
+            self.assertLessEqual(len((HERE / f"checkout.{ending}").read_text().splitlines()), 30)
+            shutil.copy(HERE / f"checkout.{ending}", WORK)
+
+    def test_curl(self):
+        self.write("sh", "sh")
+        self.follow(["bash", "-euo", "pipefail", "recipes.sh"])
+
+    def test_python(self):
+        self.write("python", "py")
+        (WORK / "first.py").write_text(re.search(r"```python\n(import asyncio.*?)```", (ROOT / "docs/clients.md").read_text(), re.DOTALL)[1])
+        run(os.environ["MYPY"], "--strict", "--python-executable", PYTHON, "recipes.py", "checkout.py", "first.py", ROOT / "src/client/python/quorate")
+        self.follow([PYTHON, "recipes.py"], [PYTHON, "checkout.py"])
+        self.assertEqual(run(PYTHON, "first.py", env={**os.environ, "QUORATE_ENDPOINTS": CLUSTER.urls[0]}), "hello\n")
+
+    def test_typescript(self):
+        self.write("ts", "mts")
+        run("npx", "--no", "--", "tsc", "--strict", "--module", "nodenext", "--skipDefaultLibCheck", "recipes.mts", "checkout.mts")
+        self.follow(["node", "recipes.mjs"], ["node", "checkout.mjs"])
+
+    def test_the_rust_program_has_the_recipes(self):
+        program = (HERE / "recipes.rs").read_text()
+        body = program.partition("\nasync fn main")[2].partition("\n")[2].rpartition("Ok(())")[0]
+        self.assertEqual("".join(self.blocks("rust")).split(), re.findall(r"(?m)^use .*\n(?:use .*\n)*", program)[0].split() + body.split())
+
+    @unittest.skipUnless(os.environ["QUORATE_RECIPES"], "the recipes in Rust are not compiled")
+    def test_rust(self):
+        self.follow([os.environ["QUORATE_RECIPES"]])
+
+    def test_imports_are_fast(self):
+        for command in [
+            (PYTHON, "-c", "import time; began = time.perf_counter(); import quorate; print(time.perf_counter() - began)"),
+            ("node", "-e", "const began = performance.now(); import('quorate').then(() => console.log((performance.now() - began) / 1000))"),
+        ]:
+            # Other programs can only slow an import down, so the fastest one counts.
+            seconds = min(float(run(*command)) for _ in range(5))
+            print(f"\n{os.path.basename(command[0])}: the import takes {seconds:.3f} s", file=sys.stderr)
+            self.assertLessEqual(seconds, 0.2)
+
+
+if __name__ == "__main__":
+    unittest.main()

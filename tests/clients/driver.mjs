@@ -1,0 +1,50 @@
+// Calls the TypeScript client for the tests, in Node.js or in a browser. See driver.py.
+
+import * as quorate from "quorate";
+
+const objects = [undefined];
+const camel = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
+const snake = (name) => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+const renamed = (object, rename) => Object.fromEntries(Object.entries(object).map(([name, value]) => [rename(name), value]));
+
+function decode(_, value) {
+  if (value?.hex !== undefined) return Uint8Array.from(value.hex.match(/../g), (pair) => parseInt(pair, 16));
+  return value?.posting ? renamed(value.posting, camel) : (value?.decimal ?? value);
+}
+
+function encode(_, value) {
+  if (value instanceof Uint8Array) return Array.from(value, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  if (typeof value === "bigint") return Number(value);
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return value ?? null;
+  return value.constructor === Object && !value.leave ? renamed(value, snake) : { object: objects.push(value) - 1 };
+}
+
+async function execute(target, method, args, options) {
+  if (options.signal) options.signal = AbortSignal.timeout(options.signal);
+  if (method === "connect") return quorate.connect(...args, options);
+  if (method === "lock") {
+    return new Promise((resolve, reject) => {
+      const work = (lock) => new Promise((end) => resolve(Object.assign(lock, { leave: () => (end(), block) })));
+      const block = target.lock(...args, options, work);
+      block.catch(reject);
+    });
+  }
+  if (method === "next") return (await target.next()).value;
+  if (method === "stop") return void (await target.return());
+  if (method === "aborted") return target.signal.aborted;
+  return typeof target[method] === "function" ? target[method](...args, options) : target[method];
+}
+
+export async function answer(line) {
+  const [number, target, method, args, options] = JSON.parse(line, decode);
+  const result = await execute(objects[target], camel(method), args, renamed(options, camel)).then(
+    (value) => ({ value }),
+    (error) => ({ error: error instanceof TypeError ? "Invalid" : error.name, message: error.message, code: error.code, idempotencyKey: error.idempotencyKey }),
+  );
+  return JSON.stringify([number, result], encode);
+}
+
+if (globalThis.process) {
+  const { createInterface } = await import("node:readline");
+  createInterface(process.stdin).on("line", async (line) => console.log(await answer(line)));
+}

@@ -1,0 +1,84 @@
+"""Calls the Python client for the tests: `driver.py blocking` or `driver.py async`.
+
+Each line of the input is a call of a method of an object, and each line of the output is its result. Calls run at the same time.
+driver.mjs does the same for TypeScript, so each test is written once for all clients.
+"""
+
+import asyncio
+import dataclasses
+import inspect
+import json
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
+
+import quorate
+
+IS_ASYNC = sys.argv[1] == "async"
+THREADS = ThreadPoolExecutor(32)
+objects = {}
+
+
+def decode(value):
+    if "hex" in value:
+        return bytes.fromhex(value["hex"])
+    if "decimal" in value:
+        return Decimal(value["decimal"])
+    return quorate.Posting(**value["posting"]) if "posting" in value else value
+
+
+def encode(value):
+    if isinstance(value, Decimal):
+        return format(value, "f")
+    if isinstance(value, bytes):
+        return value.hex()
+    if dataclasses.is_dataclass(value):
+        return vars(value)
+    objects[id(value)] = value
+    return {"object": id(value)}
+
+
+async def run(function, *args, **options):
+    if not IS_ASYNC:
+        return await asyncio.get_running_loop().run_in_executor(THREADS, lambda: function(*args, **options))
+    result = function(*args, **options)
+    return await result if inspect.isawaitable(result) else result
+
+
+async def execute(target, method, args, options):
+    if method == "connect":
+        return (quorate.connect_async if IS_ASYNC else quorate.connect)(*args, **options)
+    if method == "lock":
+        block = target.lock(*args, **options)
+        lock = await run(block.__aenter__ if IS_ASYNC else block.__enter__)
+        lock.leave = lambda: (block.__aexit__ if IS_ASYNC else block.__exit__)(None, None, None)
+        return lock
+    if method == "next":
+        try:
+            return await (target.__anext__() if IS_ASYNC else run(next, target, None))
+        except StopAsyncIteration:
+            return None
+    if method == "stop":
+        return await run(target.aclose if IS_ASYNC else target.close)
+    member = getattr(target, method)
+    return await run(member, *args, **options) if callable(member) else member
+
+
+async def answer(number, target, method, args, options):
+    try:
+        result = {"value": await execute(objects.get(target), method, args, options)}
+    except Exception as error:
+        kind = "Invalid" if isinstance(error, (ValueError, TypeError)) else type(error).__name__
+        result = {"error": kind, "message": str(error), **{name: getattr(error, name, None) for name in ("code", "idempotency_key")}}
+    print(json.dumps([number, result], default=encode), flush=True)
+
+
+async def main():
+    tasks = set()
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        task = asyncio.ensure_future(answer(*json.loads(line, object_hook=decode)))
+        tasks.add(task)
+        task.add_done_callback(tasks.discard)
+
+
+asyncio.run(main())
