@@ -55,7 +55,7 @@ step description 60 'build test-tools' "the answers to generated requests match 
   'scripts/schemathesis.sh short'
 step browser 60 'build test-tools' "the console in a browser" \
   'scripts/browser.sh'
-step clients 150 'build test-tools' "the clients for Python and TypeScript, and the recipes of their manual" \
+step clients 160 'build test-tools' "the clients for Python and TypeScript, and the recipes of their manual" \
   'scripts/client-check.sh'
 step journals 40 'build test-tools' "journals of hledger, ledger and beancount keep all balances" \
   'scripts/journals.sh'

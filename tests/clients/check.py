@@ -14,7 +14,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 from support import BIN, BUSY, CLUSTER, FULL, HERE, PORT, PYTHON, ROOT, SPARE_PORTS, WORK, Case, Cluster, Failure
-from support import forward, hang, lose_answer, problem, run, wait_until
+from support import forward, hang, lose_answer, problem, run, send, wait_until
 
 STREAM = {"quorate-served-by": "1", "content-type": "text/event-stream"}
 
@@ -211,6 +211,19 @@ class Retries:
         self.assertEqual([request.headers["quorate-session"] for request in proxy.picked], [first, newest, newest, restored, None])
         self.assertEqual((client.session(), proxy.picked[0].path), (newest, "/v1/kv/k?consistency=follower"))
 
+    def test_a_read_at_a_node_that_lags_does_not_go_back(self):
+        behind = 3 if CLUSTER.leader() == 2 else 2
+
+        def lagging(request):
+            return send(CLUSTER.urls[behind - 1], "GET", request.path, None, dict(request.headers), lambda: CLUSTER.signal(behind, signal.SIGCONT))
+
+        client = self.connect(self.proxy(lagging, picks=lambda request: request.command == "GET"), consistency="follower")
+        CLUSTER.signal(behind, signal.SIGSTOP)
+        self.addCleanup(CLUSTER.signal, behind, signal.SIGCONT)
+        for value in "123":
+            tag = client.put(self.name, value)
+        self.assertEqual((client.get(self.name) or {}).get("tag"), tag)
+
     def test_decimal_places_are_read_again_in_a_new_history(self):
         def restored(request):
             status, headers, body = forward(request)
@@ -243,7 +256,7 @@ class Retries:
 
     def test_a_limited_token_pays_through_an_encrypted_connection(self):
         folder, port, peer = WORK / self.name, next(SPARE_PORTS), f"127.0.0.1:{next(SPARE_PORTS)}"
-        url, ca, token = f"https://localhost:{port}", str(folder / "ca.pem"), folder / "token"
+        url, ca, token = f"https://127.0.0.1:{port}", str(folder / "ca.pem"), folder / "token"
         run(BIN, "certs", "--dir", folder, "1=localhost,127.0.0.1")
         run(BIN, "certs", "--dir", folder, "--user", "admin")
         serve = f"serve --node-id 1 --data-dir data --listen 127.0.0.1:{port} --peer-listen {peer} --require-tokens"
@@ -296,13 +309,14 @@ class Locks:
         self.connect(reads, consistency="follower").lock(self.name).leave()
         self.assertIn("consistency=leader", reads.picked[0].path)
         lock = self.connect(renewals).lock(self.name, ttl=2)
-        wait_until(lambda: len(renewals.picked) > 4 or lock.lost())
+        began = time.monotonic()
+        wait_until(lambda: any(request.time > began + 2 for request in renewals.picked) or lock.lost())
         lock.leave()
 
     def test_the_ttl_counts_from_the_sending(self):
         def late(request):
             answer = forward(request)
-            request.server.ended.wait(0.5)
+            request.server.ended.wait(request.time + 0.5 - time.monotonic())
             return answer
 
         proxy = self.renewals(late, hang)
@@ -334,6 +348,20 @@ class Locks:
         self.assertLess(time.monotonic() - began, 2.5)
         with self.fails("LockLost"):
             lock.leave()
+
+    def test_an_error_in_the_block_releases_the_lock_and_is_passed_on(self):
+        with self.fails("Invalid", "the work has failed"):
+            self.q.fail_with_lock(self.name)
+        self.assertEqual(self.contenders(), [])
+
+    def test_the_command_line_waits_for_the_same_lock(self):
+        holder = self.q.lock(self.name)
+        other = self.enterContext(subprocess.Popen([BIN, "--endpoint", CLUSTER.urls[0], "lock", self.name, "--", "true"]))
+        self.addCleanup(other.kill)
+        wait_until(lambda: len(self.contenders()) == 2)
+        self.assertIsNone(other.poll())
+        holder.leave()
+        self.assertEqual(other.wait(30), 0)
 
     def test_a_contender_without_its_key_fails(self):
         holder, waiting = self.q.lock(self.name), self.q.begin("lock", self.name)
@@ -396,8 +424,7 @@ class Kills:
             for kill in range(kills):
                 permits.release(share)
                 wait_until(lambda: len(posted) >= share * kill + share // 2 or any(job.done() and job.result() for job in running))
-                leader = CLUSTER.leader()
-                os.kill(int((WORK / f"cluster-{PORT}/node{leader}.pid").read_text()), signal.SIGKILL)
+                CLUSTER.signal(leader := CLUSTER.leader(), signal.SIGKILL)
                 wait_until(lambda: len(posted) >= share * (kill + 1) or any(job.done() and job.result() for job in running))
                 CLUSTER.do("restart", leader)
             permits.release(total)
@@ -490,10 +517,10 @@ class Manual(unittest.TestCase):
 
     def test_imports_are_fast(self):
         for command in [
-            (PYTHON, "-c", "import time; began = time.perf_counter(); import quorate; print(time.perf_counter() - began)"),
-            ("node", "-e", "const began = performance.now(); import('quorate').then(() => console.log((performance.now() - began) / 1000))"),
+            (PYTHON, "-c", "import time; began = time.process_time(); import quorate; print(time.process_time() - began)"),
+            ("node", "-e", "const t = process.cpuUsage(); import('quorate').then(() => { const d = process.cpuUsage(t); console.log((d.user + d.system) / 1e6) })"),
         ]:
-            # Other programs can only slow an import down, so the fastest one counts.
+            # The processor time of the fastest import counts, because the load of the machine must not decide.
             seconds = min(float(run(*command)) for _ in range(5))
             print(f"\n{os.path.basename(command[0])}: the import takes {seconds:.3f} s", file=sys.stderr)
             self.assertLessEqual(seconds, 0.2)

@@ -29,6 +29,7 @@ async function execute(target, method, args, options) {
       block.catch(reject);
     });
   }
+  if (method === "failWithLock") return target.lock(...args, {}, () => Promise.reject(new TypeError("the work has failed")));
   if (method === "next") return (await target.next()).value;
   if (method === "stop") return void (await target.return());
   if (method === "aborted") return target.signal.aborted;

@@ -53,6 +53,12 @@ async def execute(target, method, args, options):
         lock = await run(block.__aenter__ if IS_ASYNC else block.__enter__)
         lock.leave = lambda: (block.__aexit__ if IS_ASYNC else block.__exit__)(None, None, None)
         return lock
+    if method == "fail_with_lock" and IS_ASYNC:
+        async with target.lock(*args):
+            raise ValueError("the work has failed")
+    if method == "fail_with_lock":
+        with target.lock(*args):
+            raise ValueError("the work has failed")
     if method == "next":
         try:
             return await (target.__anext__() if IS_ASYNC else run(next, target, None))

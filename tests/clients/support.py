@@ -41,10 +41,11 @@ def wait_until(condition):
     return result
 
 
-def send(url, method, target, body=None, headers={}):
+def send(url, method, target, body=None, headers={}, meanwhile=lambda: None):
     """Returns the status, the headers and the body of an answer. No client under test takes part."""
     with closing(http.client.HTTPConnection(url.removeprefix("http://"), timeout=PATIENCE)) as connection:
         connection.request(method, target, body, headers)
+        meanwhile()
         answer = connection.getresponse()
         return answer.status, dict(answer.getheaders()), answer.read()
 
@@ -65,6 +66,9 @@ class Cluster:
 
     def do(self, *args):
         run(ROOT / "scripts/cluster.sh", *map(str, args), env=self.env)
+
+    def signal(self, node, number):
+        os.kill(int(Path(self.env["QUORATE_DIR"], f"node{node}.pid").read_text()), number)
 
     def ask(self, method, target, body=None):
         body = json.dumps(body) if isinstance(body, dict) else body
