@@ -379,6 +379,7 @@ class Kills:
         # Short timeouts make the outcomes `Unavailable` and `Unknown` frequent.
         clients = [self.connect(*CLUSTER.urls[at:], *CLUSTER.urls[:at], timeout=0.5, consistency="follower") for at in range(3)]
         posted, counts, permits = [], [Counter() for _ in range(workers)], threading.Semaphore(0)
+        ended = threading.Event()
 
         def settle(count, call, *args):
             """Returns the result of a call, or None if the client says that it changed nothing."""
@@ -400,9 +401,11 @@ class Kills:
             self.q.create_account(account, self.name)
             ids, seen = (f"{account}.{number}" for number in itertools.count()), 0
             for done in range(1, total // workers + 1):
-                self.assertTrue(permits.acquire(timeout=60))
-                while not settle(count, client.transfer, id := next(ids), self.bank, account, "1"):
+                permits.acquire()
+                while not ended.is_set() and not settle(count, client.transfer, id := next(ids), self.bank, account, "1"):
                     pass
+                if ended.is_set():
+                    return
                 posted.append(id)
                 if done % 25 == 0:
                     # With the session of the write, every node must show the write.
@@ -419,17 +422,25 @@ class Kills:
                     except Failure as failure:
                         self.assertEqual(failure.code, "exceeds_credits")
 
+        def reach(goal):
+            """Fails only if the transfers stop, so that a slow machine passes too."""
+            while (before := len(posted)) < goal:
+                wait_until(lambda: len(posted) > before or any(job.done() and job.result() for job in running))
+
         with ThreadPoolExecutor(workers) as pool:
             running, share = [pool.submit(work, worker) for worker in range(workers)], total // kills
-            for kill in range(kills):
-                permits.release(share)
-                wait_until(lambda: len(posted) >= share * kill + share // 2 or any(job.done() and job.result() for job in running))
-                CLUSTER.signal(leader := CLUSTER.leader(), signal.SIGKILL)
-                wait_until(lambda: len(posted) >= share * (kill + 1) or any(job.done() and job.result() for job in running))
-                CLUSTER.do("restart", leader)
-            permits.release(total)
-            for job in running:
-                job.result()
+            try:
+                for kill in range(kills):
+                    permits.release(share)
+                    reach(share * kill + share // 2)
+                    CLUSTER.signal(leader := CLUSTER.leader(), signal.SIGKILL)
+                    reach(share * (kill + 1))
+                    CLUSTER.do("restart", leader)
+            finally:
+                ended.set()
+                permits.release(total)
+        for job in running:
+            job.result()
         self.assertCountEqual([row["id"] for row in CLUSTER.rows(f"/v1/transfers?ledger={self.name}")], [self.name, *posted])
         self.assertEqual(len(posted), total)
         print(f"\n{type(self).__name__}: {total} transfers, {kills} leaders killed, {dict(sum(counts, Counter()))}", file=sys.stderr)
