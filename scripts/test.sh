@@ -59,6 +59,8 @@ step clients 160 'build test-tools' "the clients for Python and TypeScript, and 
   'scripts/client-check.sh'
 step journals 40 'build test-tools' "journals of hledger, ledger and beancount keep all balances" \
   'scripts/journals.sh'
+step etcd 90 'build test-tools' "a real etcd gives the same answers, as JSON and to etcdctl" \
+  'scripts/etcd.sh; scripts/etcdctl.sh'
 step playground 70 build "the tour of replication in the terminal" \
   'scripts/playground.sh'
 step simulation 180 build "a simulated cluster, from fixed seeds and from those that once failed; a known bug must be found there" \
