@@ -66,6 +66,7 @@ async fn url_of(app: &Shared, member: &MemberStatus) -> Option<String> {
 
 pub async fn members(app: &Shared, _: &ClientRequest) -> Result {
     let members = app.raft.status().members;
+    let scheme = if app.tls.is_some() { "https" } else { "http" };
     let urls = join_all(members.iter().map(|member| url_of(app, member))).await;
     let members = members.iter().zip(urls).map(|(member, url)| {
         object([
@@ -73,7 +74,7 @@ pub async fn members(app: &Shared, _: &ClientRequest) -> Result {
             ("name", format!("node-{}", member.id).into()),
             (
                 "peerURLs",
-                json!([format!("quorate://{}", member.member.peer_addr)]),
+                json!([format!("{scheme}://{}", member.member.peer_addr)]),
             ),
             ("clientURLs", Value::from_iter(url)),
             ("isLearner", (!member.voter).into()),
@@ -118,14 +119,15 @@ pub async fn move_leader(app: &Shared, call: &ClientRequest) -> Result {
 }
 
 pub async fn alarms(app: &Shared, call: &ClientRequest) -> Result {
-    if Message(&body(call)?).choice("action", &["GET", "ACTIVATE", "DEACTIVATE"])? != 0 {
+    let action = Message(&body(call)?).choice("action", &["GET", "ACTIVATE", "DEACTIVATE"])?;
+    let revision = catch_up(app, call, true).await?.revision;
+    let status = app.raft.status();
+    if action == 1 || (action == 2 && status.writes_refused.is_some()) {
         return Err(error(
             UNIMPLEMENTED,
             "alarms of Quorate begin and end by themselves",
         ));
     }
-    let revision = catch_up(app, call, true).await?.revision;
-    let status = app.raft.status();
     let full = object([
         ("memberID", status.node.into()),
         ("alarm", "NOSPACE".into()),
