@@ -318,6 +318,15 @@ fn programs_hold_a_lock_in_turns_while_the_leader_changes() {
         }
         let order = std::fs::read_to_string(dir.path().join("order")).unwrap();
         assert_eq!(order, "2\n3\n4\n");
+        // The oldest key holds the lock, although it is the last one in the list.
+        nodes.put(1, "/v1/kv/job/~", &[], "").await;
+        assert_eq!(
+            quorate(&urls, &["lock", "job", "--wait", "0s", "--", "true"])
+                .await
+                .code,
+            75
+        );
+        nodes.ask(1, "DELETE", "/v1/kv/job/~", &[], "").await;
         assert_eq!(
             quorate(&urls, &["lock", "job", "--wait", "0s", "--", "true"])
                 .await

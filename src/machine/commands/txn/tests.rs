@@ -1,3 +1,9 @@
+#![expect(
+    clippy::arithmetic_side_effects,
+    clippy::wildcard_enum_match_arm,
+    reason = "an overflow or another reply would end the test"
+)]
+
 use super::*;
 use crate::machine::testing::{delete, put};
 use crate::machine::{Command, Memory, agenda, entry};
