@@ -25,7 +25,7 @@
 //! | [`machine`] | the effect of a command on the state: pure, deterministic, no I/O |
 //! | [`storage`] | the files on disk, and which of them can be trusted after a crash |
 //! | [`raft`] | committing log entries, electing leaders, and deciding when a node may serve a read |
-//! | [`http`] | the HTTP API |
+//! | [`http`] | the HTTP API, and the API of etcd |
 //! | [`node`] | starting and stopping all parts in the right order |
 //! | [`api`] | the JSON of the HTTP API: response types and schemas |
 //! | [`client`] | choosing a node for each request, retrying, and telling whether a failed request may have been applied |
