@@ -22,7 +22,7 @@ import psycopg
 WORK, STORE, LEADER_KILLS, PRIMARY_KILLS, SPLIT = Path(sys.argv[1]), sys.argv[2], int(sys.argv[3]), int(sys.argv[4]), sys.argv[5] == "yes"
 NODES = 1, 2, 3
 # Node N listens on QUORATE_PORT + N + one of these.
-GATEWAY, PATRONI, POSTGRES, ETCD_PEER = 10, 30, 40, 100
+NATIVE, GATEWAY, PATRONI, POSTGRES, PEER = 0, 10, 30, 40, 100
 # Each writer waits this long between two writes. Shorter gaps and overlaps cannot be seen.
 PAUSE = 0.05
 WAIT_SECONDS = 120
@@ -31,7 +31,7 @@ now = time.monotonic
 # A term is a server with a timeline. Each promotion begins a new timeline.
 Row = collections.namedtuple("Row", "id term sent acknowledged")
 Put = collections.namedtuple("Put", "sent acknowledged")
-rows, puts, patronis, etcds = [], [], {}, {}
+rows, puts, patronis, stores = [], [], {}, {}
 
 
 class Stuck(Exception):
@@ -74,16 +74,28 @@ def ask(node, path, body, timeout=2):
     return {}
 
 
-def cluster(*arguments):
-    subprocess.run([Path(__file__).with_name("cluster.sh"), *map(str, arguments)], check=True, stdout=subprocess.DEVNULL)
+def start_store(node):
+    """Starts a node without cluster.sh, whose checks would take longer than the rest of a round on a busy machine."""
+    data, client, peer = WORK / f"store/{node}", address(GATEWAY, node), address(PEER, node)
+    if STORE == "etcd":
+        command = [os.environ["ETCD"], "--name", f"n{node}", "--data-dir", data,
+                   "--listen-client-urls", f"http://{client}", "--advertise-client-urls", f"http://{client}",
+                   "--listen-peer-urls", f"http://{peer}", "--initial-advertise-peer-urls", f"http://{peer}",
+                   "--initial-cluster", ",".join(f"n{other}=http://{address(PEER, other)}" for other in NODES)]
+    else:
+        command = [os.environ["QUORATE_BIN"], "serve", "--node-id", str(node), "--data-dir", data,
+                   "--listen", address(NATIVE, node), "--peer-listen", peer, "--etcd-listen", client]
+    stores[node] = spawn(f"store{node}", command, env={"PATH": os.environ["PATH"]})
 
 
-def start_etcd(node):
-    client, peer = f"http://{address(GATEWAY, node)}", f"http://{address(ETCD_PEER, node)}"
-    etcds[node] = spawn(f"etcd{node}", [
-        os.environ["ETCD"], "--name", f"n{node}", "--data-dir", WORK / f"etcd/{node}", "--listen-client-urls", client,
-        "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-        "--initial-cluster", ",".join(f"n{other}=http://{address(ETCD_PEER, other)}" for other in NODES)])
+def kill_store(node):
+    stores[node].kill()
+    stores[node].wait()
+
+
+def form_quorate():
+    members = [f"--member={node}={address(PEER, node)},http://{address(NATIVE, node)}" for node in NODES]
+    return spawn("init", [os.environ["QUORATE_BIN"], "init", "--endpoint", f"http://{address(NATIVE, 1)}", *members], env={}).wait() == 0
 
 
 def store_leader():
@@ -204,17 +216,16 @@ def wait_for_write(what, writes):
 
 
 def start():
-    for kind, node in itertools.product((GATEWAY, PATRONI, POSTGRES, ETCD_PEER), NODES):
+    for kind, node in itertools.product((NATIVE, GATEWAY, PATRONI, POSTGRES, PEER), NODES):
         # The writers must not reach a server that was there before.
         try:
             socket.create_server(("127.0.0.1", port(kind, node))).close()
         except OSError:
             raise Stuck(f"port {port(kind, node)} is in use; choose another QUORATE_PORT") from None
-    if STORE == "etcd":
-        for node in NODES:
-            start_etcd(node)
-    else:
-        cluster("up", len(NODES))
+    for node in NODES:
+        start_store(node)
+    if STORE == "quorate":
+        wait_for("the nodes to form a cluster", form_quorate)
     wait_for("a leader of the store", store_leader)
     (WORK / "postgres").mkdir()
     if os.getuid() == 0:
@@ -231,11 +242,7 @@ def start():
 
 def kill_store_leader():
     leader = wait_for("a leader of the store", store_leader)
-    if STORE == "etcd":
-        etcds[leader].kill()
-        etcds[leader].wait()
-    else:
-        cluster("kill", leader)
+    kill_store(leader)
     wait_for_write("a write to the store", puts)
 
     def renewals():
@@ -244,10 +251,7 @@ def kill_store_leader():
     # The victim stays down until Patroni has renewed its lock without it. Otherwise Patroni could miss the whole round.
     before = renewals()
     wait_for("a renewal of Patroni's lock", lambda: renewals() > before)
-    if STORE == "etcd":
-        start_etcd(leader)
-    else:
-        cluster("restart", leader)
+    start_store(leader)
 
 
 def kill_primary():
@@ -329,6 +333,5 @@ finally:
     for member in list(patronis):
         # After SIGQUIT the server ends at once, and still frees its shared memory.
         kill_patroni(member, signal.SIGQUIT)
-    for etcd in etcds.values():
-        etcd.kill()
-        etcd.wait()
+    for member in stores:
+        kill_store(member)

@@ -48,15 +48,13 @@ install_postgres
 umask 022
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-patroni.XXXXXX")
 chmod 755 "$WORK"
-QUORATE_BIN=$(binary)
-export QUORATE_BIN QUORATE_DIR=$WORK/quorate QUORATE_PORT=${QUORATE_PORT:-8800} ETCD=${ETCD:-etcd} PG_BIN
-export QUORATE_ETCD_PORT=$((QUORATE_PORT + 10))
+QUORATE_BIN=$(realpath --canonicalize-missing "$(binary)")
+export QUORATE_BIN QUORATE_PORT=${QUORATE_PORT:-8800} ETCD=${ETCD:-etcd} PG_BIN
 
 clean_up() {
   local status=$? judge
   for judge in $(jobs -pr); do { kill "$judge" && wait "$judge"; } 2>/dev/null || true; done
-  "$ROOT/scripts/cluster.sh" down
-  rm --recursive --force "$WORK"/{python,postgres,etcd} "$QUORATE_DIR"/node?
+  rm --recursive --force "$WORK"/{python,postgres,store}
   if ((status == 0)); then rm --recursive --force "$WORK"; else say "the logs are in $WORK"; fi
 }
 trap clean_up EXIT
