@@ -268,7 +268,8 @@ def split():
     count = len(rows)
     query(standby, "select pg_promote()")
     wait_for("a write to the promoted standby", lambda: any(row.term[0] == standby for row in rows[count:]))
-    wait_for("a write to the primary", lambda: rows[-1].term[0] != standby and rows[-1].sent > now() - PAUSE)
+    since = now()
+    wait_for("a later write to the primary", lambda: any(row.term[0] != standby and row.sent > since for row in rows[count:]))
 
 
 def rounds(name, count, action):
