@@ -2,8 +2,8 @@
 //!
 //! An [`Item`] is a small row without a value. Its key is `a`, the clock u8, the due time u64 (big-endian), the kind u8 and the
 //! object. At the beginning of each entry, the due items are handled, the oldest first. As with idempotency keys, an entry
-//! with `n` commands handles at most [`FORGET_MIN`] plus `n` of them. If an object is prolonged, its item can stay where it
-//! is: when the item comes up, the object is asked, and files the item again.
+//! with `n` commands handles at most [`FORGET_MIN`] plus `n` of them, and fewer leases. If an object is prolonged, its item can
+//! stay where it is: when the item comes up, the object is asked, and files the item again.
 //!
 //! # Clocks
 //! A hold must end at the time that its owner was told. A lease must not end because the cluster stood still and its owner
@@ -24,6 +24,9 @@ use crate::mutants::{self, Mutant};
 pub const GAP_MAX_NS: u64 = 1_000_000_000;
 /// Time after the last entry at which an idle leader writes a tick while an item on lease time exists, in nanoseconds.
 const LEASE_TICK_NS: u64 = GAP_MAX_NS / 2;
+/// Maximum number of items on lease time that an entry without commands handles. The end of a lease searches the disk for its keys, so more
+/// of them would delay the writes behind the entry.
+const LEASES_MIN: u32 = 32;
 /// First byte of the key of an item.
 const ITEM: u8 = b'a';
 /// Key of the small row with the total time in which the cluster stood still.
@@ -188,7 +191,11 @@ pub(in crate::machine) fn step<S: Store>(
             continue;
         };
         let (from, to) = (key(clock, first_ns), key(clock, now_ns.saturating_add(1)));
-        let max = FORGET_MIN.saturating_add(commands) as usize;
+        let min = match clock {
+            Clock::Log => FORGET_MIN,
+            Clock::Lease => LEASES_MIN,
+        };
+        let max = min.saturating_add(commands) as usize;
         for (key, _) in store.rows(&from, &to, max)? {
             // The end of an earlier item can remove this one.
             if store.row(&key)?.is_none() {

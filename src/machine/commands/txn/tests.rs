@@ -240,6 +240,17 @@ fn a_lease_with_many_keys_ends_in_steps_without_a_pause() {
 }
 
 #[test]
+fn many_leases_end_in_small_entries_without_a_pause() {
+    let mut keys = Keys::new();
+    let ops = (0..100).map(|key| write(&format!("k/{key}"), Attach::Own(1)));
+    keys.run(KeyCommand::Txn(ops.collect())).unwrap();
+    keys.idle(2999);
+    let before = keys.memory.applied();
+    keys.idle(2);
+    assert_eq!((keys.memory.applied() - before, keys.lease_rows()), (4, 0));
+}
+
+#[test]
 fn a_range_starts_with_what_all_its_keys_start_with() {
     for (from, to, start) in [
         (&b"app/"[..], &b"app0"[..], "app/"),
