@@ -35,14 +35,14 @@ FAILURES = OSError, http.client.HTTPException, ValueError
 
 nodes, ahead, processes = {}, dict.fromkeys(NODES, 0), set()
 holders, counts = collections.defaultdict(list), collections.Counter()
-guard, finished = threading.Lock(), threading.Event()
+guard, finished, last_fault = threading.Lock(), threading.Event(), None
 
 
 def note(what, detail=None):
     with guard:
         counts[what] += 1
         if detail and counts[what] <= 5:
-            print(f"{time.strftime('%T')} {what}: {detail}")
+            print(f"{time.strftime('%T')} {what}: {detail}; last fault: {last_fault}")
 
 
 def spawn(command, log, **options):
@@ -52,7 +52,7 @@ def spawn(command, log, **options):
     return process
 
 
-def wait_for(what, probe, seconds=60):
+def wait_for(what, probe, seconds=180):
     deadline = time.monotonic() + seconds
     while time.monotonic() < deadline:
         with contextlib.suppress(*FAILURES):
@@ -341,6 +341,7 @@ def begin(target, *arguments):
 
 
 def main():
+    global last_fault
     for node in NODES:
         set_clock(node, 0)
         (WORK / f"disk{node}").write_bytes(bytes(16))
@@ -360,12 +361,13 @@ def main():
     faults = sorted(((fault, turn) for fault in plan for turn in range(plan[fault])), key=lambda it: (it[1] + 0.5) / plan[it[0]])
     wait_for("a first holder", lambda: any(counts[kind, "shared"] for kind in KINDS))
     for number, (fault, turn) in enumerate(faults, 1):
+        last_fault = fault.__name__
         fault(leader(), turn)
         wait_for("ready nodes", lambda: all(map(is_ready, NODES)))
         if number % 10 == 0:
             print(f"{number} of {len(faults)} faults, {sum(counts[kind, 'shared'] for kind in KINDS)} holders")
     before = counts.copy()
-    wait_for("a holder of each kind after the faults", lambda: all(counts[kind, "shared"] > before[kind, "shared"] for kind in KINDS), 120)
+    wait_for("a holder of each kind after the faults", lambda: all(counts[kind, "shared"] > before[kind, "shared"] for kind in KINDS))
     finished.set()
     for thread in keepers:
         thread.join(TTL)

@@ -9,7 +9,7 @@
 #   --ttl SECONDS   time to live of the leases (default 10)
 #   --kills N       times that the leader gets SIGKILL and is started again (default 200)
 #   --freezes N     times that the leader is frozen for 5 s (default 10)
-#   --hangs N       times that the syncs of the leader's log hang for 5 s (default 10; needs a C compiler)
+#   --hangs N       times that the syncs of the leader's log hang for 5 s (default 10)
 #   --clocks N      times that clocks are set by an hour: the leader's forward, the leader's back, all forward (default 9)
 #   --steal         delete the keys of holders behind their backs. The run must then fail with two holders
 #
@@ -17,7 +17,8 @@
 #   QUORATE_BIN   a built binary to run instead of building one
 #
 # The run fails if two clients hold the lock at once, if a lease ends while its holder renews it, or if the lock of a dead holder is
-# not free after the time to live and 3 s. A failed run keeps its logs. Missing Debian packages are installed.
+# not free after the time to live and 3 s. A client that gives up its lock during a fault is counted, but is no failure. A failed
+# run keeps its logs. The script needs a C compiler. Missing Debian packages are installed.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
