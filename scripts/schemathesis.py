@@ -13,6 +13,7 @@ REPLACED = {
     "quorate-timeout": (r"[1-9][0-9]{0,8}(ms|s|m|h)", "30s"),
     # For an index that is still far away, a node waits until the deadline.
     "min_index": (r"[0-9]{1,19}|1844674407370955161[0-5]", "1"),
+    "at_index": (r"[0-9]{1,19}|1[0-8][0-9]{18}", "3"),
     "since": (r"[0-9]+(\.[0-9]+)?", "1"),
     "last-event-id": (r"[0-9]+(\.[0-9]+)?", "1.0"),
     # Only a cursor from an earlier answer is accepted.

@@ -440,7 +440,9 @@ fn show_record(record: &Record<'_>) -> String {
         }) => {
             let reply = Reply::from_bytes(reply).expect("the journal holds replies");
             let hex = hex::encode(&fingerprint[..4]);
-            format!("answered {key} ({hex}...) at {time_ns}: {reply:?}")
+            // A stored reply has no revisions.
+            let unset = format!(", revisions: {:?}", quorate::machine::Revisions::default());
+            format!("answered {key} ({hex}...) at {time_ns}: {reply:?}").replace(&unset, "")
         }
         Record::AnswerForgotten(ForgottenRecord { key, at }) => {
             format!("forgot {key}, answered at {at}")
