@@ -55,7 +55,7 @@ pub struct Memory {
     time_ns: u64,
     digest: [u8; 32],
     /// True if the records of keys are removed as soon as the digest contains them.
-    drops_values: bool,
+    drops_old_values: bool,
     /// Log index of the entry that is being applied, and the records that it has journaled so far.
     open: Option<(u64, Vec<Vec<u8>>)>,
 }
@@ -83,9 +83,9 @@ impl Memory {
     }
 
     /// Creates an empty state that keeps only the present values of keys. It needs less memory, and has the same digests.
-    pub fn without_values() -> Memory {
+    pub fn without_old_values() -> Memory {
         Memory {
-            drops_values: true,
+            drops_old_values: true,
             ..Memory::new()
         }
     }
@@ -139,7 +139,7 @@ impl Memory {
             chain.record(record);
         }
         self.digest = chain.finish();
-        for record in records.iter_mut().filter(|_| self.drops_values) {
+        for record in records.iter_mut().filter(|_| self.drops_old_values) {
             if let Ok(Record::KvPut(_) | Record::KvWas(_)) = Record::decode(record) {
                 *record = Vec::new();
             }

@@ -115,7 +115,7 @@ impl Export {
             first
         };
         Ok(Export {
-            state: (closed == 0).then(Memory::without_values),
+            state: (closed == 0).then(Memory::without_old_values),
             first,
             next: first,
             until,

@@ -5,6 +5,8 @@
 //! such as `"40.0"`. The JSON record has a different body, so it needs a different tag: `"40.0-json"`. A conditional write can use either
 //! tag.
 
+use std::sync::LazyLock;
+
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -18,8 +20,8 @@ use crate::http::access::{Access, READ_KEYS, Scope, WRITE_KEYS};
 use crate::http::app::{Shared, blocking};
 use crate::http::core::{
     Answer, ApiError, BYTES, BodyLimit, ClientRequest, Code, Indexed, JSON, Limits, Params,
-    Permitted, Place, Problem, Problems, Range, ReadTerms, Repeat, Result, Rules, choose_media,
-    list_params, mod_index_value,
+    Permitted, Place, Problem, Problems, READ_PARAMS, Range, ReadTerms, Repeat, Result, Rules,
+    choose_media, list_params, mod_index_value,
 };
 use crate::http::data::idempotency::{Terms, WRITE_PARAMS, write};
 use crate::http::data::txn::{
@@ -37,16 +39,9 @@ const KV: &str = "/v1/kv/";
 /// Media types of the answer to a read of one key.
 const MADE: &[&str] = &[BYTES, JSON];
 /// The parameters of a read of one key, and those of a write.
-const GET_PARAMS: &[&str] = &[
-    "at_index",
-    "consistency",
-    "max_staleness",
-    "min_index",
-    "on_stale",
-    "route",
-    "timeout",
-];
-const PUT_PARAMS: &[&str] = &["ack", "lease", "timeout", "ttl"];
+static GET_PARAMS: LazyLock<Vec<&str>> = LazyLock::new(|| [&["at_index"], READ_PARAMS].concat());
+static PUT_PARAMS: LazyLock<Vec<&str>> =
+    LazyLock::new(|| [WRITE_PARAMS, &["lease", "ttl"]].concat());
 const VERSION: HeaderName = HeaderName::from_static("kv-version");
 const CREATE_INDEX: HeaderName = HeaderName::from_static("kv-create-index");
 
@@ -106,7 +101,7 @@ async fn read_page(
 
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let key = key(call)?;
-    let mut params = call.params(GET_PARAMS);
+    let mut params = call.params(&GET_PARAMS);
     let (terms, at_index) = (call.read_terms(&mut params), params.index("at_index"));
     params.problems.finish()?;
     call.check_access(Scope::Keys, Access::Read, &key)?;
@@ -180,7 +175,7 @@ struct Put {
 
 async fn put(app: &Shared, call: &ClientRequest) -> Result {
     let key = key(call)?;
-    let mut params = call.params(PUT_PARAMS);
+    let mut params = call.params(&PUT_PARAMS);
     let lease = read_lease(&mut params);
     let (expect, terms) = write_condition(call, params, "PUT /v1/kv/{key}")?;
     let put = KvPut {

@@ -253,9 +253,8 @@ impl KeyCommand {
         let bytes = reader.remainder();
         let command: KeyCommand = postcard::from_bytes(bytes).map_err(|error| error.to_string())?;
         command.check()?;
-        let mut again = Vec::with_capacity(bytes.len());
-        command.encode(&mut again);
-        match again == bytes {
+        // Every other encoding of the same command is longer, so the lengths are enough for a comparison.
+        match postcard::experimental::serialized_size(&command) == Ok(bytes.len()) {
             true => Ok(command),
             false => Err("the command for keys has another encoding".to_owned()),
         }

@@ -100,7 +100,7 @@ fn lines_tell_the_outcomes_that_were_answered() {
         let dir = tempfile::tempdir().unwrap();
         let root = dir.path().join("state");
         state_of(&entries, &root);
-        let (mut memory, mut state) = (Memory::new(), Memory::without_values());
+        let (mut memory, mut state) = (Memory::new(), Memory::without_old_values());
         let journal = Journal::open(&root).unwrap();
         let followed = journal.follow(|journaled| {
             let logged = &entries[usize::try_from(journaled.index).unwrap()];
