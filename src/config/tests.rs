@@ -27,6 +27,19 @@ fn listening_beyond_this_machine_must_be_asked_for() {
 }
 
 #[test]
+fn an_open_listener_for_etcd_needs_encryption_and_tokens() {
+    let mut open = config("127.0.0.1:1", "127.0.0.1:2");
+    assert!(!open.access_rules().requires_tokens);
+    open.etcd_listen = Some("0.0.0.0:3".parse().unwrap());
+    let refused = open.check().unwrap_err().to_string();
+    assert!(
+        refused.starts_with("--etcd-listen 0.0.0.0:3 is reachable"),
+        "{refused}"
+    );
+    assert!(open.access_rules().requires_tokens);
+}
+
+#[test]
 fn settings_that_contradict_each_other_are_refused() {
     let base = config("127.0.0.1:1", "127.0.0.1:2");
     let mut slow = base.clone();

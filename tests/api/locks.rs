@@ -153,6 +153,22 @@ fn a_key_ends_after_its_time_to_live_or_with_its_lease() {
             .wait_for(|| async { nodes.get(1, "/v1/kv/own").await.status == 404 })
             .await;
         assert!(sent.elapsed() > Duration::from_secs(1));
+        let client = quorate::client::Client::new(
+            &[format!("http://{}", nodes.addresses[0])],
+            Default::default(),
+        );
+        let put = quorate::client::kv::Put::new("session", "");
+        client
+            .unwrap()
+            .put_for(&put, Duration::from_secs(600))
+            .await
+            .unwrap();
+        let record = nodes.get(1, "/v1/kv?prefix=session").await.json();
+        let own = format!(
+            "/v1/leases/{}",
+            record["data"][0]["lease"].as_str().unwrap()
+        );
+        assert_eq!(nodes.get(1, &own).await.json()["ttl"], "600s");
         let renew = format!("{lease}/renew");
         assert_eq!(
             nodes.ask(2, "POST", &renew, &[], "").await.json()["ttl"],

@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::join::node;
 use crate::support::cluster::{Cluster, PATIENCE, SMALL, metric};
+use crate::support::http::{Connection, request};
 use crate::support::wait::wait_for;
 use crate::write_until_done;
 
@@ -168,4 +169,38 @@ fn a_replica_may_be_farther_away_than_the_election_timeouts_of_the_voters_allow(
             (written_at.elapsed() > quiet).then_some(())
         },
     );
+}
+
+#[test]
+fn a_client_of_etcd_reads_its_write_from_a_distant_follower() {
+    let (runtime, breaks) = (Runtime::new().expect("threads"), watch::Sender::default());
+    let (handle, broken) = (runtime.handle().clone(), breaks.clone());
+    let way = Box::new(move |node| delay(&handle, node, &broken));
+    let cluster =
+        Cluster::formed_by_way(3, &[FLAGS, &["--etcd-listen", "127.0.0.1:0"]].concat(), way);
+    let follower = 1 + cluster.wait_leader(&cluster.ids()) % 3;
+    // The follower names its port only to other nodes.
+    let mut connection = Connection::open(cluster.addr(follower)).expect("a connection");
+    connection
+        .send_with("GET", "/v3/url", "quorate-forwarded: 1\r\n", b"")
+        .expect("a request");
+    let url = connection.receive().expect("an answer").json();
+    let address = url
+        .as_str()
+        .and_then(|url| url.strip_prefix("http://")?.parse().ok());
+    let ask = |path| {
+        let body = br#"{"key":"YQ==","serializable":true}"#;
+        request(address.expect("a URL"), "POST", path, body)
+            .expect("an answer")
+            .json()
+    };
+    // The answer of the leader takes the short way, and the news of the commit takes the long one.
+    for _ in 0..3 {
+        let revision = wait_for("a write", PATIENCE, || {
+            ask("/v3/kv/put")["header"]["revision"]
+                .as_str()
+                .map(str::to_owned)
+        });
+        assert_eq!(ask("/v3/kv/range")["kvs"][0]["mod_revision"], revision);
+    }
 }

@@ -6,7 +6,7 @@
 
 use super::*;
 use crate::machine::testing::{delete, put};
-use crate::machine::{Command, Memory, agenda, entry};
+use crate::machine::{COPIED_LEN_MAX, Command, Memory, Record, agenda, entry};
 
 const SECOND_NS: u64 = 1_000_000_000;
 
@@ -248,6 +248,46 @@ fn many_leases_end_in_small_entries_without_a_pause() {
     let before = keys.memory.applied();
     keys.idle(2);
     assert_eq!((keys.memory.applied() - before, keys.lease_rows()), (4, 0));
+}
+
+#[test]
+fn a_command_has_only_one_encoding() {
+    let decode = |bytes| KeyCommand::decode(&mut Reader::new(bytes));
+    assert_eq!(decode(b"\x02\x07"), Ok(KeyCommand::Renew(7)));
+    assert!(decode(b"\x02\x87\x00").is_err() && decode(b"\x02\x07\x00").is_err());
+}
+
+#[test]
+fn a_full_disk_takes_renewals_and_removals_but_no_new_data() {
+    let is_taken = |command| Command::Keys(command).only_deletes();
+    assert!(is_taken(KeyCommand::Renew(7)) && is_taken(KeyCommand::Txn(vec![remove("a")])));
+    assert!(!is_taken(KeyCommand::Grant { id: 7, ttl: 5 }));
+    assert!(!is_taken(KeyCommand::Txn(vec![
+        remove("a"),
+        write("b", PLAIN)
+    ])));
+}
+
+#[test]
+fn a_transaction_removes_a_limited_number_of_keys() {
+    let mut keys = Keys::new();
+    let names: Vec<_> = (0..=TXN_KEYS_MAX).map(|key| format!("k/{key}")).collect();
+    keys.entry(&Vec::from_iter(names.iter().map(|key| put(key, b""))));
+    let all = || KeyCommand::Txn(vec![remove("k/")]);
+    assert_eq!(keys.run(all()), Err(Rejection::TxnTooLarge));
+    keys.entry(&[delete("k/0")]);
+    assert_eq!(keys.run(all()).unwrap().1, [Done::Deleted(100_000, vec![])]);
+}
+
+#[test]
+fn an_entry_copies_at_most_16_mib_of_old_values() {
+    let (mut keys, value) = (Keys::new(), vec![0; COPIED_LEN_MAX]);
+    let names: Vec<_> = (0..1100).map(|key| format!("k/{key}")).collect();
+    keys.entry(&Vec::from_iter(names.iter().map(|key| put(key, &value))));
+    keys.now_ns += 60 * SECOND_NS;
+    keys.run(KeyCommand::Txn(vec![remove("k/")])).unwrap();
+    let is_copy = |(_, bytes): &(_, &[u8])| matches!(Record::decode(bytes), Ok(Record::KvWas(_)));
+    assert_eq!(keys.memory.journal().filter(is_copy).count(), 1024);
 }
 
 #[test]
