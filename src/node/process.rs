@@ -121,8 +121,8 @@ fn end(name: &str) -> ! {
 // Each thread caches free blocks of up to 1 KiB, by default 7 of each size. The commands of one log entry allocate more blocks
 // than that before they free the first one, so most blocks would take the slow way through an arena.
 //
-// By default, glibc also takes blocks of up to 32 MiB from its arenas. Each seal allocates and frees blocks of this size. An arena
-// would keep their memory.
+// Each seal allocates and frees blocks of several megabytes. By default, glibc takes blocks of up to 32 MiB from an arena. An arena
+// keeps the memory of freed blocks.
 
 /// Environment variable with the settings of the allocator. The allocator reads the variable once, before `main`
 /// starts.

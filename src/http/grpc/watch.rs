@@ -51,7 +51,7 @@ pub fn watches(sender: Sender, requests: Messages) -> Messages {
 }
 
 impl Watches {
-    /// Handles the next request or message, and returns what the client gets of it.
+    /// Handles the next request or message. Returns the answer for the client, if there is one.
     async fn step(&mut self) -> Result<Option<Value>, Status> {
         let watches = &self.watches;
         let is_reached = |progress: &mut Value| {

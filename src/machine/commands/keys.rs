@@ -387,7 +387,7 @@ fn key_len(key: &str) -> [u8; 2] {
 }
 
 impl ModIndex {
-    /// Parses the text form. It must be exactly what [`Display`](std::fmt::Display) writes, without leading zeros.
+    /// Parses the text form. The text must equal the output of [`Display`](std::fmt::Display), so it has no leading zeros.
     pub fn parse(text: &str) -> Option<ModIndex> {
         let (index, command) = text.split_once('.')?;
         let at = ModIndex {

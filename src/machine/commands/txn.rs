@@ -104,7 +104,7 @@ pub struct Compare {
     pub range: KeyRange,
     /// The required relation of the property to the target.
     pub relation: Relation,
-    /// The property, and what it is compared with.
+    /// The property of the keys, with the value for the comparison.
     pub target: Target,
 }
 

@@ -100,7 +100,7 @@ export function Keys() {
   const [name, setName] = useState('');
   const load = (cursor) => json(here(), 'GET', `/v1/kv?${new URLSearchParams({ prefix, limit: LIMIT, ...(cursor && { cursor }) })}`);
   const [turn, setTurn] = useState(0);
-  // The editor does not follow the changes, because it would lose what the user has typed.
+  // The editor does not follow the changes, because a new value would replace the input of the user.
   const [seen, setSeen] = useState(0);
   const { rows, first, source, failure, more } = useList(load, [prefix, turn, seen]);
   const events = useChanges(prefix, first, rows !== first?.data, () => setSeen((seen) => seen + 1));
