@@ -1,22 +1,26 @@
 //! Reads the changes of the state once for all clients that follow them.
 //!
-//! A client has a log index and no queue, so a slow one costs no memory and delays no other. Clients that keep up get the same [`Batch`].
-//! The others read the journal by themselves.
+//! A client has a log index and no queue, so a slow one costs no memory. Clients at the same index get the same [`Batch`]. Each read is a
+//! task of its own, because the stream of a client that does not read is not polled, and must therefore hold nothing that others need.
 
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde_json::value::RawValue;
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
+use crate::http::core::Result;
 use crate::machine::Position;
 use crate::raft::KeyChange;
 
 /// Minimum time between two reads of new changes. Each batch wakes all clients, so their work does not grow with the number of entries.
 const PAUSE: Duration = Duration::from_millis(10);
-/// Maximum number of batches that are kept.
+/// The same for each client, if there are many. Waking them then takes a fixed share of the time.
+const PAUSE_EACH: Duration = Duration::from_micros(10);
+/// Maximum number of batches that a shelf keeps.
 const KEPT_MAX: usize = 64;
 /// Maximum size of the events in these batches, in bytes.
 const KEPT_BYTES_MAX: usize = 8 << 20;
@@ -45,45 +49,84 @@ pub struct Batch {
     pub notices: Vec<Notice>,
 }
 
-/// The newest changes of one kind.
+/// The changes of one kind.
 #[derive(Debug, Default)]
 pub struct Hub {
+    /// The newest changes.
+    new: Arc<Shelf>,
+    /// Older changes. Clients that catch up thus neither displace the batches of the others nor delay their reads.
+    old: Arc<Shelf>,
+}
+
+/// The result of a read, once it has ended.
+type Read = watch::Sender<Option<Result<Arc<Batch>>>>;
+
+#[derive(Debug, Default)]
+struct Shelf {
     /// Batches with their sizes, in the order in which they were read.
     kept: Mutex<VecDeque<(Arc<Batch>, usize)>>,
-    /// Held by the client that reads for all. The value is the earliest time of the next such read.
+    /// The reads that have not ended, by the log index after which they begin.
+    reads: Mutex<HashMap<u64, Read>>,
+    /// Held during a read. The value is the time of the last one, if it has reached the present.
     turn: tokio::sync::Mutex<Option<Instant>>,
 }
 
 impl Hub {
     /// Returns a batch with the entry after `index`, unless that entry is not applied yet. The batch can begin earlier. `read` reads the
-    /// batch after `index`, and runs only if no other client has done so.
-    pub async fn after<E>(
-        &self,
-        index: u64,
-        read: impl Future<Output = Result<Batch, E>>,
-    ) -> Result<Arc<Batch>, E> {
-        if let Some(batch) = self.find(index) {
+    /// batch after `index`, and runs only if no other client has asked for it.
+    pub async fn after<F>(&self, index: u64, read: impl FnOnce() -> F) -> Result<Arc<Batch>>
+    where
+        F: Future<Output = Result<Batch>> + Send + 'static,
+    {
+        if let Some(batch) = self.new.find(index).or_else(|| self.old.find(index)) {
             return Ok(batch);
         }
-        let is_behind = self
-            .kept
-            .lock()
-            .front()
-            .is_some_and(|(oldest, _)| index < oldest.after);
-        if is_behind {
-            return read.await.map(Arc::new);
-        }
+        let is_later = |(batch, _): &(Arc<Batch>, _)| batch.last > index;
+        let shelf = match self.new.kept.lock().iter().any(is_later) {
+            true => &self.old,
+            false => &self.new,
+        };
+        let mut result = {
+            let mut reads = shelf.reads.lock();
+            let begin = || {
+                tokio::spawn(Arc::clone(shelf).read(index, read()));
+                Read::default()
+            };
+            reads.entry(index).or_insert_with(begin).subscribe()
+        };
+        let result = result.wait_for(Option::is_some).await.ok();
+        let result = result.and_then(|result| result.clone());
+        result.expect("a read with clients has a result")
+    }
+}
+
+impl Shelf {
+    /// Serves the clients that wait for the entry after `index`.
+    async fn read(self: Arc<Shelf>, index: u64, read: impl Future<Output = Result<Batch>>) {
         let mut turn = self.turn.lock().await;
-        if let Some(batch) = self.find(index) {
-            return Ok(batch);
+        let clients = {
+            let mut reads = self.reads.lock();
+            let count = reads[&index].receiver_count();
+            if count == 0 {
+                // Clients that come and go must not leave a queue of reads behind.
+                return drop(reads.remove(&index));
+            }
+            u32::try_from(count).unwrap_or(u32::MAX)
+        };
+        let result = match self.find(index) {
+            Some(batch) => Ok(batch),
+            None => {
+                if let Some(last) = *turn {
+                    sleep_until(last + PAUSE.max(PAUSE_EACH * clients)).await;
+                }
+                let result = read.await.map(|batch| self.keep(batch));
+                *turn = matches!(&result, Ok(batch) if !batch.has_more).then(Instant::now);
+                result
+            }
+        };
+        if let Some(read) = self.reads.lock().remove(&index) {
+            read.send_replace(Some(result));
         }
-        if let Some(earliest) = *turn {
-            sleep_until(earliest).await;
-        }
-        let batch = Arc::new(read.await?);
-        *turn = (!batch.has_more).then(|| Instant::now() + PAUSE);
-        self.keep(&batch);
-        Ok(batch)
     }
 
     fn find(&self, index: u64) -> Option<Arc<Batch>> {
@@ -94,7 +137,8 @@ impl Hub {
             .cloned()
     }
 
-    fn keep(&self, batch: &Arc<Batch>) {
+    fn keep(&self, batch: Batch) -> Arc<Batch> {
+        let batch = Arc::new(batch);
         let size = |notice: &Notice| {
             size_of::<Notice>()
                 + notice.subject.len()
@@ -102,13 +146,14 @@ impl Hub {
                 + notice.change.as_ref().map_or(0, KeyChange::bytes)
         };
         let mut kept = self.kept.lock();
-        kept.push_back((Arc::clone(batch), batch.notices.iter().map(size).sum()));
+        kept.push_back((Arc::clone(&batch), batch.notices.iter().map(size).sum()));
         let bytes =
             |kept: &VecDeque<(_, usize)>| kept.iter().map(|(_, bytes)| bytes).sum::<usize>();
         // The newest batch always stays, because the other clients are waiting for it.
         while kept.len() > KEPT_MAX || (kept.len() > 1 && bytes(&kept) > KEPT_BYTES_MAX) {
             kept.pop_front();
         }
+        batch
     }
 }
 
@@ -116,34 +161,53 @@ impl Hub {
 mod tests {
     use std::sync::atomic::{AtomicU32, Ordering};
 
+    use futures_util::FutureExt;
     use futures_util::future::join_all;
 
     use super::*;
 
-    #[tokio::test]
-    async fn clients_share_a_read_and_one_that_is_behind_displaces_nothing() {
-        let (hub, reads) = (Hub::default(), AtomicU32::new(0));
-        let ask = async |after: u64| {
-            let read = async {
-                reads.fetch_add(1, Ordering::Relaxed);
-                tokio::task::yield_now().await;
-                Ok::<_, ()>(Batch {
-                    after,
-                    last: after + 5,
-                    has_more: true,
-                    notices: Vec::new(),
-                })
-            };
-            hub.after(after, read).await.unwrap().last
+    /// Returns the end of the batch after `after`. Each read has five entries, and counts in `reads`.
+    async fn ask(hub: &Hub, reads: &Arc<AtomicU32>, after: u64) -> u64 {
+        let reads = Arc::clone(reads);
+        let read = || async move {
+            reads.fetch_add(1, Ordering::Relaxed);
+            tokio::task::yield_now().await;
+            Ok(Batch {
+                after,
+                last: after + 5,
+                has_more: true,
+                notices: Vec::new(),
+            })
         };
-        assert_eq!(join_all([1000, 1000, 1004].map(&ask)).await, [1005; 3]);
+        hub.after(after, read).await.unwrap().last
+    }
+
+    #[tokio::test]
+    async fn clients_share_a_read_and_those_that_are_behind_displace_nothing() {
+        let (hub, reads) = (Hub::default(), Arc::default());
+        let ask = |after| ask(&hub, &reads, after);
+        assert_eq!(join_all([1000, 1000, 1004].map(ask)).await, [1005; 3]);
         assert_eq!(reads.swap(0, Ordering::Relaxed), 1);
-        for after in 0..100 {
-            assert_eq!(ask(after).await, after + 5);
+        for after in (0..500).step_by(5) {
+            assert_eq!(join_all([after; 3].map(ask)).await, [after + 5; 3]);
         }
         assert_eq!([ask(1002).await, ask(1005).await], [1005, 1010]);
         assert_eq!(reads.load(Ordering::Relaxed), 101);
+        // This client leaves before its read has begun.
+        assert_eq!(ask(1500).now_or_never(), None);
         join_all((0..100).map(|step| ask(2000 + 5 * step))).await;
-        assert_eq!(hub.kept.lock().len(), KEPT_MAX);
+        assert_eq!(hub.new.kept.lock().len(), KEPT_MAX);
+        assert_eq!(reads.load(Ordering::Relaxed), 201);
+    }
+
+    #[tokio::test]
+    async fn a_client_that_is_no_longer_polled_delays_no_other() {
+        let (hub, reads) = (Hub::default(), Arc::default());
+        let mut stalled = Box::pin(ask(&hub, &reads, 0));
+        assert_eq!((&mut stalled).now_or_never(), None);
+        let others = join_all([0, 5].map(|after| ask(&hub, &reads, after)));
+        let others = tokio::time::timeout(Duration::from_secs(30), others).await;
+        assert_eq!(others.expect("the others wait"), [5, 10]);
+        assert_eq!(stalled.await, 5);
     }
 }

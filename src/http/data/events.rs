@@ -38,7 +38,7 @@ use crate::http::listener::{Endless, Phase};
 use crate::http::routes::Routes;
 use crate::machine::id::is_digits;
 use crate::machine::{KeyRange, KvRow, Position, Step};
-use crate::raft::{self, Happened, KeyChange, ReadLevel, TransferRow};
+use crate::raft::{self, Happened, KeyChange, ReadLevel, TransferRow, View};
 
 const EVENTS: &str = "text/event-stream";
 const MADE: &[&str] = &[JSON, EVENTS];
@@ -325,8 +325,8 @@ impl Follower {
         } else {
             &self.app.ledger_changes
         };
-        hub.after(after, read_batch(&self.app, is_of_keys, after))
-            .await
+        let read = || read_batch(self.app.raft.view(), is_of_keys, after);
+        hub.after(after, read).await
     }
 
     /// Returns the time by which a client must get a sign of life.
@@ -485,8 +485,7 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
 }
 
 /// Reads the changes of keys, or else those of the ledger, after the entry at `after`.
-async fn read_batch(app: &Shared, is_of_keys: bool, after: u64) -> Result<Batch> {
-    let view = app.raft.view();
+async fn read_batch(view: View, is_of_keys: bool, after: u64) -> Result<Batch> {
     let read = blocking(move || {
         let applied = view.index();
         let found = match is_of_keys {

@@ -17,6 +17,9 @@ use crate::machine::{
     Position, Record, Rejection, agenda, lease_key, lease_keys, parse_revision, revision_key,
 };
 
+/// Number of entries at which the search for a revision ends.
+const PROBED_ENTRIES: u64 = 16;
+
 /// A state of the keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum When {
@@ -173,6 +176,10 @@ impl View {
             _ => return Ok(Err(Rejection::Compacted)),
         };
         drop(live);
+        let after = match when {
+            When::Revision(at) => self.approach([after, index], at + 1)?,
+            When::Now | When::Index(_) => after,
+        };
         let mut undone = BTreeMap::new();
         let is_open = self.changes_in([after, index], range, &mut |_, change| {
             if !matches!(when, When::Revision(at) if change.revision <= at) {
@@ -254,11 +261,35 @@ impl View {
     /// revision are gone. Also returns the counter of the same state.
     pub fn revision_start(&self, revision: u64) -> Result<((u64, bool), Option<Counter>), Fault> {
         let live = self.core.read()?;
-        let counter = self.counter_in(&live)?;
-        match counter.is_some_and(|counter| revision <= counter.revision) {
-            true => Ok((self.before(&live, revision)?, counter)),
-            false => Ok(((live.index, true), counter)),
+        let (index, counter) = (live.index, self.counter_in(&live)?);
+        let (after, is_complete) = match counter.is_some_and(|counter| revision <= counter.revision)
+        {
+            true => self.before(&live, revision)?,
+            false => (index, true),
+        };
+        drop(live);
+        Ok((
+            (self.approach([after, index], revision)?, is_complete),
+            counter,
+        ))
+    }
+
+    /// Raises `after` towards `last`, as long as the changes from `revision` on stay after it. Marks are many thousands of changes apart,
+    /// and each watch that resumes would have to read them.
+    fn approach(&self, [mut after, mut last]: [u64; 2], revision: u64) -> Result<u64, Fault> {
+        while last.saturating_sub(after) > PROBED_ENTRIES {
+            let (middle, mut is_earlier) = (after.midpoint(last), false);
+            let probed = [middle, middle + PROBED_ENTRIES / 2];
+            self.next_changes(probed, &KeyRange::prefix(""), &mut |_, change| {
+                is_earlier |= change.revision < revision;
+            })?;
+            // Entries without changes of keys prove nothing. The result can then be earlier than necessary.
+            match is_earlier {
+                true => after = middle,
+                false => last = middle,
+            }
         }
+        Ok(after)
     }
 
     /// Returns the log index before the last mark up to `revision`. Without such a mark, uses the first one and returns false.

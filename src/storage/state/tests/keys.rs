@@ -125,6 +125,38 @@ fn read(state: &State, range: &KeyRange, when: When) -> Result<Vec<KvRow>, Rejec
 }
 
 #[test]
+fn a_watch_begins_shortly_before_its_revision_however_far_the_mark_is() {
+    let dir = unsynced_dir();
+    let (state, mut memory) = (
+        open(&dir.path().join("state"), small(false), None),
+        Memory::new(),
+    );
+    apply(&state, &mut memory, entry::switch(entry::LEVEL));
+    // The entry at each index has that revision, up to a long stretch without keys.
+    for index in 2..=400 {
+        let commands = Vec::from_iter((!(300..390).contains(&index)).then(|| put("a", b"")));
+        apply(&state, &mut memory, entry::assemble(&commands, index));
+    }
+    for revision in 2..=310 {
+        let ((after, _), _) = state.view().revision_start(revision).unwrap();
+        let index = if revision < 300 {
+            revision
+        } else {
+            revision + 90
+        };
+        assert!(
+            after < index && (index >= 300 || index <= after + 17),
+            "{revision}: {after}"
+        );
+        let when = When::Revision(revision);
+        assert_eq!(
+            read(&state, &KeyRange::key("a"), when),
+            Ok(replayed(&memory, when))
+        );
+    }
+}
+
+#[test]
 fn every_state_since_the_oldest_mark_can_be_read_through_cuts_and_restarts() {
     let mut reads = 0;
     for seed in 0..2 {
