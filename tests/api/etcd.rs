@@ -115,6 +115,7 @@ fn a_token_of_a_client_of_etcd_has_its_scope() {
                 ),
                 ("watch", json!({ "create_request": wide })),
                 ("lease/leases", json!({})),
+                ("maintenance/hash", json!({})),
                 ("lease/grant", json!({})),
                 ("kv/compaction", json!({})),
             ] {
@@ -203,14 +204,16 @@ fn field(number: u8, bytes: &[u8]) -> Vec<u8> {
     [&[number << 3 | 2, bytes.len().try_into().unwrap()], bytes].concat()
 }
 
-/// Begins a call of gRPC with one message, on a connection of its own.
-async fn begin(address: &str, method: &str, message: &[u8]) -> Incoming {
+/// Begins a call of gRPC with these messages, on a connection of its own.
+async fn begin(address: &str, method: &str, messages: &[&[u8]]) -> Incoming {
     let stream = TokioIo::new(TcpStream::connect(address).await.unwrap());
     let (mut sender, connection) = http2::handshake(TokioExecutor::new(), stream)
         .await
         .unwrap();
     tokio::spawn(connection);
-    let body = [&[0, 0, 0, 0, message.len().try_into().unwrap()], message].concat();
+    let framed =
+        |message: &&[u8]| [&[0, 0, 0, 0, message.len().try_into().unwrap()], *message].concat();
+    let body: Vec<u8> = messages.iter().flat_map(framed).collect();
     let request = http::Request::post(format!("http://{address}/{method}"))
         .header("content-type", "application/grpc");
     let request = request.body(Full::new(bytes::Bytes::from(body))).unwrap();
@@ -230,13 +233,70 @@ async fn receive(call: &mut Incoming) -> Result<String, String> {
 }
 
 #[test]
+fn the_progress_of_a_watch_is_neither_before_its_events_nor_before_its_start() {
+    run(async {
+        let nodes = Nodes::formed_with(1, listen).await;
+        upgraded(&nodes, None).await;
+        // The watches get the ids 0 to 2. The last one starts at revision 100, and asks for regular notices.
+        let future = [&field(1, b"c")[..], &[3 << 3, 100, 4 << 3, 1]].concat();
+        let [a, b, c] = [field(1, b"a"), field(1, b"b"), future].map(|watch| field(1, &watch));
+        let (at, progress) = (nodes.etcd_address(1), field(3, b""));
+        let mut call = begin(&at, "etcdserverpb.Watch/Watch", &[&a, &b, &c, &progress]).await;
+        for _ in 0..3 {
+            receive(&mut call).await.unwrap();
+        }
+        nodes.put(1, "/v1/kv/a", &[], "event").await;
+        let mut answers = Vec::new();
+        for _ in 0..3 {
+            answers.push(receive(&mut call).await.unwrap());
+        }
+        // A notice ends with the revision, the term and the id of its watch.
+        let place = |part: &str| answers.iter().position(|answer| answer.ends_with(part));
+        let [event, of_a, of_b] = ["event", "\x10\x00", "\x10\x01"].map(place);
+        assert!(event.is_some() && of_b.is_some(), "{answers:?}");
+        let notice = answers[of_a.expect("a notice for the first watch")].as_bytes();
+        assert_eq!(notice[notice.len() - 5], if event < of_a { 2 } else { 1 });
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn the_hash_of_a_revision_is_the_same_on_all_nodes() {
+    run(async {
+        let nodes = Nodes::formed_with(3, listen).await;
+        upgraded(&nodes, None).await;
+        let hash = async |id, revision: u64| {
+            let (at, asked) = (nodes.etcd_address(id), json!({ "revision": revision }));
+            call(&at, "", "maintenance/hash", asked).await
+        };
+        let mut hashes = Vec::new();
+        for id in 1..=3 {
+            call(
+                &nodes.etcd_address(id),
+                "",
+                "kv/put",
+                json!({ "key": bytes("a") }),
+            )
+            .await;
+            hashes.push(hash(id, 0).await["hash"].clone());
+            for (revision, earlier) in (2..).zip(&hashes) {
+                assert_eq!(hash(id, revision).await["hash"], *earlier);
+            }
+        }
+        assert!(hashes[0] != hashes[1] && hashes[1] != hashes[2]);
+        assert_eq!(hash(3, 5).await["code"], 11);
+        nodes.end().await;
+    });
+}
+
+#[test]
 fn the_election_service_elects_one_candidate_at_a_time() {
     run(async {
         let nodes = Nodes::formed_with(3, listen).await;
         upgraded(&nodes, None).await;
         let at = nodes.etcd_address(2);
         let election = async |method: &str, message: &[u8]| {
-            begin(&at, &format!("v3electionpb.Election/{method}"), message).await
+            begin(&at, &format!("v3electionpb.Election/{method}"), &[message]).await
         };
         let queued = async |count: usize| {
             let has = || async {

@@ -8,14 +8,14 @@ use http_body_util::Full;
 use serde_json::{Value, json};
 
 use super::message::{
-    INVALID, Message, PRECONDITION, UNIMPLEMENTED, answer, body, catch_up, error, object,
+    INVALID, Message, PRECONDITION, UNIMPLEMENTED, answer, body, catch_up, error, object, refusal,
 };
 use crate::client::{Content, authority};
-use crate::http::access::{AccessList, Tokens};
+use crate::http::access::{Access, AccessList, Scope, Tokens};
 use crate::http::app::{Shared, blocking};
 use crate::http::core::{Answer, ClientRequest, Result, deadline, headers::FORWARDED_HEADER};
-use crate::machine::ACCESS_KEY;
-use crate::raft::{MemberError, MemberStatus, now_ns};
+use crate::machine::{ACCESS_KEY, KeyRange};
+use crate::raft::{MemberError, MemberStatus, When, now_ns};
 
 /// The version of etcd whose behaviour the gateway has. Clients choose their calls by it.
 const VERSION: &str = "3.5.21";
@@ -100,12 +100,38 @@ pub async fn status(app: &Shared, call: &ClientRequest) -> Result {
 }
 
 /// Does nothing, because a node returns space by itself.
-pub async fn defragment(app: &Shared, call: &ClientRequest) -> Result {
-    Ok(answer(
-        app,
-        catch_up(app, call, true).await?.revision,
-        object([]),
-    ))
+pub async fn defragment(_: &Shared, _: &ClientRequest) -> Result {
+    Ok(Answer::json(&object([])))
+}
+
+/// Returns a checksum of all keys at a revision, with which clients compare the nodes.
+pub async fn hash(app: &Shared, call: &ClientRequest) -> Result {
+    call.check_access(Scope::Keys, Access::Read, "")?;
+    let asked = u64::try_from(Message(&body(call)?).number("revision")?).unwrap_or(0);
+    let counter = catch_up(app, call, true).await?;
+    let (view, at) = (
+        app.raft.view(),
+        if asked == 0 { counter.revision } else { asked },
+    );
+    let hash = blocking(move || {
+        // Clients take 0 for a missing hash.
+        let mut hash = 1;
+        let scanned = view.kv_scan(&KeyRange::prefix(""), When::Revision(at), &mut |row| {
+            let bytes = postcard::to_allocvec(&row).expect("a key is plain data");
+            hash = crc32c::crc32c_append(hash, &bytes);
+            true
+        })?;
+        Ok(scanned.map(|_| hash))
+    });
+    let compacted = Some(counter.compacted).filter(|compacted| *compacted > 0);
+    let message = object([
+        ("hash", hash.await?.map_err(refusal)?.into()),
+        (
+            "compact_revision",
+            compacted.map_or((-1).into(), Value::from),
+        ),
+    ]);
+    Ok(answer(app, counter.revision, message))
 }
 
 pub async fn move_leader(app: &Shared, call: &ClientRequest) -> Result {

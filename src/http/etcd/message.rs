@@ -28,7 +28,7 @@ const UNAUTHENTICATED: u8 = 16;
 
 /// The text of the error for a call that Quorate does not serve.
 pub const LEFT_OUT: &str = "Quorate has no such call in this protocol. It has `quorate token` for users, `quorate node` for members, \
-    `quorate backup` for snapshots, and `quorate verify` for hashes";
+    and `quorate backup` for snapshots";
 /// Field of a [`Problem`] with the code of etcd.
 const CODE: &str = "etcd";
 /// Maximum length of a body, in bytes. It has room for the 1.5 MiB that etcd accepts.

@@ -119,6 +119,7 @@ pub fn routes() -> Routes {
         known,
         cluster::status,
     );
+    all = add(all, &["POST /v3/maintenance/hash"], read, cluster::hash);
     all = add(all, &["POST /v3/maintenance/alarm"], known, cluster::alarms);
     all = add(
         all,

@@ -46,7 +46,7 @@ const METHODS: &[[&str; 4]] = &[
     ["/etcdserverpb.KV/Txn", "Txn", "Executed", "kv/txn"],
     [
         "/etcdserverpb.KV/Compact",
-        "Compact",
+        "Revision",
         "Done",
         "kv/compaction",
     ],
@@ -104,6 +104,18 @@ const METHODS: &[[&str; 4]] = &[
         "Empty",
         "Done",
         "maintenance/defragment",
+    ],
+    [
+        "/etcdserverpb.Maintenance/Hash",
+        "Empty",
+        "Hashed",
+        "maintenance/hash",
+    ],
+    [
+        "/etcdserverpb.Maintenance/HashKV",
+        "Revision",
+        "Hashed",
+        "maintenance/hash",
     ],
     [
         "/etcdserverpb.Maintenance/MoveLeader",

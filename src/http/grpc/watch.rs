@@ -16,7 +16,16 @@ struct Watch {
     end: AbortHandle,
     /// The client has all changes up to this revision.
     revision: i64,
+    /// The first wanted revision, or 0.
+    start: i64,
     wants_progress: bool,
+}
+
+impl Watch {
+    /// Returns whether the client may hear of the progress. It resumes after that revision, which must not be before its start.
+    fn has_begun(&self) -> bool {
+        self.revision + 1 >= self.start
+    }
 }
 
 struct Watches {
@@ -26,8 +35,10 @@ struct Watches {
     watches: BTreeMap<i64, Watch>,
     messages: SelectAll<BoxStream<'static, Result<(i64, Value), Status>>>,
     next_id: i64,
-    /// The answer to a request for progress, until all watches have reached its revision.
+    /// The header at the time of a request for progress, until all watches have reached its revision.
     progress: Option<Value>,
+    /// Answers that must be sent before any further event.
+    notices: Vec<Value>,
 }
 
 /// Returns the answers to `requests`.
@@ -39,6 +50,7 @@ pub fn watches(sender: Sender, requests: Messages) -> Messages {
         messages: SelectAll::new(),
         next_id: 0,
         progress: None,
+        notices: Vec::new(),
     };
     let answers = stream::try_unfold(watches, |mut watches| async move {
         loop {
@@ -50,16 +62,41 @@ pub fn watches(sender: Sender, requests: Messages) -> Messages {
     answers.boxed()
 }
 
+/// Returns the answers to a request for progress. A client resumes after the revision of such an answer, so a watch must get its own one.
+/// One answer with the id -1 serves them all if they have the same revision.
+fn notices(watches: &BTreeMap<i64, Watch>, header: &Value) -> Vec<Value> {
+    let notice = |id: i64, revision: i64| {
+        let mut header = header.clone();
+        header["revision"] = revision.to_string().into();
+        json!({ "header": header, "watch_id": id.to_string() })
+    };
+    let first = watches.values().next();
+    let first = first.map_or(number(&header["revision"]), |watch| watch.revision);
+    if watches
+        .values()
+        .all(|watch| watch.has_begun() && watch.revision == first)
+    {
+        return vec![notice(-1, first)];
+    }
+    let begun = watches.iter().filter(|(_, watch)| watch.has_begun());
+    begun
+        .map(|(id, watch)| notice(*id, watch.revision))
+        .collect()
+}
+
 impl Watches {
     /// Handles the next request or message. Returns the answer for the client, if there is one.
     async fn step(&mut self) -> Result<Option<Value>, Status> {
         let watches = &self.watches;
-        let is_reached = |progress: &mut Value| {
-            let revision = number(&progress["header"]["revision"]);
+        let is_reached = |header: &mut Value| {
+            let revision = number(&header["revision"]);
             watches.values().all(|watch| watch.revision >= revision)
         };
-        if let Some(progress) = self.progress.take_if(is_reached) {
-            return Ok(Some(progress));
+        if let Some(header) = self.progress.take_if(is_reached) {
+            self.notices.extend(notices(watches, &header));
+        }
+        if let Some(notice) = self.notices.pop() {
+            return Ok(Some(notice));
         }
         let request = async { Some(self.requests.as_mut()?.next().await) };
         tokio::select! {
@@ -81,7 +118,7 @@ impl Watches {
         watch.revision = number(&message["header"]["revision"]);
         if message["canceled"] == true {
             self.watches.remove(&id)?.end.abort();
-        } else if message["events"].is_null() && !watch.wants_progress {
+        } else if message["events"].is_null() && !(watch.wants_progress && watch.has_begun()) {
             return None;
         }
         message["watch_id"] = id.to_string().into();
@@ -94,7 +131,7 @@ impl Watches {
         }
         let header = self.sender.ask("maintenance/status", &json!({})).await?["header"].take();
         if request.get("progress_request").is_some() {
-            self.progress = Some(json!({ "header": header, "watch_id": "-1" }));
+            self.progress = Some(header.clone());
         }
         let id = request
             .get("cancel_request")
@@ -145,15 +182,17 @@ impl Watches {
         let messages = messages.chain(stream::iter([Err(Status::unavailable())]));
         let (messages, end) = stream::abortable(messages.map_ok(move |message| (id, message)));
         self.messages.push(messages.boxed());
-        let revision = match create["start_revision"].as_i64() {
-            None | Some(0) => number(&created["header"]["revision"]),
-            Some(_) => 0,
+        let start = create["start_revision"].as_i64().unwrap_or(0);
+        let revision = match start {
+            0 => number(&created["header"]["revision"]),
+            _ => 0,
         };
         self.watches.insert(
             id,
             Watch {
                 end,
                 revision,
+                start,
                 wants_progress,
             },
         );

@@ -25,7 +25,8 @@ Request request_range:Range request_put:Put request_delete_range:Delete request_
 Response response_range:Ranged response_put:Stored response_delete_range:Deleted response_txn:Executed
 Txn compare:*Compare success:*Request failure:*Request
 Executed header:Header succeeded:bool responses:*Response
-Compact revision
+Revision revision
+Hashed header:Header hash compact_revision
 Watch create_request:Create cancel_request:Cancel progress_request:Empty
 Create key:bytes range_end:bytes start_revision progress_notify:bool filters:*int prev_kv:bool watch_id
 Cancel watch_id
