@@ -2,7 +2,7 @@
 //!
 //! An [`Item`] is a small row without a value. Its key is `a`, the clock u8, the due time u64 (big-endian), the kind u8 and the
 //! object. At the beginning of each entry, the due items are handled, the oldest first. As with idempotency keys, an entry
-//! with `n` commands handles at most [`FORGET_MIN`] plus `n` of them, and fewer leases. If an object is prolonged, its item can
+//! with `n` commands handles at most [`FORGET_MIN`] plus `n` of them. Leases [have a pace](leases_max). If an object is prolonged, its item can
 //! stay where it is: when the item comes up, the object is asked, and files the item again.
 //!
 //! # Clocks
@@ -24,9 +24,10 @@ use crate::mutants::{self, Mutant};
 pub const GAP_MAX_NS: u64 = 1_000_000_000;
 /// Time after the last entry at which an idle leader writes a tick while an item on lease time exists, in nanoseconds.
 const LEASE_TICK_NS: u64 = GAP_MAX_NS / 2;
-/// Maximum number of items on lease time that an entry without commands handles. The end of a lease searches the disk for its keys, so more
-/// of them would delay the writes behind the entry.
-const LEASES_MIN: u32 = 32;
+/// Log time for each item on lease time while many are due, in nanoseconds.
+const LEASE_PACE_NS: u64 = 450_000;
+/// Maximum number of such items that an entry handles after a pause.
+const PACED_LEASES_MAX: u32 = 64;
 /// First byte of the key of an item.
 const ITEM: u8 = b'a';
 /// Key of the small row with the total time in which the cluster stood still.
@@ -191,12 +192,11 @@ pub(in crate::machine) fn step<S: Store>(
             continue;
         };
         let (from, to) = (key(clock, first_ns), key(clock, now_ns.saturating_add(1)));
-        let min = match clock {
-            Clock::Log => FORGET_MIN,
-            Clock::Lease => LEASES_MIN,
+        let max = match clock {
+            Clock::Log => FORGET_MIN.saturating_add(commands),
+            Clock::Lease => leases_max([last_time_ns, time_ns], commands),
         };
-        let max = min.saturating_add(commands) as usize;
-        for (key, _) in store.rows(&from, &to, max)? {
+        for (key, _) in store.rows(&from, &to, max as usize)? {
             // The end of an earlier item can remove this one.
             if store.row(&key)?.is_none() {
                 continue;
@@ -206,6 +206,15 @@ pub(in crate::machine) fn step<S: Store>(
         }
     }
     Ok(())
+}
+
+/// Returns the number of items on lease time that an entry may handle, from the log times of the previous entry and of this one. The end of a
+/// lease reads the disk several times. Many ends are therefore spread evenly over the entries, so that no write waits for long.
+fn leases_max(times_ns: [u64; 2], commands: u32) -> u32 {
+    let [before, now] = times_ns.map(|time_ns| time_ns / LEASE_PACE_NS);
+    let paced = u32::try_from(now.saturating_sub(before)).unwrap_or(u32::MAX);
+    // Each command can add an item, so fewer would let the agenda fall behind.
+    paced.clamp(1, PACED_LEASES_MAX).max(commands)
 }
 
 /// Lets the commands of its object handle a due item. They must remove it or file it again. `now_ns` is the time of its clock.

@@ -14,6 +14,9 @@ use crate::raft::core::{Commands, Faults, Options, Types, blocking};
 use crate::raft::health::{LogClock, Now, Space};
 use crate::raft::store::{Raft, StateStore};
 
+/// Time between two ticks while more is due. When many leases end together, the writes of clients thus keep most of the processor.
+const PAUSE: Duration = Duration::from_millis(10);
+
 /// Proposes ticks while this node is the leader.
 pub struct Ticker {
     pub raft: Raft,
@@ -28,14 +31,16 @@ pub struct Ticker {
 
 impl Ticker {
     /// Checks at regular intervals whether something is due, for as long as the consensus core runs. If one tick does not end
-    /// everything that is due, the next one follows immediately.
+    /// everything that is due, the next one follows after a [`PAUSE`].
     pub async fn run(self: Arc<Ticker>) {
         loop {
             tokio::time::sleep(self.options.tick).await;
             while let Some(now_ns) = self.due().await {
-                if !propose(&self.raft, entry::assemble(&[], now_ns)).await {
+                let is_written = propose(&self.raft, entry::assemble(&[], now_ns)).await;
+                if !is_written || self.due().await.is_none() {
                     break;
                 }
+                tokio::time::sleep(PAUSE).await;
             }
         }
     }

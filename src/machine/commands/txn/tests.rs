@@ -191,7 +191,7 @@ fn a_lease_outlives_its_ttl_and_every_outage() {
     }
     keys.idle(5000);
     assert!(keys.revisions("a").is_some());
-    keys.idle(2500);
+    keys.idle(1500);
     let left = ["a", "b", "freed"].map(|key| keys.revisions(key).is_some());
     assert_eq!((left, keys.lease_rows()), ([false, false, true], 0));
     assert_eq!(
@@ -240,14 +240,24 @@ fn a_lease_with_many_keys_ends_in_steps_without_a_pause() {
 }
 
 #[test]
-fn many_leases_end_in_small_entries_without_a_pause() {
+fn many_leases_end_at_a_pace() {
     let mut keys = Keys::new();
     let ops = (0..100).map(|key| write(&format!("k/{key}"), Attach::Own(1)));
     keys.run(KeyCommand::Txn(ops.collect())).unwrap();
-    keys.idle(2999);
-    let before = keys.memory.applied();
-    keys.idle(2);
-    assert_eq!((keys.memory.applied() - before, keys.lease_rows()), (4, 0));
+    keys.idle(2000);
+    let mut left_after = |pause_ns: u64, commands: &[Command<'_>]| {
+        keys.now_ns += pause_ns;
+        keys.entry(commands);
+        keys.memory
+            .kv_range(&KeyRange::prefix("k/"), 999)
+            .unwrap()
+            .len()
+    };
+    assert_eq!(left_after(1, &[put("a", b""), put("b", b"")]), 98);
+    assert_eq!(left_after(4_500_000, &[put("a", b"")]), 88);
+    assert_eq!(left_after(SECOND_NS, &[]), 24);
+    keys.idle(1);
+    assert_eq!(keys.lease_rows(), 0, "ticks end the rest");
 }
 
 #[test]
