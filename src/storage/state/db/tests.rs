@@ -87,6 +87,12 @@ fn a_compaction_that_failed_for_want_of_room_ends_no_later_flush() {
         // RocksDB has already deleted some of the links.
         let _ = fs::remove_file(name);
     }
+    // RocksDB clears the error in the background, once the disk has room. A flush that ends before this fails, too.
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while db.db.wait_for_compact(&Default::default()).is_err() {
+        assert!(Instant::now() < deadline, "the error stays");
+        std::thread::sleep(FLUSH_POLL);
+    }
     put(b"3");
     db.begin_flush(false).unwrap();
     db.await_flush(errors).unwrap();
