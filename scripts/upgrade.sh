@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Upgrades a cluster from an older version, node by node, while clients of both versions post transfers. Prints a table and ends with 0
-# only if no request failed, every transfer is there exactly once on each node, and the new version restores a backup that the old one
-# made. One node also returns to the old version in between. After the upgrade, the transfers must move to period files, and the old
-# version must refuse the data.
+# Upgrades a cluster from an older version, node by node, while clients of both versions post transfers and count in a key. Prints a table
+# and ends with 0 only if no request failed, every transfer is there exactly once on each node, keys keep their tags, and the new version
+# restores a backup that the old one made. One node also returns to the old version in between. After the upgrade, the transfers must move
+# to period files, and the old version must refuse the data.
 #
 #   scripts/upgrade.sh [FROM]
 #
@@ -57,8 +57,29 @@ WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-upgrade.XXXXXX")
 # cluster BINARY COMMAND...: scripts/cluster.sh with nodes of that binary.
 cluster() { QUORATE_DIR="$WORK/cluster" QUORATE_PORT=$PORT QUORATE_BIN=$1 "$ROOT/scripts/cluster.sh" "${@:2}"; }
 
+# count: writes the next number to a key until the file `counted` appears. Each write requires the tag of the previous one.
+count() {
+  local number=0 said condition=(--if-none-match '*') binaries=("$OLD" "$BIN")
+  while [[ ! -f $WORK/counted ]]; do
+    number=$((number + 1))
+    if ! said=$("${binaries[number % 2]}" kv put counter "$number" "${condition[@]}" --output json 2>&1); then
+      echo "count $number: $said" >>"$WORK/failed"
+      return
+    fi
+    condition=(--if-match "$(field mod_index <<<"$said")")
+    echo "$number" >"$WORK/count"
+  done
+}
+COUNTING=
+stop_counting() {
+  touch "$WORK/counted"
+  [[ -z $COUNTING ]] || wait "$COUNTING" || true
+  COUNTING=
+}
+
 cleanup() {
   stop_posting
+  stop_counting
   cluster "$BIN" wipe >/dev/null 2>&1 || true
   rm --recursive --force "$WORK"
 }
@@ -79,6 +100,9 @@ cluster "$OLD" up 3 >/dev/null
 "$OLD" ledger create usd --asset USD >/dev/null
 "$OLD" account create bank --ledger usd >/dev/null
 "$OLD" account create sink --ledger usd >/dev/null
+TAG=$("$OLD" kv put kept old --output json | field mod_index)
+count &
+COUNTING=$!
 start_posting "$OLD" "$BIN"
 go_on
 "$OLD" backup save "$WORK/old.backup" >/dev/null
@@ -109,7 +133,16 @@ POSTED=$(($(all_done) * BATCH))
 "$BIN" history set --age 1s >/dev/null
 wait_until "$PATIENCE" is_closed || true
 check_row "transfers in the period files of each node" "$(closed 1)" "$(closed 1) == $POSTED && $(closed 2) == $POSTED && $(closed 3) == $POSTED"
+stop_counting
+# of_key NODE KEY FIELD: a field of the record of a key, as that node has it.
+of_key() { curl --silent --header 'accept: application/json' "$(url "$1" "/v1/kv/$2?consistency=follower")" | field "$3" || say none; }
 check_books 1 2 3
+check_row "conditional writes of a key, each exactly once" "$(of_key 1 counter version)" "$(of_key 1 counter version) == $(cat "$WORK/count")"
+check_row "  revision of the last one" "$(of_key 1 counter mod_revision)" "$(of_key 1 counter mod_revision) > 1"
+for node in 1 2 3; do
+  kept=$(of_key "$node" kept mod_index)
+  check_row "tag of an old key on node $node, unchanged" "$kept" "\"$kept\" == \"$TAG\""
+done
 cluster "$BIN" down >/dev/null
 REFUSED=0
 timeout "$PATIENCE" "$OLD" serve --node-id 1 --data-dir "$WORK/cluster/node1" --listen "127.0.0.1:$((PORT + 1))" \
