@@ -22,7 +22,7 @@ import uuid
 from pathlib import Path
 
 parser = argparse.ArgumentParser(prog="locks.sh", usage="see --help")
-for name in "work", "binary", "port", "faketime":
+for name in "work", "binary", "crowds", "port", "faketime":
     parser.add_argument(name)
 for name, default in dict(contenders=50, ttl=10, kills=200, freezes=10, hangs=10, clocks=9).items():
     parser.add_argument(f"--{name}", type=int, default=default)
@@ -129,6 +129,11 @@ class EtcdctlLock(Program):
         return ["etcdctl", "lock", name, "--ttl", str(TTL), "--endpoints", ",".join(f"127.0.0.1:{ETCD + node}" for node in order)]
 
 
+class RustLock(Program):
+    def command(self, name, order):
+        return [ARGS.crowds, "lock", ",".join(f"127.0.0.1:{ETCD + node}" for node in order), name, str(TTL)]
+
+
 class Recipe:
     """etcd's recipe: the oldest key holds the lock, and each other one waits for the key before it. It never stops renewing."""
 
@@ -209,7 +214,7 @@ class Native(Recipe):
         return request(NATIVE + node, "GET", f"/v1/kv-watch?prefix={key}&since={since}")
 
 
-KINDS = QuorateLock, EtcdctlLock, Gateway, Native
+KINDS = QuorateLock, EtcdctlLock, RustLock, Gateway, Native
 
 
 def hold(client, name, key, seconds):

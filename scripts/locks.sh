@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Lets four kinds of clients contend for one lock on three nodes: `quorate lock`, `etcdctl lock`, and Python over etcd's JSON gateway
-# and over the native API. Meanwhile the leader suffers one fault after the other. The default run takes about 15 minutes.
+# Lets five kinds of clients contend for one lock on three nodes: `quorate lock`, `etcdctl lock`, a Rust library for etcd, and Python over
+# etcd's JSON gateway and over the native API. Meanwhile the leader suffers one fault after the other. The default run takes about 15 minutes.
 #
 #   scripts/locks.sh [OPTION...]
 #   scripts/locks.sh --contenders 8 --kills 3 --freezes 1 --hangs 1 --clocks 1     takes less than a minute
@@ -28,6 +28,7 @@ has etcdctl || install_packages etcd-client || die "etcdctl cannot be installed 
 faketime_library() { compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1'; }
 faketime_library >/dev/null || install_packages libfaketime || die "libfaketime cannot be installed"
 build_binary
+build_crowds
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-locks.XXXXXX")
 
 clean_up() {
@@ -42,5 +43,5 @@ trap 'exit 130' INT TERM
 cc -shared -fPIC -O1 -o "$WORK/errors.so" "$ROOT/tests/faults/harness/errors.c" -ldl
 unset "${!ETCDCTL_@}"
 # In the background, because the shell handles a signal only after the command in the foreground has ended.
-python3 -u "$ROOT/scripts/locks.py" "$(realpath "$WORK")" "$(binary)" "${QUORATE_PORT:-9200}" "$(faketime_library | sed --quiet 1p)" "$@" &
+python3 -u "$ROOT/scripts/locks.py" "$(realpath "$WORK")" "$(binary)" "$(crowds)" "${QUORATE_PORT:-9200}" "$(faketime_library | sed --quiet 1p)" "$@" &
 wait "$!"

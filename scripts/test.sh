@@ -21,7 +21,7 @@ UNOPTIMIZED="--release --locked --config profile.release.package.quorate.opt-lev
 step setup 60 '' "the tools for the build and the checks, and RocksDB, which is compiled once per machine" \
   'scripts/setup.sh checks'
 step format 5 setup "the format of the Rust code" \
-  'cargo fmt --check; cargo fmt --check --manifest-path benches/peers/Cargo.toml'
+  "$(printf 'cargo fmt --check --manifest-path %s/Cargo.toml; ' . benches/peers benches/etcd)"
 step scripts 15 setup "mistakes in shell scripts" \
   'shellcheck --external-sources scripts/*.sh .ci/run'
 step lints 240 setup "the lints of the compiler and of Clippy" \
