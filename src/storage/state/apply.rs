@@ -602,7 +602,7 @@ impl Store for Applier<'_> {
     }
 
     fn rows(&mut self, from: &[u8], to: &[u8], max: usize) -> Result<Vec<SmallRow>, Fault> {
-        wait_for_disk(|| self.core.small_rows(self.live, from, to, max))
+        self.core.small_rows(self.live, from, to, max)
     }
 
     #[inline]

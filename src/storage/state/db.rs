@@ -263,13 +263,39 @@ impl Db {
         at: Option<&Snapshot<'a>>,
     ) -> Cursor<'a> {
         let mut options = ReadOptions::default();
+        if let Some(at) = at {
+            options.set_snapshot(at);
+        }
+        self.cursor(table, range, options)
+    }
+
+    /// Returns the results of `take` for the first rows in `range`, but at most `max` of them. Waits for the disk as [`Db::get`] does.
+    pub fn first_rows<T>(
+        &self,
+        table: Table,
+        range: Range<'_>,
+        max: usize,
+        take: impl Fn(Row<'_>) -> Option<T>,
+    ) -> Result<Vec<T>, Fault> {
+        let scan = |tier| {
+            let mut options = ReadOptions::default();
+            options.set_read_tier(tier);
+            let (mut cursor, mut taken) = (self.cursor(table, range, options), Vec::new());
+            while taken.len() < max
+                && let Some(row) = cursor.step()?
+            {
+                taken.extend(take(row));
+            }
+            Ok(taken)
+        };
+        self.end_read(table, scan(ReadTier::BlockCache), || scan(ReadTier::All))
+    }
+
+    fn cursor(&self, table: Table, range: Range<'_>, mut options: ReadOptions) -> Cursor<'_> {
         options.set_verify_checksums(!mutants::on(Mutant::DamageBelieved));
         options.set_iterate_lower_bound(range.from);
         if let Some(to) = range.to {
             options.set_iterate_upper_bound(to);
-        }
-        if let Some(at) = at {
-            options.set_snapshot(at);
         }
         if range.whole {
             // A full scan must not evict the blocks that point reads need.
@@ -449,6 +475,12 @@ impl Cursor<'_> {
     /// Returns the next row, or `None` after the last one. A read error is returned as a fault, and is never mistaken for the end
     /// of the rows.
     pub fn next(&mut self) -> Result<Option<Row<'_>>, Fault> {
+        let (db, table) = (self.db, self.table);
+        self.step()
+            .map_err(|error| db.fault(format_args!("scan of {}", table.name()), error))
+    }
+
+    fn step(&mut self) -> Result<Option<Row<'_>>, rocksdb::Error> {
         if !self.fresh && self.raw.valid() {
             if self.reverse {
                 self.raw.prev()
@@ -457,10 +489,7 @@ impl Cursor<'_> {
             }
         }
         self.fresh = false;
-        self.raw.status().map_err(|error| {
-            self.db
-                .fault(format_args!("scan of {}", self.table.name()), error)
-        })?;
+        self.raw.status()?;
         Ok(self.raw.item())
     }
 }

@@ -707,17 +707,13 @@ impl Core {
         let (from, to) = (small_row_key(from), small_row_key(to));
         let range = Range::from(&from).to(&to);
         let range = if is_reversed { range.reversed() } else { range };
-        let mut rows = self.db.rows(Table::KeyedCommand, range, None);
-        let mut left = max;
-        while left > 0
-            && let Some((key, value)) = rows.next()?
-        {
-            let key = parse_small_row_key(key).expect("the range contains only small rows");
-            if !newer.contains_key(key) {
-                found.insert(key.to_vec(), value.to_vec());
-                left -= 1;
-            }
-        }
+        found.extend(
+            self.db
+                .first_rows(Table::KeyedCommand, range, max, |(key, value)| {
+                    let key = parse_small_row_key(key).expect("the range contains only small rows");
+                    (!newer.contains_key(key)).then(|| (key.to_vec(), value.to_vec()))
+                })?,
+        );
         let found = found.into_iter();
         Ok(match is_reversed {
             true => found.rev().take(max).collect(),

@@ -34,6 +34,26 @@ fn memory_tables_are_flushed_by_what_they_take_together() {
 }
 
 #[test]
+fn a_short_scan_misses_no_row_that_is_only_on_the_disk() {
+    let dir = tempfile::tempdir().unwrap();
+    let db = Db::open(&dir.path().join("state-0"), Access::Create, 1 << 20).unwrap();
+    // Two files and the memtable take turns in the order of the keys. The files are much larger than the cache.
+    for part in 0..3 {
+        db.flush().unwrap();
+        let mut batch = db.batch();
+        for row in (part..3000_u32).step_by(3) {
+            batch.put(Table::Kv, &row.to_be_bytes(), &[7; 2000]);
+        }
+        db.write(batch).unwrap();
+    }
+    for first in (0..2990_u32).step_by(7) {
+        let number = |(key, _): Row<'_>| key.try_into().ok().map(u32::from_be_bytes);
+        let rows = db.first_rows(Table::Kv, Range::from(&first.to_be_bytes()), 10, number);
+        assert_eq!(rows.unwrap(), Vec::from_iter(first..first + 10));
+    }
+}
+
+#[test]
 fn a_flush_that_fails_in_the_background_ends_the_wait_for_it() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("state-0");
