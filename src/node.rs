@@ -474,12 +474,12 @@ async fn serve_etcd(
     (limits, encryption): (listener::ConnectionLimits, Option<Encryption>),
     phase: watch::Receiver<Phase>,
 ) {
-    let answer = move |remote, request| answer_etcd(service.clone(), request, remote);
+    let answer = move |remote, request| answer_etcd(service.clone(), request, remote).boxed();
     let limits = listener::ConnectionLimits {
         has_http2: true,
         ..limits
     };
-    listener::serve(listener, answer, limits, encryption, None, phase).await;
+    listener::serve_boxed(listener, Arc::new(answer), (limits, encryption), phase).await;
 }
 
 async fn serve_peers(
@@ -489,13 +489,12 @@ async fn serve_peers(
     phase: watch::Receiver<Phase>,
 ) {
     let router = peer::router(peer);
-    let serving = listener::serve(
-        listener,
-        move |_, request| router.clone().call(request).map(|Ok(response)| response),
-        limits,
-        encryption,
-        None,
-        phase,
-    );
-    serving.await;
+    let answer = move |_, request: http::Request<_>| {
+        router
+            .clone()
+            .call(request)
+            .map(|Ok(response)| response)
+            .boxed()
+    };
+    listener::serve_boxed(listener, Arc::new(answer), (limits, encryption), phase).await;
 }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use axum::response::Response;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use http_body_util::BodyExt;
 use hyper::Request;
 use hyper::body::Incoming;
@@ -32,11 +33,11 @@ pub async fn is_spoken(stream: &MaybeTls) -> bool {
 
 /// Answers the requests of a connection until it has been without any for `idle`, or until `closed` ends. Heads have at most `head_len_max`
 /// bytes. `tick` is the interval of these checks.
-pub async fn connection<A: Future<Output = Response> + Send + 'static>(
+pub async fn connection(
     (stream, certified): (MaybeTls, Option<Certified>),
-    answer: impl Fn(Request<Incoming>) -> A + Send,
+    answer: Box<dyn Fn(Request<Incoming>) -> BoxFuture<'static, Response> + Send>,
     (idle, head_len_max, tick): (Duration, usize, Duration),
-    closed: impl Fn() -> bool,
+    closed: &(dyn Fn() -> bool + Sync),
 ) {
     // Each request has a reference until its answer has ended.
     let busy = Arc::new(());

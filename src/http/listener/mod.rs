@@ -22,6 +22,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::response::Response;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use hyper::body::Incoming;
@@ -192,14 +193,14 @@ pub async fn serve<A: Future<Output = Response> + Send + 'static>(
                         _ = closing.wait_for(|phase| *phase == Phase::Closed) => return,
                     };
                 if is_http2 {
-                    let answer = move |request| answer(remote, request);
+                    let answer = Box::new(move |request| answer(remote, request).boxed());
                     let closed = || *phase.borrow() == Phase::Closed;
                     let limits = (limits.idle, limits.head_len_max, TICK);
                     return Box::pin(http2::connection(
                         (stream, certified),
                         answer,
                         limits,
-                        closed,
+                        &closed,
                     ))
                     .await;
                 }
@@ -242,6 +243,21 @@ pub async fn serve<A: Future<Output = Response> + Send + 'static>(
     accept_queued(listener, start);
     drop(alive);
     while all_gone.recv().await.is_some() {}
+}
+
+/// A function that answers requests.
+type Handler = dyn Fn(Remote, Request<Incoming>) -> BoxFuture<'static, Response> + Send + Sync;
+
+/// Does the same as [`serve`] without `refuse`, at the cost of one allocation for each request. The program has a copy of the whole HTTP
+/// server for each type of `answer`, so all listeners but the busiest one share this type.
+pub async fn serve_boxed(
+    listener: TcpListener,
+    answer: Arc<Handler>,
+    (limits, encryption): (ConnectionLimits, Option<Encryption>),
+    phase: watch::Receiver<Phase>,
+) {
+    let answer = move |remote, request| answer(remote, request);
+    serve(listener, answer, limits, encryption, None, phase).await;
 }
 
 /// Accepts the connections that still wait in the kernel's queue, and closes the listener. For the clients, these connections are
