@@ -81,7 +81,7 @@ pub(in crate::storage) fn rows(bytes: &[u8]) {
         assert_eq!(ledger.encode(), bytes);
     }
     if let Some(cell) = KvCell::decode(bytes) {
-        assert_eq!(cell.encode(), bytes);
+        assert_eq!(cell.encode(&mut Vec::new()), bytes);
     }
     if let Some(page) = parse_page(bytes) {
         let mut again = Vec::new();

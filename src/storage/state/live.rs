@@ -555,9 +555,10 @@ impl Live {
                 each(Table::Ledgers, &number.to_be_bytes(), Some(&row));
             }
         }
+        let mut buffer = Vec::new();
         for (key, cell) in &overlay.kv {
-            let row = cell.as_ref().map(KvCell::encode);
-            each(Table::Kv, key.as_bytes(), row.as_deref());
+            let row = cell.as_ref().map(|cell| cell.encode(&mut buffer));
+            each(Table::Kv, key.as_bytes(), row);
         }
         for (key, answer) in &overlay.answers.by_key {
             let row = answer.as_ref().map(answer_row);

@@ -339,14 +339,15 @@ impl KvCell {
     /// Bit of the version which says that the revisions and the lease follow. Rows from before revisions began do not have them.
     const REVISED: u64 = 1 << 63;
 
-    pub fn encode(&self) -> Vec<u8> {
+    /// Encodes the row in the buffer `row`, which a caller can use for many rows.
+    pub fn encode<'r>(&self, row: &'r mut Vec<u8>) -> &'r [u8] {
         let KvMeta {
             created,
             modified,
             version,
             revisions,
         } = self.meta;
-        let mut row = Vec::with_capacity(56 + self.value.len());
+        row.clear();
         for at in [created, modified] {
             row.extend_from_slice(&at.index.to_le_bytes());
             row.extend_from_slice(&at.command.to_le_bytes());
