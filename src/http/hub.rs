@@ -18,8 +18,6 @@ use crate::raft::KeyChange;
 
 /// Minimum time between two reads of new changes. Each batch wakes all clients, so their work does not grow with the number of entries.
 const PAUSE: Duration = Duration::from_millis(10);
-/// The same for each client, if there are many. Waking them then takes a fixed share of the time.
-const PAUSE_EACH: Duration = Duration::from_micros(10);
 /// Maximum number of batches that a shelf keeps.
 const KEPT_MAX: usize = 64;
 /// Maximum size of the events in these batches, in bytes.
@@ -104,20 +102,19 @@ impl Shelf {
     /// Serves the clients that wait for the entry after `index`.
     async fn read(self: Arc<Shelf>, index: u64, read: impl Future<Output = Result<Batch>>) {
         let mut turn = self.turn.lock().await;
-        let clients = {
+        {
+            // Clients that come and go must not leave a queue of reads behind.
             let mut reads = self.reads.lock();
-            let count = reads[&index].receiver_count();
-            if count == 0 {
-                // Clients that come and go must not leave a queue of reads behind.
-                return drop(reads.remove(&index));
+            if reads[&index].is_closed() {
+                reads.remove(&index);
+                return;
             }
-            u32::try_from(count).unwrap_or(u32::MAX)
-        };
+        }
         let result = match self.find(index) {
             Some(batch) => Ok(batch),
             None => {
                 if let Some(last) = *turn {
-                    sleep_until(last + PAUSE.max(PAUSE_EACH * clients)).await;
+                    sleep_until(last + PAUSE).await;
                 }
                 let result = read.await.map(|batch| self.keep(batch));
                 *turn = matches!(&result, Ok(batch) if !batch.has_more).then(Instant::now);

@@ -108,7 +108,7 @@ impl Tuning {
             ingest_transfers_min: 100_000,
             balances_every: 1,
             batch_bytes_max: 8 << 20,
-            held_bytes_max: 192 << 10,
+            held_bytes_max: 128 << 10,
             history_row_max: 1024,
             filter: Sizes {
                 first: 4 << 20,
