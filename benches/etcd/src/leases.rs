@@ -68,14 +68,16 @@ fn key(number: usize) -> String {
     format!("{PREFIX}{number:08}")
 }
 
-/// Returns the time at which every hundredth key is gone. A count of all keys would disturb the puts.
+/// Returns the time at which all keys are gone. A count of many keys would disturb the puts, so it waits for every hundredth key first.
 async fn wait_until_gone(mut client: Client, count: usize, deadline: Instant) -> Result<Instant> {
-    for key in (0..count).step_by(100).map(key) {
-        while Instant::now() < deadline && client.get(key.clone(), None).await?.count() > 0 {
+    let samples = (0..count).step_by(100).map(|number| (key(number), None));
+    let all = GetOptions::new().with_prefix().with_count_only();
+    for (key, options) in samples.chain([(PREFIX.to_owned(), Some(all))]) {
+        while Instant::now() < deadline
+            && client.get(key.clone(), options.clone()).await?.count() > 0
+        {
             sleep(Duration::from_millis(200)).await;
         }
     }
-    // The leases between the last samples end within the next few entries.
-    sleep(Duration::from_millis(500)).await;
     Ok(Instant::now())
 }
