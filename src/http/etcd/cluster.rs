@@ -114,7 +114,7 @@ pub async fn hash(app: &Shared, call: &ClientRequest) -> Result {
         if asked == 0 { counter.revision } else { asked },
     );
     let hash = blocking(move || {
-        // Clients take 0 for a missing hash.
+        // With 0, the answer for a store without keys would lack the field.
         let mut hash = 1;
         let scanned = view.kv_scan(&KeyRange::prefix(""), When::Revision(at), &mut |row| {
             let bytes = postcard::to_allocvec(&row).expect("a key is plain data");

@@ -21,7 +21,7 @@ pub(super) const LEASE: u8 = 10;
 /// Maximum time to live of a lease, in seconds.
 pub const TTL_MAX: u64 = 9_000_000_000;
 /// Time by which a lease outlives its time to live, in nanoseconds. The entry with a renewal that was sent in time can be one gap later,
-/// and the agenda comes before the commands of that entry. Clocks that are set forward together also cost one gap.
+/// and the agenda comes before the commands of that entry. Clocks that are set forward together use up the same gap.
 const GRACE_NS: u64 = GAP_MAX_NS + 1;
 /// Maximum number of keys that the end of a lease removes in one revision.
 const KEYS_AT_ONCE: usize = 1000;
