@@ -184,19 +184,26 @@ pub(in crate::machine) fn step<S: Store>(
         store.append(&Record::StoodStill { total_ns })?;
     }
     for clock in [Clock::Log, Clock::Lease] {
-        if time_ns < store.upcoming().0[clock as usize] {
+        let earliest_ns = store.upcoming().0[clock as usize];
+        if time_ns < earliest_ns {
             continue;
         }
         let now_ns = now(store, clock, time_ns)?;
-        let Some(first_ns) = first(store, clock)?.filter(|first| *first <= now_ns) else {
+        if now_ns < earliest_ns {
             continue;
-        };
-        let (from, to) = (key(clock, first_ns), key(clock, now_ns.saturating_add(1)));
+        }
+        let [from, to] = [earliest_ns, now_ns.saturating_add(1)].map(|ns| key(clock, ns));
         let max = match clock {
             Clock::Log => FORGET_MIN.saturating_add(commands),
             Clock::Lease => leases_max([last_time_ns, time_ns], commands),
         };
-        for (key, _) in store.rows(&from, &to, max as usize)? {
+        let due = store.rows(&from, &to, max as usize)?;
+        // The next entry begins its scan at the first item that is left, or shortly before it.
+        match due.first().and_then(|(key, _)| Item::parse(key)) {
+            Some(item) => store.upcoming().0[clock as usize] = item.due_ns,
+            None => drop(first(store, clock)?),
+        }
+        for (key, _) in due {
             // The end of an earlier item can remove this one.
             if store.row(&key)?.is_none() {
                 continue;

@@ -14,7 +14,8 @@ use crate::raft::core::{Commands, Faults, Options, Types, blocking};
 use crate::raft::health::{LogClock, Now, Space};
 use crate::raft::store::{Raft, StateStore};
 
-/// Time between two ticks while more is due. When many leases end together, the writes of clients thus keep most of the processor.
+/// Time without an entry before the next tick while more is due. When many leases end together, the writes of clients thus keep most of
+/// the processor and of the disk.
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// Proposes ticks while this node is the leader.
@@ -40,7 +41,18 @@ impl Ticker {
                 if !is_written || self.due().await.is_none() {
                     break;
                 }
-                tokio::time::sleep(PAUSE).await;
+                self.wait_for_pause().await;
+            }
+        }
+    }
+
+    /// Returns once no entry was applied for a [`PAUSE`]. Until then, the entries of clients do the work of ticks.
+    async fn wait_for_pause(&self) {
+        loop {
+            let last = self.state.applied().log_id;
+            tokio::time::sleep(PAUSE).await;
+            if self.state.applied().log_id == last {
+                return;
             }
         }
     }

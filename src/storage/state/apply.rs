@@ -589,11 +589,7 @@ impl Store for Applier<'_> {
         }
         let stored = self.core.db.get(Table::KeyedCommand, &small_row_key(key))?;
         let stored = stored.map(|value| value.to_vec());
-        // The row stays in the overlay, because it may be changed next.
-        overlay.set_row((key.to_vec(), stored.clone()));
-        if let Some(row) = overlay.rows.get_mut(key) {
-            row.stored.clone_from(&stored);
-        }
+        overlay.keep_row(key, stored.as_deref());
         Ok(stored)
     }
 
@@ -602,7 +598,11 @@ impl Store for Applier<'_> {
     }
 
     fn rows(&mut self, from: &[u8], to: &[u8], max: usize) -> Result<Vec<SmallRow>, Fault> {
-        self.core.small_rows(self.live, from, to, max)
+        let rows = self.core.small_rows(self.live, from, to, max)?;
+        for (key, value) in &rows {
+            self.live.overlay.keep_row(key, Some(value));
+        }
+        Ok(rows)
     }
 
     #[inline]

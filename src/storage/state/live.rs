@@ -652,6 +652,16 @@ impl Overlay {
         self.rows.entry(key).or_default().value = value;
     }
 
+    /// Keeps a small row that was read from the tables, because it may be changed next. Does nothing if the overlay has the row.
+    pub fn keep_row(&mut self, key: &[u8], stored: Option<&[u8]>) {
+        if !self.rows.contains_key(key) {
+            self.bytes += size_of::<SmallRowState>() + key.len() + stored.map_or(0, <[u8]>::len);
+            let [stored, value] = [stored; 2].map(|row| row.map(<[u8]>::to_vec));
+            let row = SmallRowState { stored, value };
+            self.rows.insert(key.to_vec(), row);
+        }
+    }
+
     /// Adds the changed rows to `batch`, and updates the checksum of their table.
     pub fn put_small_rows(&self, batch: &mut DbBatch<'_>, seed: Seed, tally: &mut TableChecksum) {
         for (key, row) in self.rows.iter().filter(|(_, row)| row.value != row.stored) {
