@@ -249,7 +249,8 @@ impl Core {
         let membership_changed = std::mem::take(&mut writer.membership_changed);
         let level_raised = std::mem::take(&mut writer.level_raised);
         let start = Instant::now();
-        let mut batch = self.db.batch();
+        // The overlay counts each value twice, as the batch stores it: in the journal and in its row.
+        let mut batch = self.db.batch_for(self.read()?.overlay.bytes);
         let (journal_bytes, hashes) = {
             // A read lock is enough, because the state in memory does not change here. Other readers can therefore continue.
             let live = self.read()?;
@@ -406,19 +407,20 @@ impl<'a> Applier<'a> {
         }
     }
 
-    /// Returns the metadata of `key` and the hash of its row, as they are in the tables. Returns `None` if the tables do not
-    /// contain the key.
-    fn held(&mut self, key: &str) -> Result<Option<Held>, Fault> {
-        if let Some(held) = self.live.keys.get(key) {
-            return Ok(Some(held));
+    /// Returns a `part` of the row of `key`, as it is in the tables. Returns `None` if the tables do not contain the key. Most callers
+    /// need no copy of the value, which would cost an allocation.
+    fn held<T>(&mut self, key: &str, part: impl Fn(&Held) -> T) -> Result<Option<T>, Fault> {
+        if let Some(found) = self.live.keys.read(key, &part) {
+            return Ok(Some(found));
         }
         let Some(row) = self.core.db.get(Table::Kv, key.as_bytes())? else {
             return Ok(None);
         };
         let cell = KvCell::read(&self.core.db, key, &row)?;
         let held = Held::new(cell, self.live.seed.row(key.as_bytes(), &row));
-        self.live.keys.set(key, held.clone());
-        Ok(Some(held))
+        let found = part(&held);
+        self.live.keys.set(key, held);
+        Ok(Some(found))
     }
 
     /// Removes the old row of `key` from the table checksum before the key changes. If the overlay already contains a change of
@@ -428,8 +430,8 @@ impl<'a> Applier<'a> {
         if self.live.overlay.kv.contains_key(key) {
             return Ok(());
         }
-        if let Some(held) = self.held(key)? {
-            self.live.overlay.tallies.keys.remove(held.hash);
+        if let Some(hash) = self.held(key, |held| held.hash)? {
+            self.live.overlay.tallies.keys.remove(hash);
         }
         Ok(())
     }
@@ -520,7 +522,7 @@ impl Store for Applier<'_> {
         if let Some(cell) = self.live.overlay.kv.get(key) {
             return Ok(cell.as_ref().map(|cell| cell.meta));
         }
-        Ok(self.held(key)?.map(|held| held.meta))
+        self.held(key, |held| held.meta)
     }
 
     fn kv_value(&mut self, key: &str, len_max: usize) -> Result<Option<Bytes>, Fault> {
@@ -528,7 +530,10 @@ impl Store for Applier<'_> {
             let value = cell.as_ref().map(|cell| cell.value.clone());
             return Ok(value.filter(|value| value.len() <= len_max));
         }
-        let Some(held) = self.held(key)?.filter(|held| held.len <= len_max) else {
+        let Some(held) = self
+            .held(key, Held::clone)?
+            .filter(|held| held.len <= len_max)
+        else {
             return Ok(None);
         };
         if let Some(cell) = held.cell() {

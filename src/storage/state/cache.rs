@@ -79,11 +79,11 @@ impl<V> Generation<V> {
         Some(entry.value)
     }
 
-    fn set(&mut self, hash: u64, key: &str, value: V) {
+    /// Stores an entry. Returns the value that it replaces.
+    fn set(&mut self, hash: u64, key: &str, value: V) -> Option<V> {
         let is = |entry: &Entry<V>| entry.is(&self.keys, hash, key);
         if let Some(entry) = self.entries.find_mut(hash, is) {
-            entry.value = value;
-            return;
+            return Some(std::mem::replace(&mut entry.value, value));
         }
         let offset = |bytes| u32::try_from(bytes).expect("a generation is far below 4 GiB");
         let entry = Entry {
@@ -94,6 +94,7 @@ impl<V> Generation<V> {
         };
         self.keys.extend_from_slice(key.as_bytes());
         self.entries.insert_unique(hash, entry, |entry| entry.hash);
+        None
     }
 }
 
@@ -119,13 +120,19 @@ impl<V: Clone> BoundedCache<V> {
 
     /// Returns the cached value of `key`, if any, and keeps it in the cache for longer.
     pub fn get(&mut self, key: &str) -> Option<V> {
+        self.read(key, V::clone)
+    }
+
+    /// Does the same as [`BoundedCache::get`], but returns only the part of the value that `part` selects.
+    pub fn read<T>(&mut self, key: &str, part: impl FnOnce(&V) -> T) -> Option<T> {
         let hash = self.seed.hash(key.as_bytes());
         if let Some(value) = self.young.get(hash, key) {
-            return Some(value.clone());
+            return Some(part(value));
         }
         let value = self.old.remove(hash, key)?;
-        self.put(hash, key, value.clone());
-        Some(value)
+        let part = part(&value);
+        self.put(hash, key, value);
+        Some(part)
     }
 
     /// Stores the value of `key`.
@@ -144,9 +151,11 @@ impl<V: Clone> BoundedCache<V> {
         if self.young.size >= self.generation_max {
             self.old = std::mem::take(&mut self.young);
         }
-        // A replaced entry counts twice until the generation ends. This keeps the count simple, and the cache within its limit.
         self.young.size += (self.size)(key, &value);
-        self.young.set(hash, key, value);
+        // Otherwise, writes to the same keys would end generations although all these keys fit.
+        if let Some(replaced) = self.young.set(hash, key, value) {
+            self.young.size -= (self.size)(key, &replaced);
+        }
     }
 }
 

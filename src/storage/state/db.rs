@@ -223,9 +223,14 @@ impl Db {
 
     /// Creates an empty batch.
     pub fn batch(&self) -> DbBatch<'_> {
+        self.batch_for(0)
+    }
+
+    /// Creates an empty batch for about `bytes` of data. A batch that outgrows its memory must be copied.
+    pub fn batch_for(&self, bytes: usize) -> DbBatch<'_> {
         DbBatch {
             db: self,
-            batch: WriteBatch::default(),
+            batch: WriteBatch::with_capacity_bytes(bytes + bytes / 2),
         }
     }
 

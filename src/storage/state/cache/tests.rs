@@ -57,6 +57,14 @@ fn used_keys_stay_and_the_size_of_the_others_is_bounded() {
 }
 
 #[test]
+fn writes_to_one_key_do_not_evict_others() {
+    let mut keys = cache(6);
+    keys.set("rare", 1);
+    (0..100).for_each(|number| keys.set("busy", number));
+    assert_eq!(keys.peek("rare"), Some(&1));
+}
+
+#[test]
 fn rows_are_bounded_by_their_bytes() {
     let mut keys = BoundedCache::new(Seed::random(), 200 * ROW_BYTES, Held::size);
     for number in 0..1000 {
