@@ -115,7 +115,7 @@ pub type Shared = Arc<Served>;
 pub async fn blocking<T: Send + 'static>(
     read: impl FnOnce() -> Result<T, crate::machine::Fault> + Send + 'static,
 ) -> Result<T> {
-    Ok(tokio::task::spawn_blocking(read)
+    Ok(raft::run_blocking(read)
         .await
         .expect("a read does not panic")?)
 }

@@ -38,6 +38,7 @@ pub use core::api::{
     MemberChange, MemberError, MemberStatus, NodeDigest, Progress, Role, Standing, Status,
     Transferred, WriteError, WriteStages, Written,
 };
+pub(crate) use core::blocking::run as run_blocking;
 pub use core::options::{Options, ScrubOptions, SnapshotOptions, SpaceOptions};
 pub use core::reads::{Permit, ReadError, ReadLevel, ReadTerms};
 pub use core::stats::{Metrics, rows};

@@ -1,11 +1,15 @@
 //! Shares the async threads fairly: runs blocking work, such as disk access, on separate threads, and lets other tasks run first
 //! where that saves work.
 
+use std::any::Any;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use crate::storage::now;
+
+/// A result of any type.
+type Boxed = Box<dyn Any + Send>;
 
 /// Runs `work` on a thread that may block.
 ///
@@ -18,6 +22,12 @@ pub async fn run<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -
         crate::raft::sim::hesitate().await;
         return Ok(work());
     }
+    let done = run_boxed(Box::new(|| Box::new(work()))).await?;
+    Ok(*done.downcast().expect("the result has the type of `work`"))
+}
+
+/// Hides the types of [`run`]. Otherwise, the program would contain the code of a task once for each of the many callers.
+async fn run_boxed(work: Box<dyn FnOnce() -> Boxed + Send>) -> io::Result<Boxed> {
     let done = tokio::task::spawn_blocking(work).await;
     done.map_err(|error| io::Error::other(format!("a storage task failed: {error}")))
 }
