@@ -290,6 +290,26 @@ fn a_transaction_removes_a_limited_number_of_keys() {
 }
 
 #[test]
+fn a_full_entry_refuses_transactions_and_leaves_the_keys_of_leases_to_the_next_one() {
+    let mut keys = Keys::new();
+    keys.run(KeyCommand::Grant { id: 7, ttl: 500 }).unwrap();
+    let leased = KeyCommand::Txn(vec![write("leased", Attach::To(7))]);
+    keys.run(leased).unwrap();
+    let mut commands = vec![put("a", b""); RECORDS_MAX as usize];
+    let last = [KeyCommand::Revoke(7), KeyCommand::Txn(vec![remove("old")])];
+    commands.extend(last.map(Command::Keys));
+    let refused = Reply::Rejected(Rejection::TxnTooLarge);
+    assert_eq!(keys.entry(&commands).pop(), Some(refused));
+    assert!(
+        keys.revisions("old")
+            .and(keys.revisions("leased"))
+            .is_some()
+    );
+    keys.idle(1);
+    assert_eq!((keys.revisions("leased"), keys.lease_rows()), (None, 0));
+}
+
+#[test]
 fn an_entry_copies_at_most_16_mib_of_old_values() {
     let (mut keys, value) = (Keys::new(), vec![0; COPIED_LEN_MAX]);
     let names: Vec<_> = (0..1100).map(|key| format!("k/{key}")).collect();
