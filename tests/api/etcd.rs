@@ -10,7 +10,7 @@ use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate::config::Config;
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 use crate::locks::upgraded;
@@ -230,6 +230,57 @@ async fn receive(call: &mut Incoming) -> Result<String, String> {
             .unwrap()
             .to_owned()),
     }
+}
+
+#[test]
+fn a_health_probe_needs_no_token_and_fails_without_a_majority() {
+    run(async {
+        let mut nodes = Nodes::formed_with(3, |config| {
+            listen(config);
+            config.require_tokens = true;
+        })
+        .await;
+        let admin = create(&nodes, None, "admin", &["admin"]).await;
+        upgraded(&nodes, Some(&admin)).await;
+        let at = nodes.etcd_address(1);
+        let probe = async |service: &[u8]| {
+            let (method, request) = ("grpc.health.v1.Health/Check", field(1, service));
+            receive(&mut begin(&at, method, &[&request]).await).await
+        };
+        let status = |number: char| Ok(format!("\0\0\0\0\x02\x08{number}"));
+        assert_eq!(probe(b"").await, status('\x01'));
+        assert_eq!(probe(b"other").await, Err("5".to_owned()));
+        nodes.stop(2).await;
+        nodes.stop(3).await;
+        assert_eq!(probe(b"").await, status('\x02'));
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn a_connection_with_http_2_has_limits_and_ends_when_it_is_idle() {
+    run(async {
+        let nodes = Nodes::formed_with(1, |config| {
+            listen(config);
+            config.clients.idle = Duration::from_secs(1);
+            config.clients.head_len_max = 20_000;
+        })
+        .await;
+        let mut stream = TcpStream::connect(nodes.etcd_address(1)).await.unwrap();
+        let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+        stream.write_all(preface).await.unwrap();
+        let mut frames = Vec::new();
+        // After 30 s, an unanswered ping would end the connection, too.
+        let read = tokio::time::timeout(Duration::from_secs(25), stream.read_to_end(&mut frames));
+        read.await.expect("the node closes the connection").unwrap();
+        // The first frame has the settings, each with a number and a value.
+        let settings: Vec<_> = frames[9..][..frames[2].into()].chunks(6).collect();
+        for (number, value) in [(3, 256_u32), (6, 20_000)] {
+            let setting = [&[0, number][..], &value.to_be_bytes()].concat();
+            assert!(settings.contains(&&setting[..]), "{settings:?}");
+        }
+        nodes.end().await;
+    });
 }
 
 #[test]

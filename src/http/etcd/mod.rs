@@ -128,7 +128,9 @@ pub fn routes() -> Routes {
         cluster::authenticate,
     );
     all = add(all, &["GET /v3/version"], public, cluster::version);
-    all = add(all, &["GET /v3/health"], public, cluster::health);
+    // Calls of gRPC become POST requests.
+    let health = ["GET /v3/health", "POST /v3/health"];
+    all = add(all, &health, public, cluster::health);
     all = add(
         all,
         &["POST /v3/maintenance/defragment"],

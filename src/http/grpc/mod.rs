@@ -21,6 +21,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use http_body_util::StreamBody;
 use hyper::body::{Frame, Incoming};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use serde_json::{Value, json};
 
 #[cfg(any(test, feature = "fuzzing"))]
 pub use self::wire::decode;
@@ -129,6 +130,7 @@ const METHODS: &[[&str; 4]] = &[
         "Token",
         "auth/authenticate",
     ],
+    ["/grpc.health.v1.Health/Check", "Probe", "Serving", "health"],
     ["/v3lockpb.Lock/Lock", "Candidate", "Locked", ""],
     ["/v3lockpb.Lock/Unlock", "Unlock", "Done", ""],
     [
@@ -198,6 +200,7 @@ pub async fn answer_etcd(
                 let request = next(&mut requests).await?;
                 match path {
                     "" => recipes::run(sender, method, request).await,
+                    "health" => health(&sender, &request).await,
                     _ => sender.open(path, &request).await,
                 }
             };
@@ -205,6 +208,23 @@ pub async fn answer_etcd(
         }
     };
     respond(&service, answered, answers)
+}
+
+/// Answers a probe of gRPC's health service. Like etcd, a node knows only the empty name, which stands for the whole server.
+async fn health(sender: &Sender, probe: &Value) -> Result<Messages, Status> {
+    const SERVING: &str = "1";
+    const NOT_SERVING: &str = "2";
+    if probe["service"]
+        .as_str()
+        .is_some_and(|name| !name.is_empty())
+    {
+        return Err(Status(5, "unknown service".to_owned()));
+    }
+    let status = match sender.ask("health", &json!({})).await {
+        Ok(_) => SERVING,
+        Err(_) => NOT_SERVING,
+    };
+    Ok(stream::iter([Ok(json!({ "status": status }))]).boxed())
 }
 
 /// Returns the response with `answers`, which are of the type `message`.

@@ -46,6 +46,8 @@ Alarms header:Header alarms:*Alarm
 Move targetID
 Login name:text password:text
 Token header:Header token:text
+Probe service:text
+Serving status
 Candidate name:bytes lease value:bytes
 Locked header:Header key:bytes
 Unlock key:bytes
