@@ -223,7 +223,7 @@ settings! {
     STORAGE: seal_journal_bytes, Bytes(16 * KIB, 64 * GIB), state.seal_journal_bytes;
         "Journal size between two seals; a node applies at most this much again after a crash"
     STORAGE: state_cache_bytes, Bytes(MIB, 1024 * GIB), state.cache_bytes;
-        "Memory for cached keys, account ids and blocks of the state"
+        "Memory for cached keys, leases, account ids and blocks of the state"
     STORAGE: accounts_cache_bytes, Bytes(KIB, 256 * GIB), state.accounts_bytes;
         "Memory for accounts, at 64 bytes each; the other accounts are read from the disk, which makes batches slower"
     STORAGE: history_dirs, List("DIR,DIR..."), raft.history_dirs, unset "only the folder periods in the data directory";

@@ -30,6 +30,8 @@ const LEASE_PACE_NS: u64 = 450_000;
 const PACED_LEASES_MAX: u32 = 64;
 /// First byte of the key of an item.
 const ITEM: u8 = b'a';
+/// The beginning of the keys of all items on lease time.
+pub(super) const LEASE_ITEMS: [u8; 2] = [ITEM, Clock::Lease as u8];
 /// Key of the small row with the total time in which the cluster stood still.
 pub const STANDSTILL: &[u8] = b"c";
 
@@ -216,7 +218,7 @@ pub(in crate::machine) fn step<S: Store>(
 }
 
 /// Returns the number of items on lease time that an entry may handle, from the log times of the previous entry and of this one. The end of a
-/// lease reads the disk several times. Many ends are therefore spread evenly over the entries, so that no write waits for long.
+/// lease changes four rows. Many ends are therefore spread evenly over the entries, so that no write waits for long.
 fn leases_max(times_ns: [u64; 2], commands: u32) -> u32 {
     let [before, now] = times_ns.map(|time_ns| time_ns / LEASE_PACE_NS);
     let paced = u32::try_from(now.saturating_sub(before)).unwrap_or(u32::MAX);

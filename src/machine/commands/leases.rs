@@ -18,6 +18,8 @@ use crate::mutants::{self, Mutant};
 
 /// Kind of the items of leases in the agenda.
 pub(super) const LEASE: u8 = 10;
+/// The beginnings of the keys of all small rows that belong to leases.
+pub const LEASE_ROWS: [&[u8]; 3] = [&agenda::LEASE_ITEMS, b"e", b"k"];
 /// Maximum time to live of a lease, in seconds.
 pub const TTL_MAX: u64 = 9_000_000_000;
 /// Time by which a lease outlives its time to live, in nanoseconds. The entry with a renewal that was sent in time can be one gap later,

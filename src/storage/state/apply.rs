@@ -18,7 +18,7 @@ use bytes::Bytes;
 
 use super::cache::Held;
 use super::core::{ApplierState, Core, MARK_BYTES};
-use super::db::layout::{IdKey, KvCell, small_row_key};
+use super::db::layout::{IdKey, KvCell};
 use super::db::meta::{AppliedRow, MembershipRow, Origin, Tallies};
 use super::db::{DbBatch, Range, Table, meta, wait_for_disk};
 use super::handle::State;
@@ -310,6 +310,11 @@ impl Core {
                     None => live.keys.remove(&key),
                 }
             }
+            for (key, row) in &overlay.rows {
+                if row.value != row.stored {
+                    live.leases.set(key, row.value.as_deref());
+                }
+            }
             // Under the same lock, so that no reader puts an older row into the cache.
             let applied = self.applied.lock().log_id;
             *self.written.lock() = applied;
@@ -588,13 +593,11 @@ impl Store for Applier<'_> {
     }
 
     fn row(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
-        let overlay = &mut self.live.overlay;
-        if let Some(row) = overlay.rows.get(key) {
+        if let Some(row) = self.live.overlay.rows.get(key) {
             return Ok(row.value.clone());
         }
-        let stored = self.core.db.get(Table::KeyedCommand, &small_row_key(key))?;
-        let stored = stored.map(|value| value.to_vec());
-        overlay.keep_row(key, stored.as_deref());
+        let stored = self.core.small_row(self.live, key)?;
+        self.live.overlay.keep_row(key, stored.as_deref());
         Ok(stored)
     }
 

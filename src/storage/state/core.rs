@@ -17,6 +17,7 @@ use super::db::meta::{Floor, Tallies};
 use super::db::{Db, Table, meta};
 use super::filter::{Filter, Sizes};
 use super::journal::{Chunk, EntryRows, chunk_of};
+use super::lease_rows::LeaseRows;
 use super::live::Live;
 use super::load::load;
 use super::periods::{Folders, Period};
@@ -33,7 +34,7 @@ pub const MARK_BYTES: u64 = 4 << 20;
 pub struct StateOptions {
     /// Number of journal bytes after which a seal begins. A seal writes recent transfers to the tables in the background.
     pub seal_journal_bytes: u64,
-    /// Memory for the caches of keys, of account ids and of RocksDB's blocks, in bytes.
+    /// Memory for the caches of keys, of leases, of account ids and of RocksDB's blocks, in bytes.
     pub cache_bytes: u64,
     /// Size of the cache for accounts, in bytes. An account takes 64.
     pub accounts_bytes: u64,
@@ -78,6 +79,8 @@ pub struct Tuning {
     pub names_max: usize,
     /// Size of the cache for rows of the key-value store, in bytes.
     pub key_cache_bytes: usize,
+    /// Maximum size of the copy of the rows of leases, in bytes.
+    pub lease_cache_bytes: usize,
     /// Size of RocksDB's block cache, in bytes.
     pub cache_bytes: u64,
     /// Size of the cache for accounts, in bytes.
@@ -98,10 +101,12 @@ impl Tuning {
         /// Approximate memory that a cached account id takes, in bytes.
         const NAME_BYTES: u64 = 64;
         let key_cache_bytes = (options.cache_bytes / 16).min(32 << 20);
+        let lease_cache_bytes = options.cache_bytes / 16;
         let name_cache_bytes = (options.cache_bytes / 8).min(1 << 30);
         // Blocks are read by any thread, and each arena of the allocator keeps the memory of its peak. A block cache that changes all the
         // time therefore takes about twice its size.
-        let block_cache_bytes = (options.cache_bytes - key_cache_bytes - name_cache_bytes) / 2;
+        let others_bytes = key_cache_bytes + lease_cache_bytes + name_cache_bytes;
+        let block_cache_bytes = (options.cache_bytes - others_bytes) / 2;
         Tuning {
             seal_journal_bytes: options.seal_journal_bytes,
             seal_recents_bytes: 384 << 20,
@@ -117,6 +122,7 @@ impl Tuning {
             },
             names_max: as_index(name_cache_bytes / NAME_BYTES),
             key_cache_bytes: as_index(key_cache_bytes),
+            lease_cache_bytes: as_index(lease_cache_bytes),
             cache_bytes: block_cache_bytes,
             accounts_bytes: options.accounts_bytes,
             ingest_closed_min: 16 << 20,
@@ -250,6 +256,7 @@ impl Core {
         let mut loaded = load(&db, &tuning)?;
         let seed = loaded.live.seed;
         loaded.live.keys = BoundedCache::new(seed, tuning.key_cache_bytes, Held::size);
+        loaded.live.leases = LeaseRows::load(&db, tuning.lease_cache_bytes)?;
         let log_id = loaded.applied.log_id;
         let counters = Counters::default();
         counters.rolled_bytes.add(loaded.rolled_bytes);

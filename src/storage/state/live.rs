@@ -21,6 +21,7 @@ use super::db::table_checksum::{Seed, TableChecksum};
 use super::db::{Db, DbBatch, Range, Table, table_checksum};
 use super::filter::Filter;
 use super::journal::EntryRows;
+use super::lease_rows::LeaseRows;
 use super::transfer_index::TransferIndex;
 use crate::machine::agenda::Upcoming;
 use crate::machine::id::{AccountNumber, LedgerNumber};
@@ -135,6 +136,8 @@ pub struct Live {
     pub upcoming: Upcoming,
     /// Rows of the key-value store, as they are in the tables.
     pub keys: BoundedCache<Held>,
+    /// Small rows of leases, as they are in the tables.
+    pub leases: LeaseRows,
     /// Modification index of [`ACCESS_KEY`], if the key exists.
     pub access: Option<ModIndex>,
     /// Key of the hash function, as stored in the database.
@@ -161,6 +164,7 @@ impl Live {
             overlay: Overlay::default(),
             upcoming: Upcoming::unread(),
             keys: BoundedCache::new(seed, 0, Held::size),
+            leases: LeaseRows::default(),
             access: None,
             seed,
             broken: false,
@@ -683,6 +687,9 @@ impl Core {
         if let Some(row) = live.overlay.rows.get(key) {
             return Ok(row.value.clone());
         }
+        if let Some(stored) = live.leases.get(key) {
+            return Ok(stored.map(<[u8]>::to_vec));
+        }
         let stored = self.db.get(Table::KeyedCommand, &small_row_key(key))?;
         Ok(stored.map(|value| value.to_vec()))
     }
@@ -715,16 +722,21 @@ impl Core {
             true => held.rev().take(max).collect(),
             false => held.take(max).collect(),
         };
-        let (from, to) = (small_row_key(from), small_row_key(to));
-        let range = Range::from(&from).to(&to);
-        let range = if is_reversed { range.reversed() } else { range };
-        found.extend(
-            self.db
-                .first_rows(Table::KeyedCommand, range, max, |(key, value)| {
-                    let key = parse_small_row_key(key).expect("the range contains only small rows");
-                    (!newer.contains_key(key)).then(|| (key.to_vec(), value.to_vec()))
-                })?,
-        );
+        let current = |(key, value): (&[u8], &[u8])| {
+            (!newer.contains_key(key)).then(|| (key.to_vec(), value.to_vec()))
+        };
+        if let Some(stored) = live.leases.range([from, to]).filter(|_| !is_reversed) {
+            found.extend(stored.filter_map(current).take(max));
+        } else {
+            let (from, to) = (small_row_key(from), small_row_key(to));
+            let range = Range::from(&from).to(&to);
+            let range = if is_reversed { range.reversed() } else { range };
+            let take = |(key, value): (&[u8], &[u8])| {
+                let key = parse_small_row_key(key).expect("the range contains only small rows");
+                current((key, value))
+            };
+            found.extend(self.db.first_rows(Table::KeyedCommand, range, max, take)?);
+        }
         let found = found.into_iter();
         Ok(match is_reversed {
             true => found.rev().take(max).collect(),

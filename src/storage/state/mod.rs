@@ -14,7 +14,7 @@
 //! | files | content |
 //! |---|---|
 //! | `db` | RocksDB: tables, layout of rows, checksums, and marks of damage |
-//! | `core`, `live`, `accounts`, `cache`, `journal`, `transfer_index`, `filter` | data in memory, and how the journal is encoded |
+//! | `core`, `live`, `accounts`, `cache`, `lease_rows`, `journal`, `transfer_index`, `filter` | data in memory, and how the journal is encoded |
 //! | `handle`, `load` | opening the state, and replacing it with a snapshot |
 //! | `apply`, `seal` | applying entries, and writing recent transfers to the tables |
 //! | `close`, `closed`, `periods` | closing the old part of the journal, the rows that stay of it, and its files |
@@ -37,6 +37,7 @@ mod handle;
 mod journal;
 mod journal_reader;
 mod keys;
+mod lease_rows;
 mod live;
 mod load;
 mod periods;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::closing::{close_all, open_part, small};
 use super::workload::Workload;
-use super::{open, unsynced_dir};
+use super::{Tuning, open, unsynced_dir};
 use crate::machine::testing::{delete, put};
 use crate::machine::{
     Attach, COPIED_LEN_MAX, Command, Compare, KeyCommand, KeyRange, KvRow, Memory, Op, Record,
@@ -159,10 +159,15 @@ fn a_watch_begins_shortly_before_its_revision_however_far_the_mark_is() {
 #[test]
 fn every_state_since_the_oldest_mark_can_be_read_through_cuts_and_restarts() {
     let mut reads = 0;
-    for seed in 0..2 {
+    // The copy of the leases is always complete, is given up at times, or is never used.
+    for (seed, lease_cache_bytes) in [(0, 1 << 20), (1, 400), (2, 0)] {
+        let tuning = Tuning {
+            lease_cache_bytes,
+            ..small(false)
+        };
         let (dir, mut random) = (unsynced_dir(), Workload::new(seed));
         let root = dir.path().join("state");
-        let (mut state, mut memory) = (open(&root, small(false), None), Memory::new());
+        let (mut state, mut memory) = (open(&root, tuning, None), Memory::new());
         apply(
             &state,
             &mut memory,
@@ -190,7 +195,7 @@ fn every_state_since_the_oldest_mark_can_be_read_through_cuts_and_restarts() {
                 state.close().unwrap();
                 drop(state);
                 assert_eq!(State::verify(&root).unwrap().problems, [""; 0]);
-                state = open(&root, small(false), None);
+                state = open(&root, tuning, None);
                 assert_eq!(state.dump().unwrap(), open_part(&memory.dump(), &state));
             }
             assert_eq!(read(&state, &KeyRange::prefix(""), oldest), before);
