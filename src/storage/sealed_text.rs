@@ -87,7 +87,8 @@ impl TextFormat {
         let text = std::str::from_utf8(bytes).ok();
         let body = text.and_then(|text| self.checked(text));
         let body = body.ok_or("it is damaged: its hash does not match")?;
-        let mut lines = body.lines();
+        // `str::lines` would drop a carriage return at the end of a line, and so change its last word.
+        let mut lines = body.split_terminator('\n');
         let head = self.before_version.matches('\n').count();
         lines.nth(head);
         Ok((version, Lines(lines)))
@@ -114,7 +115,7 @@ pub fn exact<T>(value: T, bytes: &[u8], encode: impl Fn(&T) -> String) -> Result
 
 /// Lines of a file that were not read yet.
 #[derive(Clone, Debug)]
-pub struct Lines<'a>(std::str::Lines<'a>);
+pub struct Lines<'a>(std::str::SplitTerminator<'a, char>);
 
 impl<'a> Lines<'a> {
     /// Returns the words after `name` in the next line. Fails if the line is missing or begins with another word.
@@ -335,6 +336,16 @@ mod tests {
             let encoded = manifest.encode();
             assert_eq!(archive[512..][..encoded.len()], *encoded.as_bytes());
             assert_eq!(BackupManifest::decode(encoded.as_bytes()), Ok(manifest));
+        }
+    }
+
+    #[test]
+    fn only_a_line_feed_ends_a_line() {
+        let format = TextFormat::of_manifest("quorate-test", 1);
+        for word in ["a\r", "\r\r", "-\r", "a\rb"] {
+            let text = format.seal(1, &format!("name {word}\n"));
+            let (_, lines) = format.open(text.as_bytes()).unwrap();
+            assert_eq!(lines.all("name", |mut words| words.word()), Ok(vec![word]));
         }
     }
 
