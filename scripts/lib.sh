@@ -184,10 +184,15 @@ build_fast_binary() {
   export QUORATE_BIN=${CARGO_TARGET_DIR:-$ROOT/target}/dist/quorate
 }
 
+# install_protoc: provides the compiler for Protocol Buffers, which the clients of benches/etcd need.
+install_protoc() {
+  has protoc || install_packages protobuf-compiler || die "protoc cannot be installed (Debian: protobuf-compiler)"
+}
+
 # build_crowds: builds the clients of benches/etcd. crowds: the path of their program.
 crowds() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/crowds/release/crowds"; }
 build_crowds() {
-  has protoc || install_packages protobuf-compiler || die "protoc cannot be installed (Debian: protobuf-compiler)"
+  install_protoc
   cargo_step "building the clients of etcd" 150 build --release --locked --manifest-path benches/etcd/Cargo.toml \
     --target-dir "${CARGO_TARGET_DIR:-$ROOT/target}/crowds" >&2
 }

@@ -41,6 +41,9 @@ step test-tools 60 setup "the tools that only the following steps need, such as 
   'scripts/setup.sh tests'
 step fault-lints 120 setup "the lints of the code that only the fault tests build" \
   'scripts/faults.sh lint'
+step bench-lints 60 setup "the lints of the load generators, which are packages of their own" \
+  "source scripts/lib.sh; install_protoc; export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-target}/bench-lints
+   $(printf 'cargo clippy --all-targets --locked --manifest-path benches/%s/Cargo.toml -- --deny warnings; ' peers etcd)"
 step documentation 60 setup "the documentation of the source" \
   'RUSTDOCFLAGS="--deny warnings" cargo doc --document-private-items --release --no-deps --locked'
 step api 180 unit-build "every request to the API" \
