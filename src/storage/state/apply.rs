@@ -69,8 +69,8 @@ impl State {
         {
             // A reader may hold the lock for long, for example to add up all balances.
             let live = core.try_write()?;
-            let fits = live.overlay.bytes + GROWTH * bytes < core.tuning.held_bytes_max;
-            if !fits || core.is_seal_due(&writer, &live) {
+            let room = core.tuning.held_bytes_max.saturating_sub(GROWTH * bytes);
+            if !live.overlay.fits(room) || core.is_seal_due(&writer, &live) {
                 return None;
             }
         }
@@ -149,7 +149,7 @@ impl Core {
                 self.write_out(writer)?;
             }
         }
-        if self.read()?.overlay.bytes >= self.tuning.held_bytes_max {
+        if !self.read()?.overlay.fits(self.tuning.held_bytes_max) {
             self.write_out(writer)?;
         }
         self.seal_if_due(writer)?;

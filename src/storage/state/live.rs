@@ -51,6 +51,10 @@ impl LedgerState {
     }
 }
 
+/// Number of small rows at which the overlay is written to the tables. These rows lie at scattered places, so they are slow to write. No
+/// entry is applied meanwhile. Hundreds of them would therefore delay the writes of clients, for example when many leases end.
+pub const HELD_ROWS_MAX: usize = 64;
+
 /// Results of applied entries that are not in the tables yet.
 #[derive(Debug, Default)]
 pub struct Overlay {
@@ -650,6 +654,11 @@ fn next(at: Position) -> Position {
 // of idempotency keys, after the answers, and are written in the same batch as the journal records that change them.
 
 impl Overlay {
+    /// Returns true if the overlay may stay in memory: it has less than `bytes_max` bytes, and few small rows.
+    pub fn fits(&self, bytes_max: usize) -> bool {
+        self.bytes < bytes_max && self.rows.len() < HELD_ROWS_MAX
+    }
+
     /// Sets or removes a small row. When an entry is applied, the caller has looked the row up before.
     pub fn set_row(&mut self, (key, value): RowChange) {
         self.bytes += size_of::<SmallRowState>() + key.len() + value.as_ref().map_or(0, Vec::len);

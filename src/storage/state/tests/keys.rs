@@ -6,13 +6,14 @@ use bytes::Bytes;
 
 use super::closing::{close_all, open_part, small};
 use super::workload::Workload;
-use super::{Tuning, open, unsynced_dir};
+use super::{Tuning, commands, open, unsynced_dir};
 use crate::machine::testing::{delete, put};
 use crate::machine::{
     Attach, COPIED_LEN_MAX, Command, Compare, KeyCommand, KeyRange, KvRow, Memory, Op, Record,
     Rejection, Relation, Target, entry,
 };
-use crate::storage::state::{State, When};
+use crate::storage::state::live::HELD_ROWS_MAX;
+use crate::storage::state::{State, StateOptions, When};
 use crate::storage::{Kind, LogEntry, LogId};
 
 const KEYS: [&str; 6] = ["a", "a/1", "a/2", "a/\u{e9}", "b", "c"];
@@ -224,6 +225,23 @@ fn every_state_since_the_oldest_mark_can_be_read_through_cuts_and_restarts() {
         assert!(state.view().counter().unwrap().value.unwrap().compacted > 100);
     }
     assert!(reads > 400, "{reads}");
+}
+
+#[test]
+fn few_rows_of_leases_are_written_at_a_time() {
+    let (dir, mut memory) = (unsynced_dir(), Memory::new());
+    let tuning = Tuning::new(StateOptions::default());
+    let state = open(&dir.path().join("state"), tuning, None);
+    apply(&state, &mut memory, entry::switch(entry::LEVEL));
+    let mut most = 0;
+    for index in 2..200 {
+        let grant = Command::Keys(KeyCommand::Grant { id: index, ttl: 9 });
+        let entries = [commands(index, &[grant])];
+        let quick = state.apply_in_memory(&entries);
+        quick.unwrap_or_else(|| state.apply(&entries)).unwrap();
+        most = most.max(state.core().read().unwrap().overlay.rows.len());
+    }
+    assert!(most.abs_diff(HELD_ROWS_MAX) < 4, "{most}");
 }
 
 #[test]
