@@ -149,7 +149,7 @@ pub fn verify(dir: &Path) -> io::Result<AuditReport> {
     let mut checked = AuditReport::default();
     let mut next = None;
     for name in [OLD, CURRENT] {
-        for line in whole(&read(&dir.join(name))?).lines() {
+        for line in lines(&read(&dir.join(name))?) {
             checked.lines += 1;
             let found = head(line);
             // The first line of the old file cannot be checked, because the lines before it have been deleted.
@@ -196,8 +196,13 @@ fn whole(text: &str) -> &str {
     text.rfind('\n').map_or("", |end| &text[..=end])
 }
 
+/// Splits `text` into its complete lines. [`str::lines`] would hide an inserted carriage return from the hashes.
+fn lines(text: &str) -> impl DoubleEndedIterator<Item = &str> {
+    whole(text).split_terminator('\n')
+}
+
 fn last_line(text: &str) -> Option<&str> {
-    whole(text).lines().next_back()
+    lines(text).next_back()
 }
 
 #[cfg(test)]
@@ -243,11 +248,13 @@ mod tests {
         let lines: Vec<&str> = text.lines().collect();
         let write = |lines: &[&str]| fs::write(&path, lines.join("\n") + "\n").unwrap();
         for at in 0..lines.len() - 1 {
-            let changed = lines[at].replace("\"n\":", "\"m\":");
-            let mut others = lines.clone();
-            others[at] = &changed;
-            write(&others);
-            assert_eq!(problems(dir.path()), 1, "line {at} changed");
+            for (old, new) in [("\"n\":", "\"m\":"), ("}", "}\r")] {
+                let changed = lines[at].replace(old, new);
+                let mut others = lines.clone();
+                others[at] = &changed;
+                write(&others);
+                assert_eq!(problems(dir.path()), 1, "{changed:?}");
+            }
             let mut fewer = lines.clone();
             fewer.remove(at);
             write(&fewer);
