@@ -260,7 +260,7 @@ fn a_health_probe_needs_no_token_and_fails_without_a_majority() {
 #[test]
 fn a_connection_with_http_2_has_limits_and_ends_when_it_is_idle() {
     run(async {
-        let nodes = Nodes::formed_with(1, |config| {
+        let nodes = Nodes::start_with(1, |config| {
             listen(config);
             config.clients.idle = Duration::from_secs(1);
             config.clients.head_len_max = 20_000;

@@ -113,7 +113,8 @@ impl Nodes {
         Nodes::start_with(count, |_| {}).await
     }
 
-    async fn start_with(count: u64, change: impl Fn(&mut Config)) -> Nodes {
+    /// The same with other settings.
+    pub(crate) async fn start_with(count: u64, change: impl Fn(&mut Config)) -> Nodes {
         let dir = tempfile::tempdir().unwrap();
         let (mut nodes, mut addresses, mut peers) = (Vec::new(), Vec::new(), Vec::new());
         for id in 1..=count {

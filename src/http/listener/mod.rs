@@ -33,7 +33,7 @@ use hyper::{Request, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Interval, MissedTickBehavior, interval};
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 
 use crate::http::listener::limit::{ConnectionLimit, Slot, accept};
 use crate::http::listener::stream::{
@@ -381,7 +381,8 @@ impl Supervisor {
         certified: Option<Certified>,
         phase: watch::Receiver<Phase>,
     ) -> Supervisor {
-        let mut tick = interval(TICK);
+        // Each check counts as a whole tick of waiting, so the first one must not happen at once.
+        let mut tick = interval_at(Instant::now() + TICK, TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Supervisor {
             activity,

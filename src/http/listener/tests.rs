@@ -10,6 +10,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::task::JoinHandle;
+use tokio::time::interval;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::http::listener::limit::Encryption;
@@ -224,6 +225,19 @@ async fn stopping_answers_a_queue_that_is_longer_than_the_budget_of_a_task() {
     }
     phase.send_replace(Phase::Closed);
     serving.await.unwrap();
+}
+
+#[tokio::test]
+async fn a_new_connection_has_the_whole_idle_time_for_its_first_request() {
+    let limits = ConnectionLimits {
+        idle: TICK,
+        ..ConnectionLimits::default()
+    };
+    let (address, _phase, _serving) = start(limits);
+    let begun = Instant::now();
+    let mut silent = TcpStream::connect(&address).await.unwrap();
+    assert_eq!(silent.read(&mut [0]).await.unwrap(), 0);
+    assert!(begun.elapsed() >= TICK, "{:?}", begun.elapsed());
 }
 
 #[tokio::test]
