@@ -184,9 +184,11 @@ build_fast_binary() {
   export QUORATE_BIN=${CARGO_TARGET_DIR:-$ROOT/target}/dist/quorate
 }
 
-# install_protoc: provides the compiler for Protocol Buffers, which the clients of benches/etcd need.
+# install_protoc: provides the compiler for Protocol Buffers and its standard definitions, which the clients of benches/etcd need.
 install_protoc() {
-  has protoc || install_packages protobuf-compiler || die "protoc cannot be installed (Debian: protobuf-compiler)"
+  protoc --descriptor_set_out=/dev/null google/protobuf/descriptor.proto &>/dev/null ||
+    install_packages protobuf-compiler libprotobuf-dev ||
+    die "protoc cannot be installed (Debian: protobuf-compiler and libprotobuf-dev)"
 }
 
 # build_crowds: builds the clients of benches/etcd. crowds: the path of their program.
