@@ -204,7 +204,7 @@ build_profile() {
   local sum
   sum=$(PROFILE=$1 "$ROOT/scripts/cache.sh" sum)
   # A first build is much faster without the files for incremental builds.
-  CARGO_INCREMENTAL=0 cargo_step "building Quorate ($1)" "$2" build --locked --bin quorate "${@:3}"
+  CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0} cargo_step "building Quorate ($1)" "$2" build --locked --bin quorate "${@:3}"
   PROFILE=$1 "$ROOT/scripts/cache.sh" keep "$sum"
 }
 

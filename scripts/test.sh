@@ -15,8 +15,6 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/steps.sh"
 
 QUICK=format,scripts,lints,rules,units,demo
-# For the largest tests the optimizer takes longer than they run.
-UNOPTIMIZED="--release --locked --config profile.release.package.quorate.opt-level=0"
 
 step setup 60 '' "the tools for the build and the checks, and RocksDB, which is compiled once per machine" \
   'scripts/setup.sh checks'
@@ -26,16 +24,18 @@ step scripts 15 setup "mistakes in shell scripts" \
   'shellcheck --external-sources scripts/*.sh .ci/run'
 step lints 240 setup "the lints of the compiler and of Clippy" \
   'cargo clippy --release --all-targets --locked -- --deny warnings'
-step unit-build 240 setup "the build of the unit tests and of a program without optimization" \
-  "cargo test $UNOPTIMIZED --no-run --lib --test tidy"
+# The next steps use the debug profile, as the first demo and a plain `cargo test` do. Only it has the debug assertions of Quorate and of
+# its dependencies. For these tests the optimizer would also take longer than they run.
+step demo 240 setup "the first command of the README, built as on its first run" \
+  'scripts/demo-check.sh'
+step unit-build 180 setup "the build of the unit tests, with debug assertions" \
+  'cargo test --locked --no-run --lib --test tidy'
 # Only the optimizer removes the crash points of the fault tests from the program. The step `build` looks for them.
 CRASH_POINTS=nothing_of_the_crash_points_is_in_the_program
 step rules 10 unit-build "layers, names and wording of the source, and the links of the manual" \
-  "cargo test $UNOPTIMIZED --quiet --test tidy -- --skip $CRASH_POINTS"
+  "cargo test --locked --quiet --test tidy -- --skip $CRASH_POINTS"
 step units 60 unit-build "the unit tests" \
-  "cargo test $UNOPTIMIZED --quiet --lib"
-step demo 30 unit-build "three nodes on which clients move money while the leader is killed" \
-  "cargo build $UNOPTIMIZED --quiet; QUORATE_BIN=$(binary) QUORATE_DEMO_STEP=100 scripts/demo.sh"
+  "cargo test --locked --quiet --lib"
 
 step test-tools 60 setup "the tools that only the following steps need, such as a browser" \
   'scripts/setup.sh tests'
@@ -47,7 +47,7 @@ step bench-lints 60 setup "the lints of the load generators, which are packages 
 step documentation 60 setup "the documentation of the source" \
   'RUSTDOCFLAGS="--deny warnings" cargo doc --document-private-items --release --no-deps --locked'
 step api 180 unit-build "every request to the API" \
-  "cargo test $UNOPTIMIZED --quiet --test api"
+  "cargo test --locked --quiet --test api"
 step build 240 setup "the optimized program" \
   "source scripts/lib.sh; build_binary; cargo test --release --locked --quiet --test tidy $CRASH_POINTS"
 step clusters 300 'build test-tools' "clusters of real processes" \
@@ -100,5 +100,9 @@ case ${1:-} in
     export CARGO_INCREMENTAL=1
     run_steps --only "$QUICK" "${@:2}"
     ;;
-  *) run_steps "$@" ;;
+  *)
+    # The first demo builds in this way. With another setting, cargo would compile Quorate again for the tests.
+    export CARGO_INCREMENTAL=0
+    run_steps "$@"
+    ;;
 esac

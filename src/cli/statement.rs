@@ -11,6 +11,8 @@ use crate::http::is_date;
 
 /// The period and the order of a statement.
 #[derive(Debug, Args)]
+// Clap names a group of arguments after its type, and the subcommand already has this name.
+#[group(skip)]
 pub struct Statement {
     /// Time or date of the beginning [default: the beginning of the ledger].
     #[arg(long, value_name = "TIME")]
