@@ -145,6 +145,17 @@ install_packages() {
     as_root env DEBIAN_FRONTEND=noninteractive apt-get install --yes --quiet=2 --no-install-recommends "$@" >/dev/null
 }
 
+# has_venv: whether Python can create virtual environments. Debian has a separate package for this.
+has_venv() { python3 -c 'import ensurepip, venv' 2>/dev/null; }
+
+# install_python FOLDER PACKAGE...: installs packages with their dependencies in a Python environment of their own.
+install_python() {
+  rm --recursive --force "$1"
+  mkdir --parents "$(dirname "$1")"
+  python3 -m venv "$1"
+  "$1/bin/pip" install --quiet --disable-pip-version-check "${@:2}" || { rm --recursive --force "$1" && return 1; }
+}
+
 # build_binary: prepares the machine and builds the binary, unless QUORATE_BIN names an existing one.
 build_binary() {
   if [[ -n ${QUORATE_BIN:-} ]]; then

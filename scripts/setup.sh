@@ -33,9 +33,6 @@ has_libclang() {
   [[ -n $found ]]
 }
 
-# has_venv: whether Python can create virtual environments. Debian has a separate package for this.
-has_venv() { python3 -c 'import ensurepip, venv' 2>/dev/null; }
-
 # missing_packages [required]: the Debian names of missing packages. With `required`, the list omits packages that the tests do
 # not need.
 missing_packages() {
@@ -61,14 +58,6 @@ missing_packages() {
   has bean-report || say beancount
 }
 
-# install_python PACKAGE FOLDER: installs a package with its dependencies in a Python environment of its own.
-install_python() {
-  rm --recursive --force "$2"
-  mkdir --parents "$(dirname "$2")"
-  python3 -m venv "$2"
-  "$2/bin/pip" install --quiet --disable-pip-version-check "$1" || { rm --recursive --force "$2" && return 1; }
-}
-
 mapfile -t packages < <(missing_packages)
 if ((${#packages[@]} > 0)); then
   ! has apt-get || progress "installing ${packages[*]}" 40 install_packages "${packages[@]}" || true
@@ -91,14 +80,14 @@ if [[ -n $CHECKS ]]; then
 fi
 if [[ -n $TESTS ]]; then
   if [[ ! -x $(schemathesis)/bin/schemathesis ]]; then
-    progress "installing schemathesis $SCHEMATHESIS_VERSION" 30 install_python "schemathesis==$SCHEMATHESIS_VERSION" "$(schemathesis)" ||
+    progress "installing schemathesis $SCHEMATHESIS_VERSION" 30 install_python "$(schemathesis)" "schemathesis==$SCHEMATHESIS_VERSION" ||
       die "schemathesis cannot be installed from PyPI"
   fi
   if [[ ! -x $(mypy_folder)/bin/mypy ]]; then
-    progress "installing mypy $MYPY_VERSION" 20 install_python "mypy==$MYPY_VERSION" "$(mypy_folder)" || die "mypy cannot be installed from PyPI"
+    progress "installing mypy $MYPY_VERSION" 20 install_python "$(mypy_folder)" "mypy==$MYPY_VERSION" || die "mypy cannot be installed from PyPI"
   fi
   if [[ ! -x $(playwright)/bin/python ]]; then
-    progress "installing Playwright $PLAYWRIGHT_VERSION" 20 install_python "playwright==$PLAYWRIGHT_VERSION" "$(playwright)" ||
+    progress "installing Playwright $PLAYWRIGHT_VERSION" 20 install_python "$(playwright)" "playwright==$PLAYWRIGHT_VERSION" ||
       say "Playwright cannot be installed from PyPI, so the tests in a browser are skipped"
   fi
 fi
