@@ -146,7 +146,7 @@ done
 cluster "$BIN" down >/dev/null
 REFUSED=0
 timeout "$PATIENCE" "$OLD" serve --node-id 1 --data-dir "$WORK/cluster/node1" --listen "127.0.0.1:$((PORT + 1))" \
-  --peer-listen "127.0.0.1:$((PORT + 101))" >"$WORK/refused" 2>&1 || REFUSED=$(grep --count 'format 4' "$WORK/refused" || true)
+  --peer-listen "127.0.0.1:$((PORT + 101))" >"$WORK/refused" 2>&1 || REFUSED=$(grep --count 'format 5' "$WORK/refused" || true)
 check_row "the old version refuses the data and names its format" "$REFUSED" "$REFUSED > 0"
 for node in 1 2 3; do
   WHOLE=0

@@ -196,8 +196,8 @@
 //!   that of the majority stops.
 //! - In every ledger, the sum of all debits equals the sum of all credits after every log entry. A node that finds a
 //!   difference stops.
-//! - The outcome of a transfer id is final: either the transfer was posted exactly once, or the state refused it and it
-//!   is never posted.
+//! - A transfer id is posted at most once. If the state remembers its refusal, it is never posted.
+//! - The work of a log entry is limited by its size, and by a budget for the stored keys that it visits (`machine::commands::work`).
 //! - A command with an idempotency key is executed once, and repeated requests with this key get the same answer for at
 //!   least a day. The day is measured in log time, which is the time in the log entries. Log time advances only as far
 //!   as a majority of the clocks confirms.

@@ -9,7 +9,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::machine::{AccountRef, ChangeOf, Command, KeyCommand, KvDelete, KvPut, NewTransfer, Op};
+use crate::machine::{
+    AccountRef, ChangeOf, Command, KeyCommand, KeyRequest, KvDelete, KvPut, NewTransfer, Op,
+};
 
 /// The permission that an endpoint needs. The manual has a table of all endpoints, which is generated from the routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -279,22 +281,9 @@ impl Caller {
             Command::KvPut(KvPut { key, .. }) | Command::KvDelete(KvDelete { key, .. }) => {
                 self.check_start(Scope::Keys, Access::Write, key)
             }
-            Command::Keys(KeyCommand::Compact(_)) => {
-                self.check_start(Scope::Keys, Access::Write, "")
+            Command::Keys(command) | Command::KeysFrom(KeyRequest { command, .. }) => {
+                self.check_keys(command)
             }
-            // The endpoint has checked the keys of the leases.
-            Command::Keys(command) => command.ops().iter().try_for_each(|op| {
-                let keys = |access, start: &str| self.check_start(Scope::Keys, access, start);
-                match op {
-                    Op::If(all, _) => all
-                        .iter()
-                        .try_for_each(|one| keys(Access::Read, one.range.start())),
-                    Op::Skip(_) | Op::Recall(_) => Ok(()),
-                    Op::Put { key, .. } => keys(Access::Write, key),
-                    Op::Delete { range, .. } => keys(Access::Write, range.start()),
-                    Op::Get { range, .. } => keys(Access::Read, range.start()),
-                }
-            }),
             Command::CreateLedger(_) => ledger(""),
             Command::CreateAccount(account) => ledger(account.id),
             Command::Transfers(transfers) => {
@@ -312,12 +301,29 @@ impl Caller {
                 // The endpoint has checked both accounts of the transfer.
                 ChangeOf::Transfer { .. } => self.check(WRITE_LEDGER),
             },
-            // The endpoint of the window has checked the client, and no endpoint creates cuts.
-            Command::Window(_) | Command::Cut { .. } => Ok(()),
+            // The endpoint of the window has checked the client, and no endpoint creates the other two.
+            Command::Window(_) | Command::Cut { .. } | Command::SkipRevisions { .. } => Ok(()),
             Command::Keyed(once) => self.check_command(&once.command),
             #[cfg(test)]
             Command::Note(_) => ledger(""),
         }
+    }
+
+    /// Checks the keys that `command` names. The endpoint checks its leases.
+    fn check_keys(&self, command: &KeyCommand) -> Result<(), String> {
+        let keys = |access, start: &str| self.check_start(Scope::Keys, access, start);
+        if let KeyCommand::Compact(_) = command {
+            return keys(Access::Write, "");
+        }
+        command.ops().iter().try_for_each(|op| match op {
+            Op::If(all, _) => all
+                .iter()
+                .try_for_each(|one| keys(Access::Read, one.range.start())),
+            Op::Skip(_) | Op::Recall(_) => Ok(()),
+            Op::Put { key, .. } => keys(Access::Write, key),
+            Op::Delete { range, .. } => keys(Access::Write, range.start()),
+            Op::Get { range, .. } | Op::Select { range, .. } => keys(Access::Read, range.start()),
+        })
     }
 
     fn lacks(&self, scope: Scope, access: Access, start: &str) -> String {

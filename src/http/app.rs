@@ -70,6 +70,8 @@ pub struct Served {
     pub peers: crate::client::Pool,
     /// Held while this node changes the access list, so that concurrent changes do not have to be repeated.
     pub access_changes: tokio::sync::Mutex<()>,
+    /// See [`Served::turn_for_large_write`].
+    pub large_writes: tokio::sync::Mutex<()>,
     /// The newest changes of keys, for the clients that follow them.
     pub key_changes: Hub,
     /// The same for the ledger.
@@ -81,6 +83,24 @@ pub struct Served {
 }
 
 impl Served {
+    /// Waits for the right to write a short command that takes long to apply. The caller holds the result until it has the reply, so that
+    /// other writes wait for only one such command.
+    ///
+    /// # Errors
+    /// If the turn does not come within half of the time until `deadline`. A later write could end with an unknown outcome.
+    pub async fn turn_for_large_write(
+        &self,
+        deadline: Instant,
+    ) -> Result<tokio::sync::MutexGuard<'_, ()>> {
+        let patience = deadline.saturating_duration_since(Instant::now()) / 2;
+        let turn = tokio::time::timeout(patience, self.large_writes.lock()).await;
+        turn.map_err(|_| {
+            let waited = patience.as_millis();
+            let limit = format!("at most 1 large transaction is applied at a time, and this one has waited {waited} ms");
+            raft::WriteError::Overloaded { limit }.into()
+        })
+    }
+
     /// Waits until this node can serve a read that meets `terms` from its own state.
     ///
     /// # Errors

@@ -94,6 +94,7 @@ impl ClientService {
             meter,
             peers,
             access_changes: tokio::sync::Mutex::default(),
+            large_writes: tokio::sync::Mutex::default(),
             key_changes: Hub::default(),
             ledger_changes: Hub::default(),
             etcd_urls: Default::default(),

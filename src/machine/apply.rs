@@ -1,7 +1,7 @@
 //! Applies a log entry to the state.
 
-use crate::machine::commands::{Command, ModIndex, Reviser, Touched, agenda};
-use crate::machine::reply::Reply;
+use crate::machine::commands::{Command, ModIndex, Reviser, Touched, agenda, level};
+use crate::machine::reply::{Rejection, Reply};
 use crate::machine::store::{Fault, Store};
 use crate::machine::{entry, idempotency};
 
@@ -16,7 +16,20 @@ pub struct Outcome {
     pub replies: Vec<Reply>,
 }
 
-/// Applies the entry `bytes` at log index `index` to `store`. `last_time_ns` is the log time of the previous entry.
+/// Does the same as [`apply_in_term`] for a log whose entries are all of the first term.
+///
+/// # Errors
+/// Those of [`apply_in_term`].
+pub fn apply<S: Store>(
+    bytes: &[u8],
+    index: u64,
+    last_time_ns: u64,
+    store: &mut S,
+) -> Result<Outcome, Fault> {
+    apply_in_term(bytes, 1, index, last_time_ns, store)
+}
+
+/// Applies the entry `bytes`, which has this `term` and log `index`, to `store`. `last_time_ns` is the log time of the previous entry.
 /// When the function returns, the journal of `store` contains all changes that the entry made. The caller must write
 /// these changes to the disk.
 ///
@@ -27,8 +40,9 @@ pub struct Outcome {
 /// # Panics
 /// If the debits and credits of a ledger differ after the entry. In that case, the state is wrong, and the node must
 /// not serve reads from it.
-pub fn apply<S: Store>(
+pub fn apply_in_term<S: Store>(
     bytes: &[u8],
+    term: u64,
     index: u64,
     last_time_ns: u64,
     store: &mut S,
@@ -37,10 +51,8 @@ pub fn apply<S: Store>(
     let entry = entry::Entry::parse(bytes).map_err(wrong)?;
     let time_ns = log_time(last_time_ns, entry.stamp_ns).map_err(wrong)?;
     let mut reviser = Reviser::new(index, time_ns);
-    if entry.level > entry::RULES {
-        reviser.begin(store)?;
-    }
-    agenda::step(store, &mut reviser, last_time_ns, entry.count)?;
+    level::raise(store, &mut reviser, entry.level)?;
+    agenda::step(store, &mut reviser, term, last_time_ns, entry.count)?;
     let mut replies =
         Vec::with_capacity(usize::try_from(entry.count).map_err(|err| wrong(err.to_string()))?);
     let mut touched = Touched::default();
@@ -57,7 +69,10 @@ pub fn apply<S: Store>(
                     let reply =
                         once.command
                             .execute(store, at, time_ns, &mut touched, &mut reviser)?;
-                    idempotency::remember(store, once, time_ns, &reply)?;
+                    // The leader proposes a deferred command again, with the same key.
+                    if reply != Reply::Rejected(Rejection::Deferred) {
+                        idempotency::remember(store, once, time_ns, &reply)?;
+                    }
                     reply
                 }
             }
@@ -65,6 +80,9 @@ pub fn apply<S: Store>(
             command.execute(store, at, time_ns, &mut touched, &mut reviser)?
         };
         replies.push(reply);
+    }
+    if time_ns == entry.stamp_ns {
+        agenda::follow_clock(store, term)?;
     }
     reviser.end(store)?;
     touched.assert_balanced(store);

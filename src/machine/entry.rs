@@ -25,7 +25,7 @@ pub const RULES: u8 = 2;
 /// and the format of the state. Each command states the level that it needs ([`Command::level`]). A release that adds
 /// commands adds one to this number. An entry that names a higher level than the state has raises the level of the state
 /// ([`switch`]). A node that does not know this level cannot apply the entry, and must be upgraded first.
-pub const LEVEL: u8 = 3;
+pub const LEVEL: u8 = 4;
 /// Highest level that this program can apply. Tests have one more, which the command of the tests needs.
 pub(crate) const LEVEL_KNOWN: u8 = if cfg!(test) { LEVEL + 1 } else { LEVEL };
 /// Maximum size of an entry in bytes (4 MiB). The leader checks this limit before it proposes an entry. Decoding does
@@ -60,6 +60,18 @@ pub fn write_header(entry: &mut [u8], count: u32, stamp_ns: u64) {
 /// knows the new level.
 pub fn switch(level: u8) -> Vec<u8> {
     let mut entry = assemble(&[], 0);
+    entry[1] = level;
+    entry
+}
+
+/// Builds the first entry of a cluster that continues a backup or a single remaining node. It lets the revisions continue above those of the
+/// old cluster, and raises the level as far as this needs. `now_ns` is the time in nanoseconds since 1970.
+pub(crate) fn new_epoch(now_ns: u64) -> Vec<u8> {
+    // The same backup can be restored twice, so a fixed step would repeat revisions. No cluster takes a revision each microsecond, and
+    // clients with floating-point numbers can represent this count exactly.
+    let command = Command::SkipRevisions { to: now_ns / 1000 };
+    let level = command.level();
+    let mut entry = assemble(&[command], 0);
     entry[1] = level;
     entry
 }

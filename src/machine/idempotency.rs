@@ -160,6 +160,10 @@ pub fn fingerprint(route: &str, command: &Command<'_>) -> [u8; FINGERPRINT_LEN] 
         let of = ChangeOf::Transfer { id, original: "" };
         asked = Some(Command::Change(Change { of, metadata }));
     }
+    // The leader adds the sender and the effort, and a repeated request may get others.
+    if let Command::KeysFrom(request) = command {
+        asked = Some(Command::Keys(request.command.clone()));
+    }
     entry::encode_command(asked.as_ref().unwrap_or(command), &mut bytes);
     *blake3::hash(&bytes).as_bytes()
 }

@@ -13,7 +13,7 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 
-use super::apply::{Outcome, apply};
+use super::apply::{Outcome, apply_in_term};
 use super::commands::agenda::Upcoming;
 use super::commands::{Balance, KeyRange, KvMeta, StepRecord};
 use super::digest;
@@ -90,12 +90,20 @@ impl Memory {
         }
     }
 
-    /// Applies the log entry `bytes` at `index`. This method calls [`Memory::begin`], [`apply`] and [`Memory::finish`].
+    /// Does the same as [`Memory::apply_in_term`] for an entry of the first term.
     ///
     /// # Errors
-    /// Returns an error if `index` is not greater than the index of the last entry, and the errors of [`apply`]. After an
-    /// error, the state is undefined.
+    /// Those of [`Memory::apply_in_term`].
     pub fn apply(&mut self, index: u64, bytes: &[u8]) -> Result<Outcome, Fault> {
+        self.apply_in_term(1, index, bytes)
+    }
+
+    /// Applies the log entry `bytes` of `term` at `index`. This method calls [`Memory::begin`], [`apply_in_term`] and [`Memory::finish`].
+    ///
+    /// # Errors
+    /// Returns an error if `index` is not greater than the index of the last entry, and the errors of [`apply_in_term`]. After an
+    /// error, the state is undefined.
+    pub fn apply_in_term(&mut self, term: u64, index: u64, bytes: &[u8]) -> Result<Outcome, Fault> {
         if index <= self.applied {
             return Err(Fault::new(format!(
                 "entry {index} does not come after entry {}",
@@ -103,7 +111,7 @@ impl Memory {
             )));
         }
         self.begin(index);
-        let outcome = apply(bytes, index, self.time_ns, self)?;
+        let outcome = apply_in_term(bytes, term, index, self.time_ns, self)?;
         self.finish(outcome.time_ns);
         Ok(outcome)
     }

@@ -34,7 +34,7 @@ pub mod store;
 pub(crate) mod testing;
 pub(crate) mod text;
 
-pub use apply::{Outcome, apply};
+pub use apply::{Outcome, apply, apply_in_term};
 pub use commands::*;
 pub use idempotency::{AnswerRecord, ForgottenRecord, KeyedCommand};
 pub use memory::Memory;

@@ -207,12 +207,17 @@ pub enum Rejection {
     LeaseExists,
     /// The transaction writes a key that it also writes or removes elsewhere.
     DuplicateKey,
-    /// The transaction concerns too many keys, or would return too many bytes.
+    /// The transaction concerns too many keys, or would read or return too many bytes.
     TxnTooLarge,
     /// The past of the keys is no longer known at this point.
     Compacted,
     /// The revision does not exist yet.
     FutureRevision,
+    /// The client owns [`LEASES_MAX`](super::LEASES_MAX) leases.
+    TooManyLeases,
+    /// The transaction needs more work than its [`Effort`](super::Effort) or the rest of its entry allows. It can succeed in another entry,
+    /// so this refusal is not stored under the idempotency key.
+    Deferred,
 }
 
 /// The limit of an account that a refused transfer would have exceeded.
@@ -338,6 +343,8 @@ impl Rejection {
             | Rejection::TxnTooLarge
             | Rejection::Compacted
             | Rejection::FutureRevision
+            | Rejection::TooManyLeases
+            | Rejection::Deferred
             | Rejection::ExistsWithDifferentFields { .. }
             | Rejection::AmountMustNotBeZero
             | Rejection::AccountsMustDiffer
@@ -430,6 +437,8 @@ impl Rejection {
             Rejection::TxnTooLarge => "txn_too_large",
             Rejection::Compacted => "history_compacted",
             Rejection::FutureRevision => "index_not_reached",
+            Rejection::TooManyLeases => "too_many_leases",
+            Rejection::Deferred => "overloaded",
         }
     }
 }

@@ -161,6 +161,9 @@ pub type SmallRow = (Vec<u8>, Vec<u8>);
 /// Key and new value of a small row that changes. The value is `None` if the row is removed.
 pub type RowChange = (Vec<u8>, Option<Vec<u8>>);
 
+/// Receives a key, its metadata and the length of its value. Returns whether it wants the next key.
+pub type KeyVisitor<'a> = dyn FnMut(&str, KvMeta, usize) -> bool + 'a;
+
 /// The state as the state machine sees it while it applies a log entry. It includes the changes of all earlier entries,
 /// and the changes that this entry has made so far.
 ///
@@ -233,6 +236,17 @@ pub trait Store {
     fn kv_value(&mut self, key: &str, len_max: usize) -> Result<Option<Bytes>, Fault>;
     /// Returns the first `max` keys in `range` with their metadata, in order.
     fn kv_range(&mut self, range: &KeyRange, max: usize) -> Result<Vec<(String, KvMeta)>, Fault>;
+    /// Calls `each` with the keys in `range` in order, until it returns false. A store on a disk should replace this method by one that
+    /// reads no further.
+    fn kv_scan(&mut self, range: &KeyRange, each: &mut KeyVisitor<'_>) -> Result<(), Fault> {
+        for (key, meta) in self.kv_range(range, usize::MAX)? {
+            let value = self.kv_value(&key, usize::MAX)?.unwrap_or_default();
+            if !each(&key, meta, value.len()) {
+                break;
+            }
+        }
+        Ok(())
+    }
 
     /// Returns the stored answer for an idempotency key.
     fn find_answer(&mut self, key: &str) -> Result<Option<Answer>, Fault>;

@@ -172,6 +172,11 @@ impl<S: StateStore + Clone> Client<S> {
         result
     }
 
+    /// Returns the level of the cluster as of the last entry that this node has applied: see [`entry::LEVEL`].
+    pub(crate) fn level(&self) -> u8 {
+        self.node.state.level()
+    }
+
     /// Returns whether this node leads, but may not have applied all writes that earlier leaders have acknowledged. A read at
     /// level `leader` waits until it has.
     pub fn is_new_leader(&self) -> bool {

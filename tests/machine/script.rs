@@ -304,7 +304,7 @@ fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
             ChangeOf::Account { id, .. } | ChangeOf::Transfer { id, .. } => id,
         },
         Command::Window(_) | Command::Cut { .. } => "journal",
-        Command::Keys(_) => "keys",
+        Command::Keys(_) | Command::KeysFrom(_) | Command::SkipRevisions { .. } => "keys",
         Command::Keyed(once) => return write_reply(out, &once.command, reply),
     };
     match reply {

@@ -302,6 +302,10 @@ codes! {
         "The transaction concerns too many keys"
         "A transaction can compare, read and remove 100,000 keys, and can return 2 MiB."
         "Use longer prefixes, or list the keys instead.";
+    TooManyLeases "too_many_leases" UNPROCESSABLE_ENTITY false
+        "The client has the maximum of 1,000,000 leases"
+        "Each token can own 1,000,000 leases at a time. Clients without a token share this number."
+        "End leases that are no longer needed, or give single keys a `ttl` instead.";
     WrongKind "wrong_kind" UNPROCESSABLE_ENTITY false
         "The step does not fit the earlier transfer"
         "Only a hold can be captured or voided, only money that has moved can be refunded, and a refused transfer cannot be changed."

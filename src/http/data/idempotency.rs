@@ -281,12 +281,16 @@ pub fn write<'c>(
         .then(|| (app.raft.clone(), terms.deadline));
     // An `async` block would contain the future `pending` twice.
     Either::Right(pending.then(move |written| {
-        if let Ok(written) = &written {
-            // A request makes at most one write, so this value was not set before.
+        if let Ok(written) = &written
+            && written.reply != Reply::Rejected(Rejection::Deferred)
+        {
+            // A request makes at most one write that is not deferred, so this value was not set before.
             let _ = call.stages.set(written.stages);
         }
         match (written, waiting) {
-            (Ok(written), Some((raft, deadline))) => {
+            (Ok(written), Some((raft, deadline)))
+                if written.reply != Reply::Rejected(Rejection::Deferred) =>
+            {
                 Either::Left(Box::pin(wait_for_all(raft, call, written, deadline)))
             }
             (written, _) => Either::Right(ready(written.map_err(ApiError::from))),

@@ -24,8 +24,9 @@ use crate::http::core::{
     choose_media, list_params, mod_index_value,
 };
 use crate::http::data::idempotency::{Terms, WRITE_PARAMS, write};
+use crate::http::data::key_commands::execute;
 use crate::http::data::txn::{
-    LEASE, TTL, execute, lease_schema, parse_lease, parse_ttl, results, ttl_schema,
+    LEASE, TTL, lease_schema, parse_lease, parse_ttl, results, ttl_schema,
 };
 use crate::http::doc::Operation;
 use crate::http::routes::Routes;

@@ -13,12 +13,14 @@ use utoipa::openapi::Object;
 use crate::api::kv::Record;
 use crate::api::schema;
 use crate::api::text::Text;
-use crate::http::access::{Access, READ_KEYS, Scope, WRITE_KEYS};
-use crate::http::app::{Shared, blocking};
+use crate::http::access::{READ_KEYS, WRITE_KEYS};
+use crate::http::app::Shared;
 use crate::http::core::{
     Answer, ApiError, BodyLimit, ClientRequest, Code, Indexed, Place, Repeat, Result, Rules,
 };
-use crate::http::data::idempotency::{Terms, write};
+use crate::http::data::idempotency::Terms;
+use crate::http::data::key_commands::execute;
+use crate::http::data::leases::{Keys, find_lease};
 use crate::http::doc::Operation;
 use crate::http::input::fields::{Fields, describe};
 use crate::http::input::json::read_object;
@@ -26,10 +28,10 @@ use crate::http::parse_duration;
 use crate::http::routes::Routes;
 use crate::machine::id::is_digits;
 use crate::machine::{
-    Attach, Command, Compare, Done, KEY_LEN_MAX, KeyCommand, KeyRange, ModIndex, OPS_MAX, Op,
-    Relation, Reply, TTL_MAX, Target,
+    Attach, Compare, Done, KEY_LEN_MAX, KeyCommand, KeyRange, ModIndex, OPS_MAX, Op, Relation,
+    Reply, TTL_MAX, Target,
 };
-use crate::raft::{LeaseRow, Written};
+use crate::raft::Written;
 
 const LEASES: &str = "/v1/leases/";
 /// Describes a valid time to live in errors.
@@ -100,7 +102,7 @@ pub fn routes() -> Routes {
             "DELETE /v1/leases/{id}",
             keeps,
             revoke,
-            of_lease("revokeLease", "End a lease", "Removes its keys, 1000 at a time.")
+            of_lease("revokeLease", "End a lease", "Removes its keys, up to 1000 in one revision, and answers when the last one is gone.")
                 .writes()
                 .answers::<Indexed<Lease>>(200, "The lease has ended."),
         )
@@ -123,59 +125,6 @@ pub fn parse_ttl(text: &str) -> Option<u64> {
 
 pub fn parse_lease(text: &str) -> Option<u64> {
     text.parse().ok().filter(|id| *id > 0 && is_digits(text))
-}
-
-/// Returns the lease `id` from the state of this node.
-///
-/// # Errors
-/// If the sender lacks `access` to one of its keys.
-pub async fn find_lease(
-    app: &Shared,
-    call: &ClientRequest,
-    id: u64,
-    access: Access,
-) -> Result<crate::raft::At<Option<LeaseRow>>> {
-    let view = app.raft.view();
-    let found = blocking(move || view.lease(id)).await?;
-    let mut keys = found.value.iter().flat_map(|lease| &lease.keys);
-    if keys.any(|key| call.check_access(Scope::Keys, access, key).is_err()) {
-        // The name of the key must stay secret.
-        let detail = "the lease has a key outside the scope of the token";
-        return Err(ApiError::new(Code::Forbidden, detail));
-    }
-    Ok(found)
-}
-
-/// Writes `command` as [`write()`] does. A sender with a limit to certain keys may use only leases without other keys.
-pub async fn execute(
-    app: &Shared,
-    call: &ClientRequest,
-    terms: &Terms<'_>,
-    command: KeyCommand,
-) -> Result<Written> {
-    command
-        .check()
-        .map_err(|detail| ApiError::new(Code::InvalidValue, detail))?;
-    let attached = command.ops().iter().filter_map(|op| match op {
-        Op::Put {
-            lease: Attach::To(id @ 1..),
-            ..
-        } => Some(*id),
-        _ => None,
-    });
-    let leases: Vec<u64> = match command {
-        KeyCommand::Renew(id) | KeyCommand::Revoke(id) => vec![id],
-        _ => attached.collect(),
-    };
-    if !leases.is_empty() && call.check_access(Scope::Keys, Access::Write, "").is_err() {
-        app.raft
-            .read(crate::raft::ReadLevel::Leader, terms.deadline)
-            .await?;
-        for id in leases {
-            find_lease(app, call, id, Access::Write).await?;
-        }
-    }
-    write(app, call, terms, Command::Keys(command)).await
 }
 
 /// Returns the revision and the results of an executed command, or its refusal.
@@ -222,7 +171,7 @@ async fn txn(app: &Shared, call: &ClientRequest) -> Result {
         Done::Put(row, _) => Some(OpResult::ModIndex(row.modified.to_string())),
         Done::Deleted(count, _) => Some(OpResult::Deleted(count)),
         Done::Got(rows) => Some(OpResult::Keys(rows.into_iter().map(Record::from).collect())),
-        Done::If(_) | Done::Lease { .. } => None,
+        Done::If(_) | Done::Lease { .. } | Done::Selected { .. } | Done::KeysLeft => None,
     });
     let body = TxnResult {
         succeeded: done.first() == Some(&Done::If(true)),
@@ -424,7 +373,7 @@ fn lease_id(call: &ClientRequest) -> Result<u64> {
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = lease_id(call)?;
     let permit = app.permit(call.only_read_terms()?).await?;
-    let found = find_lease(app, call, id, Access::Read).await?;
+    let found = find_lease(app, call, id, Keys::Listed).await?;
     let absent = || ApiError::absent(Code::LeaseNotFound, &id.to_string(), found.index, &permit);
     let row = found.value.ok_or_else(absent)?;
     let lease = Lease {

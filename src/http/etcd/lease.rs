@@ -9,7 +9,7 @@ use super::message::{
 use crate::http::access::{Access, Scope};
 use crate::http::app::{Shared, blocking};
 use crate::http::core::{Answer, ClientRequest, Result};
-use crate::http::data::txn::find_lease;
+use crate::http::data::leases::{Keys, find_lease};
 use crate::machine::{Done, KeyCommand, TTL_MAX};
 
 /// Shortest time to live that etcd grants with its default settings, in seconds.
@@ -61,11 +61,13 @@ pub async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let body = body(call)?;
     let (id, has_keys) = (id(&body)?, Message(&body).flag("keys")?);
     let counter = catch_up(app, call, false).await?;
-    let lease = find_lease(app, call, id, Access::Read).await?.value;
-    let keys = lease
-        .iter()
-        .filter(|_| has_keys)
-        .flat_map(|lease| &lease.keys);
+    let keys = if has_keys {
+        Keys::Listed
+    } else {
+        Keys::Omitted
+    };
+    let lease = find_lease(app, call, id, keys).await?.value;
+    let keys = lease.iter().flat_map(|lease| &lease.keys);
     let message = object([
         ("ID", id.cast_signed().into()),
         (

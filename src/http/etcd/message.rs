@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use crate::http::app::{Served, Shared, blocking};
 use crate::http::core::{Answer, ApiError, ClientRequest, Code, Problem, Result, deadline};
 use crate::http::data::idempotency::Terms;
-use crate::http::data::txn;
+use crate::http::data::key_commands;
 use crate::machine::{Counter, Done, KeyCommand, KeyRange, KvRow, Rejection, Reply};
 use crate::raft::{ReadLevel, ReadTerms};
 
@@ -302,7 +302,7 @@ pub async fn execute(
     call: &ClientRequest,
     command: KeyCommand,
 ) -> Result<(u64, Result<(u64, Vec<Done>), Rejection>)> {
-    let written = txn::execute(app, call, &Terms::plain(deadline(call)), command).await?;
+    let written = key_commands::execute(app, call, &Terms::plain(deadline(call)), command).await?;
     match written.reply {
         Reply::Keys { revision, results } => Ok((written.index, Ok((revision, results)))),
         Reply::Rejected(rejection) => Ok((written.index, Err(rejection))),

@@ -59,8 +59,11 @@ pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
         let (mut compacted, mut puts) =
             (counter.map_or(0, |counter| counter.compacted), Vec::new());
         // Clients begin at the revision of their last read, even if nothing has changed for days. Like etcd, a node then still
-        // knows the writes of this revision from the keys themselves.
-        if !is_complete && start == compacted && start > 1 {
+        // knows the writes of this revision from the keys themselves. Removals leave no trace there.
+        let only_wrote = counter.is_none_or(|counter| counter.only_wrote(compacted));
+        if !is_complete && start == compacted && !only_wrote {
+            compacted += 1;
+        } else if !is_complete && start == compacted && start > 1 {
             let scanned = view.kv_scan(&keys, When::Revision(start), &mut |row| {
                 puts.extend(Some(row).filter(|row| row.revisions.modified == start));
                 true

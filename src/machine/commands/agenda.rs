@@ -11,11 +11,14 @@
 //! which the cluster stood still. A cluster stands still while two entries are more than [`GAP_MAX_NS`] apart. While an item
 //! on lease time exists, an idle leader therefore writes ticks ([`next_due`]). The total is a small row, too. It grows only
 //! while such an item exists, because nothing else uses it.
+//!
+//! The clock of a new leader can be ahead of the last one. From level 4 on, the whole time up to its first entry therefore counts as a
+//! standstill. Another small row has the term whose clock log time follows.
 
 #[cfg(test)]
 mod tests;
 
-use super::{Reviser, leases, steps};
+use super::{Reviser, leases, level, steps};
 use crate::machine::idempotency::{self, FORGET_MIN};
 use crate::machine::{Fault, Record, RowChange, Store};
 use crate::mutants::{self, Mutant};
@@ -34,6 +37,8 @@ const ITEM: u8 = b'a';
 pub(super) const LEASE_ITEMS: [u8; 2] = [ITEM, Clock::Lease as u8];
 /// Key of the small row with the total time in which the cluster stood still.
 pub const STANDSTILL: &[u8] = b"c";
+/// Key of the small row with the last term whose leader has set the log time while an item on lease time existed.
+const CLOCK_TERM: &[u8] = b"T";
 
 /// The clock that decides when an item is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -146,7 +151,7 @@ pub(in crate::machine) fn standstill_row(total_ns: u64) -> RowChange {
 }
 
 /// Returns the time of the first item of `clock`.
-fn first<S: Store>(store: &mut S, clock: Clock) -> Result<Option<u64>, Fault> {
+pub(super) fn first<S: Store>(store: &mut S, clock: Clock) -> Result<Option<u64>, Fault> {
     let earliest = store.upcoming().0[clock as usize];
     if earliest == u64::MAX {
         return Ok(None);
@@ -159,11 +164,30 @@ fn first<S: Store>(store: &mut S, clock: Clock) -> Result<Option<u64>, Fault> {
     Ok(first)
 }
 
-/// Handles everything that is due at the beginning of the entry of `reviser`. `last_time_ns` is the log time of the
+/// Returns true if the leader of `term` has not set the log time yet, so that the next step of log time can be a difference of two clocks.
+fn is_new_clock<S: Store>(store: &mut S, term: u64) -> Result<bool, Fault> {
+    match store.row(CLOCK_TERM)? {
+        Some(row) => Ok(row != term.to_le_bytes()),
+        None => Ok(level::of(store)? >= 4),
+    }
+}
+
+/// Records at the end of an entry that its log time is the time of the leader of `term`.
+pub(in crate::machine) fn follow_clock<S: Store>(store: &mut S, term: u64) -> Result<(), Fault> {
+    // The cheapest check comes first, because most entries end here.
+    let may_have_items = store.upcoming().0[Clock::Lease as usize] != u64::MAX;
+    if may_have_items && is_new_clock(store, term)? && first(store, Clock::Lease)?.is_some() {
+        store.set_row((CLOCK_TERM.to_vec(), Some(term.to_le_bytes().to_vec())))?;
+    }
+    Ok(())
+}
+
+/// Handles everything that is due at the beginning of the entry of `reviser`, which is of `term`. `last_time_ns` is the log time of the
 /// previous entry, and `commands` is the number of commands.
 pub(in crate::machine) fn step<S: Store>(
     store: &mut S,
     reviser: &mut Reviser,
+    term: u64,
     last_time_ns: u64,
     commands: u32,
 ) -> Result<(), Fault> {
@@ -174,9 +198,15 @@ pub(in crate::machine) fn step<S: Store>(
     if time_ns < log_ns && lease_ns == u64::MAX {
         return Ok(());
     }
+    // Log time advances by a nanosecond even without a clock. That step needs no record.
+    let counted_ns = if is_new_clock(store, term)? {
+        1
+    } else {
+        GAP_MAX_NS
+    };
     let stood_ns = time_ns
         .saturating_sub(last_time_ns)
-        .saturating_sub(GAP_MAX_NS);
+        .saturating_sub(counted_ns);
     let stood_ns = match mutants::on(Mutant::StandstillTwice) {
         true => stood_ns.saturating_mul(2),
         false => stood_ns,

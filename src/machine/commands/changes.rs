@@ -395,7 +395,7 @@ impl<'a> ChangeRecord<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::entry::{LEVEL, RULES};
+    use crate::machine::entry::RULES;
     use crate::machine::testing::{account, ledger, transfer};
     use crate::machine::{AccountRef, Command, Limits, Memory, TransferResult, entry};
 
@@ -410,11 +410,11 @@ mod tests {
     #[test]
     fn only_new_forms_of_commands_need_the_new_level() {
         let mut new = account("a", "l", Limits::default());
-        assert_eq!((new.level(), set("").level()), (RULES, LEVEL));
+        assert_eq!((new.level(), set("").level()), (RULES, 3));
         if let Command::CreateAccount(new) = &mut new {
             new.metadata = "{}";
         }
-        assert_eq!(new.level(), LEVEL);
+        assert_eq!(new.level(), 3);
     }
 
     #[test]

@@ -5,14 +5,14 @@
 //!
 //! | key | value |
 //! |---|---|
-//! | `e`, id u64 (big-endian) | the [`Lease`] |
+//! | `e`, id u64 (big-endian) | the [`Lease`], and then its [`Owner`] if it has one |
 //! | `k`, id u64 (big-endian), key | empty; the key belongs to the lease |
 
 use serde::{Deserialize, Serialize};
 
 use super::agenda::{self, Clock, GAP_MAX_NS, Item};
 use super::revisions::{RECORDS_MAX, Reviser};
-use super::{Done, ModIndex};
+use super::{Done, KeyRange, LEASES_MAX, ModIndex, Owner, Sender, level, work};
 use crate::machine::{Fault, Rejection, Store};
 use crate::mutants::{self, Mutant};
 
@@ -40,6 +40,9 @@ pub struct Lease {
     filed_ns: u64,
     /// Set if the lease was created for one key. It then ends when that key changes.
     pub(super) is_own: bool,
+    /// The client that has created the lease. Leases for one key, and those from before level 4, have no owner.
+    #[serde(skip)]
+    pub(crate) owner: Option<Owner>,
 }
 
 /// Returns the key of the small row with the lease `id`.
@@ -55,8 +58,19 @@ pub fn lease_keys(id: u64) -> [Vec<u8>; 2] {
 impl Lease {
     /// Decodes the small row of a lease.
     pub fn of(row: Option<Vec<u8>>) -> Result<Option<Lease>, Fault> {
-        let lease = row.map(|row| postcard::from_bytes(&row)).transpose();
-        lease.map_err(|error| Fault::damage(format!("a lease: {error}")))
+        let Some(row) = row else {
+            return Ok(None);
+        };
+        let (lease, rest) = postcard::take_from_bytes(&row)
+            .map_err(|error| Fault::damage(format!("a lease: {error}")))?;
+        let owner = rest.first_chunk().copied().map(Owner);
+        Ok(Some(Lease { owner, ..lease }))
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        let mut row = postcard::to_allocvec(self).expect("a lease is plain data");
+        row.extend(self.owner.iter().flat_map(|owner| owner.0));
+        row
     }
 
     /// Returns true unless the lease has ended.
@@ -69,10 +83,25 @@ impl Lease {
         self.ends_ns.saturating_sub(GRACE_NS).saturating_sub(now_ns) / SECOND_NS
     }
 
-    /// Returns the lease `id`, unless it has ended.
-    pub(super) fn find<S: Store>(store: &mut S, id: u64) -> Result<Option<Lease>, Fault> {
-        Ok(Lease::of(store.row(&lease_key(id))?)?.filter(Lease::is_alive))
+    /// Returns the lease `id`, unless it has ended or `sender` may not use it. The leader has refused the use of all leases that existed
+    /// when it checked the request, so for this sender a newer one does not exist yet.
+    pub(super) fn find<S: Store>(
+        store: &mut S,
+        id: u64,
+        sender: Option<&Sender>,
+    ) -> Result<Option<Lease>, Fault> {
+        let lease = Lease::of(store.row(&lease_key(id))?)?.filter(Lease::is_alive);
+        Ok(lease.filter(|lease| sender.is_none_or(|sender| sender.may_use(id, lease.owner))))
     }
+}
+
+/// The use for which a lease is created.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// The time to live of one key.
+    OneKey,
+    /// Any keys of this client.
+    Client(Option<Owner>),
 }
 
 fn ends_ns(ttl: u64, now_ns: u64) -> u64 {
@@ -101,8 +130,7 @@ fn set<S: Store>(store: &mut S, id: u64, new: Option<Lease>) -> Result<(), Fault
             .chain(item.iter().map(Item::file));
         rows.try_for_each(|row| store.set_row(row))?;
     }
-    let value = new.map(|lease| postcard::to_allocvec(&lease).expect("a lease is plain data"));
-    store.set_row((key, value))
+    store.set_row((key, new.as_ref().map(Lease::encode)))
 }
 
 /// Returns an id for a new lease of the command at `at`. Ids follow from the log time, so they are not used again after a restore.
@@ -130,43 +158,69 @@ pub(super) fn free_id<S: Store>(
 /// Creates the lease `id`, unless it exists.
 pub(super) fn grant<S: Store>(
     store: &mut S,
-    time_ns: u64,
+    reviser: &mut Reviser,
     id: u64,
     ttl: u64,
-    is_own: bool,
+    purpose: Purpose,
 ) -> Result<Result<Done, Rejection>, Fault> {
     if store.row(&lease_key(id))?.is_some() {
         return Ok(Err(Rejection::LeaseExists));
     }
-    let ends_ns = ends_ns(ttl, agenda::now(store, Clock::Lease, time_ns)?);
+    let owner = match purpose {
+        Purpose::OneKey => None,
+        Purpose::Client(owner) => owner,
+    };
+    if let Some(owner) = owner {
+        let count = reviser.lease_counts.of(store, owner)?;
+        if *count >= LEASES_MAX {
+            return Ok(Err(Rejection::TooManyLeases));
+        }
+        *count = count.saturating_add(1);
+    }
+    let ends_ns = ends_ns(ttl, agenda::now(store, Clock::Lease, reviser.time_ns)?);
     let lease = Lease {
         ttl,
         ends_ns,
         filed_ns: ends_ns,
-        is_own,
+        is_own: purpose == Purpose::OneKey,
+        owner,
     };
     set(store, id, Some(lease))?;
     Ok(Ok(Done::Lease { id, ttl }))
 }
 
-/// Lets the time to live of the lease `id` begin again. With `revokes`, ends the lease instead.
+/// Lets the time to live of the lease `id` begin again.
 pub(super) fn renew<S: Store>(
+    store: &mut S,
+    time_ns: u64,
+    id: u64,
+    sender: Option<&Sender>,
+) -> Result<Result<Done, Rejection>, Fault> {
+    let Some(mut lease) = Lease::find(store, id, sender)? else {
+        return Ok(Err(Rejection::LeaseNotFound));
+    };
+    lease.ends_ns = ends_ns(lease.ttl, agenda::now(store, Clock::Lease, time_ns)?);
+    set(store, id, Some(lease))?;
+    Ok(Ok(Done::Lease { id, ttl: lease.ttl }))
+}
+
+/// Ends the lease `id` before its time.
+pub(super) fn revoke<S: Store>(
     store: &mut S,
     reviser: &mut Reviser,
     id: u64,
-    revokes: bool,
-) -> Result<Result<Done, Rejection>, Fault> {
-    let Some(mut lease) = Lease::find(store, id)? else {
+    sender: Option<&Sender>,
+) -> Result<Result<Vec<Done>, Rejection>, Fault> {
+    let Some(lease) = Lease::find(store, id, sender)? else {
         return Ok(Err(Rejection::LeaseNotFound));
     };
     let now_ns = agenda::now(store, Clock::Lease, reviser.time_ns)?;
-    if revokes {
-        end(store, reviser, id, lease, now_ns)?;
-    } else {
-        lease.ends_ns = ends_ns(lease.ttl, now_ns);
-        set(store, id, Some(lease))?;
+    end(store, reviser, id, lease, now_ns)?;
+    let mut results = vec![Done::Lease { id, ttl: lease.ttl }];
+    if level::of(store)? >= 4 && store.row(&lease_key(id))?.is_some() {
+        results.push(Done::KeysLeft);
     }
-    Ok(Ok(Done::Lease { id, ttl: lease.ttl }))
+    Ok(Ok(results))
 }
 
 /// Handles the item of a lease in the agenda. `now_ns` is the lease time.
@@ -194,30 +248,61 @@ fn end<S: Store>(
     lease: Lease,
     now_ns: u64,
 ) -> Result<(), Fault> {
-    let max = if store.mark() < RECORDS_MAX / 10 {
-        KEYS_AT_ONCE
+    let is_level_4 = level::of(store)? >= 4;
+    let work_max = if is_level_4 {
+        work::ENDINGS_MAX
     } else {
-        0
+        usize::MAX
     };
+    let has_room = store.mark() < RECORDS_MAX / 10 && reviser.work.endings < work_max;
+    let max = if has_room { KEYS_AT_ONCE } else { 0 };
     let [from, to] = lease_keys(id);
     let rows = store.rows(&from, &to, max.saturating_add(1))?;
-    let rest = Lease {
-        ends_ns: 0,
-        filed_ns: now_ns,
-        ..lease
-    };
-    set(store, id, (rows.len() > max).then_some(rest))?;
-    if rows.is_empty() || max == 0 {
-        return Ok(());
-    }
-    let revision = reviser.next(store)?;
+
+    // A lease that begins to lose its keys may do all this work itself, so that other leases do not split its revision.
+    let (mut keys, mut work_done) = (Vec::new(), 0usize);
     for (row, _) in rows.iter().take(max) {
         let wrong = || Fault::damage(format!("lease {id} names a key that does not exist"));
         let key = std::str::from_utf8(&row[from.len()..]).map_err(|_| wrong())?;
-        let old = store.kv(key)?.ok_or_else(wrong)?;
-        reviser.change(store, revision, key, Some(old), None)?;
+        let mut old = None;
+        store.kv_scan(&KeyRange::key(key), &mut |_, meta, value_len| {
+            old = Some(meta);
+            work_done = work_done.saturating_add(work::of_key(key, value_len));
+            false
+        })?;
+        keys.push((key, old.ok_or_else(wrong)?));
+        if work_done >= work_max {
+            break;
+        }
     }
-    Ok(())
+    reviser.work.endings = reviser.work.endings.saturating_add(work_done);
+
+    if keys.len() < rows.len() {
+        // A client may wait for the last key, so the rest comes before other leases that are due.
+        let first_ns = if is_level_4 {
+            agenda::first(store, Clock::Lease)?
+        } else {
+            None
+        };
+        let rest = Lease {
+            ends_ns: 0,
+            filed_ns: first_ns.map_or(now_ns, |first_ns| first_ns.saturating_sub(1).min(now_ns)),
+            ..lease
+        };
+        set(store, id, Some(rest))?;
+    } else {
+        set(store, id, None)?;
+        if let Some(owner) = lease.owner {
+            let count = reviser.lease_counts.of(store, owner)?;
+            *count = count.saturating_sub(1);
+        }
+    }
+    if keys.is_empty() {
+        return Ok(());
+    }
+    let revision = reviser.next(store)?;
+    keys.into_iter()
+        .try_for_each(|(key, old)| reviser.change(store, revision, key, Some(old), None))
 }
 
 /// Moves `key` from one lease to another. 0 stands for none.
@@ -229,7 +314,7 @@ pub(super) fn move_key<S: Store>(
     let row = |id| [&lease_keys(id)[0], key.as_bytes()].concat();
     if old != 0 {
         store.set_row((row(old), None))?;
-        if Lease::find(store, old)?.is_some_and(|lease| lease.is_own) {
+        if Lease::find(store, old, None)?.is_some_and(|lease| lease.is_own) {
             set(store, old, None)?;
         }
     }

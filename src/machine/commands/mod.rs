@@ -18,6 +18,8 @@
 //! | set the window | 8, age u64, entries u64, bytes u64 |
 //! | cut | 9, last closed log index u64 |
 //! | transaction of keys, lease or compaction | 10, then see `commands/txn.rs` |
+//! | the same with its sender and its effort | 11, then see `commands/txn.rs` |
+//! | skip revisions | 12, revision u64 |
 //!
 //! A command borrows its strings: from the request body when it is encoded, and from the bytes of the log entry when it
 //! is applied. The strings of a large batch of transfers are therefore never copied one by one.
@@ -31,12 +33,16 @@ mod history;
 mod keys;
 mod leases;
 mod ledgers;
+pub(super) mod level;
 #[cfg(test)]
 mod notes;
+mod owners;
 mod revisions;
+mod selection;
 mod steps;
 mod transfers;
 mod txn;
+mod work;
 
 pub use accounts::*;
 pub use changes::*;
@@ -46,10 +52,13 @@ pub use leases::*;
 pub use ledgers::*;
 #[cfg(test)]
 pub use notes::*;
+pub use owners::*;
 pub use revisions::*;
+pub use selection::*;
 pub use steps::*;
 pub use transfers::*;
 pub use txn::*;
+pub use work::{Effort, TXN_WORK_MAX};
 
 use super::bytes::{Reader, push};
 use super::entry;
@@ -84,6 +93,14 @@ pub enum Command<'a> {
     },
     /// Execute a transaction of keys, or change a lease.
     Keys(KeyCommand),
+    /// The same on behalf of a client.
+    KeysFrom(KeyRequest),
+    /// Let the revisions continue far above the present one, and give up the past of keys. Only a restored or recovered node creates this
+    /// command.
+    SkipRevisions {
+        /// The lowest revision to continue with.
+        to: u64,
+    },
     /// Execute a command unless its idempotency key was used before. A repeated command gets the first reply again.
     Keyed(KeyedCommand<'a>),
     /// Write or remove a note. Only tests use this command, to test what a command can do without code in the stores.
@@ -101,6 +118,8 @@ const CHANGE: u8 = 7;
 const WINDOW: u8 = 8;
 const CUT: u8 = 9;
 const KEYS: u8 = 10;
+const KEYS_FROM: u8 = 11;
+const SKIP_REVISIONS: u8 = 12;
 
 /// The decision about a command: the record of its result, or `None` if the command changes nothing, and the reply.
 type Decision<'a> = (Option<Record<'a>>, Reply);
@@ -123,6 +142,10 @@ impl<'a> Command<'a> {
             Command::Window(window) => window.encode(push(WINDOW, out)),
             Command::Cut { last } => push(CUT, out).extend_from_slice(&last.to_le_bytes()),
             Command::Keys(command) => command.encode(push(KEYS, out)),
+            Command::KeysFrom(request) => request.encode(push(KEYS_FROM, out)),
+            Command::SkipRevisions { to } => {
+                push(SKIP_REVISIONS, out).extend_from_slice(&to.to_le_bytes());
+            }
             Command::Keyed(once) => once.encode(push(ONCE, out)),
             #[cfg(test)]
             Command::Note(note) => note.encode(push(NOTE, out)),
@@ -147,6 +170,10 @@ impl<'a> Command<'a> {
             TRANSFERS => Command::Transfers(decode_batch(reader)?),
             CHANGE => Command::Change(Change::decode(reader)?),
             KEYS => Command::Keys(KeyCommand::decode(reader)?),
+            KEYS_FROM => Command::KeysFrom(KeyRequest::decode(reader)?),
+            SKIP_REVISIONS => Command::SkipRevisions {
+                to: reader.u64("revision")?,
+            },
             WINDOW => Command::Window(Window::decode(reader)?),
             CUT => Command::Cut {
                 last: reader.u64("last closed index")?,
@@ -172,7 +199,18 @@ impl<'a> Command<'a> {
         let (record, reply) = match self {
             Command::KvPut(put) => return put.execute(store, at, reviser),
             Command::KvDelete(delete) => return delete.execute(store, reviser),
-            Command::Keys(command) => return command.execute(store, at, reviser),
+            Command::Keys(command) => {
+                return command.execute(store, at, reviser, None, Effort::Full);
+            }
+            Command::KeysFrom(KeyRequest {
+                sender,
+                effort,
+                command,
+            }) => return command.execute(store, at, reviser, Some(sender), *effort),
+            Command::SkipRevisions { to } => {
+                reviser.begin(store)?.skip_to(*to);
+                (None, Reply::Changed)
+            }
             Command::CreateLedger(new) => new.decide(store)?,
             Command::CreateAccount(new) => new.decide(store)?,
             Command::Transfers(batch) => {
@@ -199,6 +237,8 @@ impl<'a> Command<'a> {
     pub fn level(&self) -> u8 {
         match self {
             Command::Keyed(once) => once.command.level(),
+            Command::KeysFrom(_) | Command::SkipRevisions { .. } => 4,
+            Command::Keys(command) if command.ops().iter().any(Op::needs_level_4) => 4,
             Command::Transfers(batch) if batch.iter().any(NewTransfer::needs_level_3) => 3,
             Command::CreateAccount(new) if !new.metadata.is_empty() => 3,
             Command::Cut { .. } if mutants::on(Mutant::CutWithOldMember) => entry::RULES,
@@ -216,8 +256,13 @@ impl<'a> Command<'a> {
     /// Returns true if the command only deletes data or renews a lease. While a disk is nearly full, only such commands are accepted.
     pub fn only_deletes(&self) -> bool {
         match self {
-            Command::KvDelete(_) | Command::Window(_) | Command::Cut { .. } => true,
-            Command::Keys(command) => !command.adds(),
+            Command::KvDelete(_)
+            | Command::Window(_)
+            | Command::Cut { .. }
+            | Command::SkipRevisions { .. } => true,
+            Command::Keys(command) | Command::KeysFrom(KeyRequest { command, .. }) => {
+                !command.adds()
+            }
             Command::Keyed(once) => once.command.only_deletes(),
             Command::KvPut(_)
             | Command::CreateLedger(_)

@@ -10,11 +10,13 @@
 //!
 //! | key | value |
 //! |---|---|
-//! | `r` | the [`Counter`] |
+//! | `r` | the [`Counter`]; from level 4 on followed by the revision of the last removal |
 //! | `R`, revision u64 (big-endian) | log index u64 of the entry with this revision; a mark |
 
 use serde::{Deserialize, Serialize};
 
+use super::owners::LeaseCounts;
+use super::work::Work;
 use super::{KvMeta, KvPutRecord, ModIndex, Revisions, leases};
 use crate::machine::{Fault, Record, Rejection, SmallRow, Store};
 use crate::mutants::{self, Mutant};
@@ -31,6 +33,8 @@ pub const COPIED_LEN_MAX: usize = 16 << 10;
 const COPIES_LEN_MAX: usize = 16 << 20;
 /// Number of records after which an entry accepts no further command that can change many keys.
 pub(super) const RECORDS_MAX: u32 = 500_000;
+/// Number of revisions that a restored cluster skips if the clock of its node is too far behind to give a higher revision.
+const SKIPPED_WITHOUT_CLOCK: u64 = 1_000_000_000;
 
 /// The newest revision, and the part of the past that can be read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,13 +49,65 @@ pub struct Counter {
     mark: u64,
     /// Log time of the last mark.
     mark_ns: u64,
+    /// No revision after this one has removed a key. It is not known before level 4.
+    #[serde(skip)]
+    last_removal: Option<u64>,
 }
 
 impl Counter {
     /// Decodes the small row with the counter. Without this row, revisions have not begun.
     pub fn of(row: Option<Vec<u8>>) -> Result<Option<Counter>, Fault> {
-        let counter = row.map(|row| postcard::from_bytes(&row)).transpose();
+        let counter = row.map(|row| Counter::decode(&row)).transpose();
         counter.map_err(|error| Fault::damage(format!("the counter of revisions: {error}")))
+    }
+
+    fn decode(row: &[u8]) -> postcard::Result<Counter> {
+        let (mut counter, rest) = postcard::take_from_bytes::<Counter>(row)?;
+        if !rest.is_empty() {
+            counter.last_removal = Some(postcard::from_bytes(rest)?);
+        }
+        Ok(counter)
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        let row = match self.last_removal {
+            Some(revision) => postcard::to_allocvec(&(self, revision)),
+            None => postcard::to_allocvec(self),
+        };
+        row.expect("a counter is plain data")
+    }
+
+    /// Returns true if `revision` is known to have removed no key. The keys at this revision then show all its changes, even after these
+    /// have left the journal.
+    pub(crate) fn only_wrote(&self, revision: u64) -> bool {
+        revision <= 1 || self.last_removal.is_some_and(|last| last < revision)
+    }
+
+    /// Begins to record the last removal. Any earlier revision may have been one.
+    pub(super) fn track_removals(&mut self) {
+        self.last_removal.get_or_insert(self.revision);
+        self.keep_watchable();
+    }
+
+    /// Takes a revision without changes if the removals of the newest one are gone. Clients begin a watch at the revision of their last
+    /// read. On an idle cluster, they would otherwise be refused again after each new read.
+    fn keep_watchable(&mut self) {
+        let is_gone = self.compacted == self.revision && !self.only_wrote(self.revision);
+        if is_gone && self.last_removal.is_some() {
+            self.revision = self.revision.saturating_add(1);
+            self.compacted = self.revision;
+        }
+    }
+
+    /// Continues at `revision` or above. Clients may know skipped revisions from the lost writes of the old cluster. All earlier revisions
+    /// therefore count as compacted, which makes these clients read their keys again.
+    pub(super) fn skip_to(&mut self, revision: u64) {
+        self.revision = if revision > self.revision {
+            revision
+        } else {
+            self.revision.saturating_add(SKIPPED_WITHOUT_CLOCK)
+        };
+        self.compacted = self.revision;
     }
 
     /// Checks that the keys can be read at `revision`.
@@ -83,6 +139,8 @@ pub(in crate::machine) struct Reviser {
     /// The counter before the entry and now. Entries that change no key do not read it.
     counters: Option<[Option<Counter>; 2]>,
     copies_len: usize,
+    pub(super) work: Work,
+    pub(super) lease_counts: LeaseCounts,
 }
 
 impl Reviser {
@@ -93,6 +151,8 @@ impl Reviser {
             time_ns,
             counters: None,
             copies_len: 0,
+            work: Work::default(),
+            lease_counts: LeaseCounts::default(),
         }
     }
 
@@ -157,6 +217,12 @@ impl Reviser {
         if let Some(meta) = old {
             self.copy(store, key, meta)?;
         }
+        if new.is_none()
+            && revision.is_some()
+            && let Some(counter) = self.counter(store)?
+        {
+            counter.last_removal = counter.last_removal.and(revision);
+        }
         let was = old.map_or_else(ModIndex::default, |meta| meta.modified);
         store.append(&match new {
             Some((meta, value)) => Record::KvPut(KvPutRecord {
@@ -212,15 +278,16 @@ impl Reviser {
             store.set_row((row.0, None))?;
         }
         (counter.compacted, counter.mark) = (counter.revision, 0);
+        counter.keep_watchable();
         Ok(())
     }
 
     /// Ends the entry.
     pub(in crate::machine) fn end<S: Store>(self, store: &mut S) -> Result<(), Fault> {
+        self.lease_counts.save(store)?;
         match self.counters {
             Some([before, Some(now)]) if before != Some(now) => {
-                let value = postcard::to_allocvec(&now).expect("a counter is plain data");
-                store.set_row((COUNTER_KEY.to_vec(), Some(value)))
+                store.set_row((COUNTER_KEY.to_vec(), Some(now.encode())))
             }
             _ => Ok(()),
         }

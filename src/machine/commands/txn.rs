@@ -6,18 +6,22 @@
 //!
 //! The encoding of these commands is that of `postcard`, so variants can be added only at the end.
 
+mod plan;
 #[cfg(test)]
 mod tests;
 
-use std::cmp::Ordering;
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::leases::{self, Lease, TTL_MAX};
-use super::revisions::{Counter, RECORDS_MAX, Reviser};
-use super::{ACCESS_KEY, KEY_LEN_MAX, KeyRange, KvMeta, KvRow, ModIndex, VALUE_LEN_MAX};
+use self::plan::{Plan, Stop};
+use super::leases::{self, Purpose, TTL_MAX};
+use super::revisions::Reviser;
+use super::work::Allowance;
+use super::{
+    ACCESS_KEY, Effort, KEY_LEN_MAX, KeyRange, KvRow, ModIndex, Selection, Sender, VALUE_LEN_MAX,
+    level,
+};
 use crate::machine::bytes::Reader;
 use crate::machine::{Fault, Rejection, Reply, Store};
 
@@ -27,8 +31,6 @@ pub const OPS_MAX: usize = 128;
 pub const TXN_KEYS_MAX: usize = 100_000;
 /// Maximum size of the keys and values that a transaction returns, in bytes.
 pub const TXN_BYTES_MAX: usize = 2 << 20;
-/// Size that each returned key counts in addition, in bytes.
-const ROW_BYTES: usize = 32;
 
 /// A command for keys or leases.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +50,17 @@ pub enum KeyCommand {
     Revoke(u64),
     /// Refuse reads before this revision from now on.
     Compact(u64),
+}
+
+/// A command for keys or leases, with the facts that the leader adds from level 4 on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyRequest {
+    /// The client.
+    pub sender: Sender,
+    /// The work that a transaction may do.
+    pub effort: Effort,
+    /// The command.
+    pub command: KeyCommand,
 }
 
 /// An operation of a transaction.
@@ -84,6 +97,15 @@ pub enum Op {
     },
     /// Refuse the transaction unless the keys can be read at this revision. The caller reads them afterwards.
     Recall(u64),
+    /// Count keys, and read some of them.
+    Select {
+        /// The keys.
+        range: KeyRange,
+        /// The keys among them to return.
+        selection: Selection,
+        /// Return their values, too.
+        values: bool,
+    },
 }
 
 /// The lease that a write gives its key.
@@ -156,6 +178,17 @@ pub enum Done {
         /// Its time to live, in seconds.
         ttl: u64,
     },
+    /// The result of [`Op::Select`].
+    Selected {
+        /// Number of all keys in the range.
+        count: u64,
+        /// The selected keys.
+        rows: Vec<KvRow>,
+        /// Set if the limit has left keys out.
+        more: bool,
+    },
+    /// Follows the result of a revocation if later entries must remove the rest of the keys.
+    KeysLeft,
 }
 
 impl Op {
@@ -171,14 +204,24 @@ impl Op {
 
     /// Returns true if `ops` write a key that another one of them writes or removes.
     pub fn collide(ops: &[&Op]) -> bool {
-        let changes = |op: &Op, written: &str| match op {
-            Op::Put { key, .. } => key == written,
-            Op::Delete { range, .. } => range.contains(written),
-            Op::If(..) | Op::Skip(_) | Op::Get { .. } | Op::Recall(_) => false,
+        let (mut written, mut removed) = (Vec::new(), Vec::new());
+        for op in ops {
+            match op {
+                Op::Put { key, .. } => written.push(key.as_str()),
+                Op::Delete { range, .. } => removed.push(range),
+                Op::If(..) | Op::Skip(_) | Op::Get { .. } | Op::Recall(_) | Op::Select { .. } => {}
+            }
+        }
+        written.sort_unstable();
+        let has_written = |range: &KeyRange| {
+            let first = written.partition_point(|key| key.as_bytes() < &range.from[..]);
+            written.get(first).is_some_and(|key| range.contains(key))
         };
-        let is_twice = |key: &str| ops.iter().filter(|op| changes(op, key)).count() > 1;
-        ops.iter()
-            .any(|op| matches!(op, Op::Put { key, .. } if is_twice(key)))
+        written.windows(2).any(|pair| pair[0] == pair[1]) || removed.into_iter().any(has_written)
+    }
+
+    pub(super) fn needs_level_4(&self) -> bool {
+        matches!(self, Op::Select { .. })
     }
 
     fn check(&self) -> Result<(), String> {
@@ -211,6 +254,34 @@ fn check_ttl(ttl: u64) -> Result<(), String> {
     match (1..=TTL_MAX).contains(&ttl) {
         true => Ok(()),
         false => Err(format!("a time to live must be 1 to {TTL_MAX} seconds")),
+    }
+}
+
+/// Decodes all unread bytes of `reader`.
+fn decode_whole<T: Serialize + DeserializeOwned>(reader: &mut Reader<'_>) -> Result<T, String> {
+    let bytes = reader.remainder();
+    let decoded: T = postcard::from_bytes(bytes).map_err(|error| error.to_string())?;
+    // Every other encoding of the same command is longer, so the lengths are enough for a comparison.
+    if postcard::experimental::serialized_size(&decoded) != Ok(bytes.len()) {
+        return Err("the command for keys has another encoding".to_owned());
+    }
+    Ok(decoded)
+}
+
+impl KeyRequest {
+    pub(super) fn encode(&self, out: &mut Vec<u8>) {
+        assert_eq!(
+            self.command.check(),
+            Ok(()),
+            "the caller has checked the command"
+        );
+        out.extend(postcard::to_allocvec(self).expect("a command is plain data"));
+    }
+
+    pub(super) fn decode(reader: &mut Reader<'_>) -> Result<KeyRequest, String> {
+        let request: KeyRequest = decode_whole(reader)?;
+        request.command.check()?;
+        Ok(request)
     }
 }
 
@@ -250,31 +321,35 @@ impl KeyCommand {
     }
 
     pub(super) fn decode(reader: &mut Reader<'_>) -> Result<KeyCommand, String> {
-        let bytes = reader.remainder();
-        let command: KeyCommand = postcard::from_bytes(bytes).map_err(|error| error.to_string())?;
+        let command: KeyCommand = decode_whole(reader)?;
         command.check()?;
-        // Every other encoding of the same command is longer, so the lengths are enough for a comparison.
-        match postcard::experimental::serialized_size(&command) == Ok(bytes.len()) {
-            true => Ok(command),
-            false => Err("the command for keys has another encoding".to_owned()),
-        }
+        Ok(command)
     }
 
-    /// Executes the command, which is at position `at` of the log.
+    /// Executes the command, which is at position `at` of the log. Without a `sender`, it may use all leases.
     pub(super) fn execute<S: Store>(
         &self,
         store: &mut S,
         at: ModIndex,
         reviser: &mut Reviser,
+        sender: Option<&Sender>,
+        effort: Effort,
     ) -> Result<Reply, Fault> {
         let time_ns = reviser.time_ns;
         let counter = reviser.begin(store)?;
         let one = |done: Result<Done, Rejection>| done.map(|done| vec![done]);
         let results = match *self {
             KeyCommand::Txn(ref ops) => {
-                let (counter, revision) = (*counter, counter.revision.saturating_add(1));
-                let mut plan = Plan::new(store, at, time_ns, revision);
-                match plan.make(ops, counter) {
+                let counter = *counter;
+                let allowance = if level::of(store)? >= 4 {
+                    reviser.work.allow(effort)
+                } else {
+                    Allowance::UNLIMITED
+                };
+                let mut plan = Plan::new(store, at, time_ns, counter, sender, allowance);
+                let planned = plan.make(ops);
+                reviser.work.add(effort, plan.allowance);
+                match planned {
                     Ok(results) => plan.commit(reviser).map(|()| Ok(results))?,
                     Err(Stop::Refused(rejection)) => Err(rejection),
                     Err(Stop::Failed(fault)) => return Err(fault),
@@ -285,10 +360,11 @@ impl KeyCommand {
                     0 => leases::free_id(store, at, time_ns, 0)?,
                     id => id,
                 };
-                one(leases::grant(store, time_ns, id, ttl, false)?)
+                let purpose = Purpose::Client(sender.map(|sender| sender.name));
+                one(leases::grant(store, reviser, id, ttl, purpose)?)
             }
-            KeyCommand::Renew(id) => one(leases::renew(store, reviser, id, false)?),
-            KeyCommand::Revoke(id) => one(leases::renew(store, reviser, id, true)?),
+            KeyCommand::Renew(id) => one(leases::renew(store, time_ns, id, sender)?),
+            KeyCommand::Revoke(id) => leases::revoke(store, reviser, id, sender)?,
             KeyCommand::Compact(revision) if revision <= counter.compacted => {
                 Err(Rejection::Compacted)
             }
@@ -299,260 +375,5 @@ impl KeyCommand {
         };
         let revision = reviser.begin(store)?.revision;
         Ok(results.map_or_else(Reply::Rejected, |results| Reply::Keys { revision, results }))
-    }
-}
-
-/// The reason why a transaction has no plan.
-enum Stop {
-    Refused(Rejection),
-    Failed(Fault),
-}
-
-impl From<Fault> for Stop {
-    fn from(fault: Fault) -> Stop {
-        Stop::Failed(fault)
-    }
-}
-
-impl From<Rejection> for Stop {
-    fn from(rejection: Rejection) -> Stop {
-        Stop::Refused(rejection)
-    }
-}
-
-/// The changes of a transaction, before they are made.
-struct Plan<'s, S> {
-    store: &'s mut S,
-    at: ModIndex,
-    time_ns: u64,
-    revision: u64,
-    /// The new state of each changed key.
-    changed: BTreeMap<String, Option<(KvMeta, Bytes)>>,
-    /// The changed keys in the order of the operations, with their old metadata.
-    order: Vec<(String, Option<KvMeta>)>,
-    /// Id and time to live of each new lease.
-    granted: Vec<(u64, u64)>,
-    keys_left: usize,
-    bytes_left: usize,
-}
-
-/// Takes `used` from the budget `left`.
-fn spend(left: &mut usize, used: usize) -> Result<(), Rejection> {
-    *left = left.checked_sub(used).ok_or(Rejection::TxnTooLarge)?;
-    Ok(())
-}
-
-impl<'s, S: Store> Plan<'s, S> {
-    fn new(store: &'s mut S, at: ModIndex, time_ns: u64, revision: u64) -> Plan<'s, S> {
-        Plan {
-            keys_left: if store.mark() < RECORDS_MAX {
-                TXN_KEYS_MAX
-            } else {
-                0
-            },
-            store,
-            at,
-            time_ns,
-            revision,
-            changed: BTreeMap::new(),
-            order: Vec::new(),
-            granted: Vec::new(),
-            bytes_left: TXN_BYTES_MAX,
-        }
-    }
-
-    fn make(&mut self, ops: &[Op], counter: Counter) -> Result<Vec<Done>, Stop> {
-        // The conditions come first, because they must not see the changes.
-        let (mut path, mut skipped, mut recalled) = (Vec::new(), 0u32, Ok(()));
-        for op in ops {
-            match op {
-                _ if skipped > 0 => skipped = skipped.saturating_sub(1),
-                Op::Skip(count) => skipped = *count,
-                Op::Recall(revision) => recalled = recalled.and(counter.check(*revision)),
-                Op::If(conditions, count) => {
-                    let mut holds = true;
-                    for condition in conditions {
-                        holds = holds && self.holds(condition)?;
-                    }
-                    skipped = if holds { 0 } else { *count };
-                    path.push((op, holds));
-                }
-                Op::Put { .. } | Op::Delete { .. } | Op::Get { .. } => path.push((op, true)),
-            }
-        }
-        if Op::collide(&Vec::from_iter(path.iter().map(|(op, _)| *op))) {
-            return Err(Rejection::DuplicateKey.into());
-        }
-        let each = path.into_iter().map(|(op, holds)| match op {
-            Op::If(..) | Op::Skip(_) | Op::Recall(_) => Ok(Done::If(holds)),
-            Op::Put {
-                key,
-                value,
-                lease,
-                previous,
-            } => self.put(key, value.clone(), *lease, *previous),
-            Op::Delete { range, previous } => self.delete(range, *previous),
-            Op::Get { range, values } => {
-                let keys = self.keys(range)?;
-                let rows = keys.iter().map(|(key, meta)| self.row(key, *meta, *values));
-                Ok(Done::Got(rows.collect::<Result<_, _>>()?))
-            }
-        });
-        let results = each.collect::<Result<_, _>>()?;
-        Ok(recalled.map(|()| results)?)
-    }
-
-    /// Returns the keys of a range, with the changes so far.
-    fn keys(&mut self, range: &KeyRange) -> Result<BTreeMap<String, KvMeta>, Stop> {
-        let stored = match range.only() {
-            Some(key) => Vec::from_iter(self.store.kv(key)?.map(|meta| (key.to_owned(), meta))),
-            // One more key shows that there are too many, and another one may be the access list.
-            None => self
-                .store
-                .kv_range(range, self.keys_left.saturating_add(2))?,
-        };
-        let mut keys = BTreeMap::from_iter(stored);
-        keys.remove(ACCESS_KEY);
-        spend(&mut self.keys_left, keys.len())?;
-        for (key, new) in range.of(&self.changed) {
-            match new {
-                Some((meta, _)) => keys.insert(key.clone(), *meta),
-                None => keys.remove(key),
-            };
-        }
-        Ok(keys)
-    }
-
-    /// Returns the value of an existing key, with the changes so far.
-    fn value(&mut self, key: &str) -> Result<Bytes, Fault> {
-        match self.changed.get(key) {
-            Some(Some((_, value))) => Ok(value.clone()),
-            _ => Ok(self.store.kv_value(key, usize::MAX)?.unwrap_or_default()),
-        }
-    }
-
-    /// Returns a key for the reply.
-    fn row(&mut self, key: &str, meta: KvMeta, has_value: bool) -> Result<KvRow, Stop> {
-        let value = if has_value {
-            self.value(key)?
-        } else {
-            Bytes::new()
-        };
-        for len in [ROW_BYTES, key.len(), value.len()] {
-            spend(&mut self.bytes_left, len)?;
-        }
-        Ok(KvRow::new(key, meta, value))
-    }
-
-    fn holds(
-        &mut self,
-        Compare {
-            range,
-            relation,
-            target,
-        }: &Compare,
-    ) -> Result<bool, Stop> {
-        let keys = self.keys(range)?;
-        let absent = keys.is_empty().then_some(None);
-        for found in keys.iter().map(Some).chain(absent) {
-            let number =
-                |of: fn(&KvMeta) -> u64| found.map_or(0, |(_, meta)| of(meta).cast_signed());
-            let order = match (target, found) {
-                (Target::Version(other), _) => number(|meta| meta.version).cmp(other),
-                (Target::Created(other), _) => number(|meta| meta.revisions.created).cmp(other),
-                (Target::Modified(other), _) => number(|meta| meta.revisions.modified).cmp(other),
-                (Target::Lease(other), _) => number(|meta| meta.revisions.lease).cmp(other),
-                (Target::Index(other), Some((_, meta))) => meta.modified.cmp(other),
-                (Target::Value(other), Some((key, _))) => self.value(key)?.cmp(other),
-                (Target::Index(_) | Target::Value(_), None) => return Ok(false),
-            };
-            let holds = match relation {
-                Relation::Equal => order == Ordering::Equal,
-                Relation::Greater => order == Ordering::Greater,
-                Relation::Less => order == Ordering::Less,
-                Relation::NotEqual => order != Ordering::Equal,
-            };
-            if !holds {
-                return Ok(false);
-            }
-        }
-        Ok(true)
-    }
-
-    fn put(
-        &mut self,
-        key: &str,
-        value: Option<Bytes>,
-        lease: Attach,
-        previous: bool,
-    ) -> Result<Done, Stop> {
-        let old = self.store.kv(key)?;
-        let present = old.map(|meta| meta.revisions.lease);
-        let lease = match lease {
-            Attach::Keep => present.ok_or(Rejection::KeyNotFound)?,
-            Attach::To(0) => 0,
-            Attach::To(id) => match Lease::find(self.store, id)? {
-                Some(lease) if !lease.is_own || present == Some(id) => id,
-                _ => return Err(Rejection::LeaseNotFound.into()),
-            },
-            Attach::Own(ttl) => {
-                let salt = self.granted.len() as u64;
-                let id = leases::free_id(self.store, self.at, self.time_ns, salt)?;
-                self.granted.push((id, ttl));
-                id
-            }
-        };
-        let value = match (value, old) {
-            (Some(value), _) => value,
-            (None, Some(_)) => {
-                // A short command could otherwise journal many large values.
-                let value = self.value(key)?;
-                spend(&mut self.bytes_left, value.len())?;
-                value
-            }
-            (None, None) => return Err(Rejection::KeyNotFound.into()),
-        };
-        let previous = old
-            .filter(|_| previous)
-            .map(|meta| self.row(key, meta, true));
-        let previous = previous.transpose()?;
-        let mut meta = KvMeta::after(old, self.at, Some(self.revision));
-        meta.revisions.lease = lease;
-        self.changed.insert(key.to_owned(), Some((meta, value)));
-        self.order.push((key.to_owned(), old));
-        Ok(Done::Put(
-            KvRow::new(key, meta, Bytes::new()).into(),
-            previous.map(Box::new),
-        ))
-    }
-
-    fn delete(&mut self, range: &KeyRange, previous: bool) -> Result<Done, Stop> {
-        let keys = self.keys(range)?;
-        let (count, mut rows) = (keys.len() as u64, Vec::new());
-        for (key, meta) in keys {
-            if previous {
-                rows.push(self.row(&key, meta, true)?);
-            }
-            self.changed.insert(key.clone(), None);
-            self.order.push((key, Some(meta)));
-        }
-        Ok(Done::Deleted(count, rows))
-    }
-
-    fn commit(self, reviser: &mut Reviser) -> Result<(), Fault> {
-        if self.order.is_empty() {
-            return Ok(());
-        }
-        for (id, ttl) in self.granted {
-            let granted = leases::grant(self.store, self.time_ns, id, ttl, true)?;
-            granted.map_err(|_| Fault::new("two new leases have the same id"))?;
-        }
-        let revision = reviser.next(self.store)?;
-        for (key, old) in &self.order {
-            let new = self.changed[key].as_ref();
-            let new = new.map(|(meta, value)| (*meta, &value[..]));
-            reviser.change(self.store, revision, key, *old, new)?;
-        }
-        Ok(())
     }
 }

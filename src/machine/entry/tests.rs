@@ -217,7 +217,7 @@ fn texts_that_break_their_grammar_are_refused() {
     }
     for (wanted, command) in [
         ("unknown kind 0", &b"\0"[..]),
-        ("unknown kind 11", b"\x0b"),
+        ("unknown kind 13", b"\x0d"),
         (
             "unknown expectation 4",
             b"\x02\x04\0\0\0\0\0\0\0\0\0\0\0\0\x01\0k",

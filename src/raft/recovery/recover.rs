@@ -31,6 +31,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail, ensure};
 
+use crate::machine::entry;
 use crate::raft::core::{
     Member, Options, RaftMembership, RaftStoredMembership, blocking, convert, epoch,
     upto as ids_upto,
@@ -45,7 +46,7 @@ use crate::storage::backup::{BackupManifest, Summary};
 use crate::storage::identity::{DataDir, Identity, Moved, Restoring};
 use crate::storage::log::Log;
 use crate::storage::state::State;
-use crate::storage::{Kind, LogEntry, LogId, backup, log, state};
+use crate::storage::{Kind, LogEntry, LogId, backup, log, now_ns, state};
 
 /// Data of a stopped node, from which a new cluster with this node as the only member can be made.
 pub struct Remains {
@@ -208,6 +209,32 @@ pub async fn finish(identity: &Identity, log: &Log, state: &impl StateStore) -> 
     };
     tracing::info!("making a new cluster of node {node} alone");
     Ok(lead_alone(log, alone(at, me)?).await?)
+}
+
+/// At the first start after a recovery or a restore, appends the entry that lets the revisions continue above all that the old cluster may
+/// have given out. They serve as fencing tokens, so they must not go back with the data. `level` is the highest one that this node may use.
+///
+/// # Errors
+/// If the disk fails.
+pub(in crate::raft) async fn skip_revisions(
+    identity: &Identity,
+    log: &Log,
+    level: u8,
+) -> io::Result<()> {
+    let began = identity.recovered.as_ref().map(|recovered| recovered.at);
+    // While the log ends there, this node is the only member, so no other node must know the entry. No write can come before it.
+    let Some(at) = began.filter(|at| level >= 4 && log.state().last == Some(*at)) else {
+        return Ok(());
+    };
+    let entry = LogEntry {
+        id: LogId {
+            index: at.index + 1,
+            ..at
+        },
+        kind: Kind::Commands,
+        body: entry::new_epoch(now_ns()).into(),
+    };
+    written(|done| log.append(vec![entry], done)).await
 }
 
 /// Returns the last membership in the log of this node, or in its state if the log contains none.

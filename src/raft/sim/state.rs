@@ -103,7 +103,12 @@ impl Inner {
         match entry.kind {
             Kind::Blank => {}
             Kind::Membership => now.applied.membership = Some(entry.body.clone()),
-            Kind::Commands => replies = now.memory.apply(index, &entry.body)?.replies,
+            Kind::Commands => {
+                replies = now
+                    .memory
+                    .apply_in_term(entry.id.term, index, &entry.body)?
+                    .replies
+            }
         }
         now.applied.log_id = Some(entry.id);
         now.applied.time_ns = now.memory.time_ns();

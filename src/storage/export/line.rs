@@ -124,7 +124,7 @@ pub(in crate::storage) fn accounts(entry: &LogEntry) -> Result<Vec<u64>, Fault> 
 
 /// Applies `entry` to `state`, and returns the lines for its commands.
 pub(in crate::storage) fn apply(state: &mut Memory, entry: &LogEntry) -> Result<Vec<Line>, Fault> {
-    let outcome = state.apply(entry.id.index, &entry.body)?;
+    let outcome = state.apply_in_term(entry.id.term, entry.id.index, &entry.body)?;
     let mut lines = EntryLines::new(Known::State(state));
     for ((command, blank), reply) in commands(entry, outcome.time_ns)?
         .iter()
@@ -386,6 +386,8 @@ fn described(command: &Command<'_>, blank: &Line) -> Line {
             ("change", id, value, None)
         }
         Command::Keys(command) => ("keys", "", json!(command), None),
+        Command::KeysFrom(request) => ("keys", "", json!(request.command), None),
+        Command::SkipRevisions { to } => ("skip_revisions", "", json!(to.to_string()), None),
         _ => ("other", "", Value::Null, None),
     };
     Line {

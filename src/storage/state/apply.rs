@@ -9,7 +9,6 @@
 //! The results of small entries stay in the overlay until enough of them fill a batch. Code that needs the results in the tables
 //! calls [`Core::write_held`] first.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -20,12 +19,14 @@ use super::cache::Held;
 use super::core::{ApplierState, Core, MARK_BYTES};
 use super::db::layout::{IdKey, KvCell};
 use super::db::meta::{AppliedRow, MembershipRow, Origin, Tallies};
-use super::db::{DbBatch, Range, Table, meta, wait_for_disk};
+use super::db::{DbBatch, Table, meta, wait_for_disk};
 use super::handle::State;
 use super::journal::EntryRows;
+use super::key_scan::KeyScanner;
 use super::live::{Live, Overlay, Reach};
 use crate::machine::agenda::Upcoming;
 use crate::machine::id::{AccountNumber, LedgerNumber};
+use crate::machine::store::KeyVisitor;
 use crate::machine::{
     Account, AccountRef, Answer, Fault, KeyRange, KvMeta, Ledger, NewTransfer, OldAnswer, Outcome,
     Past, Position, Record, Reply, RowChange, SmallRow, Store, agenda,
@@ -217,7 +218,13 @@ impl Core {
         let mut live = self.write()?;
         let slots_before = live.transfer_index.next_slot();
         let mut applier = Applier::new(self, &mut live, rows);
-        let decided = crate::machine::apply(&entry.body, index, last_time_ns, &mut applier);
+        let decided = crate::machine::apply_in_term(
+            &entry.body,
+            entry.id.term,
+            index,
+            last_time_ns,
+            &mut applier,
+        );
         let (mut rows, refused) = (applier.rows, applier.refused);
         match decided {
             Ok(outcome) => {
@@ -390,6 +397,7 @@ struct Applier<'a> {
     /// Small rows that this entry has changed, with the number of the record and the old value.
     old_rows: Vec<(u32, RowChange)>,
     ahead: Ahead,
+    scanner: KeyScanner,
 }
 
 impl<'a> Applier<'a> {
@@ -401,6 +409,7 @@ impl<'a> Applier<'a> {
             refused: 0,
             old_rows: Vec::new(),
             ahead: Ahead::default(),
+            scanner: KeyScanner::default(),
         }
     }
 
@@ -550,25 +559,28 @@ impl Store for Applier<'_> {
     }
 
     fn kv_range(&mut self, range: &KeyRange, max: usize) -> Result<Vec<(String, KvMeta)>, Fault> {
-        let (db, newer) = (&self.core.db, &self.live.overlay.kv);
-        let held = range
-            .of(newer)
-            .filter_map(|(key, cell)| Some((key.clone(), cell.as_ref()?.meta)));
-        let mut found: BTreeMap<String, KvMeta> = held.take(max).collect();
-        let (to, mut left) = (range.to.as_slice().max(&range.from), max);
-        wait_for_disk(|| {
-            let mut rows = db.rows(Table::Kv, Range::from(&range.from).to(to), None);
-            while left > 0
-                && let Some((key, value)) = rows.next()?
-            {
-                let (key, cell) = KvCell::read_row(db, key, value)?;
-                if !newer.contains_key(&key) {
-                    found.insert(key, cell.meta);
-                    left -= 1;
-                }
-            }
-            Ok(found.into_iter().take(max).collect())
-        })
+        let mut found = Vec::new();
+        self.kv_scan(range, &mut |key, meta, _| {
+            found.push((key.to_owned(), meta));
+            found.len() < max
+        })?;
+        found.truncate(max);
+        Ok(found)
+    }
+
+    fn kv_scan(&mut self, range: &KeyRange, each: &mut KeyVisitor<'_>) -> Result<(), Fault> {
+        let Some(key) = range.only() else {
+            let (db, newer) = (&self.core.db, &self.live.overlay.kv);
+            return wait_for_disk(|| self.scanner.scan(db, newer, range, each));
+        };
+        let found = match self.live.overlay.kv.get(key) {
+            Some(cell) => cell.as_ref().map(|cell| (cell.meta, cell.value.len())),
+            None => self.held(key, |held| (held.meta, held.len))?,
+        };
+        if let Some((meta, value_len)) = found {
+            each(key, meta, value_len);
+        }
+        Ok(())
     }
 
     fn find_answer(&mut self, key: &str) -> Result<Option<Answer>, Fault> {
@@ -620,6 +632,7 @@ impl Store for Applier<'_> {
             Record::Transfer(transfer) => self.refused += u64::from(transfer.refusal != 0),
             // The first version of a key does not replace a row.
             Record::KvPut(put) if put.meta.version > 1 => self.replace(put.key)?,
+            Record::KvPut(put) => self.scanner.note_created(put.key),
             Record::KvDeleted { key, .. } => self.replace(key)?,
             _ => {
                 self.refused += u64::from(record.transfer().is_some_and(|new| new.refusal != 0));

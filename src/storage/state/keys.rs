@@ -4,11 +4,12 @@
 //! and each of them leads to the value that it replaced. Such a read therefore takes longer the more was written since then.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::{Bound, Deref};
 
 use bytes::Bytes;
 
 use super::cache::Held;
-use super::db::layout::KvCell;
+use super::db::layout::{KvCell, parse_small_row_key, small_row_key};
 use super::db::{Range, Table};
 use super::live::Live;
 use super::read::{At, View};
@@ -384,8 +385,29 @@ impl View {
         })
     }
 
+    /// Returns the lease `id` without its keys. A lease that has ended is found until its last key is removed.
+    pub(crate) fn stored_lease(&self, id: u64) -> Result<At<Option<Lease>>, Fault> {
+        let live = self.core.read()?;
+        Ok(live.at(Lease::of(self.core.small_row(&live, &lease_key(id))?)?))
+    }
+
     /// Returns the lease `id` with its keys, unless it has ended.
     pub fn lease(&self, id: u64) -> Result<At<Option<LeaseRow>>, Fault> {
+        let mut keys = Vec::new();
+        let At { index, value } = self.scan_lease(id, &mut |key| {
+            keys.push(key.to_owned());
+            true
+        })?;
+        let value = value.map(|lease| LeaseRow { keys, ..lease });
+        Ok(At { index, value })
+    }
+
+    /// Returns the lease `id`, unless it has ended. Instead of returning its keys, calls `each` with them until it returns false.
+    pub(crate) fn scan_lease(
+        &self,
+        id: u64,
+        each: &mut dyn FnMut(&str) -> bool,
+    ) -> Result<At<Option<LeaseRow>>, Fault> {
         let core = &self.core;
         let time_ns = core.applied.lock().time_ns;
         let live = core.read()?;
@@ -396,29 +418,82 @@ impl View {
         };
         let standstill = core.small_row(&live, agenda::STANDSTILL)?;
         let now_ns = time_ns.saturating_sub(agenda::parse_standstill(standstill));
-        let [from, to] = lease_keys(id);
-        let keys = core.small_rows(&live, &from, &to, usize::MAX)?.into_iter();
-        let keys = keys.map(|(row, _)| String::from_utf8_lossy(&row[from.len()..]).into_owned());
-        Ok(live.at(Some(LeaseRow {
+        let found = live.at(Some(LeaseRow {
             ttl: lease.ttl,
             // The state can be one entry ahead of the time.
             left: lease.left(now_ns).min(lease.ttl),
-            keys: keys.collect(),
-        })))
+            keys: Vec::new(),
+        }));
+        let [from, to] = lease_keys(id);
+        self.scan_small_rows(live, [&from, &to], |row, _| {
+            Ok(each(&String::from_utf8_lossy(&row[from.len()..])))
+        })?;
+        Ok(found)
     }
 
     /// Returns the ids of all leases that have not ended.
     pub fn leases(&self) -> Result<Vec<u64>, Fault> {
-        let end = [lease_key(u64::MAX), vec![0]].concat();
-        let rows = self
-            .core
-            .small_rows(&*self.core.read()?, &lease_key(0), &end, usize::MAX)?;
         let mut ids = Vec::new();
-        for (key, row) in rows {
-            if Lease::of(Some(row))?.is_some_and(|lease| lease.is_alive()) {
-                ids.extend(key.last_chunk().copied().map(u64::from_be_bytes));
+        self.scan_leases(&mut |id| {
+            ids.push(id);
+            true
+        })?;
+        Ok(ids)
+    }
+
+    /// Calls `each` with the ids of the leases that have not ended, until it returns false.
+    pub(crate) fn scan_leases(&self, each: &mut dyn FnMut(u64) -> bool) -> Result<(), Fault> {
+        let end = [lease_key(u64::MAX), vec![0]].concat();
+        self.scan_small_rows(self.core.read()?, [&lease_key(0), &end], |key, row| {
+            let is_alive = Lease::of(Some(row.to_vec()))?.is_some_and(|lease| lease.is_alive());
+            let id = key.last_chunk().copied().map(u64::from_be_bytes);
+            Ok(!is_alive || id.is_none_or(&mut *each))
+        })
+    }
+
+    /// Calls `each` with the small rows that a range has in the state `live`, in order, until it returns false. The lock `live` is released
+    /// first, because no entry is applied while a reader holds it.
+    fn scan_small_rows(
+        &self,
+        live: impl Deref<Target = Live>,
+        [from, to]: [&[u8]; 2],
+        mut each: impl FnMut(&[u8], &[u8]) -> Result<bool, Fault>,
+    ) -> Result<(), Fault> {
+        let db = &self.core.db;
+        let newer = live
+            .overlay
+            .rows
+            .range::<[u8], _>((Bound::Included(from), Bound::Excluded(to)));
+        let newer = Vec::from_iter(newer.map(|(key, row)| (key.clone(), row.value.clone())));
+        let snapshot = db.snapshot();
+        drop(live);
+
+        let mut newer = newer.into_iter().peekable();
+        let (from, to) = (small_row_key(from), small_row_key(to));
+        let mut rows = db.rows(
+            Table::KeyedCommand,
+            Range::from(&from).to(&to),
+            Some(&snapshot),
+        );
+        loop {
+            let stored = rows
+                .next()?
+                .and_then(|(key, value)| Some((parse_small_row_key(key)?, value)));
+            let mut is_replaced = false;
+            while let Some((key, value)) =
+                newer.next_if(|(key, _)| stored.is_none_or(|(next, _)| &key[..] <= next))
+            {
+                is_replaced = stored.is_some_and(|(next, _)| key == next);
+                if let Some(value) = value
+                    && !each(&key, &value)?
+                {
+                    return Ok(());
+                }
+            }
+            match stored {
+                Some((key, value)) if is_replaced || each(key, value)? => {}
+                _ => return Ok(()),
             }
         }
-        Ok(ids)
     }
 }

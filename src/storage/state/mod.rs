@@ -16,7 +16,7 @@
 //! | `db` | RocksDB: tables, layout of rows, checksums, and marks of damage |
 //! | `core`, `live`, `accounts`, `cache`, `lease_rows`, `journal`, `transfer_index`, `filter` | data in memory, and how the journal is encoded |
 //! | `handle`, `load` | opening the state, and replacing it with a snapshot |
-//! | `apply`, `seal` | applying entries, and writing recent transfers to the tables |
+//! | `apply`, `key_scan`, `seal` | applying entries, and writing recent transfers to the tables |
 //! | `close`, `closed`, `periods` | closing the old part of the journal, the rows that stay of it, and its files |
 //! | `read`, `keys`, `transfers`, `search`, `follow` | reads |
 //! | `scrub`, `verify`, `journal_reader` | checks, sums, and the journal for tools |
@@ -36,6 +36,7 @@ pub(in crate::storage) mod fuzzing;
 mod handle;
 mod journal;
 mod journal_reader;
+mod key_scan;
 mod keys;
 mod lease_rows;
 mod live;

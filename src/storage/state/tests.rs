@@ -71,7 +71,9 @@ fn open(dir: &Path, tuning: Tuning, hook: Option<Hook>) -> State {
 fn memory(entries: &[LogEntry]) -> Memory {
     let mut memory = Memory::new();
     for entry in entries.iter().filter(|entry| entry.kind == Kind::Commands) {
-        memory.apply(entry.id.index, &entry.body).expect("applies");
+        memory
+            .apply_in_term(entry.id.term, entry.id.index, &entry.body)
+            .expect("applies");
     }
     memory
 }
@@ -102,7 +104,10 @@ fn the_same_entries_give_the_same_replies_and_the_same_dump_as_in_memory() {
                 match entry.kind {
                     Kind::Commands => {
                         assert_eq!(
-                            memory.apply(entry.id.index, &entry.body).unwrap().replies,
+                            memory
+                                .apply_in_term(entry.id.term, entry.id.index, &entry.body)
+                                .unwrap()
+                                .replies,
                             replies
                         );
                     }
@@ -154,7 +159,9 @@ fn small_entries_can_be_applied_without_a_write() {
             }
         };
         if some[0].kind == Kind::Commands {
-            let expected = memory.apply(some[0].id.index, &some[0].body).unwrap();
+            let expected = memory
+                .apply_in_term(some[0].id.term, some[0].id.index, &some[0].body)
+                .unwrap();
             assert_eq!(replies[0], expected.replies);
         }
     }

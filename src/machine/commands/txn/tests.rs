@@ -5,8 +5,12 @@
 )]
 
 use super::*;
+use crate::machine::commands::revisions::RECORDS_MAX;
 use crate::machine::testing::{delete, put};
-use crate::machine::{COPIED_LEN_MAX, Command, Memory, Record, agenda, entry};
+use crate::machine::{
+    COPIED_LEN_MAX, Command, KeyedCommand, LEASES_MAX, Memory, OtherLeases, Owner, Record, agenda,
+    entry,
+};
 
 const SECOND_NS: u64 = 1_000_000_000;
 
@@ -14,23 +18,32 @@ const SECOND_NS: u64 = 1_000_000_000;
 struct Keys {
     memory: Memory,
     now_ns: u64,
+    term: u64,
 }
 
 impl Keys {
     fn new() -> Keys {
+        Keys::at_level(entry::LEVEL)
+    }
+
+    fn at_level(level: u8) -> Keys {
         let mut memory = Memory::new();
         memory
             .apply(1, &entry::assemble(&[put("old", b"")], 0))
             .unwrap();
-        memory.apply(2, &entry::switch(entry::LEVEL)).unwrap();
+        memory.apply(2, &entry::switch(level)).unwrap();
         let now_ns = 100 * SECOND_NS;
-        Keys { memory, now_ns }
+        Keys {
+            memory,
+            now_ns,
+            term: 1,
+        }
     }
 
     fn entry(&mut self, commands: &[Command<'_>]) -> Vec<Reply> {
         let bytes = entry::assemble(commands, self.now_ns);
         self.memory
-            .apply(self.memory.applied() + 1, &bytes)
+            .apply_in_term(self.term, self.memory.applied() + 1, &bytes)
             .unwrap()
             .replies
     }
@@ -333,5 +346,172 @@ fn a_range_starts_with_what_all_its_keys_start_with() {
     ] {
         let (from, to) = (from.to_vec(), to.to_vec());
         assert_eq!(KeyRange { from, to }.start(), start);
+    }
+}
+
+/// Returns `command` from a client that may use only its own leases.
+fn from(name: &str, effort: Effort, command: KeyCommand) -> Command<'static> {
+    let sender = Sender {
+        name: Owner::named(name),
+        may_use: OtherLeases::Only(Vec::new()),
+    };
+    Command::KeysFrom(KeyRequest {
+        sender,
+        effort,
+        command,
+    })
+}
+
+fn refusals(replies: Vec<Reply>) -> Vec<Option<Rejection>> {
+    let refusal = |reply| match reply {
+        Reply::Rejected(rejection) => Some(rejection),
+        _ => None,
+    };
+    replies.into_iter().map(refusal).collect()
+}
+
+/// Returns a transaction that visits the key `large` so many times.
+fn visits(count: usize) -> KeyCommand {
+    let (range, values) = (KeyRange::key("large"), false);
+    KeyCommand::Txn(vec![Op::Get { range, values }; count])
+}
+
+#[test]
+fn the_work_of_a_transaction_is_limited_only_from_level_4_on() {
+    for (level, refusal) in [(3, None), (4, Some(Rejection::TxnTooLarge))] {
+        let mut keys = Keys::at_level(level);
+        keys.entry(&[put("large", &vec![0; VALUE_LEN_MAX])]);
+        assert_eq!(keys.run(visits(255)).err(), None);
+        assert_eq!(keys.run(visits(256)).err(), refusal);
+    }
+}
+
+#[test]
+fn transactions_share_the_budget_of_their_entry_and_leave_room_for_ordinary_writes() {
+    let mut keys = Keys::new();
+    keys.entry(&[put("large", &vec![0; VALUE_LEN_MAX])]);
+    let mut commands = vec![from("a", Effort::Full, visits(200)); 2];
+    commands.extend(vec![from("a", Effort::Small, visits(3)); 12]);
+    commands.push(from(
+        "b",
+        Effort::Small,
+        KeyCommand::Txn(vec![write("old", PLAIN)]),
+    ));
+    let mut wanted = [None; 15];
+    for deferred in [1, 12, 13] {
+        wanted[deferred] = Some(Rejection::Deferred);
+    }
+    assert_eq!(refusals(keys.entry(&commands)), wanted);
+}
+
+#[test]
+fn a_deferred_transaction_keeps_its_idempotency_key() {
+    let mut keys = Keys::new();
+    keys.entry(&[put("large", &vec![0; VALUE_LEN_MAX])]);
+    let forms = [
+        from("a", Effort::Small, visits(5)),
+        from("a", Effort::Full, visits(5)),
+        Command::Keys(visits(5)),
+    ];
+    let replies = keys.entry(&forms.map(|command| {
+        Command::Keyed(KeyedCommand {
+            key: "once",
+            fingerprint: crate::machine::idempotency::fingerprint("", &command),
+            command: Box::new(command),
+        })
+    }));
+    let [
+        Reply::Rejected(Rejection::Deferred),
+        Reply::Keys { .. },
+        Reply::Replayed(_),
+    ] = replies[..]
+    else {
+        panic!("{replies:?}");
+    };
+}
+
+#[test]
+fn a_lease_with_large_values_ends_in_steps_only_from_level_4_on() {
+    for (level, left) in [(3, 0), (4, 8)] {
+        let (mut keys, value) = (Keys::at_level(level), Bytes::from(vec![0; VALUE_LEN_MAX]));
+        keys.run(KeyCommand::Grant { id: 7, ttl: 500 }).unwrap();
+        let ops = (0..40).map(|key| Op::Put {
+            key: format!("k/{key}"),
+            value: Some(value.clone()),
+            lease: Attach::To(7),
+            previous: false,
+        });
+        keys.run(KeyCommand::Txn(ops.collect())).unwrap();
+        keys.run(KeyCommand::Revoke(7)).unwrap();
+        assert_eq!(
+            keys.memory
+                .kv_range(&KeyRange::prefix("k/"), 99)
+                .unwrap()
+                .len(),
+            left
+        );
+        keys.idle(1);
+        assert_eq!(keys.lease_rows(), 0);
+    }
+}
+
+#[test]
+fn an_owner_has_a_limited_number_of_leases_and_others_do_not_find_them() {
+    let mut keys = Keys::new();
+    let count = (LEASES_MAX - 1).to_le_bytes();
+    let row = Record::Row(&Owner::named("a").count_key(), Some(&count));
+    keys.memory.follow(3, SECOND_NS, &[row]).unwrap();
+    let grant = |id| KeyCommand::Grant { id, ttl: 5 };
+    let (full, absent) = (
+        Some(Rejection::TooManyLeases),
+        Some(Rejection::LeaseNotFound),
+    );
+    for (name, command, refusal) in [
+        ("a", grant(1), None),
+        ("a", grant(2), full),
+        ("b", grant(3), None),
+        ("b", KeyCommand::Renew(1), absent),
+        ("b", KeyCommand::Revoke(1), absent),
+        (
+            "b",
+            KeyCommand::Txn(vec![write("b", Attach::To(1))]),
+            absent,
+        ),
+        ("a", KeyCommand::Renew(1), None),
+        ("a", KeyCommand::Revoke(1), None),
+        ("a", grant(2), None),
+    ] {
+        let commands = [from(name, Effort::Small, command)];
+        assert_eq!(refusals(keys.entry(&commands)), [refusal], "{commands:?}");
+    }
+    keys.idle(7000);
+    assert_eq!(
+        refusals(keys.entry(&[from("a", Effort::Small, grant(4))])),
+        [None]
+    );
+    assert_eq!(
+        keys.memory.row(&Owner::named("b").count_key()).unwrap(),
+        None
+    );
+}
+
+#[test]
+fn the_lead_of_a_new_clock_is_no_lease_time_from_level_4_on() {
+    for (level, survives) in [(3, false), (4, true)] {
+        let mut keys = Keys::at_level(level);
+        keys.run(KeyCommand::Txn(vec![write("a", Attach::Own(5))]))
+            .unwrap();
+        for term in 2..6 {
+            keys.term = term;
+            // A new leader may write before it knows the time.
+            let ahead_ns = std::mem::take(&mut keys.now_ns) + SECOND_NS;
+            keys.entry(&[]);
+            keys.now_ns = ahead_ns;
+            keys.entry(&[]);
+        }
+        keys.idle(5000);
+        assert_eq!(keys.revisions("a").is_some(), survives);
+        keys.idle(1500);
+        assert_eq!(keys.revisions("a"), None);
     }
 }

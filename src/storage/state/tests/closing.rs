@@ -63,7 +63,10 @@ fn run(state: &State, entries: &[LogEntry], after: impl Fn()) -> Memory {
     for entry in entries {
         let replies = state.apply(std::slice::from_ref(entry)).unwrap().remove(0);
         if entry.kind == Kind::Commands {
-            let wanted = memory.apply(entry.id.index, &entry.body).unwrap().replies;
+            let wanted = memory
+                .apply_in_term(entry.id.term, entry.id.index, &entry.body)
+                .unwrap()
+                .replies;
             assert_eq!(replies, wanted, "entry {}", entry.id.index);
         }
         close_all(state).unwrap();

@@ -105,7 +105,10 @@ fn lines_tell_the_outcomes_that_were_answered() {
         let followed = journal.follow(|journaled| {
             let logged = &entries[usize::try_from(journaled.index).unwrap()];
             assert_eq!(logged.kind, Kind::Commands);
-            let replies = memory.apply(journaled.index, &logged.body).unwrap().replies;
+            let replies = memory
+                .apply_in_term(logged.id.term, journaled.index, &logged.body)
+                .unwrap()
+                .replies;
             let lines = line::apply(&mut state, logged).unwrap();
             assert_eq!(state.digest(), journaled.digest);
             let parsed = entry::Entry::parse(&logged.body)?;

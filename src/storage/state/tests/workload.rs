@@ -64,7 +64,9 @@ impl Workload {
     /// Applies an entry, and notes its transfers, so that later steps can refer to them.
     fn learn(&mut self, entry: &LogEntry) {
         let index = entry.id.index;
-        self.memory.apply(index, &entry.body).unwrap();
+        self.memory
+            .apply_in_term(entry.id.term, index, &entry.body)
+            .unwrap();
         for record in 0.. {
             let at = Position { index, record };
             let Ok(bytes) = self.memory.record(at) else {

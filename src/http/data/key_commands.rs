@@ -1,0 +1,84 @@
+//! Writes transactions of keys and the commands for leases, for both the native API and that of etcd.
+
+use std::time::Instant;
+
+use crate::http::app::{Shared, blocking};
+use crate::http::core::{ApiError, ClientRequest, Code, Result};
+use crate::http::data::idempotency::{Terms, write};
+use crate::http::data::leases;
+use crate::machine::{Command, Done, Effort, KeyCommand, KeyRequest, Rejection, Reply};
+use crate::raft::{WriteError, Written};
+
+/// Writes `command` as [`write()`] does.
+pub async fn execute(
+    app: &Shared,
+    call: &ClientRequest,
+    terms: &Terms<'_>,
+    command: KeyCommand,
+) -> Result<Written> {
+    command
+        .check()
+        .map_err(|detail| ApiError::new(Code::InvalidValue, detail))?;
+    let sender = leases::sender(app, call, &command, terms.deadline).await?;
+    let with_effort = |effort| {
+        let (sender, command) = (sender.clone(), command.clone());
+        if app.raft.level() >= 4 {
+            Command::KeysFrom(KeyRequest {
+                sender,
+                effort,
+                command,
+            })
+        } else {
+            Command::Keys(command)
+        }
+    };
+    let mut written = write(app, call, terms, with_effort(Effort::Small)).await?;
+    while written.reply == Reply::Rejected(Rejection::Deferred) {
+        let _turn = app.turn_for_large_write(terms.deadline).await?;
+        written = write(app, call, terms, with_effort(Effort::Full)).await?;
+    }
+    if let KeyCommand::Revoke(id) = command {
+        wait_for_last_key(app, id, &mut written, terms.deadline).await?;
+    }
+    Ok(written)
+}
+
+/// Waits until the lease `id`, which `written` has revoked or found ended, has no keys. If that takes further entries, `written` gets an
+/// index and a revision after these, so that the client finds no key on a node that has reached them.
+async fn wait_for_last_key(
+    app: &Shared,
+    id: u64,
+    written: &mut Written,
+    deadline: Instant,
+) -> Result<()> {
+    let mut had_keys_left = match &mut written.reply {
+        Reply::Keys { results, .. } => results.pop_if(|done| *done == Done::KeysLeft).is_some(),
+        _ => false,
+    };
+    let counter = loop {
+        let view = app.raft.view();
+        let read = blocking(move || Ok((view.stored_lease(id)?, view.counter()?))).await;
+        // The revocation is in effect, so no error may say that nothing was applied.
+        let unfinished = || {
+            WriteError::Unknown(
+                "the lease has ended, but not all of its keys are removed yet".to_owned(),
+            )
+        };
+        let (lease, counter) = read.map_err(|_| unfinished())?;
+        // A living lease is a new one with the same id.
+        if lease.value.is_none_or(|lease| lease.is_alive()) {
+            break counter;
+        }
+        had_keys_left = true;
+        if !app.raft.wait_applied(lease.index + 1, deadline).await {
+            return Err(unfinished().into());
+        }
+    };
+    if had_keys_left {
+        written.index = counter.index;
+        if let (Reply::Keys { revision, .. }, Some(counter)) = (&mut written.reply, counter.value) {
+            *revision = counter.revision;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,143 @@
+//! Decides which leases a client may use, and reads leases for it.
+//!
+//! A client that may write all keys may use all leases. Any other client may use its own, and those that have keys if all these keys are
+//! in its scope. It could remove such keys anyway, and needs this to break a lock. A lease without an owner need not have keys.
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use crate::http::access::{Access, Caller, Scope};
+use crate::http::app::{Shared, blocking};
+use crate::http::core::{ApiError, ClientRequest, Code, Result};
+use crate::machine::{Attach, Fault, KeyCommand, Lease, Op, OtherLeases, Owner, Sender};
+use crate::raft::{At, LeaseRow, ReadLevel, View};
+
+/// Whether a read of a lease returns its keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Keys {
+    Listed,
+    Omitted,
+}
+
+fn owner(caller: &Caller) -> Owner {
+    Owner::named(caller.name().unwrap_or_default())
+}
+
+fn is_owner(view: &View, caller: &Caller, id: u64) -> Result<bool, Fault> {
+    let lease = view.stored_lease(id)?.value;
+    Ok(lease.is_some_and(|lease| lease.owner == Some(owner(caller))))
+}
+
+fn key_outside_scope() -> ApiError {
+    // The name of the key must stay secret.
+    ApiError::new(
+        Code::Forbidden,
+        "the lease has a key outside the scope of the token",
+    )
+}
+
+/// Returns the lease `id` from the state of this node.
+///
+/// # Errors
+/// If the sender may not read one of its keys. Its owner may still ask for the time that is left.
+pub async fn find_lease(
+    app: &Shared,
+    call: &ClientRequest,
+    id: u64,
+    keys: Keys,
+) -> Result<At<Option<LeaseRow>>> {
+    let (view, caller) = (app.raft.view(), call.caller.clone());
+    blocking(move || {
+        let may_read = |start: &str| caller.check_start(Scope::Keys, Access::Read, start).is_ok();
+        if keys == Keys::Omitted && (may_read("") || is_owner(&view, &caller, id)?) {
+            return view.scan_lease(id, &mut |_| false).map(Ok);
+        }
+        let (mut listed, mut is_in_scope) = (Vec::new(), true);
+        let At { index, value } = view.scan_lease(id, &mut |key| {
+            is_in_scope = may_read(key);
+            if keys == Keys::Listed {
+                listed.push(key.to_owned());
+            }
+            is_in_scope
+        })?;
+        if !is_in_scope {
+            return Ok(Err(key_outside_scope()));
+        }
+        let value = value.map(|lease| LeaseRow {
+            keys: listed,
+            ..lease
+        });
+        Ok(Ok(At { index, value }))
+    })
+    .await?
+}
+
+/// Returns the sender of `command` for the state machine.
+///
+/// # Errors
+/// If the command names a lease that the client may not use.
+pub async fn sender(
+    app: &Shared,
+    call: &ClientRequest,
+    command: &KeyCommand,
+    deadline: Instant,
+) -> Result<Sender> {
+    let name = owner(&call.caller);
+    let named = named_leases(command);
+    if named.is_empty() || call.check_access(Scope::Keys, Access::Write, "").is_ok() {
+        let may_use = OtherLeases::All;
+        return Ok(Sender { name, may_use });
+    }
+    app.raft.read(ReadLevel::Leader, deadline).await?;
+    let (view, caller) = (app.raft.view(), call.caller.clone());
+    // A revocation removes keys, so even the owner must have all of them in its scope.
+    let removes_keys = matches!(command, KeyCommand::Revoke(_));
+    blocking(move || {
+        let mut checked = Vec::new();
+        for id in named {
+            let Some(lease) = view.stored_lease(id)?.value.filter(Lease::is_alive) else {
+                continue;
+            };
+            if lease.owner == Some(name) && !removes_keys {
+                continue;
+            }
+            let (mut has_keys, mut is_in_scope) = (false, true);
+            let found = view.scan_lease(id, &mut |key| {
+                has_keys = true;
+                is_in_scope = caller.check_start(Scope::Keys, Access::Write, key).is_ok();
+                is_in_scope
+            })?;
+            if found.value.is_none() {
+                continue;
+            }
+            if !is_in_scope {
+                return Ok(Err(key_outside_scope()));
+            }
+            if !has_keys && lease.owner.is_some_and(|owner| owner != name) {
+                return Ok(Err(ApiError::new(
+                    Code::Forbidden,
+                    "the lease belongs to another token",
+                )));
+            }
+            checked.push(id);
+        }
+        let may_use = OtherLeases::Only(checked);
+        Ok(Ok(Sender { name, may_use }))
+    })
+    .await?
+}
+
+/// Returns the existing leases that `command` would use.
+fn named_leases(command: &KeyCommand) -> BTreeSet<u64> {
+    if let KeyCommand::Renew(id) | KeyCommand::Revoke(id) = command {
+        return BTreeSet::from([*id]);
+    }
+    let attached = command.ops().iter().filter_map(|op| match op {
+        Op::Put {
+            lease: Attach::To(id @ 1..),
+            ..
+        } => Some(*id),
+        _ => None,
+    });
+    attached.collect()
+}
