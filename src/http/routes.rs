@@ -105,7 +105,7 @@ impl Routes {
 
     /// Returns the router that serves the endpoints, and the counters of the requests to them.
     pub fn into_router(self) -> (Router, Meter) {
-        let mut paths: Vec<(&'static str, Methods)> = Vec::new();
+        let mut methods: Vec<(Method, Paths)> = Vec::new();
         let (mut targets, mut endpoints) = (Vec::new(), Vec::new());
         for route in self.0 {
             let matched = Matched {
@@ -117,32 +117,27 @@ impl Routes {
                 handler: route.handler,
                 made: route.operation.made(),
             });
-            let method = (route.method, matched);
-            match paths.iter_mut().find(|(path, _)| *path == route.path) {
-                Some((_, Methods(methods))) => methods.push(method),
-                None => paths.push((route.path, Methods(vec![method]))),
-            }
-        }
-        let mut router = Router {
-            paths: matchit::Router::new(),
-            targets,
-        };
-        for (path, methods) in paths {
-            let added = router.paths.insert(path, methods);
+            let known = methods.iter().position(|(known, _)| *known == route.method);
+            let place = known.unwrap_or_else(|| {
+                methods.push((route.method, Paths::new()));
+                methods.len() - 1
+            });
+            let added = methods[place].1.insert(route.path, matched);
             added.expect("no request matches two paths equally well");
         }
-        (router, Meter::new(endpoints))
+        (Router { methods, targets }, Meter::new(endpoints))
     }
 }
 
 /// Finds the endpoint of a request, and calls its handler.
 pub struct Router {
-    paths: matchit::Router<Methods>,
+    /// Each method has its own paths, so that `POST /v1/transfers/batch` does not hide the transfer with the id `batch`.
+    methods: Vec<(Method, Paths)>,
     targets: Vec<Target>,
 }
 
-/// The methods of a path.
-struct Methods(Vec<(Method, Matched)>);
+/// The paths of one method.
+type Paths = matchit::Router<Matched>;
 
 /// A handler, and the media types of its answers.
 struct Target {
@@ -157,19 +152,23 @@ impl Router {
             Method::HEAD => &Method::GET,
             _ => method,
         };
-        let Methods(methods) = self.paths.at(path).ok()?.value;
-        let found = methods.iter().find(|(known, _)| known == method);
-        found.map(|(_, matched)| *matched)
+        let (_, paths) = self.methods.iter().find(|(known, _)| known == method)?;
+        Some(*paths.at(path).ok()?.value)
     }
 
     /// Returns the value of the header `Allow` for `path`: the methods that it accepts. Returns `None` if none of the routes at
     /// `places` has this path.
     pub fn allowed(&self, path: &str, places: RangeTo<usize>) -> Option<HeaderValue> {
-        let Methods(methods) = self.paths.at(path).ok()?.value;
+        let mut methods: Vec<(&Method, &Matched)> = self
+            .methods
+            .iter()
+            .filter_map(|(method, paths)| Some((method, paths.at(path).ok()?.value)))
+            .collect();
+        methods.sort_by_key(|(_, route)| route.place);
         methods
             .iter()
             .find(|(_, route)| places.contains(&route.place))?;
-        let names = methods.iter().map(|(method, _)| match *method {
+        let names = methods.into_iter().map(|(method, _)| match *method {
             Method::GET => "GET,HEAD",
             _ => method.as_str(),
         });
@@ -230,6 +229,7 @@ async fn find_quoted_key(app: &Shared, call: &ClientRequest) -> Result<()> {
 mod tests {
     use super::*;
     use crate::http::{Limits, endpoints};
+    use crate::machine::id::is_valid;
 
     #[test]
     fn a_path_names_its_methods() {
@@ -239,11 +239,30 @@ mod tests {
             allowed("/v1/kv/a/b").unwrap(),
             "GET,HEAD,PUT,DELETE,OPTIONS"
         );
-        assert_eq!(allowed("/v1/transfers/batch").unwrap(), "POST,OPTIONS");
-        // The path is not that of a transfer with the id `batch`.
-        assert!(router.find(&Method::GET, "/v1/transfers/batch").is_none());
         assert_eq!(allowed("/v1/nowhere"), None);
         assert!(router.find(&Method::HEAD, "/v1/kv/a").is_some());
         assert!(router.find(&Method::POST, "/v1/kv/a").is_none());
+    }
+
+    #[test]
+    fn no_fixed_segment_of_a_path_hides_an_id() {
+        let routes = endpoints::routes(&Limits::default());
+        let (router, _) = endpoints::routes(&Limits::default()).into_router();
+        let segments = routes
+            .listed()
+            .iter()
+            .flat_map(|route| route.path.split('/'));
+        let ids: Vec<&str> = segments.filter(|segment| is_valid(segment)).collect();
+        for (place, route) in routes.listed().iter().enumerate() {
+            let Some((before, parameter)) = route.path.split_once('{') else {
+                continue;
+            };
+            let (_, after) = parameter.split_once('}').unwrap();
+            for id in &ids {
+                let path = format!("{before}{id}{after}");
+                let found = router.find(&route.method, &path).map(|found| found.place);
+                assert_eq!(found, Some(place), "{} {path}", route.method);
+            }
+        }
     }
 }

@@ -88,7 +88,12 @@ fn every_path_takes_the_methods_that_are_described_and_no_other() {
     run(async {
         let nodes = Nodes::formed(1).await;
         let (document, paths) = document(&nodes).await;
-        for (path, operations) in paths {
+        for (path, mut operations) in paths {
+            // `batch` is also a valid id.
+            if let Some(list) = path.strip_suffix("/batch") {
+                let of_id = &document["paths"][format!("{list}/{{id}}")];
+                operations.extend(of_id.as_object().expect("an item").clone());
+            }
             let target = filled(&path);
             let mut allowed = BTreeSet::from(["OPTIONS".to_owned()]);
             for method in METHODS {
