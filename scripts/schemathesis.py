@@ -9,8 +9,8 @@ import schemathesis
 # Invalid values are sent as they are.
 REPLACED = {
     # A deadline of a few milliseconds is rightly answered 504, and any 5xx counts as a failure.
-    "timeout": (r"[1-9][0-9]{0,8}(ms|s|m|h)", "20s"),
-    "quorate-timeout": (r"[1-9][0-9]{0,8}(ms|s|m|h)", "30s"),
+    "timeout": (r"[1-9][0-9]{0,8}(ms|s|m|h|d)", "20s"),
+    "quorate-timeout": (r"[1-9][0-9]{0,8}(ms|s|m|h|d)", "30s"),
     # For an index that is still far away, a node waits until the deadline.
     "min_index": (r"[0-9]{1,19}|1844674407370955161[0-5]", "1"),
     "at_index": (r"[0-9]{1,19}|1[0-8][0-9]{18}", "3"),

@@ -461,7 +461,7 @@ write includes read. Text after a second colon limits a ledger or keys scope to 
         /// A scope; can be repeated.
         #[arg(long = "scope", required = true, value_name = "SCOPE")]
         scopes: Vec<String>,
-        /// Time after which the token expires, such as 720h [default: never].
+        /// Time after which the token expires, such as 12h or 30d [default: never].
         #[arg(long, value_name = "DURATION")]
         valid_for: Option<String>,
     },

@@ -32,10 +32,13 @@ pub enum History {
   quorate history set --age 1h
   quorate history set --age forever
 
-Limits that are not named stay as they are. A larger window brings nothing back that was already closed."
+Limits that are not named stay as they are. A larger window brings nothing back that was already closed.
+
+Entries leave the journal in groups. A cut waits until the journal is twice as large as a limit allows, or 256 MiB larger. It also waits
+for at least 10,000 entries or 64 KiB outside the window, or until an entry is too old by the setting cut_every (1 hour)."
     )]
     Set {
-        /// Maximum age of an entry, such as 24h. With `forever`, nothing is closed.
+        /// Maximum age of an entry, such as 24h or 7d. With `forever`, nothing is closed.
         #[arg(long, value_name = "TIME")]
         age: Option<String>,
         /// Maximum number of later log entries.

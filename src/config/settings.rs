@@ -392,6 +392,8 @@ pub enum Kind {
 
 /// Units of time, the largest first, each with its length in milliseconds.
 const TIMES: &[(&str, u64)] = &[("h", 3600 * SEC), ("m", 60 * SEC), ("s", SEC), ("ms", 1)];
+/// A further unit of time for input. Output stays in hours, which every release can read.
+const DAYS: (&str, u64) = ("d", 24 * 3600 * SEC);
 /// Units of size, the largest first, each with its number of bytes.
 const SIZES: &[(&str, u64)] = &[
     ("TiB", 1 << 40),
@@ -512,11 +514,12 @@ impl Field for u64 {
         let (units, min, max) = kind.number().expect("the table gives a number bounds");
         let digits = text.bytes().take_while(u8::is_ascii_digit).count();
         let (number, unit) = text.split_at(digits);
-        let unit = units.iter().find(|(name, _)| *name == unit);
+        let days = matches!(kind, Time(..)).then_some(&DAYS);
+        let unit = units.iter().chain(days).find(|(name, _)| *name == unit);
         let parsed = unit.and_then(|(_, unit)| number.parse::<u64>().ok()?.checked_mul(*unit));
         let parsed = parsed.ok_or_else(|| match kind {
             Time(..) => {
-                format!("{text:?} is not a time with its unit, such as 500ms, 5s, 2m or 1h")
+                format!("{text:?} is not a time with its unit, such as 500ms, 5s, 2m, 1h or 7d")
             }
             Bytes(..) => {
                 format!("{text:?} is not a size with its unit, such as 512B, 64KiB, 8MiB or 1GiB")

@@ -269,7 +269,7 @@ fn an_operator_changes_one_limit_and_keeps_the_others() {
         assert_eq!(set.code, 0, "{}", set.err);
         for wrong in [
             ["--age", "0s"],
-            ["--age", "1d"],
+            ["--age", "1w"],
             ["--bytes", "1GB"],
             ["--bytes", "9999999TiB"],
         ] {

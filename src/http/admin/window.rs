@@ -39,6 +39,8 @@ const AGES: Units = &[
     ("m", 60_000_000_000),
     ("s", 1_000_000_000),
 ];
+/// A further unit of the age in requests. Answers stay in hours, which every release can read.
+const DAYS: Units = &[("d", 86_400_000_000_000)];
 const SIZES: Units = &[
     ("TiB", 1 << 40),
     ("GiB", 1 << 30),
@@ -120,7 +122,7 @@ struct History {
     /// The log time of this entry. Null if nothing is closed.
     #[schema(required = true)]
     closed_at: Option<String>,
-    /// The approximate size of the journal on the disk, in bytes.
+    /// The approximate size of the journal in bytes, including the newest part, which is still in memory.
     #[schema(schema_with = schema::digits)]
     journal_bytes: Text<u64>,
     /// The log index of this write, or the applied index of this read.
@@ -151,7 +153,7 @@ impl From<JournalHistory> for History {
 }
 
 fn ages() -> Object {
-    schema::pattern("^(forever|[1-9][0-9]{0,5}(s|m|h))$")
+    schema::pattern("^(forever|[1-9][0-9]{0,5}(s|m|h)|[1-9][0-9]{0,3}d)$")
 }
 
 fn sizes() -> Object {
@@ -166,6 +168,16 @@ fn parse(text: &str, units: Units) -> Option<u64> {
     (digits.len() <= 6 && !digits.starts_with('0')).then(|| number * factor)
 }
 
+/// Parses an age, and returns it in nanoseconds.
+fn age(text: &str) -> Option<u64> {
+    match text.strip_suffix('d') {
+        _ if text == FOREVER => Some(Window::FOREVER),
+        // The same age in hours must not have more than six digits.
+        Some(digits) if digits.len() <= 4 => parse(text, DAYS),
+        _ => parse(text, AGES),
+    }
+}
+
 /// Returns `number` in the largest unit that needs no fraction.
 fn with_unit(number: u64, units: Units) -> String {
     let fits = units
@@ -177,22 +189,17 @@ fn with_unit(number: u64, units: Units) -> String {
 
 fn read(fields: &mut Fields<'_, '_>) -> Window {
     let default = Window::default();
-    let age = |text: &str| {
-        (text == FOREVER)
-            .then_some(Window::FOREVER)
-            .or_else(|| parse(text, AGES))
-    };
     Window {
         age_ns: fields
             .about("The maximum age of an entry. `forever` keeps the whole journal. The default is `24h`.")
-            .parsed("age", ages, "\"forever\" or a duration, such as \"24h\"", age)
+            .parsed("age", ages, "\"forever\" or a duration, such as \"90s\", \"30m\", \"24h\" or \"7d\"", age)
             .unwrap_or(default.age_ns),
         entries: fields
-            .about("The maximum number of later log entries. The default is a million.")
+            .about("The maximum number of later log entries. The default is a million. A cut for this limit waits for at least 10,000 more.")
             .node("entries")
             .unwrap_or(default.entries),
         bytes: fields
-            .about("The maximum size of the later part of the journal. The default is `1GiB`.")
+            .about("The maximum size of the later part of the journal. The default is `1GiB`. A cut waits for at least 64 KiB more.")
             .parsed("bytes", sizes, "a size, such as \"512MiB\"", |text| parse(text, SIZES))
             .unwrap_or(default.bytes),
     }

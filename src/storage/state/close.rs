@@ -65,7 +65,7 @@ pub struct History {
     pub floor_ns: u64,
     /// Log index of the next cut that this node has yet to close.
     pub pending: Option<u64>,
-    /// Approximate size of the open part of the journal on the disk, in bytes.
+    /// Approximate size of the open part of the journal in bytes, including the newest entries, which are still in memory.
     pub journal_bytes: u64,
 }
 
@@ -84,8 +84,11 @@ impl View {
     pub fn history(&self) -> Result<History, Fault> {
         let core = &self.core;
         let floor = *core.floor.lock();
-        let journal_bytes = core.journal_bytes(floor.index, u64::MAX);
+        let in_table =
+            core.journal_bytes(floor.index, u64::MAX) + core.db.unflushed_bytes(Table::Journal)?;
         let live = core.read()?;
+        let recent = live.overlay.entries.values();
+        let journal_bytes = in_table + recent.map(|rows| rows.bytes() as u64).sum::<u64>();
         let [from, to] = cuts_after(floor.index);
         let next = core.small_rows(&live, &from, &to, 1)?;
         Ok(History {
@@ -140,7 +143,7 @@ impl State {
             floor,
             floor_ns,
             pending,
-            journal_bytes,
+            ..
         } = view.history()?;
         let core = &view.core;
         if window.age_ns == Window::FOREVER || pending.is_some() {
@@ -165,6 +168,7 @@ impl State {
         let cut_entries = window.entries.max(CUT_MIN.1);
         let overdue_ns = window.age_ns.saturating_add(window.age_ns.max(pause_ns));
         let is_overdue = now_ns.saturating_sub(first_ns) >= overdue_ns;
+        let journal_bytes = core.journal_bytes(floor, u64::MAX);
         // This check spares most calls the searches below.
         if !is_overdue && journal_bytes < cut_bytes && index - floor < cut_entries {
             return Ok(None);

@@ -357,6 +357,11 @@ impl Db {
         sizes.into_iter().sum()
     }
 
+    /// Returns the approximate size of the rows of `table` that are only in the memtables, in bytes.
+    pub fn unflushed_bytes(&self, table: Table) -> Result<u64, Fault> {
+        self.property(table, "rocksdb.cur-size-all-mem-tables")
+    }
+
     /// Removes most files that contain only keys below `to`. This takes effect at once and durably, and rewrites nothing. Other rows
     /// with such keys stay.
     pub fn drop_files(&self, table: Table, to: &[u8]) -> Result<(), Fault> {
