@@ -21,7 +21,7 @@ use crate::http::core::{
     Answer, ApiError, ClientRequest, Code, JSON, METADATA, Params, Permitted, Place, READ_PARAMS,
     Range, ReadTerms, Result, Rules, choose_media, list_params, rfc3339,
 };
-use crate::http::data::ledgers::ACCOUNTS;
+use crate::http::data::ledgers::{ACCOUNTS, check_ledger};
 use crate::http::data::transfers::{Transfer, is_seen, position, position_text};
 use crate::http::doc::Operation;
 use crate::http::routes::Routes;
@@ -73,7 +73,7 @@ pub fn routes() -> Routes {
 
 fn about(id: &'static str, summary: &'static str) -> Operation {
     let description = "The list has the posted transfers, sorted by log time. All pages show the state at the log index of the \
-        first page, so transfers that are posted later are not included. A page scans at most 10,000 rows for the filters, so \
+        first page, so transfers that are posted later are not included. A page scans a limited number of rows for the filters, so \
         it can be short or empty even if more pages follow. As CSV or NDJSON, the answer is the whole list at one log index, \
         and `limit` and `cursor` are not allowed. If the body ends without its last chunk, the list is not complete. \
         Spreadsheets cannot mistake a CSV cell for a formula, because ids begin with a letter or a digit, and metadata begins \
@@ -162,11 +162,7 @@ async fn answer_list(
         permit = permit.of_earlier_state();
     }
     let view = app.raft.view();
-    if let Some(id) = &search.ledger {
-        let found = view.ledger(id)?;
-        let absent = || ApiError::absent(Code::LedgerNotFound, id, found.index, &permit);
-        found.value.as_ref().ok_or_else(absent)?;
-    }
+    check_ledger(&view, search.ledger.as_deref(), &permit)?;
     let caller = call.caller.clone();
     let scan = Scan::new(view, filter, search, caller, asked.begin);
     match asked.media {
@@ -627,7 +623,8 @@ impl Scan {
             order: *order,
             entries: first..=last,
         };
-        self.view.search(&query, self.after, count)
+        let ledger = self.search.ledger.as_deref();
+        self.view.search_in(ledger, &query, self.after, count)
     }
 
     /// Returns the position where a new scan begins, which is at the requested limit of the log time. Returns `None` if the scan

@@ -14,8 +14,8 @@ use crate::api::{ledgers, schema};
 use crate::http::access::{Access, Need, READ_ALL_LEDGERS, READ_LEDGER, Scope, WRITE_LEDGER};
 use crate::http::app::{Shared, blocking};
 use crate::http::core::{
-    Answer, ApiError, ClientRequest, Code, Indexed, METADATA, Params, READ_PARAMS, Range, Repeat,
-    Result, Rules, display, list_params, rfc3339,
+    Answer, ApiError, ClientRequest, Code, Indexed, METADATA, Params, Permitted, READ_PARAMS,
+    Range, Repeat, Result, Rules, display, list_params, rfc3339,
 };
 use crate::http::data::describe_differences;
 use crate::http::data::idempotency::write;
@@ -120,7 +120,7 @@ fn account_routes() -> Routes {
             ))
             .reads()
             .pages()
-            .query("ledger", "Only accounts of this ledger.", schema::id())
+            .query("ledger", "Only accounts of this ledger, which must exist.", schema::id())
             .query("prefix", "Only accounts whose id starts with this prefix.", schema::id_prefix())
             .query(
                 "ids",
@@ -548,6 +548,7 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
     }
     let (permit, past) = past::permit(app, terms, moment, page).await?;
     let (view, after, limit) = (app.raft.view(), range.after.clone(), range.limit);
+    check_ledger(&view, wanted.ledger.as_deref(), &permit)?;
     let (index, rows, more) = blocking(move || {
         let found = look(&view, &wanted, ids.as_ref(), &metadata, after, limit)?;
         let rows = found.rows.into_iter();
@@ -564,6 +565,16 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
     };
     let page = range.page_to(index, rows, more);
     Ok(page.answer(call).read(index, &permit))
+}
+
+/// Checks that the ledger in the filter of a list exists. A misspelt id must not look like an empty ledger.
+pub fn check_ledger(view: &View, id: Option<&str>, permit: &Permitted) -> Result<()> {
+    let Some(id) = id else {
+        return Ok(());
+    };
+    let At { index, value } = view.ledger(id)?;
+    let absent = || ApiError::absent(Code::LedgerNotFound, id, index, permit);
+    value.map(drop).ok_or_else(absent)
 }
 
 /// Returns the ids in the parameter `ids`, if given.
@@ -600,8 +611,8 @@ const SCAN_MAX: usize = 10_000;
 const CHUNK: usize = 1000;
 
 /// Returns up to `limit` accounts that match the filters in `wanted`, have one of the `ids`, if given, and have all pairs of
-/// `metadata`. The list begins after the id `after`. The ledger, the prefix and the first pair are looked up in an index. There is no
-/// index for the other filters, so the accounts are scanned in chunks.
+/// `metadata`. The list begins after the id `after`. The accounts come from one index in chunks, and are then compared with the other
+/// filters.
 ///
 /// Each chunk can show the state at a different log index. All balances on a page must belong to the same log index, so the page
 /// ends with the first chunk that contains a match.
@@ -616,7 +627,6 @@ fn look(
     let matches = |row: &AccountRow| {
         let mut wanted_pairs = pairs(metadata);
         wanted.code.is_none_or(|code| code == row.code)
-            && ids.is_none_or(|ids| ids.contains(&row.id))
             && wanted_pairs.all(|wanted| pairs(&row.metadata).any(|pair| pair == wanted))
     };
     let mut looked_at = 0;
@@ -626,10 +636,10 @@ fn look(
             false => limit,
         };
         let (ledger, prefix) = (wanted.ledger.as_deref(), &wanted.prefix);
-        let with = pairs(metadata)
-            .next()
-            .map(|pair| view.accounts_with(pair, prefix, after.as_deref(), count + 1))
-            .transpose()?;
+        let with = match ids {
+            Some(_) => None,
+            None => candidates(view, wanted, metadata, after.as_deref(), count + 1)?,
+        };
         let named = with.as_ref().or(ids);
         let read = || view.accounts(ledger, prefix, named, after.as_deref(), count + 1);
         let looked = read()?;
@@ -660,6 +670,37 @@ fn look(
         }
         after = more;
     }
+}
+
+/// Returns the next `count` ids that a search for `metadata` must compare, or `None` if there is no metadata. Each pair and each ledger has
+/// a list of its accounts. The ids come from the list in which they lead furthest, because the fewest accounts need to be compared there.
+fn candidates(
+    view: &View,
+    wanted: &Wanted,
+    metadata: &str,
+    after: Option<&str>,
+    count: usize,
+) -> Result<Option<BTreeSet<String>>, Fault> {
+    if metadata.is_empty() {
+        return Ok(None);
+    }
+    let of_pairs =
+        pairs(metadata).map(|pair| view.accounts_with(pair, &wanted.prefix, after, count));
+    let of_ledger = wanted.ledger.iter().map(|ledger| {
+        let rows = view.accounts(Some(ledger), &wanted.prefix, None, after, count)?;
+        Ok(rows.value.into_iter().map(|row| row.id).collect())
+    });
+    let mut best = BTreeSet::new();
+    for list in of_pairs.chain(of_ledger) {
+        let list = list?;
+        if list.len() < count {
+            return Ok(Some(list));
+        }
+        if list.last() > best.last() {
+            best = list;
+        }
+    }
+    Ok(Some(best))
 }
 
 async fn show_account(app: &Shared, call: &ClientRequest) -> Result {

@@ -1,9 +1,10 @@
 //! Searches for transfers by account and metadata, and lists of the transfers of all accounts.
 //!
 //! Each account and each pair of metadata has a list of its transfers. A search follows the list whose next few transfers lead furthest,
-//! because the fewest transfers need to be compared there. Without such a list, it reads the journal.
+//! because the fewest transfers need to be compared there. Without such a list, it reads the journal, and skips the transfers of
+//! other ledgers before it builds their rows.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -13,7 +14,10 @@ use super::db::layout::{FIRST, journal_key};
 use super::db::{Range, Table};
 use super::journal::{Chunk, chunk_of};
 use super::read::{At, Order, TransferRow, View};
-use crate::machine::{Fault, Position, Record, changed_pair_key, metadata, parse_changed_pair_key};
+use crate::machine::id::{AccountNumber, LedgerNumber};
+use crate::machine::{
+    Fault, Left, Position, Record, changed_pair_key, left_key, metadata, parse_changed_pair_key,
+};
 
 /// A list of journal positions that a search can follow.
 enum List<'a> {
@@ -25,6 +29,8 @@ enum List<'a> {
 
 /// Size of the part of the journal that is read at once, in bytes.
 const PART_BYTES: usize = 8 << 20;
+/// Maximum number of transfers of other ledgers that are skipped at once.
+const SKIPPED_MAX: usize = 100_000;
 
 /// Selects the transfers that a search must compare.
 #[derive(Clone, Debug)]
@@ -59,12 +65,32 @@ impl View {
         after: Option<Position>,
         limit: usize,
     ) -> Result<At<Option<Part>>, Fault> {
+        self.search_in(None, query, after, limit)
+    }
+
+    /// Searches as [`View::search`] does, for a caller that needs only the transfers of `ledger`.
+    pub(crate) fn search_in(
+        &self,
+        ledger: Option<&str>,
+        query: &Query<'_>,
+        after: Option<Position>,
+        limit: usize,
+    ) -> Result<At<Option<Part>>, Fault> {
+        let mut ledger = OfLedger::new(&self.core, ledger)?;
         let mut lists = Vec::new();
         if let Some(account) = query.account {
             let At { index, value } = self.core.account_number(account)?;
             let Some(number) = value else {
                 return Ok(At { index, value: None });
             };
+            if !ledger.contains(number)? {
+                let value = Some(Part {
+                    rows: Vec::new(),
+                    more: None,
+                    complete_ns: 0,
+                });
+                return Ok(At { index, value });
+            }
             lists.push(List::Account(number));
         }
         let (mut complete_ns, searchable) = (0, self.core.read()?.searchable);
@@ -80,13 +106,52 @@ impl View {
                 complete_ns = since.complete_ns;
             }
         }
-        let At { index, value } = self.core.candidates(&lists, query, after, limit)?;
+        let At { index, value } = self.core.candidates(&lists, ledger, query, after, limit)?;
         let value = Some(Part {
             rows: self.rows(&value.rows)?,
             more: value.more,
             complete_ns,
         });
         Ok(At { index, value })
+    }
+
+    /// Returns how much was left to refund of a payment of `paid` minor units when the state refused the refund `id`. The state has only
+    /// the present remainder, so the later refunds are added to it. Returns `None` if they are not among the next `limit` transfers of an
+    /// account.
+    pub(crate) fn left_at_refusal(
+        &self,
+        id: &str,
+        paid: u128,
+        limit: usize,
+    ) -> Result<Option<u128>, Fault> {
+        let step_of = |row: &TransferRow| row.step.as_ref().and_then(|step| step.step.of());
+        let Some(refused) = self.transfer(id)?.value else {
+            return Ok(None);
+        };
+        let Some(payment) = step_of(&refused) else {
+            return Ok(None);
+        };
+        let At { index, value: left } = {
+            let live = self.core.read()?;
+            let row = self.core.small_row(&live, &left_key(payment))?;
+            live.at(Left::of(row.as_deref(), paid).amount)
+        };
+        if left == paid {
+            return Ok(Some(paid));
+        }
+        // The payer usually has fewer transfers than the payee.
+        for account in [&refused.credit_account, &refused.debit_account] {
+            let later =
+                self.transfers_of(account, Order::Ascending, Some(refused.position), limit)?;
+            if let Some(later) = later.value.filter(|later| later.len() < limit) {
+                let is_refund = |row: &&TransferRow| {
+                    row.position.index <= index && step_of(row) == Some(payment)
+                };
+                let refunds = later.iter().filter(is_refund).map(|row| row.amount);
+                return Ok(Some(left + refunds.sum::<u128>()));
+            }
+        }
+        Ok(None)
     }
 }
 
@@ -95,6 +160,7 @@ impl Core {
     fn candidates(
         &self,
         lists: &[List<'_>],
+        ledger: OfLedger<'_>,
         query: &Query<'_>,
         after: Option<Position>,
         limit: usize,
@@ -119,7 +185,7 @@ impl Core {
             }
         }
         let Some(At { index, value: rows }) = best else {
-            return self.posted(query, after, limit);
+            return self.posted(ledger, query, after, limit);
         };
         let more = rows.last().copied().filter(|_| rows.len() == limit);
         let value = Part {
@@ -168,13 +234,17 @@ impl Core {
     /// although more transfers follow.
     fn posted(
         &self,
+        ledger: OfLedger<'_>,
         query: &Query<'_>,
         after: Option<Position>,
         limit: usize,
     ) -> Result<At<Part<Position>>, Fault> {
         let is_ascending = query.order == Order::Ascending;
         let floor = self.floor();
-        let (first, last) = (*query.entries.start(), *query.entries.end());
+        let (first, last) = (
+            ledger.created.max(*query.entries.start()),
+            *query.entries.end(),
+        );
         // Entries that are only in memory are later than those in the table.
         let (index, mut recent) = {
             let live = self.read()?;
@@ -192,15 +262,16 @@ impl Core {
             is_ascending,
             after,
             limit,
+            ledger,
+            skipped: 0,
+            ended_at: None,
         };
-        let damaged = |what| self.db.damaged(Table::Journal, what);
-        let add_recent = |posted: &mut Posted| {
+        let add_recent = |posted: &mut Posted<'_>| {
             let mut each = recent.iter();
-            let added = each.try_fold(true, |has_room, rows| match has_room {
+            each.try_fold(true, |has_room, rows| match has_room {
                 true => posted.add(rows.records().collect()),
                 false => Ok(false),
-            });
-            added.map_err(damaged)
+            })
         };
         // The closed entries come before those in the table.
         let closed = first..=last.min(floor);
@@ -228,7 +299,7 @@ impl Core {
         let mut rows = self.db.rows(Table::Journal, range, None);
         // A cursor keeps the rows that existed when it was created.
         if self.floor() != floor {
-            return self.posted(query, after, limit);
+            return self.posted(posted.ledger, query, after, limit);
         }
         let (mut bytes, mut more) = (0, None);
         while has_room && let Some((key, value)) = rows.next()? {
@@ -249,20 +320,16 @@ impl Core {
                     |(at, _)| *at,
                 ));
             }
-            has_room = posted.add(records).map_err(damaged)? && more.is_none();
+            has_room = posted.add(records)? && more.is_none();
         }
         match is_ascending {
             true if has_room => add_recent(&mut posted)?,
             false if has_room => self.add_closed(&mut posted, &closed)?,
             _ => false,
         };
-        let rows = posted.positions;
-        if rows.len() == limit {
-            more = rows.last().copied();
-        }
         let value = Part {
-            rows,
-            more,
+            rows: posted.positions,
+            more: posted.ended_at.or(more),
             complete_ns: 0,
         };
         Ok(At { index, value })
@@ -271,7 +338,7 @@ impl Core {
     /// Adds the posted transfers in the closed `entries`. Returns whether there is room for more.
     fn add_closed(
         &self,
-        posted: &mut Posted,
+        posted: &mut Posted<'_>,
         entries: &RangeInclusive<u64>,
     ) -> Result<bool, Fault> {
         let mut from = Position {
@@ -307,11 +374,11 @@ impl Core {
                 items.reverse();
             }
             for (at, _, short) in items {
-                let is_posted = short.past().is_some_and(|past| past.is_posted());
-                if is_posted && (from..to).contains(&at) && posted.after != Some(at) {
-                    posted.positions.push(at);
-                }
-                if posted.positions.len() == posted.limit {
+                if let Some(past) = short.past().filter(|past| past.is_posted())
+                    && (from..to).contains(&at)
+                    && posted.after != Some(at)
+                    && !posted.add_one(at, past.accounts[0])?
+                {
                     return Ok(false);
                 }
             }
@@ -319,30 +386,87 @@ impl Core {
     }
 }
 
+/// Selects the accounts of one ledger, or all accounts.
+struct OfLedger<'a> {
+    core: &'a Core,
+    number: Option<LedgerNumber>,
+    /// Log index of the entry that created the ledger, or 0. No earlier entry has one of its transfers.
+    created: u64,
+    /// The answers so far. Each other answer needs the lock of the state.
+    known: BTreeMap<AccountNumber, bool>,
+}
+
+impl<'a> OfLedger<'a> {
+    fn new(core: &'a Core, id: Option<&str>) -> Result<OfLedger<'a>, Fault> {
+        let live = core.read()?;
+        let number = id.and_then(|id| live.ledger_numbers.get(id)).copied();
+        let ledger = number.and_then(|number| live.ledger(number));
+        Ok(OfLedger {
+            core,
+            number,
+            created: ledger.map_or(0, |ledger| ledger.fixed.created.index),
+            known: BTreeMap::new(),
+        })
+    }
+
+    fn contains(&mut self, account: AccountNumber) -> Result<bool, Fault> {
+        let Some(ledger) = self.number else {
+            return Ok(true);
+        };
+        if let Some(known) = self.known.get(&account) {
+            return Ok(*known);
+        }
+        let db = &self.core.db;
+        let found = self.core.read()?.accounts.get(db, account)?;
+        let found = db.intact(Table::Balances, format_args!("of account {account}"), found)?;
+        self.known.insert(account, found.ledger == ledger);
+        Ok(found.ledger == ledger)
+    }
+}
+
 /// Positions of posted transfers, while they are being collected from the journal.
-struct Posted {
+struct Posted<'a> {
     positions: Vec<Position>,
     is_ascending: bool,
     after: Option<Position>,
     limit: usize,
+    ledger: OfLedger<'a>,
+    /// Number of transfers of other ledgers so far.
+    skipped: usize,
+    /// The last transfer that was added or skipped, once there is no room for more.
+    ended_at: Option<Position>,
 }
 
-impl Posted {
-    /// Adds the posted transfers among `records`, which follow each other in the journal. Returns whether there is room for more. The
-    /// error describes damage.
-    fn add(&mut self, mut records: Vec<(Position, &[u8])>) -> Result<bool, String> {
+impl Posted<'_> {
+    /// Adds the posted transfers among `records`, which follow each other in the journal. Returns whether there is room for more.
+    fn add(&mut self, mut records: Vec<(Position, &[u8])>) -> Result<bool, Fault> {
         if !self.is_ascending {
             records.reverse();
         }
+        let db = &self.ledger.core.db;
+        let damaged = |what| db.damaged(Table::Journal, what);
         for (at, bytes) in records {
             let is_next = |after| after != at && (after < at) == self.is_ascending;
-            if self.after.is_none_or(is_next) && Record::decode(bytes)?.sides().is_some() {
-                self.positions.push(at);
-            }
-            if self.positions.len() == self.limit {
+            if self.after.is_none_or(is_next)
+                && let Some([debit, _]) = Record::decode(bytes).map_err(damaged)?.sides()
+                && !self.add_one(at, debit.account)?
+            {
                 return Ok(false);
             }
         }
         Ok(true)
+    }
+
+    /// Adds the transfer at `at`, unless its `debit` account belongs to another ledger. Returns whether there is room for more.
+    fn add_one(&mut self, at: Position, debit: AccountNumber) -> Result<bool, Fault> {
+        if self.ledger.contains(debit)? {
+            self.positions.push(at);
+        } else {
+            self.skipped += 1;
+        }
+        if self.positions.len() >= self.limit || self.skipped >= SKIPPED_MAX {
+            self.ended_at = Some(at);
+        }
+        Ok(self.ended_at.is_none())
     }
 }

@@ -174,6 +174,9 @@ pub(crate) fn said(asked: &Asked, reply: &Reply) -> Said {
     let answer = match (&asked.call, reply.status) {
         (Call::Read, 200) => read(asked, reply),
         (Call::Read, 404) if code == "key_not_found" => Some(Answer::Register(None)),
+        (Call::Read, 404) if asked.key.is_none() && code == "ledger_not_found" => {
+            Some(Answer::Balances(BTreeMap::new()))
+        }
         (Call::Write(_) | Call::Add(_), 200 | 201) => Some(Answer::Done),
         (Call::Cas(..) | Call::Transfer(_), 200 | 201) => Some(Answer::Applied(true)),
         (Call::Cas(..), 412) if code == "precondition_failed" => Some(Answer::Applied(false)),
@@ -561,6 +564,13 @@ pub(super) fn seen(look: &Look, reply: &Reply) -> Option<Answer> {
             summed: sums(&body["summed"])?,
             balanced: body["balanced"].as_bool()?,
         },
+        // Nodes of earlier releases answer with an empty page instead.
+        (Look::ListAccounts(_), 404) if reply.field("code") == "ledger_not_found" => {
+            Seen::Accounts {
+                rows: Vec::new(),
+                more: false,
+            }
+        }
         (Look::ListAccounts(_), 200) => Seen::Accounts {
             rows: rows(&body, account)?,
             more: body["has_more"].as_bool()?,
