@@ -1,7 +1,9 @@
-//! The endpoint that shows a transfer, the fields of transfers in requests and answers, and the descriptions of refusals.
+//! The endpoint that shows a transfer, the fields of transfers in requests and answers, and the errors for refusals.
+
+mod reasons;
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 
 use axum::http::{HeaderName, HeaderValue};
@@ -9,6 +11,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use utoipa::ToSchema;
 
+pub use self::reasons::find_units;
+use self::reasons::{Referred, Unit};
 use crate::api::answer::Existence;
 use crate::api::schema;
 use crate::api::text::Text;
@@ -17,7 +21,7 @@ use crate::http::access::{Access, Caller, READ_LEDGER, Scope};
 use crate::http::app::{Shared, blocking};
 use crate::http::core::{
     Answer, ApiError, ClientRequest, Code, Problem, Result, Rules, created_or_exists,
-    created_status, describe_refusal, display, location, rfc3339,
+    created_status, location, rfc3339,
 };
 use crate::http::data::describe_differences;
 use crate::http::data::idempotency::{Terms, write};
@@ -28,10 +32,10 @@ use crate::http::routes::Routes;
 use crate::interchange;
 use crate::machine::id;
 use crate::machine::{
-    AccountRef, Balance, Command, Ending, Exceeded, Left, NewTransfer, Position, Rejection, Reply,
-    Step, TransferResult, refusal, reply, reply::fields,
+    AccountRef, Command, Ending, Left, NewTransfer, Position, Rejection, Reply, Step,
+    TransferResult, refusal, reply,
 };
-use crate::raft::{AccountRow, At, TransferRow, Written, nanos};
+use crate::raft::{At, TransferRow, Written, nanos};
 
 pub const TRANSFERS: &str = "/v1/transfers/";
 
@@ -95,6 +99,8 @@ pub struct Draft<'a> {
     pub of: Option<Cow<'a, str>>,
     /// Unit of the amounts in a refusal, see [`find_units`].
     unit: Option<Unit>,
+    /// The transfer that `of` names, after [`Draft::refer_to`].
+    referred: Option<Box<Referred>>,
 }
 
 /// The kinds of transfers that are not ordinary ones.
@@ -157,6 +163,7 @@ impl<'a> Draft<'a> {
             step: Step::Transfer,
             of: None,
             unit: None,
+            referred: None,
         };
         draft.read_step(fields, amount);
         draft
@@ -328,6 +335,7 @@ impl From<interchange::Transfer> for Draft<'static> {
             step: Step::Transfer,
             of: None,
             unit: None,
+            referred: None,
         }
     }
 }
@@ -585,6 +593,7 @@ impl Draft<'_> {
             ApiError::new(Code::TransferNotFound, detail)
         })?;
         check_writable(call, &earlier)?;
+        self.referred = Some(Box::new(Referred::new(&earlier)));
         let (debit, credit) = (earlier.debit_account, earlier.credit_account);
         let at = earlier.position;
         (self.debit, self.credit) = (debit.into(), credit.into());
@@ -597,6 +606,18 @@ impl Draft<'_> {
             Step::Transfer | Step::Hold { .. } => {}
         }
         Ok(())
+    }
+}
+
+/// Marks each step in `drafts` that follows another step for the same transfer in its chain, so that a refusal can mention this.
+pub fn mark_shared(drafts: &mut [Draft<'_>]) {
+    for chain in drafts.split_inclusive_mut(|draft| !draft.linked) {
+        let mut seen = BTreeSet::new();
+        for draft in chain {
+            if let Some(referred) = &mut draft.referred {
+                referred.is_shared = !seen.insert(draft.step.of());
+            }
+        }
     }
 }
 
@@ -688,135 +709,6 @@ pub fn position(text: &str) -> Option<Position> {
         index: index.parse().ok()?,
         record: record.parse().ok()?,
     })
-}
-
-/// The unit of the amounts in a ledger.
-#[derive(Clone, Debug)]
-pub struct Unit {
-    asset: String,
-    scale: u8,
-}
-
-/// Finds the units for the descriptions of the refusals in `results` that name amounts.
-pub async fn find_units(
-    app: &Shared,
-    drafts: &mut [Draft<'_>],
-    results: &[TransferResult],
-) -> Result<()> {
-    let names_amounts = |result: &TransferResult| match result {
-        TransferResult::Refused(rejection) => {
-            rejection.exceeded().is_some()
-                || matches!(rejection, Rejection::ExceedsRemaining { .. })
-        }
-        TransferResult::Created(_) | TransferResult::Exists(_) => false,
-    };
-    let pairs = drafts.iter_mut().zip(results);
-    let drafts: Vec<_> = pairs
-        .filter(|(_, result)| names_amounts(result))
-        .map(|(draft, _)| draft)
-        .collect();
-    if drafts.is_empty() {
-        return Ok(());
-    }
-    // Both accounts of such a transfer are in one ledger.
-    let accounts: Vec<String> = drafts.iter().map(|draft| draft.debit.to_string()).collect();
-    let view = app.raft.view();
-    let unit = move |account: String| {
-        let row = view.account(&account)?.value;
-        Ok(row.map(|AccountRow { asset, scale, .. }| Unit { asset, scale }))
-    };
-    let units: Vec<_> =
-        blocking(move || accounts.into_iter().map(unit).collect::<Result<_, _>>()).await?;
-    for (draft, unit) in drafts.into_iter().zip(units) {
-        draft.unit = unit;
-    }
-    Ok(())
-}
-
-impl Draft<'_> {
-    /// Returns a human-readable reason why the ledger refused this transfer.
-    pub fn refusal(&self, rejection: &Rejection) -> String {
-        let Draft {
-            debit,
-            credit,
-            amount,
-            unit,
-            ..
-        } = self;
-        let shown = |amount: u128| match unit {
-            Some(Unit { asset, scale }) => format!("{} {asset}", display(amount, *scale)),
-            None => amount.to_string(),
-        };
-        let amount = match amount {
-            0 => "all that is left".to_owned(),
-            amount => shown(*amount),
-        };
-        let of = self.of.as_deref().unwrap_or_default();
-        if let Some(Exceeded {
-            is_debit,
-            balance: Balance { debits, credits },
-            pending,
-        }) = rejection.exceeded()
-        {
-            // The account was within its limit before this transfer, so the difference is not negative.
-            let left = match is_debit {
-                true => credits.saturating_sub(debits),
-                false => debits.saturating_sub(credits),
-            };
-            let left = shown(left.saturating_sub(pending));
-            let held = match (pending, is_debit) {
-                (0, _) => String::new(),
-                (_, true) => format!(", because {} are held", shown(pending)),
-                (_, false) => format!(", because {} are held for it", shown(pending)),
-            };
-            return match is_debit {
-                true => format!(
-                    "Account {debit} had only {left} available for the transfer of {amount}{held}: its debits must not exceed its \
-                     credits"
-                ),
-                false => format!(
-                    "Account {credit} could receive only {left} of the transfer of {amount}{held}: its credits must not exceed its \
-                     debits"
-                ),
-            };
-        }
-        match rejection {
-            Rejection::DebitAccountNotFound => format!("Debit account {debit} does not exist"),
-            Rejection::CreditAccountNotFound => format!("Credit account {credit} does not exist"),
-            Rejection::AccountsMustDiffer => format!("Debit and credit account are both {debit}"),
-            Rejection::LedgerMismatch => {
-                format!("Accounts {debit} and {credit} belong to different ledgers")
-            }
-            Rejection::ExceedsRemaining { remaining: 0 } => format!("Nothing is left of {of}"),
-            Rejection::ExceedsRemaining { remaining } => {
-                format!(
-                    "Only {} are left of {of}, less than {amount}",
-                    shown(*remaining)
-                )
-            }
-            Rejection::HoldEnded {
-                how: Ending::Expired,
-            } => format!("The hold {of} has expired"),
-            Rejection::AccountClosed { is_debit } => {
-                let account = if *is_debit { debit } else { credit };
-                format!("Account {account} is closed")
-            }
-            Rejection::HoldEnded { how } => format!("The hold {of} was already {}", how.name()),
-            Rejection::WrongKind => match self.step {
-                Step::Refund { .. } => {
-                    format!("Transfer {of} has not moved money that could be refunded")
-                }
-                _ => format!("Transfer {of} is not a hold"),
-            },
-            Rejection::ExistsWithDifferentFields {
-                fields: fields::LINKED,
-            } if self.linked => format!(
-                "Transfer {} exists already, but is not linked to the next transfer of this request",
-                self.id
-            ),
-            _ => describe_refusal(rejection),
-        }
-    }
 }
 
 /// Header with the value `true` on an answer that contains a refusal which an earlier request had already received.

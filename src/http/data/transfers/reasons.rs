@@ -1,0 +1,215 @@
+//! Explains in words why the ledger refused a transfer. A request that is repeated with its idempotency key must get the same text, so the
+//! texts describe the moment of the refusal and not the present state.
+
+use super::Draft;
+use crate::http::app::{Shared, blocking};
+use crate::http::core::{Result, describe_refusal, display};
+use crate::machine::reply::fields;
+use crate::machine::{Balance, Ending, Exceeded, Rejection, Step, TransferResult};
+use crate::raft::{AccountRow, TransferRow};
+
+/// Maximum number of later transfers that one request reads of each side, to find the amounts of its refused refunds.
+const LATER_MAX: usize = 1000;
+
+/// What a refusal can say about the earlier transfer of a step.
+#[derive(Clone, Debug)]
+pub(super) struct Referred {
+    step: Step,
+    amount: u128,
+    is_refused: bool,
+    /// Set if an earlier member of the same chain refers to this transfer, too.
+    pub(super) is_shared: bool,
+    /// The amount that a refund without an amount would have moved, see [`find_units`].
+    left: Option<u128>,
+}
+
+impl Referred {
+    pub(super) fn new(row: &TransferRow) -> Referred {
+        Referred {
+            step: row.step.as_ref().map_or(Step::Transfer, |step| step.step),
+            amount: row.amount,
+            is_refused: row.refusal != 0,
+            is_shared: false,
+            left: None,
+        }
+    }
+
+    /// Explains why a step does not fit this transfer, whose name is `of`, and what the client can do instead.
+    fn wrong_kind(&self, of: &str) -> String {
+        let why = match self.step {
+            _ if self.is_refused => "was refused, so it has neither held nor moved money",
+            Step::Hold { .. } => {
+                "is a hold, which moves no money itself: name its capture in a refund, or void the hold while it is open"
+            }
+            Step::Void { .. } => "is a void, which neither holds nor moves money",
+            Step::Capture { .. } => {
+                "is not a hold, but a capture: name its hold, or refund the capture"
+            }
+            Step::Transfer | Step::Refund { .. } => {
+                "is not a hold: its money has moved, and only a refund moves it back"
+            }
+        };
+        format!("Transfer {of} {why}")
+    }
+}
+
+/// The unit of the amounts in a ledger.
+#[derive(Clone, Debug)]
+pub struct Unit {
+    asset: String,
+    scale: u8,
+}
+
+/// Finds the units for the descriptions of the refusals in `results` that name amounts, and the amounts that the client left out.
+pub async fn find_units(
+    app: &Shared,
+    drafts: &mut [Draft<'_>],
+    results: &[TransferResult],
+) -> Result<()> {
+    let names_amounts = |result: &TransferResult| match result {
+        TransferResult::Refused(rejection) => {
+            rejection.exceeded().is_some()
+                || matches!(rejection, Rejection::ExceedsRemaining { .. })
+        }
+        TransferResult::Created(_) | TransferResult::Exists(_) => false,
+    };
+    let pairs = drafts.iter_mut().zip(results);
+    let drafts: Vec<_> = pairs
+        .filter(|(_, result)| names_amounts(result))
+        .map(|(draft, _)| draft)
+        .collect();
+    if drafts.is_empty() {
+        return Ok(());
+    }
+    let wanted: Vec<_> = drafts
+        .iter()
+        .map(|draft| (draft.debit.to_string(), draft.whole_refund()))
+        .collect();
+    let refunds = wanted.iter().filter(|(_, refund)| refund.is_some()).count();
+    let (view, limit) = (app.raft.view(), LATER_MAX / refunds.max(1));
+    let find = move |(account, refund): (String, Option<(String, u128)>)| {
+        // Both accounts of such a transfer are in one ledger.
+        let row = view.account(&account)?.value;
+        let unit = row.map(|AccountRow { asset, scale, .. }| Unit { asset, scale });
+        let left = match refund {
+            Some((id, paid)) if limit > 0 => view.left_at_refusal(&id, paid, limit)?,
+            _ => None,
+        };
+        Ok((unit, left))
+    };
+    let found: Vec<_> =
+        blocking(move || wanted.into_iter().map(find).collect::<Result<_, _>>()).await?;
+    for (draft, (unit, left)) in drafts.into_iter().zip(found) {
+        draft.unit = unit;
+        if let Some(referred) = &mut draft.referred {
+            referred.left = left;
+        }
+    }
+    Ok(())
+}
+
+impl Draft<'_> {
+    /// Returns the id of this transfer and the amount of a payment, if the transfer refunds all that the state has left of it.
+    fn whole_refund(&self) -> Option<(String, u128)> {
+        let payment = self.referred.as_ref()?;
+        let is_whole =
+            matches!(self.step, Step::Refund { .. }) && self.amount == 0 && !payment.is_shared;
+        is_whole.then(|| (self.id.to_string(), payment.amount))
+    }
+
+    /// Returns a human-readable reason why the ledger refused this transfer.
+    pub fn refusal(&self, rejection: &Rejection) -> String {
+        let Draft {
+            debit,
+            credit,
+            amount,
+            unit,
+            ..
+        } = self;
+        let shown = |amount: u128| match unit {
+            Some(Unit { asset, scale }) => format!("{} {asset}", display(amount, *scale)),
+            None => amount.to_string(),
+        };
+        let referred = self.referred.as_deref();
+        let amount = match (*amount, referred) {
+            (0, Some(payment)) => match payment.left {
+                Some(left) => shown(left),
+                None => format!("all that was left of {}", shown(payment.amount)),
+            },
+            (amount, _) => shown(amount),
+        };
+        // The refusal has undone these steps, so the earlier transfer does not show them.
+        let after = if referred.is_some_and(|referred| referred.is_shared) {
+            " after the earlier steps of this request"
+        } else {
+            ""
+        };
+        let of = self.of.as_deref().unwrap_or_default();
+        if let Some(Exceeded {
+            is_debit,
+            balance: Balance { debits, credits },
+            pending,
+        }) = rejection.exceeded()
+        {
+            // The account was within its limit before this transfer, so the difference is not negative.
+            let left = match is_debit {
+                true => credits.saturating_sub(debits),
+                false => debits.saturating_sub(credits),
+            };
+            let left = shown(left.saturating_sub(pending));
+            let held = match (pending, is_debit) {
+                (0, _) => String::new(),
+                (_, true) => format!(", because {} are held", shown(pending)),
+                (_, false) => format!(", because {} are held for it", shown(pending)),
+            };
+            return match is_debit {
+                true => format!(
+                    "Account {debit} had only {left} available for the transfer of {amount}{held}: its debits must not exceed its \
+                     credits"
+                ),
+                false => format!(
+                    "Account {credit} could receive only {left} of the transfer of {amount}{held}: its credits must not exceed its \
+                     debits"
+                ),
+            };
+        }
+        match rejection {
+            Rejection::DebitAccountNotFound => format!("Debit account {debit} does not exist"),
+            Rejection::CreditAccountNotFound => format!("Credit account {credit} does not exist"),
+            Rejection::AccountsMustDiffer => format!("Debit and credit account are both {debit}"),
+            Rejection::LedgerMismatch => {
+                format!("Accounts {debit} and {credit} belong to different ledgers")
+            }
+            Rejection::ExceedsRemaining { remaining: 0 } => {
+                format!("Nothing is left of {of}{after}")
+            }
+            Rejection::ExceedsRemaining { remaining } => {
+                format!(
+                    "Only {} are left of {of}{after}, less than {amount}",
+                    shown(*remaining)
+                )
+            }
+            Rejection::HoldEnded {
+                how: Ending::Expired,
+            } => format!("The hold {of} has expired"),
+            Rejection::AccountClosed { is_debit } => {
+                let account = if *is_debit { debit } else { credit };
+                format!("Account {account} is closed")
+            }
+            Rejection::HoldEnded { how } => {
+                format!("The hold {of} was already {}{after}", how.name())
+            }
+            Rejection::WrongKind => match referred {
+                Some(referred) => referred.wrong_kind(of),
+                None => describe_refusal(rejection),
+            },
+            Rejection::ExistsWithDifferentFields {
+                fields: fields::LINKED,
+            } if self.linked => format!(
+                "Transfer {} exists already, but is not linked to the next transfer of this request",
+                self.id
+            ),
+            _ => describe_refusal(rejection),
+        }
+    }
+}
