@@ -271,7 +271,7 @@ impl Client {
         self.write(&change.ask("accounts", id)).await
     }
 
-    /// Changes the metadata of a transfer.
+    /// Changes the metadata of a transfer. The id of a transaction stands for all of its postings, and `o77/1` only for the first one.
     ///
     /// # Errors
     /// See [`Error`].
@@ -757,6 +757,18 @@ impl Client {
         new: &NewTransaction,
     ) -> Result<Written<Created<Transaction>>, Error> {
         self.write(&new.ask()).await
+    }
+
+    /// Changes the metadata of all postings of a transaction, or of none.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn change_transaction(
+        &self,
+        id: &str,
+        change: &Change,
+    ) -> Result<Written<Transaction>, Error> {
+        self.write(&change.ask("transactions", id)).await
     }
 
     /// Reads a posted or refused transaction. Returns `None` if no transaction has this id.

@@ -1,4 +1,4 @@
-//! The endpoints that change accounts and transfers: their metadata, and whether an account is closed.
+//! The endpoints that change accounts, transfers and transactions: their metadata, and whether an account is closed.
 
 use std::borrow::Cow;
 
@@ -11,14 +11,18 @@ use crate::http::app::{Shared, blocking};
 use crate::http::core::{Answer, ApiError, ClientRequest, Code, Indexed, Repeat, Result, Rules};
 use crate::http::data::idempotency::{Terms, write};
 use crate::http::data::ledgers::{ACCOUNTS, Account};
-use crate::http::data::steps::read_named;
+use crate::http::data::steps::{postings, read_named};
+use crate::http::data::transactions::{TRANSACTIONS, Transaction};
 use crate::http::data::transfers::{TRANSFERS, Transfer, check_writable};
 use crate::http::doc::Operation;
 use crate::http::input::fields::{Fields, describe};
 use crate::http::input::json::read_object;
 use crate::http::routes::Routes;
-use crate::machine::{Change, ChangeOf, Command, Fault, Reply, id};
-use crate::raft::Written;
+use crate::machine::{
+    ALL_POSTINGS, Change, ChangeOf, Command, Fault, METADATA_LEN_MAX, METADATA_PAIRS_MAX,
+    Rejection, Reply, TRANSACTION_METADATA_MAX, id,
+};
+use crate::raft::{TransferRow, Written};
 
 pub fn routes() -> Routes {
     let example = json!({ "metadata": { "invoice": "A1", "phone": null } });
@@ -47,12 +51,30 @@ pub fn routes() -> Routes {
                 "changeTransfer",
                 "transfers",
                 "Change the metadata of a transfer",
-                format!("The client must be able to write to both accounts. {repeat}"),
+                format!(
+                    "The id of a transaction stands for all of its postings, and `o77/1` only for the first one. The client must be \
+                     able to write to all their accounts. {repeat}"
+                ),
             )
             .writes()
             .path("id", "The transfer.", schema::transfer_id())
+            .takes(describe(of_transfer), example.clone())
+            .answers::<Transfer>(200, "The transfer, or the first posting, as it is now."),
+        )
+        .route(
+            "PATCH /v1/transactions/{id}",
+            Rules::write(WRITE_LEDGER, Repeat::ByKey),
+            change_transaction,
+            Operation::new(
+                "changeTransaction",
+                "transfers",
+                "Change the metadata of a transaction",
+                format!("Changes all postings or none. The client must be able to write to all their accounts. {repeat}"),
+            )
+            .writes()
+            .path("id", "The transaction.", schema::id())
             .takes(describe(of_transfer), example)
-            .answers::<Transfer>(200, "The transfer as it is now."),
+            .answers::<Transaction>(200, "The transaction as it is now."),
         )
 }
 
@@ -91,30 +113,73 @@ async fn change_transfer(app: &Shared, call: &ClientRequest) -> Result {
     call.expect_json()?;
     let terms = call.terms("PATCH /v1/transfers/{id}")?;
     let metadata = read_object(&call.body, of_transfer)?;
-    let found = read_named(app, vec![id.to_string()], terms.deadline).await?;
-    let found =
-        found.into_iter().flatten().next().ok_or_else(|| {
-            ApiError::new(Code::TransferNotFound, format!("{id:?} does not exist"))
-        })?;
-    check_writable(call, &found)?;
-    if let Some(archived) = found.archived.clone().filter(|_| found.lacks_metadata) {
-        return Err(Fault::from(*archived).into());
-    }
-    let of = ChangeOf::Transfer {
-        id: id::named_transfer(&id),
-        original: if found.is_changed {
-            ""
-        } else {
-            &found.metadata
-        },
-    };
-    let metadata = &metadata;
-    let written = change(app, call, &terms, Change { of, metadata }).await?;
+    let found = find_writable(app, call, &terms, &id).await?;
+    let (at, first) = (found[0].position, found[0].id.clone());
+    let written = change_postings(app, call, &terms, found, &metadata).await?;
     let view = app.raft.view();
-    let row = blocking(move || view.transfer_at(found.position, &found.id)).await?;
+    let row = blocking(move || view.transfer_at(at, &first)).await?;
     let mut transfer = Transfer::from(row.value);
     transfer.index = Some(Text(written.index));
     Ok(Answer::json(&transfer).written(&written))
+}
+
+async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
+    let id = call.path_id(TRANSACTIONS)?.into_owned();
+    call.expect_json()?;
+    let terms = call.terms("PATCH /v1/transactions/{id}")?;
+    let metadata = read_object(&call.body, of_transfer)?;
+    let found = find_writable(app, call, &terms, &id).await?;
+    if matches!(&found[..], [only] if only.linked && only.refusal == 0) {
+        let detail = format!(
+            "{id} is not a transaction, but a transfer of a batch: change /v1/transfers/{id}"
+        );
+        return Err(ApiError::new(Code::TransferNotFound, detail));
+    }
+    let written = change_postings(app, call, &terms, found, &metadata).await?;
+    let view = app.raft.view();
+    let rows = blocking(move || postings(&view, &id)).await?;
+    let transaction = Transaction::new(rows.value, written.index);
+    Ok(Answer::json(&transaction).written(&written))
+}
+
+/// Returns the transfer `name`, or all postings of the transaction `name`, if the client can change them. The result is not empty.
+async fn find_writable(
+    app: &Shared,
+    call: &ClientRequest,
+    terms: &Terms<'_>,
+    name: &str,
+) -> Result<Vec<TransferRow>> {
+    let mut found = read_named(app, vec![name.to_owned()], terms.deadline, |_| ()).await?;
+    let found = found.pop().unwrap_or_default();
+    if found.is_empty() {
+        let detail = format!("{name:?} does not exist");
+        return Err(ApiError::new(Code::TransferNotFound, detail));
+    }
+    found.iter().try_for_each(|row| check_writable(call, row))?;
+    let unknown = found.iter().find(|row| row.lacks_metadata);
+    match unknown.and_then(|row| row.archived.clone()) {
+        Some(archived) => Err(Fault::from(*archived).into()),
+        None => Ok(found),
+    }
+}
+
+/// Changes the result of [`find_writable`] with one command.
+async fn change_postings(
+    app: &Shared,
+    call: &ClientRequest,
+    terms: &Terms<'_>,
+    found: Vec<TransferRow>,
+    metadata: &str,
+) -> Result<Written> {
+    let id = &match &found[..] {
+        [only] => only.id.clone(),
+        all => format!("{}{ALL_POSTINGS}", all[0].id),
+    };
+    // All postings were posted with the same metadata.
+    let unchanged = found.into_iter().find(|row| !row.is_changed);
+    let original = &unchanged.map(|row| row.metadata).unwrap_or_default();
+    let of = ChangeOf::Transfer { id, original };
+    change(app, call, terms, Change { of, metadata }).await
 }
 
 async fn change(
@@ -127,8 +192,17 @@ async fn change(
     let written = pending
         .await
         .map_err(|error| error.check(|| call.uri.path().to_owned()))?;
-    match written.reply {
-        Reply::Changed => Ok(written),
-        _ => Err(ApiError::refused(&written)),
-    }
+    let detail = match written.reply {
+        Reply::Changed => return Ok(written),
+        Reply::Rejected(Rejection::WrongKind) => {
+            "The transfer was refused, so its metadata cannot be changed".to_owned()
+        }
+        Reply::Rejected(Rejection::MetadataTooLarge) => format!(
+            "Metadata can have at most {METADATA_PAIRS_MAX} pairs and {}, and {} in all postings of a transaction together",
+            schema::size(METADATA_LEN_MAX),
+            schema::size(TRANSACTION_METADATA_MAX)
+        ),
+        _ => return Err(ApiError::refused(&written)),
+    };
+    Err(ApiError::refused(&written).explained(detail))
 }

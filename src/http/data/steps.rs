@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use crate::http::app::{Shared, blocking};
 use crate::http::core::{ApiError, ClientRequest, Place, Result};
-use crate::http::data::transfers::Draft;
+use crate::http::data::transfers::{Draft, mark_shared};
 use crate::machine::id::{POSTINGS_MAX, named_transfer, posting};
 use crate::machine::{Fault, refusal};
 use crate::raft::{At, ReadLevel, TransferRow, View};
@@ -32,25 +32,30 @@ pub async fn find_earlier_transfers(
             return Err(several_postings(&pointer, &of, count));
         }
     }
+    mark_shared(drafts);
     Ok(())
 }
 
-/// Reads the earlier transfers that the steps in `drafts` refer to. The result has an element for each step, as in [`read_named`].
+/// Reads the earlier transfers that the steps in `drafts` refer to. The result has an element for each step, as in [`read_named`]. The rows
+/// lack their metadata: steps do not need it, and that of a whole batch could take more than 100 MB.
 pub async fn read_earlier(
     app: &Shared,
     drafts: &[Draft<'_>],
     deadline: Instant,
 ) -> Result<Vec<Vec<TransferRow>>> {
     let names = drafts.iter().filter_map(|draft| draft.of.as_deref());
-    read_named(app, names.map(str::to_owned).collect(), deadline).await
+    let names = names.map(str::to_owned).collect();
+    read_named(app, names, deadline, |row| row.metadata = String::new()).await
 }
 
 /// Reads the transfers that a write refers to by `names`. The result has an element for each name, which is empty if the transfer does not
-/// exist. If the name is that of a transaction, the element contains all postings, and the result may end there.
+/// exist. If the name is that of a transaction, the element contains all postings, and the result may end there. `shrink` removes
+/// from each row what the caller does not need.
 pub async fn read_named(
     app: &Shared,
     names: Vec<String>,
     deadline: Instant,
+    shrink: fn(&mut TransferRow),
 ) -> Result<Vec<Vec<TransferRow>>> {
     if names.is_empty() {
         return Ok(Vec::new());
@@ -63,10 +68,12 @@ pub async fn read_named(
                 let id = named_transfer(name);
                 let first = view.transfer(id)?.value;
                 let is_posted = |row: &TransferRow| row.linked && row.refusal == 0;
-                let rows = match first.as_ref().is_some_and(is_posted) && !name.contains('/') {
-                    true => postings(&view, id)?.value,
-                    false => first.into_iter().collect(),
-                };
+                let mut rows: Vec<_> =
+                    match first.as_ref().is_some_and(is_posted) && !name.contains('/') {
+                        true => postings(&view, id)?.value,
+                        false => first.into_iter().collect(),
+                    };
+                rows.iter_mut().for_each(shrink);
                 let is_several = rows.len() > 1;
                 found.push(rows);
                 if is_several {

@@ -38,7 +38,7 @@ use crate::machine::id::{POSTINGS_MAX, is_posting, posting};
 use crate::machine::{Command, Rejection, Reply, TransferResult, reply};
 use crate::raft::{At, TransferRow};
 
-const TRANSACTIONS: &str = "/v1/transactions/";
+pub const TRANSACTIONS: &str = "/v1/transactions/";
 /// Description of the refusal of a transaction whose id stands for more or fewer postings.
 pub const OTHER_POSTINGS: &str =
     "the id belongs to a transaction or a transfer with other postings";
@@ -168,7 +168,7 @@ enum Posted {
 
 /// A transaction that was posted or permanently refused.
 #[derive(Debug, Serialize, ToSchema)]
-struct Transaction {
+pub struct Transaction {
     #[schema(schema_with = schema::id)]
     id: String,
     /// In the answer to a create: `created` by this request, or `exists` if it was posted earlier with the same fields.
@@ -199,7 +199,7 @@ fn statuses() -> utoipa::openapi::Object {
 
 impl Transaction {
     /// Creates the answer for the transaction with these postings, of which there must be at least one.
-    fn new(postings: Vec<TransferRow>, index: u64) -> Transaction {
+    pub fn new(postings: Vec<TransferRow>, index: u64) -> Transaction {
         let is_refused = postings[0].refusal != 0;
         let postings: Vec<_> = postings.into_iter().map(Transfer::from).collect();
         let first = &postings[0];

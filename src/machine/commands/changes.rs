@@ -6,6 +6,10 @@
 //! The possible refusals are `account_not_found` or `transfer_not_found`, `wrong_kind` for a refused transfer or for other
 //! original metadata, and `metadata_too_large`, checked in this order.
 //!
+//! # Transactions
+//! Each posting of a transaction has its own copy of the metadata. From level 4 on, one change can name all postings. It changes all
+//! of them or none, and writes a record for each posting that differs afterwards.
+//!
 //! # Original metadata
 //! A repeated create command is compared with the metadata that the account or the transfer got first. A change therefore never turns
 //! the answer *exists* into a refusal. For a transfer, this is the metadata in its record. Of an account, only a hash of it stays, so that
@@ -40,6 +44,7 @@
 //! | 25.. | id, old metadata, new metadata |
 
 use std::collections::BTreeMap;
+use std::iter::once;
 
 use super::Past;
 use super::steps::{parse_position, position_bytes};
@@ -50,6 +55,11 @@ use crate::machine::metadata::pairs;
 use crate::machine::store::{CLOSED, HAS_CHANGES, HAS_METADATA, mark_key};
 use crate::machine::{Fault, Position, Record, Rejection, Reply, RowChange, Store};
 use crate::mutants::{self, Mutant};
+
+/// Follows the id of a transaction in a change of all its postings.
+pub(crate) const ALL_POSTINGS: &str = "/*";
+/// Maximum size to which a change can grow the metadata of all postings together, in bytes. A new transaction has the same limit.
+pub(crate) const TRANSACTION_METADATA_MAX: usize = 4 << 20;
 
 /// A change of an account or a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,7 +83,7 @@ pub enum ChangeOf<'a> {
     },
     /// A transfer that was accepted.
     Transfer {
-        /// Id of the transfer.
+        /// Id of the transfer. `o77/*` stands for all postings of the transaction `o77`.
         id: &'a str,
         /// Metadata with which the transfer was posted. Of a closed transfer, the state has only the hash. It is ignored if the
         /// metadata was changed before.
@@ -175,13 +185,27 @@ pub(super) fn is_original<S: Store>(
 }
 
 impl<'a> Change<'a> {
+    /// Returns the id of the transaction, if the change is for all of its postings.
+    pub(crate) fn transaction(&self) -> Option<&'a str> {
+        match self.of {
+            ChangeOf::Transfer { id, .. } => id.strip_suffix(ALL_POSTINGS),
+            ChangeOf::Account { .. } => None,
+        }
+    }
+
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
         let (object, id, id_len) = match self.of {
             ChangeOf::Account { id, closed } => {
                 let object = closed.map_or(0, |closed| if closed { 3 } else { 2 });
                 (object, id, id::encoded_len(id))
             }
-            ChangeOf::Transfer { id, .. } => (1, id, id::encoded_transfer_len(id)),
+            ChangeOf::Transfer { id, .. } => match self.transaction() {
+                Some(transaction) => {
+                    assert!(id::is_valid(transaction), "id {id:?} is not valid");
+                    (4, id, id::short_len(id))
+                }
+                None => (1, id, id::encoded_transfer_len(id)),
+            },
         };
         out.extend_from_slice(&[object, id_len]);
         out.extend_from_slice(id.as_bytes());
@@ -202,8 +226,11 @@ impl<'a> Change<'a> {
         };
         let of = match object {
             0 => account(None)?,
-            1 => {
-                let id = reader.transfer_id(len)?;
+            1 | 4 => {
+                let id = match object {
+                    1 => reader.transfer_id(len)?,
+                    _ => decode_all_postings(reader, len)?,
+                };
                 let len = reader.u16("length of the original metadata")?;
                 let original = reader.text(len.into(), "original metadata")?;
                 ChangeOf::Transfer { id, original }
@@ -219,64 +246,139 @@ impl<'a> Change<'a> {
     }
 
     pub(super) fn execute<S: Store>(&self, store: &mut S) -> Result<Reply, Fault> {
-        let refused = |rejection| Ok(Reply::Rejected(rejection));
-        let (of, old, mut is_same) = match self.of {
-            ChangeOf::Account { id, closed } => {
-                let Some(number) = store.find_account(id)? else {
-                    return refused(Rejection::AccountNotFound);
-                };
-                let marks = account(store, number)?.marks;
-                let old = match marks & HAS_METADATA {
-                    0 => None,
-                    _ => parse_metadata(store.row(&mark_key(HAS_METADATA, number))?)?,
-                };
-                let was_closed = marks & CLOSED != 0;
-                let is_closed = closed.unwrap_or(was_closed);
-                let of = Changed::Account {
-                    number,
-                    id,
-                    is_closed,
-                    is_new: false,
-                };
-                (of, old.unwrap_or_default(), is_closed == was_closed)
+        let found = match (self.of, self.transaction()) {
+            (ChangeOf::Account { id, closed }, _) => find_account(store, id, closed)?,
+            (ChangeOf::Transfer { id, original }, None) => {
+                find_transfers(store, [id.to_owned()], original)?
             }
-            ChangeOf::Transfer { id, original } => {
-                let Some(at) = store.find_transfer(id)? else {
-                    return refused(Rejection::TransferNotFound);
-                };
-                let past = store.past(at)?;
-                let changed = parse_metadata(store.row(&metadata_key(at))?)?;
-                let is_known = changed.is_some() || past.metadata == Past::hash(original);
-                if past.refusal.is_some() || !is_known {
-                    return refused(Rejection::WrongKind);
-                }
-                let debit = past.accounts[0];
-                let old = changed.unwrap_or_else(|| original.to_owned());
-                (Changed::Transfer { at, debit }, old, true)
+            (ChangeOf::Transfer { original, .. }, Some(id)) => {
+                let later = (2..=id::POSTINGS_MAX).map(|number| id::posting(id, number));
+                find_transfers(store, once(id.to_owned()).chain(later), original)?
             }
         };
-        let before = read(&old)?;
-        let mut after = before.clone();
-        after.extend(read(self.metadata)?);
-        after.retain(|_, value| value.is_some());
-        is_same &= before == after;
-        if is_same {
-            return Ok(Reply::Changed);
-        }
-        let new = match after.is_empty() {
-            true => String::new(),
-            false => serde_json::to_string(&after).expect("a map of strings is JSON"),
+        let targets = match found {
+            Ok(targets) => targets,
+            Err(rejection) => return Ok(Reply::Rejected(rejection)),
         };
-        if after.len() > METADATA_PAIRS_MAX || new.len() > METADATA_LEN_MAX {
-            return refused(Rejection::MetadataTooLarge);
+        let too_large = Ok(Reply::Rejected(Rejection::MetadataTooLarge));
+        let change = read(self.metadata)?;
+        let mut total: usize = targets.iter().map(|target| target.old.len()).sum();
+        // Changes of single postings can exceed the limit. It must stay possible to remove a pair from all of them.
+        let total_max = total.max(TRANSACTION_METADATA_MAX);
+        let mut changed = Vec::new();
+        // Most postings have the same metadata, so the result is calculated once for all of them.
+        for alike in targets.chunk_by(|a, b| a.old == b.old) {
+            let before = read(&alike[0].old)?;
+            let mut after = before.clone();
+            after.extend(change.clone());
+            after.retain(|_, value| value.is_some());
+            if before == after && !alike[0].closes_or_opens {
+                continue;
+            }
+            let new = match after.is_empty() {
+                true => String::new(),
+                false => serde_json::to_string(&after).expect("a map of strings is JSON"),
+            };
+            if after.len() > METADATA_PAIRS_MAX || new.len() > METADATA_LEN_MAX {
+                return too_large;
+            }
+            for target in alike {
+                total = total
+                    .saturating_sub(target.old.len())
+                    .saturating_add(new.len());
+            }
+            changed.push((alike, new));
         }
-        store.append(&Record::Changed(ChangeRecord {
-            of,
-            old: &old,
-            new: &new,
-        }))?;
+        if total > total_max {
+            return too_large;
+        }
+        for (alike, new) in &changed {
+            for Target { of, old, .. } in *alike {
+                store.append(&Record::Changed(ChangeRecord { of: *of, old, new }))?;
+            }
+        }
         Ok(Reply::Changed)
     }
+}
+
+/// Decodes the id of a transaction, followed by [`ALL_POSTINGS`].
+fn decode_all_postings<'a>(reader: &mut Reader<'a>, len: usize) -> Result<&'a str, String> {
+    let name = reader.text(len, "transaction id")?;
+    if !name.strip_suffix(ALL_POSTINGS).is_some_and(id::is_valid) {
+        return Err(format!(
+            "{name:?} does not name the postings of a transaction"
+        ));
+    }
+    Ok(name)
+}
+
+/// An object that a change applies to.
+struct Target<'a> {
+    of: Changed<'a>,
+    /// Its metadata before the change.
+    old: String,
+    /// True if the change closes an open account, or opens a closed one.
+    closes_or_opens: bool,
+}
+
+/// The objects of a change, or the reason to refuse it.
+type Targets<'a> = Result<Vec<Target<'a>>, Rejection>;
+
+fn find_account<'a, S: Store>(
+    store: &mut S,
+    id: &'a str,
+    closed: Option<bool>,
+) -> Result<Targets<'a>, Fault> {
+    let Some(number) = store.find_account(id)? else {
+        return Ok(Err(Rejection::AccountNotFound));
+    };
+    let marks = account(store, number)?.marks;
+    let old = match marks & HAS_METADATA {
+        0 => None,
+        _ => parse_metadata(store.row(&mark_key(HAS_METADATA, number))?)?,
+    };
+    let was_closed = marks & CLOSED != 0;
+    let is_closed = closed.unwrap_or(was_closed);
+    Ok(Ok(vec![Target {
+        of: Changed::Account {
+            number,
+            id,
+            is_closed,
+            is_new: false,
+        },
+        old: old.unwrap_or_default(),
+        closes_or_opens: is_closed != was_closed,
+    }]))
+}
+
+/// Finds the transfers with these `ids`, up to the first one that does not exist.
+fn find_transfers<S: Store>(
+    store: &mut S,
+    ids: impl IntoIterator<Item = String>,
+    original: &str,
+) -> Result<Targets<'static>, Fault> {
+    let (mut targets, hash) = (Vec::new(), Past::hash(original));
+    for id in ids {
+        let Some(at) = store.find_transfer(&id)? else {
+            break;
+        };
+        let past = store.past(at)?;
+        let changed = parse_metadata(store.row(&metadata_key(at))?)?;
+        let is_known = changed.is_some() || past.metadata == hash;
+        if past.refusal.is_some() || !is_known {
+            return Ok(Err(Rejection::WrongKind));
+        }
+        let debit = past.accounts[0];
+        targets.push(Target {
+            of: Changed::Transfer { at, debit },
+            old: changed.unwrap_or_else(|| original.to_owned()),
+            closes_or_opens: false,
+        });
+    }
+    if targets.is_empty() {
+        return Ok(Err(Rejection::TransferNotFound));
+    }
+    Ok(Ok(targets))
 }
 
 const TRANSFER: u8 = 1;
@@ -415,6 +517,21 @@ mod tests {
             new.metadata = "{}";
         }
         assert_eq!(new.level(), 3);
+    }
+
+    #[test]
+    fn a_change_of_all_postings_has_its_own_object_number_and_needs_level_4() {
+        let (id, original, metadata) = ("o/*", "{}", "{}");
+        let of = ChangeOf::Transfer { id, original };
+        let change = Change { of, metadata };
+        assert_eq!(Command::Change(change).level(), 4);
+        let mut bytes = Vec::new();
+        change.encode(&mut bytes);
+        assert_eq!(bytes, b"\x04\x03o/*\x02\0{}{}");
+        assert_eq!(Change::decode(&mut Reader::new(&bytes)), Ok(change));
+        for wrong in [b"\x01\x03o/*\0\0", b"\x04\x03o/2\0\0", b"\x04\x03-/*\0\0"] {
+            assert!(Change::decode(&mut Reader::new(wrong)).is_err());
+        }
     }
 
     #[test]

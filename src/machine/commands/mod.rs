@@ -14,7 +14,7 @@
 //! | the same with metadata | as above, with 4 added to the limits, and the metadata at the end |
 //! | transfers | 5, then a count u32, rows of 64 bytes and a heap of texts: see `commands/transfers.rs` |
 //! | any of these, once | 6, key length u8, key, fingerprint (32), then the bytes of the command |
-//! | change | 7, object u8 (0 account, 1 transfer, 2 account to reopen, 3 account to close), id length u8, id, for a transfer the length u16 of its original metadata and this metadata, metadata |
+//! | change | 7, object u8 (0 account, 1 transfer, 2 account to reopen, 3 account to close, 4 all postings of a transaction), id length u8, id (with `/*` for object 4), for objects 1 and 4 the length u16 of its original metadata and this metadata, metadata |
 //! | set the window | 8, age u64, entries u64, bytes u64 |
 //! | cut | 9, last closed log index u64 |
 //! | transaction of keys, lease or compaction | 10, then see `commands/txn.rs` |
@@ -241,6 +241,7 @@ impl<'a> Command<'a> {
             Command::Keys(command) if command.ops().iter().any(Op::needs_level_4) => 4,
             Command::Transfers(batch) if batch.iter().any(NewTransfer::needs_level_3) => 3,
             Command::CreateAccount(new) if !new.metadata.is_empty() => 3,
+            Command::Change(change) if change.transaction().is_some() => 4,
             Command::Cut { .. } if mutants::on(Mutant::CutWithOldMember) => entry::RULES,
             Command::Change(_) | Command::Window(_) | Command::Cut { .. } | Command::Keys(_) => 3,
             Command::KvPut(_)

@@ -82,7 +82,7 @@ const Closed = ({ when }) => when && html` <span class="badge bad">closed</span>
 const Metadata = ({ pairs }) => Object.entries(pairs ?? {}).map(([name, value]) => html`<span class="pair">${name}: ${value}</span>`);
 
 /** A form that changes the metadata of the account or transfer at `path`. */
-function EditMetadata({ path, pairs = {}, done }) {
+function EditMetadata({ path, pairs = {}, label = 'Edit metadata', done }) {
   const send = async ({ name, value, ...values }, form) => {
     // Pairs that were not edited are left out, because another client may have changed them. Inputs drop line breaks.
     const edited = Object.entries(pairs).map(([name, old], place) => [name, values[place], old.replace(/[\r\n]/g, '')])
@@ -92,7 +92,7 @@ function EditMetadata({ path, pairs = {}, done }) {
     form.reset();
     done();
   };
-  return html`<details><summary>Edit metadata</summary><${Action} label="Save" send=${send}>
+  return html`<details><summary>${label}</summary><${Action} label="Save" send=${send}>
     ${Object.entries(pairs).map(([name, value], place) => html`
       <${Field} key=${name} label=${name} name=${place} defaultValue=${value} placeholder="will be removed" />`)}
     <${Field} label="New name" name="name" /><${Field} label="Its value" name="value" />
@@ -146,9 +146,9 @@ const Heading = ({ ledger, text, source, done, children }) => html`<p class="bac
 /** A transfer with the steps that can follow it. */
 function Posting({ row, ledger, done }) {
   const send = useTransfer(done);
+  // The id of a transaction stands for all postings. Its first posting has a name of its own.
+  const of = row.id.includes("/") ? row.id : `${row.id}/1`;
   const step = (kind) => async ({ amount, keep } = {}, form) => {
-    // The id of a transaction stands for all postings. Its first posting has a name of its own.
-    const of = row.id.includes("/") ? row.id : `${row.id}/1`;
     await send({ kind, of, amount: amount ? minor(amount, ledger.scale) : undefined, keep: keep && true });
     form?.reset();
   };
@@ -169,7 +169,7 @@ function Posting({ row, ledger, done }) {
     <div class="forms">
       ${row.status === 'posted' && html`<details><summary>Refund</summary><${Action} label="Refund" send=${step('refund')}>${part}<//></details>`}
       ${row.status !== 'refused' && html`
-        <${EditMetadata} path=${`/v1/transfers/${encodeURIComponent(row.id)}`} pairs=${row.metadata} done=${done} />`}</div></li>`;
+        <${EditMetadata} path=${`/v1/transfers/${encodeURIComponent(of)}`} pairs=${row.metadata} done=${done} />`}</div></li>`;
 }
 
 /** The transfers that `filter` selects, with the steps that can follow them. `none` is the text of an empty list. */
@@ -255,7 +255,9 @@ function Transaction({ shown, turn, done }) {
   }, [turn]);
   return html`<${Heading} ledger=${shown.ledger} text=${id} source=${source} done=${done} /><${Problem} failure=${failure} />
     ${data && html`<ul class="postings" id="postings">${data.postings.map((row, place) => html`
-      <${Posting} key=${row.id} row=${row} ledger=${data.ledgers[place]} done=${done} />`)}</ul>`}`;
+      <${Posting} key=${row.id} row=${row} ledger=${data.ledgers[place]} done=${done} />`)}</ul>`}
+    ${data?.postings.length > 1 && data.status === 'posted' && html`<div class="forms" id="all-postings">
+      <${EditMetadata} label="Edit the metadata of all postings" path=${`/v1/transactions/${id}`} pairs=${data.metadata ?? {}} done=${done} /></div>`}`;
 }
 
 /** Returns a new transfer id. Browsers have `randomUUID` only on encrypted and local pages. */
