@@ -1,4 +1,4 @@
-//! Changes of accounts and transfers, for the commands `quorate account` and `quorate transfer`.
+//! Changes of accounts and transfers, for the commands `quorate account`, `quorate transfer` and `quorate transaction`.
 
 use clap::Args;
 
@@ -19,14 +19,18 @@ pub struct Pairs {
 impl Pairs {
     /// Changes the object `id` in the collection `resource`, and prints the `lines` about it.
     pub async fn set(self, global: &Global, resource: &str, id: &str, lines: Lines) -> Result {
+        send(global, &self.into_change()?, resource, id, lines).await
+    }
+
+    /// Returns the change that sets and removes these pairs.
+    pub fn into_change(self) -> Result<Change> {
         check_once("metadata", self.pairs.iter().map(|(name, _)| name))?;
         let value = |text: String| (!text.is_empty()).then_some(text);
         let pairs = self.pairs.into_iter();
-        let change = Change {
+        Ok(Change {
             metadata: pairs.map(|(name, text)| (name, value(text))).collect(),
             closed: None,
-        };
-        send(global, &change, resource, id, lines).await
+        })
     }
 }
 

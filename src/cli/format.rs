@@ -464,6 +464,18 @@ impl Unit {
     }
 }
 
+/// Writes the unit behind each amount of `transfer`, as in `12.50 USD`. Without `unit`, the amounts are called minor units.
+pub fn name_unit(transfer: &mut Value, unit: Option<&Unit>) {
+    for name in ["amount", "remaining"] {
+        if let Some(minor) = transfer[name].as_str().and_then(|text| text.parse().ok()) {
+            transfer[name] = match unit {
+                Some(unit) => unit.text(minor).into(),
+                None => format!("{minor} minor units").into(),
+            };
+        }
+    }
+}
+
 /// Formats `record` as text, with one line for each element of `lines`. Empty values and the number 0 are left out.
 /// Without `unit`, amounts are in minor units.
 pub fn text(record: &Value, lines: Lines, unit: Option<&Unit>) -> String {
@@ -558,7 +570,7 @@ impl Length {
 }
 
 /// Prints the list that `ask` requests. `columns` contains the heading and the JSON pointer of each table column. A
-/// table shows amounts in `unit`. If `unit` is absent, it shows them in the unit that each row names.
+/// table shows amounts in `unit`. If `unit` is absent, it shows them in the unit of each row.
 pub async fn list(
     global: &Global,
     ask: &Ask,
@@ -620,6 +632,10 @@ pub async fn list_with<R: IntoIterator<Item = Value>>(
                 for row in &mut rows {
                     if let Some(unit) = unit.cloned().or_else(|| Unit::of(row)) {
                         unit.convert(row);
+                    } else if row["debit_account"].is_string() {
+                        // The transfers can belong to several ledgers.
+                        let unit = global.unit(row).await;
+                        name_unit(row, unit.as_ref());
                     }
                 }
                 table.rows_of(columns, &rows)

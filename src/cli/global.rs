@@ -1,13 +1,15 @@
 //! Options shared by all commands that send requests to nodes, the functions that send these requests, and the session that a file
 //! keeps between commands.
 
+use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind, Read, Seek, Write};
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::runtime::Builder;
 
@@ -24,9 +26,6 @@ use crate::tls::Connector;
 const ENDPOINT_DEFAULT: &str = "http://127.0.0.1:7001";
 /// Default timeout of a command. Some commands have a longer one.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
-/// Time limit for reading the asset and the decimal places of a ledger. It is short, because the command can print
-/// amounts in minor units without this information.
-const UNIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Environment variable with the token of this client.
 const TOKEN: &str = "QUORATE_TOKEN";
 /// If a command has waited this long for an answer, it tells the user on the terminal that it is still waiting.
@@ -80,6 +79,9 @@ pub struct Global {
     /// nodes.
     #[arg(skip)]
     client: OnceLock<Client>,
+    /// The units that the command has read, by ledger. `None` if the read has failed, so that the command waits for it only once.
+    #[arg(skip)]
+    units: Arc<Mutex<BTreeMap<String, Option<Unit>>>>,
 }
 
 /// Read levels, with the aliases of the API.
@@ -319,32 +321,52 @@ impl Global {
         body
     }
 
-    /// Returns the unit of the amounts in `record`. A transfer does not contain its unit, so this function reads the
-    /// ledger of the transfer. If that fails, it returns `None`, and the amounts are shown in minor units.
+    /// Returns the unit of the amounts in `record`. A transfer does not contain its unit, so this function reads it once for each
+    /// ledger. If that fails, it returns `None`, and the amounts are shown in minor units: a transfer that was posted is a success.
     pub async fn unit(&self, record: &Value) -> Option<Unit> {
-        let ledger = record["ledger"]
-            .as_str()
-            .filter(|_| record["amount"].is_string());
-        match ledger {
-            Some(ledger) => self.unit_at(&format!("/v1/ledgers/{ledger}")).await,
-            None => Unit::of(record),
+        let (Some(ledger), Some(_)) = (record["ledger"].as_str(), record["amount"].as_str()) else {
+            return Unit::of(record);
+        };
+        if let Some(known) = self.units.lock().get(ledger) {
+            return known.clone();
         }
+        let unit = self.unit_of_accounts(record).await;
+        self.units.lock().insert(ledger.to_owned(), unit.clone());
+        unit
     }
 
-    /// Reads the unit of the ledger or account at `path`. Any node can provide it, because the unit never changes.
-    pub async fn unit_at(&self, path: &str) -> Option<Unit> {
-        let client = self.client().ok()?;
-        let client = client.with(Options {
-            timeout: UNIT_TIMEOUT.min(client.options().timeout),
-            ..client.options()
-        });
-        let known = client.ask(&Ask::read(path, Level::Follower)).await;
-        let found = match known {
-            Ok(answer) => answer,
-            // A follower may not know a new ledger or account yet.
-            Err(_) => client.ask(&Ask::read(path, Level::Leader)).await.ok()?,
-        };
-        Unit::of(&found.json())
+    /// Reads the unit of `transfer`. A token that may see a transfer may read one of its accounts, but not always its ledger.
+    async fn unit_of_accounts(&self, transfer: &Value) -> Option<Unit> {
+        for side in ["debit_account", "credit_account"] {
+            let path = format!("/v1/accounts/{}", transfer[side].as_str()?);
+            if let Some(unit) = self.unit_at(&path).await.ok()? {
+                return Some(unit);
+            }
+        }
+        None
+    }
+
+    /// Returns the unit of `account`, and keeps it for the transfers of its ledger.
+    pub fn learn_unit(&self, account: &Value) -> Option<Unit> {
+        let (ledger, unit) = (account["ledger"].as_str()?, Unit::of(account));
+        self.units.lock().insert(ledger.to_owned(), unit.clone());
+        unit
+    }
+
+    /// Reads the unit of the ledger or account at `path`. Returns `None` if the nodes refuse the request.
+    pub async fn unit_at(&self, path: &str) -> Result<Option<Unit>> {
+        let client = self.client()?;
+        // Any node can provide the unit, because it never changes. But a follower may not know a new ledger or account yet.
+        for level in [Level::Follower, Level::Leader] {
+            let ask = Ask::read(path, level);
+            match self.patiently(&client, client.ask(&ask)).await {
+                Ok(answer) => return Ok(Unit::of(&answer.json())),
+                Err(Error::Rejection(refused)) if refused.problem.code == "forbidden" => break,
+                Err(Error::Rejection(_)) => {}
+                Err(error) => return Err(Failure::of(error, &client)),
+            }
+        }
+        Ok(None)
     }
 }
 

@@ -1,7 +1,5 @@
 //! The commands `quorate ledger`, `quorate account`, `quorate transfer` and `quorate transaction`.
 
-use std::collections::BTreeMap;
-
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde_json::Value;
@@ -12,9 +10,9 @@ use super::arguments::{check_once, content};
 use super::changes::{Pairs, close, pair};
 use super::format::{
     ACCOUNT, Csv, Format, LEDGER, Length, Lines, NEW_ACCOUNT, NEW_LEDGER, POSTED, SENT, TRANSFER,
-    Unit, footer, list, list_with, table_of, text,
+    footer, list, name_unit, table_of, text,
 };
-use super::import::{CreateAll, Import, whole_list};
+use super::import::{CreateAll, Import};
 use super::output::{Failure, Result, print};
 use super::statement::Statement;
 use crate::client::ledgers::{
@@ -325,6 +323,15 @@ The file contains the body of the request, with amounts in minor units:
         #[arg(value_name = "@FILE|-")]
         transaction: String,
     },
+    /// Set or remove metadata of all postings of a transaction.
+    #[command(after_help = "Example:\n  quorate transaction set order-77 invoice=A1 phone=")]
+    Set {
+        /// Id of the transaction.
+        #[arg(value_parser = checked_id)]
+        id: String,
+        #[command(flatten)]
+        pairs: Pairs,
+    },
     /// Show a transaction with its postings.
     #[command(
         visible_alias = "get",
@@ -347,6 +354,10 @@ impl Transaction {
                 let body: &RawValue = serde_json::from_slice(&bytes)
                     .map_err(|why| Failure::usage(format!("{transaction} is not JSON: {why}")))?;
                 let ask = Ask::post("/v1/transactions", &body, Repeat::ById);
+                print_transaction(global, &global.ask(&ask).await?).await;
+            }
+            Transaction::Set { id, pairs } => {
+                let ask = pairs.into_change()?.ask("transactions", &id);
                 print_transaction(global, &global.ask(&ask).await?).await;
             }
             Transaction::Show { id } => {
@@ -390,18 +401,12 @@ async fn print_transaction(global: &Global, answer: &Answer) {
         Format::Table => {}
     }
     let mut transaction = answer.json();
-    let mut units = BTreeMap::new();
     let mut postings = transaction["postings"].take();
     for posting in postings.as_array_mut().into_iter().flatten() {
-        let ledger = posting["ledger"].to_string();
-        let unit = match units.remove(&ledger) {
-            Some(unit) => unit,
-            None => global.unit(posting).await,
-        };
-        if let Some(unit) = &unit {
-            unit.convert(posting);
+        match global.unit(posting).await {
+            Some(unit) => unit.convert(posting),
+            None => name_unit(posting, None),
         }
-        units.insert(ledger, unit);
     }
     let rows = postings.as_array().map_or(&[][..], Vec::as_slice);
     let (lines, table) = (
@@ -453,7 +458,7 @@ pub enum Transfer {
     /// Set or remove metadata of a transfer.
     #[command(after_help = "Example:\n  quorate transfer set order-77 invoice=A1 phone=")]
     Set {
-        /// Id of the transfer.
+        /// Id of the transfer, or of a transaction for all of its postings.
         #[arg(value_parser = checked_transfer)]
         id: String,
         #[command(flatten)]
@@ -532,11 +537,11 @@ pub struct Send {
 /// Reserve money, to capture or release it later.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:
-  quorate transfer hold --id order-77 --debit users:alice --credit shops:bob --amount 100.00 --expires-in 168h")]
+  quorate transfer hold --id order-77 --debit users:alice --credit shops:bob --amount 100.00 --expires-in 7d")]
 pub struct Hold {
     #[command(flatten)]
     send: Send,
-    /// Time after which the hold ends by itself, such as 30m or 168h [default: never].
+    /// Time after which the hold ends by itself, such as 30m, 12h or 7d [default: never].
     #[arg(long, value_name = "DURATION")]
     expires_in: Option<String>,
 }
@@ -623,7 +628,8 @@ impl Amount {
         let account = Ask::read(format!("/v1/accounts/{account}"), Level::Leader);
         let account = global.ask(&account).await;
         let account = account.map_err(|why| why.within("nothing was posted"))?;
-        let unit = Unit::of(&account.json())
+        let unit = global
+            .learn_unit(&account.json())
             .ok_or_else(|| Failure::refused("the answer is not an account"))?;
         unit.minor(&text).map_err(Failure::usage)
     }
@@ -736,10 +742,7 @@ impl Transfer {
                 let account = filter.account.map(|id| format!("/v1/accounts/{id}"));
                 let ledger = filter.ledger.map(|id| format!("/v1/ledgers/{id}"));
                 let unit = match (global.output, account.or(ledger)) {
-                    (Format::Table, Some(path)) => global.unit_at(&path).await,
-                    (Format::Table, None) => {
-                        return list_of_all_ledgers(global, &ask, length).await;
-                    }
+                    (Format::Table, Some(path)) => global.unit_at(&path).await?,
                     _ => None,
                 };
                 let columns = if held { HOLD_COLUMNS } else { TRANSFER_COLUMNS };
@@ -751,33 +754,6 @@ impl Transfer {
             }
         }
     }
-}
-
-/// Prints a table of transfers that can belong to several ledgers. Each amount therefore names its unit.
-async fn list_of_all_ledgers(global: &Global, ask: &Ask, length: Length) -> Result {
-    // A token for only some accounts cannot list the ledgers.
-    let ledgers = whole_list::<Value>(global, &global.client()?, "/v1/ledgers").await;
-    let (ledgers, _) = ledgers.unwrap_or_default();
-    let with_unit = |mut row: Value| {
-        let ledger = ledgers.iter().find(|ledger| ledger["id"] == row["ledger"]);
-        let minor = row["amount"].as_str().unwrap_or_default();
-        let text = match (ledger.and_then(Unit::of), minor.parse()) {
-            (Some(unit), Ok(minor)) => unit.text(minor),
-            _ => format!("{minor} minor units"),
-        };
-        row["amount"] = text.into();
-        Some(row)
-    };
-    let printed = list_with(
-        global,
-        ask,
-        TRANSFER_COLUMNS,
-        Csv::default(),
-        length,
-        None,
-        with_unit,
-    );
-    printed.await.map(drop)
 }
 
 impl Send {
