@@ -9,6 +9,7 @@ import contextlib
 import datetime
 import gzip
 import http.server
+import itertools
 import json
 import os
 import pathlib
@@ -358,6 +359,44 @@ def test_metadata(browser):
     page.get_by_label("sent by").fill("")
     page.get_by_role("button", name="Save").click()
     expect(found.locator(".pair")).to_have_text(["invoice: A1", "order: 78", "via: the web"])
+    tab.end()
+
+
+def test_metadata_of_postings(browser):
+    """The form of a posting changes only this posting, and the form of the transaction changes all."""
+    open_wallet("parts")
+    order = {"debit_account": "parts:wallet", "credit_account": "parts:shop", "amount": "100"}
+    ask("POST", "/v1/transactions", {"id": "parts:1", "metadata": {"order": "7"}, "postings": [order, order]})
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=parts&transfer=parts:1")
+    for form, value, second in [(page.locator("#postings li").first, "8", "7"), (page.locator("#all-postings"), "9", "9")]:
+        form.locator("summary", has_text="metadata").click()
+        form.get_by_label("order").fill(value)
+        form.get_by_role("button", name="Save").click()
+        expect(page.locator("#postings .pair")).to_have_text([f"order: {value}", f"order: {second}"])
+    tab.end()
+
+
+def test_leader_without_majority(browser):
+    """A leader that reaches nobody is not said to lead the others, and no labels of the picture overlap."""
+    report = ask("GET", "/v1/cluster/replication")
+    others = [member for member in report["members"] if member["id"] != report["leader"]]
+    for member in others:
+        member["state"] = "unreachable"
+    tab = Tab(browser, viewport={"width": 375, "height": 700})
+    page = tab.page
+    page.route("**/v1/cluster/replication*", lambda route: route.fulfill(response=route.fetch(), json=report))
+    tab.open("overview", url_of(others[0]["id"]))
+    tile = page.locator("#spare").locator("..")
+    expect(tile).to_contain_text("reaches no majority")
+    # The page then knows from the leader itself that it leads.
+    expect(page.locator("main")).not_to_contain_text("are unknown")
+    assert "leads the others" not in tile.inner_text(), tile.inner_text()
+    boxes = page.locator(".topology text").evaluate_all("all => all.map((text) => text.getBoundingClientRect().toJSON())")
+    for a, b in itertools.combinations([box for box in boxes if box["width"]], 2):
+        assert a["right"] <= b["left"] or b["right"] <= a["left"] or a["bottom"] <= b["top"] or b["bottom"] <= a["top"], (a, b)
+    page.unroute_all(behavior="ignoreErrors")
     tab.end()
 
 

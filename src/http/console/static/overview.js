@@ -32,20 +32,22 @@ const isForbidden = (failure) => failure?.code === 'forbidden';
 /** Returns the id of the leader, also if the token does not permit asking it for the replication. */
 const leaderOf = () => seen.replication?.leader ?? (isForbidden(seen.obstacle) ? seen.cluster.leader?.id : undefined);
 
-/** Returns a sentence about the leader of the other nodes, if the selected node is cut off from it. */
-function leaderOfOthers() {
+/** Returns a sentence about the leader of the other nodes, if the node `id` is cut off from it. */
+function leaderOfOthers(id) {
   const other = otherLeader();
-  return other ? `. Node ${other.id} leads the others` : '';
+  // A leader without a majority leads nobody.
+  const leads = other && other.id !== id && !seen.reports[other.id].kinds?.includes('no_leader');
+  return leads ? `. Node ${other.id} leads the others` : '';
 }
 
 /** Returns how many voters may fail before writes stop, in words, with the number and its color. */
 function tolerance() {
   const { replication, obstacle, cluster } = seen;
   if (isForbidden(obstacle)) return ['–', '', 'nodes can fail: unknown without the scope cluster:read'];
-  if (!replication) return ['–', 'bad', `Node ${cluster.node} reaches no leader: ${obstacle.message}${leaderOfOthers()}`];
+  if (!replication) return ['–', 'bad', `Node ${cluster.node} reaches no leader: ${obstacle.message}${leaderOfOthers(cluster.node)}`];
   const voters = members().filter((member) => member.role === 'voter' && !isDown(member.id));
   if (voters.length < cluster.quorum) {
-    return ['0', 'bad', `Node ${replication.leader} accepts no writes, because it reaches no majority${leaderOfOthers()}`];
+    return ['0', 'bad', `Node ${replication.leader} accepts no writes, because it reaches no majority${leaderOfOthers(replication.leader)}`];
   }
   // A node that receives a snapshot cannot store writes yet.
   const left = voters.filter(({ id }) => stateOf(id) !== 'snapshot').length - cluster.quorum;
@@ -99,7 +101,8 @@ function Topology() {
   const links = !seen.replication ? [] : order.slice(1).map((node, number) => {
     const [[x1, y1], [x2, y2]] = [place(0), place(number + 1)];
     const trip = replica(node.id)?.round_trip_us;
-    const label = isDown(node.id) ? 'no answer in time' : trip == null ? '' : duration(trip / 1000);
+    // There is room only for a number between two links. The label of a node says if it is unreachable.
+    const label = isDown(node.id) || trip == null ? '' : duration(trip / 1000);
     return html`<g class=${`link ${stateOf(node.id)}`}>
       <line x1=${x1} y1=${y1} x2=${x2} y2=${y2} />
       <text x=${(x1 + x2) / 2} y=${(y1 + y2) / 2 + 4}>${label}</text>
