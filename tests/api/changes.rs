@@ -1,5 +1,14 @@
 //! Changes of metadata, searches for accounts, and closed accounts.
 
+#[path = "filters.rs"]
+mod filters;
+#[path = "postings.rs"]
+mod postings;
+#[path = "reasons.rs"]
+mod reasons;
+#[path = "values.rs"]
+mod values;
+
 use serde_json::{Value, json};
 
 use crate::cli::quorate;
@@ -88,6 +97,8 @@ fn changed_metadata_is_in_every_answer_and_a_repetition_still_exists() {
 fn accounts_have_metadata_and_are_found_by_it() {
     run(async {
         let nodes = opened(1).await;
+        let eur = json!({ "id": "eur", "asset": "EUR", "scale": 2 });
+        assert_eq!(nodes.post(1, "/v1/ledgers", &eur).await.status, 201);
         let account =
             |id: &str, metadata: Value| json!({ "id": id, "ledger": "usd", "metadata": metadata });
         for number in 0..5 {
