@@ -24,6 +24,9 @@ use crate::machine::{
 };
 use crate::raft::{TransferRow, Written};
 
+/// A change of more postings than this counts as a large write.
+const SHORT_MAX: usize = 16;
+
 pub fn routes() -> Routes {
     let example = json!({ "metadata": { "invoice": "A1", "phone": null } });
     let repeat = "Without an idempotency key, a repeated request can undo a newer change.";
@@ -175,10 +178,16 @@ async fn change_postings(
         [only] => only.id.clone(),
         all => format!("{}{ALL_POSTINGS}", all[0].id),
     };
+    let is_large = found.len() > SHORT_MAX;
     // All postings were posted with the same metadata.
     let unchanged = found.into_iter().find(|row| !row.is_changed);
     let original = &unchanged.map(|row| row.metadata).unwrap_or_default();
     let of = ChangeOf::Transfer { id, original };
+    let _turn = if is_large {
+        Some(app.turn_for_large_write(terms.deadline).await?)
+    } else {
+        None
+    };
     change(app, call, terms, Change { of, metadata }).await
 }
 
