@@ -62,6 +62,41 @@ impl Amount {
         }
     }
 
+    /// Parses an amount in major units that a program wrote without marks for thousands, so that `2,375` is a decimal number.
+    pub(super) fn parse_exact(text: &str) -> Result<Amount, String> {
+        let decimal = Decimal::parse(text.trim()).map_err(|why| format!("{text:?} {why}"))?;
+        Ok(Amount::Major(Decimal {
+            is_ambiguous: false,
+            ..decimal
+        }))
+    }
+
+    /// Returns the number of decimal places without trailing zeros.
+    pub(crate) fn needed_places(&self) -> u8 {
+        let Amount::Major(decimal) = self else {
+            return 0;
+        };
+        let (mut digits, mut places) = (decimal.digits, decimal.places);
+        while places > 0 && digits.is_multiple_of(10) {
+            (digits, places) = (digits / 10, places - 1);
+        }
+        places
+    }
+
+    /// Rounds the amount to at most `scale` decimal places. A half goes to the even neighbour, as in hledger and beancount.
+    pub(crate) fn round(&mut self, scale: u8) {
+        if let Amount::Major(decimal) = self
+            && decimal.places > scale
+        {
+            let unit = 10u128.checked_pow((decimal.places - scale).into());
+            decimal.digits = unit.map_or(0, |unit| {
+                let (whole, rest) = (decimal.digits / unit, decimal.digits % unit);
+                whole + u128::from(rest > unit / 2 || rest == unit / 2 && whole % 2 == 1)
+            });
+            decimal.places = scale;
+        }
+    }
+
     /// Returns the number of decimal places in the file.
     pub fn places(&self) -> u8 {
         match self {

@@ -4,12 +4,16 @@
 //! amount from one account to another. The postings of a transaction are therefore paired, separately for each ledger. If a transaction
 //! exchanges commodities, its postings in one commodity do not add up to zero. The account [`CONVERSION`] takes the difference.
 
-use std::collections::{BTreeMap, VecDeque};
+pub(super) mod beancount;
+pub(super) mod ledger;
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use super::amount::Amount;
 use super::api::{Problem, Transfer, Unreadable, metadata_json};
 use super::row::{Draft, Row, shown};
 use crate::machine::id::{self, ID_LEN_MAX};
+use crate::machine::{METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX};
 
 /// Name of the account that takes what does not balance in one commodity.
 pub const CONVERSION: &str = "equity:conversion";
@@ -20,15 +24,17 @@ pub const DATE: &str = "date";
 pub const DESCRIPTION: &str = "description";
 /// See [`DATE`].
 pub const CODE: &str = "code";
-/// Metadata name for the text of a comment that is not a tag.
+/// Metadata name for a comment that has more than tags.
 pub const COMMENT: &str = "comment";
-/// Metadata name for the id of a transaction that no import created. An export adds it, so that an import finds the transaction.
+/// Metadata name for the id of a transaction. An export adds it if an import could not derive the id from the content.
 pub const ID: &str = "quorate-id";
+/// Metadata name that marks the opening balances of an export. The value is the id of their ledger.
+pub(crate) const OPENING: &str = "quorate-opening";
 
 /// Metadata name for the full name of an account.
 pub const NAME: &str = "name";
 
-/// A posting of a journal: a row of the CSV that `hledger print` writes.
+/// A posting of a journal: a row of the CSV that hledger, ledger or beancount writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Posting {
     /// The line on which the posting begins, counted from 1.
@@ -39,10 +45,59 @@ pub struct Posting {
     pub amount: Amount,
     is_negative: bool,
     account: String,
-    /// Number of the transaction in the file.
+    /// Set if the comment of the posting gives it a date of its own.
+    pub(crate) has_date: bool,
+    /// Number of the transaction in its file.
     transaction: u64,
-    /// Date, description, code and comment of the transaction.
-    head: [String; 4],
+    head: Head,
+}
+
+/// What all postings of a transaction share.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Head {
+    pub date: String,
+    pub description: String,
+    pub code: String,
+    pub comment: String,
+    /// Metadata that stands outside the comment, as in beancount.
+    pub pairs: BTreeMap<String, String>,
+}
+
+impl Posting {
+    fn set_date(&mut self, text: &str) -> Result<(), String> {
+        self.head.date = date(text).ok_or_else(|| {
+            format!(
+                "date {} has another form than 2026-01-31, or does not exist",
+                shown(text)
+            )
+        })?;
+        Ok(())
+    }
+
+    fn set_amount(&mut self, text: &str) -> Result<(), String> {
+        let size = text.strip_prefix(['-', '\u{2212}']);
+        self.is_negative = size.is_some();
+        self.amount =
+            Amount::parse_exact(size.unwrap_or(text)).map_err(|why| format!("amount {why}"))?;
+        Ok(())
+    }
+
+    /// Returns true if the comment of the transaction does not fit into its metadata as it is.
+    pub(crate) fn has_long_comment(&self) -> bool {
+        self.head.has_prose() && !self.head.comment_fits()
+    }
+}
+
+/// Groups `postings` by transaction, in the order of the journal. The number alone is not enough, because hledger begins with 1 in each file.
+pub(crate) fn by_transaction(postings: &[Posting]) -> Vec<Vec<&Posting>> {
+    let mut groups: HashMap<(u64, &Head), Vec<&Posting>> = HashMap::new();
+    for posting in postings {
+        let key = (posting.transaction, &posting.head);
+        groups.entry(key).or_default().push(posting);
+    }
+    let mut groups: Vec<_> = groups.into_values().collect();
+    groups.sort_by_key(|group| (group[0].transaction, group[0].line));
+    groups
 }
 
 impl Row for Posting {
@@ -56,16 +111,11 @@ impl Row for Posting {
         "account",
         "amount",
         "commodity",
-    ];
-    const NEEDED: &'static [&'static str] = &["txnidx", "date", "account", "amount"];
-    const EXPORTED: &'static [&'static str] = &[
-        "date2",
-        "status",
-        "credit",
-        "debit",
-        "posting-status",
         "posting-comment",
     ];
+    const NEEDED: &'static [&'static str] = &["txnidx", "date", "account", "amount"];
+    const EXPORTED: &'static [&'static str] =
+        &["date2", "status", "credit", "debit", "posting-status"];
 
     fn new(line: usize) -> Posting {
         Posting {
@@ -74,6 +124,7 @@ impl Row for Posting {
             amount: Amount::Minor(0),
             is_negative: false,
             account: String::new(),
+            has_date: false,
             transaction: 0,
             head: Default::default(),
         }
@@ -82,43 +133,61 @@ impl Row for Posting {
     fn set(draft: &mut Draft<'_, Posting>, name: &'static str, text: &str) {
         match name {
             "txnidx" => draft.row.transaction = draft.number(name, text).unwrap_or_default(),
-            "date" => match date(text) {
-                Some(date) => draft.row.head[0] = date,
-                None => draft.refuse(format!(
-                    "date {} has another form than 2026-01-31",
-                    shown(text)
-                )),
-            },
-            "description" => text.clone_into(&mut draft.row.head[1]),
-            "code" => text.clone_into(&mut draft.row.head[2]),
-            "comment" => text.clone_into(&mut draft.row.head[3]),
+            "date" => draft
+                .row
+                .set_date(text)
+                .unwrap_or_else(|why| draft.refuse(why)),
+            "description" => text.clone_into(&mut draft.row.head.description),
+            "code" => text.clone_into(&mut draft.row.head.code),
+            "comment" => text.clone_into(&mut draft.row.head.comment),
             "account" => real(text).clone_into(&mut draft.row.account),
             "commodity" => text.clone_into(&mut draft.row.commodity),
-            _ => {
-                let size = text.strip_prefix(['-', '\u{2212}']);
-                draft.row.is_negative = size.is_some();
-                match Amount::parse(size.unwrap_or(text), true) {
-                    Ok(amount) => draft.row.amount = amount,
-                    Err(wrong) => draft.refuse(format!("amount {}", wrong.detail)),
-                }
-            }
+            "posting-comment" => draft.row.has_date = names_date(text),
+            _ => draft
+                .row
+                .set_amount(text)
+                .unwrap_or_else(|why| draft.refuse(why)),
         }
     }
 }
 
-/// Returns a date in the form `2026-01-31`. Old versions of hledger write `2026/01/31`.
+/// Returns true if the comment of a posting contains a date such as `date:2026-02-03` or `[2/3]`.
+fn names_date(comment: &str) -> bool {
+    let is_date = |text: &str| {
+        let parts: Vec<&str> = text.split(['-', '/', '.']).collect();
+        parts.len() > 1 && parts.into_iter().all(id::is_digits)
+    };
+    let mut brackets = comment
+        .split('[')
+        .skip(1)
+        .filter_map(|rest| rest.split_once([']', '=']));
+    tags(comment).0.contains_key(DATE) || brackets.any(|(text, _)| is_date(text))
+}
+
+/// Returns a date in the form `2026-01-31`, if the day exists. ledger and old versions of hledger write `2026/01/31`.
 pub fn date(text: &str) -> Option<String> {
     let date = text.replace('/', "-");
     let parts: Vec<&str> = date.split('-').collect();
     let [year, month, day] = parts[..] else {
         return None;
     };
-    let in_range = |part: &str, max: u8| (1..=max).contains(&part.parse().unwrap_or(0));
-    let is_good = [year.len(), month.len(), day.len()] == [4, 2, 2]
-        && id::is_digits(&parts.concat())
-        && in_range(month, 12)
-        && in_range(day, 31);
-    is_good.then_some(date)
+    if [year.len(), month.len(), day.len()] != [4, 2, 2] || !id::is_digits(&parts.concat()) {
+        return None;
+    }
+    let year: u16 = year.parse().ok()?;
+    let is_leap = year.is_multiple_of(4) && !year.is_multiple_of(100) || year.is_multiple_of(400);
+    let days = match month.parse::<u8>().ok()? {
+        2 => 28 + u8::from(is_leap),
+        4 | 6 | 9 | 11 => 30,
+        1 | 3 | 5 | 7 | 8 | 10 | 12 => 31,
+        _ => return None,
+    };
+    (1..=days).contains(&day.parse().ok()?).then_some(date)
+}
+
+/// Returns true if `text` is a day in the form `2026-01-31`. Such texts have the order of their days.
+pub(crate) fn is_day(text: &str) -> bool {
+    date(text).is_some_and(|date| date == text)
 }
 
 /// Returns the name of an account without the brackets that mark a virtual posting.
@@ -154,16 +223,14 @@ impl Journal {
     /// Converts `postings`, whose commodities have the ledgers `units`.
     ///
     /// # Errors
-    /// If a transaction contradicts itself, cannot be a transaction of the ledger, or has an account whose id would belong to two accounts.
+    /// If a transaction cannot be a transaction of the ledger, or has an account whose id would belong to two accounts.
     pub fn new(
         postings: &[Posting],
         units: &BTreeMap<String, Unit>,
     ) -> Result<Journal, Unreadable> {
         let (mut journal, mut wrong) = (Journal::default(), Unreadable::default());
-        let mut ordered: Vec<&Posting> = postings.iter().collect();
-        ordered.sort_by_key(|posting| posting.transaction);
-        for postings in ordered.chunk_by(|a, b| a.transaction == b.transaction) {
-            match journal.transaction(postings, units, &mut wrong) {
+        for postings in by_transaction(postings) {
+            match journal.transaction(&postings, units, &mut wrong) {
                 Ok(chain) if chain.is_empty() => {}
                 Ok(chain) => journal.transactions.push(chain),
                 Err(problem) => wrong.add(problem),
@@ -183,12 +250,6 @@ impl Journal {
         let mut chain = Vec::new();
         for posting in postings {
             let refuse = |why: String| Problem::new(posting.line, why);
-            if posting.head != first.head {
-                let (number, line) = (posting.transaction, first.line);
-                return Err(refuse(format!(
-                    "transaction {number} has another date, description, code or comment than in line {line}"
-                )));
-            }
             let unit = &units[&posting.commodity];
             let account = self.account(&posting.account, unit).map_err(refuse)?;
             let size = posting.amount.minor(unit.scale).map_err(refuse)?;
@@ -212,7 +273,7 @@ impl Journal {
             return Err(Problem::new(first.line, detail));
         }
         let metadata = metadata(first, wrong);
-        let hash = hash(&metadata, &changes(&chain));
+        let hash = first.head.id(&changes(&chain));
         name(&mut chain, &hash);
         for transfer in &mut chain {
             transfer.line = first.line;
@@ -319,7 +380,7 @@ pub fn is_conversion(id: &str) -> bool {
 
 /// Returns the id of the account `name` for `asset`, such as `assets:bank@EUR`. Characters that no id can have become `_`. If a letter is
 /// lost in this way, or the end of a long name, a hash of the name follows.
-fn account_id(name: &str, asset: &str) -> String {
+pub(crate) fn account_id(name: &str, asset: &str) -> String {
     let is_kept = |c: char| c.is_ascii_alphanumeric() || ":_.-".contains(c);
     let mut id: String = name
         .chars()
@@ -336,21 +397,72 @@ fn account_id(name: &str, asset: &str) -> String {
     format!("{id}@{asset}")
 }
 
+impl Head {
+    /// Returns the id of a transaction with this head and these `changes`. The order of its postings does not matter. Imports find posted
+    /// transactions by this id, so it must never change.
+    pub fn id(&self, changes: &BTreeMap<&str, i128>) -> String {
+        let mut text = metadata_json(&self.fields());
+        for (account, change) in changes {
+            text += &format!("\n{account} {change}");
+        }
+        format!("{PREFIX}{}", &blake3::hash(text.as_bytes()).to_hex()[..32])
+    }
+
+    /// Returns the fields and tags by their names. The comment has only the text between the tags.
+    fn fields(&self) -> BTreeMap<String, String> {
+        let (mut pairs, text) = tags(&self.comment);
+        // These names belong to the fields of the transaction, even if there is a tag with the same name.
+        for (name, value) in [
+            (DATE, &self.date),
+            (DESCRIPTION, &self.description),
+            (CODE, &self.code),
+            (COMMENT, &text),
+        ] {
+            pairs.remove(name);
+            if !value.is_empty() {
+                pairs.insert(name.to_owned(), value.clone());
+            }
+        }
+        for (name, value) in &self.pairs {
+            add_pair(&mut pairs, name, value.clone());
+        }
+        pairs
+    }
+
+    /// Returns true if the tags alone would not restore the comment. To hledger, a URL and a time of day are tags too.
+    fn has_prose(&self) -> bool {
+        let (tags, text) = tags(&self.comment);
+        let is_plain = |(name, value): (&String, &String)| {
+            name.starts_with(char::is_alphabetic)
+                && ![DATE, DESCRIPTION, CODE, COMMENT].contains(&name.as_str())
+                && !value.starts_with(['/', '\\', ':'])
+        };
+        let parts = self
+            .comment
+            .split([',', '\n'])
+            .filter(|part| !part.trim().is_empty());
+        !text.is_empty() || parts.count() != tags.len() || !tags.iter().all(is_plain)
+    }
+
+    fn comment_fits(&self) -> bool {
+        self.comment.len() <= METADATA_VALUE_LEN_MAX && self.fields().len() < METADATA_PAIRS_MAX
+    }
+}
+
+/// Adds a pair to `metadata`. If its name is taken, the pair gets one such as `original-date`.
+pub(crate) fn add_pair(metadata: &mut BTreeMap<String, String>, name: &str, value: String) {
+    let mut name = name.to_owned();
+    while metadata.contains_key(&name) {
+        name.insert_str(0, "original-");
+    }
+    metadata.insert(name, value);
+}
+
 /// Returns the metadata of the transaction that begins with `posting`.
 fn metadata(posting: &Posting, wrong: &mut Unreadable) -> BTreeMap<String, String> {
-    let [date, description, code, comment] = &posting.head;
-    let (mut pairs, text) = tags(comment);
-    // These names belong to the fields of the transaction, even if there is a tag with the same name.
-    for (name, value) in [
-        (DATE, date),
-        (DESCRIPTION, description),
-        (CODE, code),
-        (COMMENT, &text),
-    ] {
-        pairs.remove(name);
-        if !value.is_empty() {
-            pairs.insert(name.to_owned(), value.clone());
-        }
+    let mut pairs = posting.head.fields();
+    if posting.head.has_prose() && posting.head.comment_fits() {
+        pairs.insert(COMMENT.to_owned(), posting.head.comment.clone());
     }
     let mut draft = Draft::<Transfer>::new(posting.line, false, wrong);
     for (name, value) in &pairs {
@@ -362,7 +474,7 @@ fn metadata(posting: &Posting, wrong: &mut Unreadable) -> BTreeMap<String, Strin
 
 /// Returns the tags in `comment`, such as `order:77`, and the rest of its text. A tag ends at a comma or at the end of the line. The values
 /// of a repeated tag are joined.
-fn tags(comment: &str) -> (BTreeMap<String, String>, String) {
+pub(crate) fn tags(comment: &str) -> (BTreeMap<String, String>, String) {
     let (mut tags, mut texts) = (BTreeMap::<String, String>::new(), Vec::new());
     for part in comment.lines().flat_map(|line| line.split(',')) {
         let (text, tag) = match part.split_once(':') {
@@ -408,15 +520,6 @@ pub fn changes(transfers: &[Transfer]) -> BTreeMap<&str, i128> {
     }
     changes.retain(|_, change| *change != 0);
     changes
-}
-
-/// Returns the id of a transaction with this content. The order of its postings does not matter.
-fn hash(metadata: &BTreeMap<String, String>, changes: &BTreeMap<&str, i128>) -> String {
-    let mut text = metadata_json(metadata);
-    for (account, change) in changes {
-        text += &format!("\n{account} {change}");
-    }
-    format!("{PREFIX}{}", &blake3::hash(text.as_bytes()).to_hex()[..32])
 }
 
 /// The beginning of the ids of all imported transactions.

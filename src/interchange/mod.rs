@@ -49,8 +49,8 @@ pub fn read_accounts(bytes: &[u8], options: &Options<'_>) -> Result<Vec<Account>
     rows(bytes, options)
 }
 
-/// Reads the postings of a journal, as `hledger print -x -O csv` writes them. It writes the amount 0 without a commodity. Such postings
-/// change nothing, and are left out.
+/// Reads the postings of a journal, as `hledger print -x -O csv`, `ledger csv` or `bean-query -f csv` writes them. They write the amount 0
+/// without a commodity. Such postings change nothing, and are left out.
 ///
 /// # Errors
 /// If any part of the file is wrong or ambiguous.
@@ -58,12 +58,24 @@ pub fn read_postings(
     bytes: &[u8],
     options: &Options<'_>,
 ) -> Result<Vec<journal::Posting>, Unreadable> {
-    let mut postings: Vec<journal::Posting> = rows(bytes, options)?;
+    let text = decode(bytes, options.encoding)?;
+    let mut postings = if journal::ledger::is_report(&text) {
+        journal::ledger::read(&text)?
+    } else if journal::beancount::is_report(&text) {
+        journal::beancount::read(&text)?
+    } else {
+        rows(bytes, options)?
+    };
     postings.retain(|posting| {
         let amount = &posting.amount;
         !posting.commodity.is_empty() || amount.minor(amount.places()) != Ok(0)
     });
     Ok(postings)
+}
+
+/// Returns true if a file has neither a row nor a heading.
+pub(crate) fn is_blank(bytes: &[u8], options: &Options<'_>) -> bool {
+    decode(bytes, options.encoding).is_ok_and(|text| table::is_blank(&text))
 }
 
 fn rows<R: Row>(bytes: &[u8], options: &Options<'_>) -> Result<Vec<R>, Unreadable> {

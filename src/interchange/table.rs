@@ -37,6 +37,11 @@ pub fn read<R: Row>(text: &str, major_units: bool) -> Result<Vec<R>, Unreadable>
     wrong.unless(rows)
 }
 
+/// Returns true if `text` has no values. A spreadsheet saves an empty table with separators.
+pub fn is_blank(text: &str) -> bool {
+    !after_hint(text).0.contains(char::is_alphanumeric)
+}
+
 /// Removes a first line such as `sep=;`, which tells spreadsheets the separator. Returns the remaining text, the number
 /// of its first line, and the separator.
 fn after_hint(text: &str) -> (&str, usize, Option<u8>) {

@@ -110,7 +110,10 @@ fn the_fields_and_tags_of_a_transaction_are_its_metadata() {
         pairs,
         [
             ("code", "R-1"),
-            ("comment", "paid late, sort"),
+            (
+                "comment",
+                "paid late, flat:7, sort of: new\nflat: 8, date:x"
+            ),
             ("date", "2026-01-31"),
             ("description", "Rent, January"),
             ("flat", "7 8"),
@@ -173,18 +176,12 @@ fn a_contradiction_names_its_line() {
         ),
         (
             [(1, "a", "1,234", "EUR"), (1, "b", "-5", "EUR")],
-            "line 2: amount \"1,234\" may be 1234 or a decimal number",
+            "line 2: \"1,234\" has 3 decimal places, the ledger has 2",
         ),
     ] {
         let why = short(&rows).unwrap_err();
         assert!(why.starts_with(wanted), "{why}");
     }
-    let two = format!("{HEADING}1,2026-01-31,,,,x,,a,5,EUR,,,,\n1,2026-01-30,,,,x,,b,-5,EUR,,,,\n");
-    assert!(
-        journal(&two)
-            .unwrap_err()
-            .starts_with("line 3: transaction 1 has another date")
-    );
     let native = journal("2026-01-31 * Rent\n    a  5 EUR\n    b\n").unwrap_err();
     assert!(
         native.contains("commodity, as hledger -f FILE print -x -O csv writes them"),
