@@ -7,7 +7,7 @@ use super::Global;
 use super::format::{Csv, Length, list_with, signed};
 use super::output::{Failure, Result, note};
 use crate::client::ledgers::StatementLine;
-use crate::http::is_date;
+use crate::interchange::journal::{DATE, is_day, short_id};
 
 /// The period and the order of a statement.
 #[derive(Debug, Args)]
@@ -55,8 +55,20 @@ impl Statement {
         if self.by.is_none() {
             let ask = ask.param("from", self.from.as_deref());
             let ask = ask.param("to", self.to.as_deref());
-            let printed = list_with(global, &ask, &columns, csv, self.length, None, Some);
-            return printed.await.map(drop);
+            let mut is_imported = false;
+            let look = |line: Value| {
+                is_imported |= line["asset"]
+                    .as_str()
+                    .is_some_and(|asset| short_id(id, asset) != id);
+                Some(line)
+            };
+            list_with(global, &ask, &columns, csv, self.length, None, look).await?;
+            if is_imported && (self.from.is_some() || self.to.is_some()) {
+                note(
+                    "the period selects transfers by their time of posting: --by date uses the dates of an imported journal",
+                );
+            }
+            return Ok(());
         }
         columns[1] = ("DATE", "/date");
         let mut sorter = ByDate {
@@ -86,7 +98,7 @@ impl Statement {
 
 /// Checks that the value of `option` is a date. The texts of dates have the order of the days.
 fn day(option: &str, text: Option<String>) -> Result<Option<String>> {
-    match text.as_deref().is_none_or(is_date) {
+    match text.as_deref().is_none_or(is_day) {
         true => Ok(text),
         false => Err(Failure::usage(format!(
             "with --by date, {option} must be a date, such as 2026-01-31"
@@ -123,13 +135,16 @@ impl ByDate {
             "opening" => self.opening = line,
             "closing" => return self.finish(line, places.try_into().ok()?),
             _ => {
-                if let (None, Some(other)) = (line["date"].as_str(), line["metadata"].get("date")) {
+                // The column `date` is empty for days before 1970, which old books have.
+                let given = line["metadata"].get(DATE);
+                let date = given.and_then(Value::as_str).filter(|text| is_day(text));
+                if let (None, Some(other)) = (date, given) {
                     let id = line["id"].as_str()?;
                     note(&format!(
                         "{id} counts on the day of posting, because its date {other} is not YYYY-MM-DD"
                     ));
                 }
-                let date = line["date"].as_str().or(line["time"].as_str())?;
+                let date = date.or(line["time"].as_str())?;
                 let date = date.split('T').next()?.to_owned();
                 if self.from.as_ref().is_some_and(|from| date < *from) {
                     self.earlier = self.earlier.checked_add(change)?;

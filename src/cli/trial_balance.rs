@@ -8,6 +8,7 @@ use super::format::{Csv, Length, TRIAL_BALANCE, Unit, list_with};
 use super::ledger::{accounts, checked_id};
 use super::output::{Failure, Result, is_lost, note};
 use crate::client::ledgers::Moment;
+use crate::interchange::journal::short_id;
 
 /// Show the sums over all accounts of a ledger, and whether they balance.
 #[derive(Debug, Args)]
@@ -18,7 +19,7 @@ pub struct TrialBalance {
     /// Id of the ledger.
     #[arg(value_parser = checked_id)]
     ledger: String,
-    /// List all accounts as they were right before this time or date, and add them up.
+    /// List all accounts as they were right before this time or date, and add them up. A transfer counts from its time of posting.
     #[arg(long, value_name = "TIME")]
     at: Option<Moment>,
 }
@@ -48,7 +49,12 @@ impl TrialBalance {
         let unit = Unit::of(&global.ask(&ledger).await?.json());
         let unit = unit.ok_or_else(|| Failure::refused("the answer is not a ledger"))?;
         let (mut count, mut sums, mut is_final) = (0, [0_u128; 2], true);
+        let mut is_imported = false;
         let add = |mut row: Value| {
+            if let (Some(id), Some(asset)) = (row["id"].as_str(), row["balance"]["asset"].as_str())
+            {
+                is_imported |= short_id(id, asset) != id;
+            }
             count += 1;
             is_final &= row["final"] == true;
             for (sum, name) in sums.iter_mut().zip(["debits_posted", "credits_posted"]) {
@@ -80,6 +86,17 @@ impl TrialBalance {
             unit.text(debits),
             unit.text(credits)
         ));
+        if count == 0 {
+            note(&format!(
+                "the ledger {} did not exist at that time, or had no accounts yet",
+                self.ledger
+            ));
+        }
+        if count == 0 || is_imported {
+            note(
+                "--at counts each transfer at the time of posting, also an imported one. For balances by the date of the payment, use `quorate account statement --by date` or `quorate journal export --to DATE`",
+            );
+        }
         if !is_final {
             note("not final: transfers before this moment can still be missing");
         }

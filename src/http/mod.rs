@@ -57,7 +57,6 @@ pub use app::App;
 pub(crate) use core::answer::display as decimal;
 pub use core::limits::Limits;
 pub use core::request::parse_duration;
-pub(crate) use core::time::is_date;
 pub use core::time::rfc3339_now;
 pub use grpc::answer_etcd;
 pub use service::{ClientService, Starting};
