@@ -4,9 +4,11 @@
 //! A command reads the whole file first, and reports each problem with its line number. It then reads the existing accounts that the
 //! file refers to. Only then does it send anything.
 
+mod history;
 mod journal;
 mod post;
 mod preview;
+mod selection;
 mod whole;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,11 +25,14 @@ use super::format::Unit;
 use super::output::{Exit, Failure, Progress, Result, note};
 use crate::client::ledgers::{Account, Ledger, NewTransfer};
 use crate::client::{Ask, Client, Level, Page};
+use crate::interchange::journal::{DATE, is_day};
 use crate::interchange::{self, Format, Options, Problem, Remedy, Transfer, Unreadable};
 use crate::machine::{BATCH_LEN_MAX, SCALE_MAX};
-pub use journal::{ImportJournal, name_of, remove_reversed};
+pub use history::{Gap, History, Posted, Sources};
+pub use journal::{ImportJournal, name_of};
 pub use post::CreateAll;
-pub use whole::{books, list as whole_list};
+pub use selection::Selection;
+pub use whole::{each, list as whole_list};
 
 /// Post the transfers in a file, in batches.
 #[derive(Debug, Args)]
@@ -96,6 +101,7 @@ impl Import {
             .source
             .read(self.decimal.is_some(), interchange::read)?;
         file.warn_of_repeated_ids();
+        file.warn_of_dates();
         let client = global.client()?;
         let accounts = Accounts::of(&file.rows, global, &client).await?;
         // With `--decimal` and no number, the scale of the ledger is needed to convert an amount. The ledger is found
@@ -244,6 +250,12 @@ impl Source {
             Failure::usage(format!("nothing was sent\n{why}"))
         })?;
         if rows.is_empty() {
+            // A program that fails at the beginning of a pipe leaves such input.
+            if interchange::is_blank(&bytes, &options) {
+                return Err(Failure::usage(format!(
+                    "nothing was sent\n{name} is empty: it has neither a row nor a heading"
+                )));
+            }
             note(&format!("{name} has no rows to send"));
         }
         Ok(File { name, rows })
@@ -267,6 +279,24 @@ impl File<Transfer> {
             note(&format!(
                 "warning: {}: the id {id} stands in {count} rows, first in lines {first} and {second}{others}. Only one transfer is posted for each id. Different payments need different ids",
                 self.name
+            ));
+        }
+    }
+
+    /// Warns about dates that statements do not read, such as those that a spreadsheet has formatted.
+    fn warn_of_dates(&self) {
+        let mut unread = self.rows.iter().filter_map(|transfer| {
+            let mut pairs = transfer.metadata.iter();
+            let exact = transfer.metadata.get_key_value(DATE);
+            let (name, value) =
+                exact.or_else(|| pairs.find(|(name, _)| name.trim().eq_ignore_ascii_case(DATE)))?;
+            (name != DATE || !is_day(value)).then_some((transfer.line, name, value))
+        });
+        if let Some((line, name, value)) = unread.next() {
+            note(&format!(
+                "warning: {}, line {line}: metadata.{name} is {value:?}. Statements read only metadata.date, in lower case and as YYYY-MM-DD, so {} transfers count on the day of posting",
+                self.name,
+                1 + unread.count()
             ));
         }
     }

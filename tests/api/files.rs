@@ -475,3 +475,54 @@ fn a_packed_file_is_named_by_each_command_that_reads_one() {
         nodes.end().await;
     });
 }
+
+#[test]
+fn empty_input_is_an_error_but_a_heading_alone_is_not() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        for command in [
+            ["transfer", "batch"],
+            ["account", "batch"],
+            ["journal", "import"],
+        ] {
+            for (name, text) in [
+                ("a.jsonl", ""),
+                ("a", "\u{feff}\r\n"),
+                ("a.csv", "sep=;\n;;\n"),
+            ] {
+                let (_dir, path) = file(name, text);
+                let ran = quorate(&url, &[command[0], command[1], &path]).await;
+                assert!(ran.code == 2 && ran.err.contains("is empty"), "{ran:?}");
+            }
+        }
+        let (_dir, path) = file("a.csv", HEADING);
+        assert_eq!(batch(&url, &path, &[]).await.code, 0);
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn a_date_that_statements_do_not_read_gets_a_warning() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        for (column, date, warns) in [
+            ("metadata.date", "2024-02-29", false),
+            ("metadata.date", "2023-02-29", true),
+            ("metadata.date", "2024/01/31", true),
+            ("metadata.date", "45322", true),
+            ("METADATA.DATE", "2024-01-31", true),
+        ] {
+            let (_dir, path) = file(
+                "a.csv",
+                format!("{column},{HEADING}{date},t,bank,users:alice,5\n"),
+            );
+            let ran = batch(&url, &path, &["--dry-run"]).await;
+            assert_eq!(
+                (ran.code, ran.err.contains("day of posting")),
+                (0, warns),
+                "{ran:?}"
+            );
+        }
+        nodes.end().await;
+    });
+}

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use crate::cli::{Ran, file, prepared, quorate};
 use crate::nodes::{Nodes, run};
+use crate::window::{cluster, set_age, transfer, wait_closed};
 
 const HEADING: &str = "\"txnidx\",\"date\",\"date2\",\"status\",\"code\",\"description\",\"comment\",\"account\",\"amount\",\"commodity\"\n";
 
@@ -358,6 +359,51 @@ fn an_account_keeps_its_full_name() {
             assert_eq!(ran.code, code, "{ran:?}");
         }
         assert_eq!(balance(&nodes, "x_y@USD").await, "2.00");
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn import_and_export_work_without_a_period_file() {
+    run(async {
+        let archive = tempfile::tempdir().unwrap();
+        let nodes = cluster(1, &archive).await;
+        let url = format!("http://{}", nodes.addresses[0]);
+        set_age(&nodes, "forever").await;
+        let coffee = |amount| paid(1, 3, "Coffee", "expenses:food", amount);
+        // The first version is reversed, and returns under another id.
+        for amount in ["3.50", "5.30", "3.50"] {
+            let ran = import(&url, &[coffee(amount)], &["--edited", "replace"]).await;
+            assert_eq!(ran.code, 0, "{ran:?}");
+        }
+        let written = nodes.post(1, "/v1/transfers", &transfer("old")).await;
+        set_age(&nodes, "1s").await;
+        wait_closed(&nodes, 1, &written).await;
+        set_age(&nodes, "forever").await;
+        let periods = nodes.get(1, "/v1/periods").await.json();
+        for period in periods["periods"].as_array().unwrap() {
+            std::fs::remove_file(period["path"].as_str().unwrap()).unwrap();
+        }
+        let is_missing = || async { nodes.get(1, "/v1/accounts/a/transfers").await.status == 410 };
+        nodes.wait_for(is_missing).await;
+
+        let exported =
+            paid(3, 2, "old", "b", "0.05").replace("\"old\",\"\"", "\"old\",\"quorate-id: old\"");
+        let second = paid(2, 3, "Coffee", "expenses:food", "3.50");
+        let ran = import(&url, &[coffee("3.50"), second, exported], &[]).await;
+        assert_eq!(ran.json()["summary"], summary(1, 2), "{ran:?}");
+        assert!(ran.err.contains("lacks period files"), "{ran:?}");
+        assert_eq!(balance(&nodes, "expenses:food@USD").await, "7.00");
+        let ran = quorate(&url, &["journal", "export"]).await;
+        let wanted = " * Opening balances\n    ; quorate-opening: usd\n    \
+            a  -0.05 USD\n    assets:bank  -3.50 USD\n    b  0.05 USD\n    expenses:food  3.50 USD\n\n\
+            2026-01-03 * Coffee\n    assets:bank  -3.50 USD\n    expenses:food  3.50 USD\n";
+        assert!(
+            ran.out.ends_with(wanted) && ran.err.contains("lacks period files"),
+            "{ran:?}"
+        );
+        let ran = quorate(&url, &["journal", "export", "--to", "2020-01-01"]).await;
+        assert_eq!((ran.code, &*ran.out), (1, ""), "{ran:?}");
         nodes.end().await;
     });
 }

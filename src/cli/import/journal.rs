@@ -4,53 +4,65 @@
 //! transaction, it gets another id, and the old one stays in the ledger. The command therefore compares the new transactions with the
 //! posted ones that the file lacks.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+mod edits;
+mod known;
+mod units;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
+use super::history::{History, REVERSED, Sources};
 use super::post::{self, Results, create_account};
-use super::whole::{books, list};
-use super::{Accounts, File, LISTED_MAX, Source, message, preview, sent};
+use super::selection::Selection;
+use super::whole::{each, list};
+use super::{Accounts, File, LISTED_MAX, Source, find, message, preview, sent};
 use crate::cli::Global;
 use crate::cli::format::{Csv, signed, table_of};
 use crate::cli::output::{Exit, Failure, Result, note, print};
-use crate::client::Ask;
 use crate::client::ledgers::{
-    Account, DescribedAccount, Ledger, Limits, NewAccount, NewDescribedAccount, NewLedger,
-    NewTransaction, NewTransfer, Posting,
+    DescribedAccount, Ledger, Limits, NewAccount, NewDescribedAccount, NewLedger, NewTransaction,
+    NewTransfer, Posting,
 };
+use crate::client::{Ask, Client};
 use crate::http::decimal;
 use crate::interchange::journal::{
-    self, CONVERSION, DATE, DESCRIPTION, ID, Journal, NAME, PREFIX, Unit, changes, field,
-    full_name, short_id,
+    self, CONVERSION, DATE, ID, Journal, NAME, OPENING, Unit, changes, field, full_name, short_id,
 };
 use crate::interchange::{self, Transfer};
-use crate::machine::id;
-use crate::machine::{ASSET_LEN_MAX, BATCH_LEN_MAX};
+use crate::machine::{BATCH_LEN_MAX, id};
+use edits::{Edits, Versions};
+use known::Known;
+use units::Units;
 
 /// Post the transactions of a journal.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
-  hledger -f 2026.journal print -x -O csv | quorate journal import - --dry-run
-  hledger -f 2026.journal print -x -O csv | quorate journal import - --commodity '$=USD'
-  bean-report books.beancount hledger | hledger -f - print -x -O csv | quorate journal import -
+  hledger -f 2026.journal print -x --auto -O csv | quorate journal import - --dry-run
+  ledger -f 2026.ledger csv | quorate journal import - --commodity '$=USD'
+  bean-query -f csv 2026.beancount 'select id, date, description, tags, links, account,
+    str(number) as amount, currency, entry.meta as meta' | quorate journal import -
 
-hledger also reads most files of ledger. Each commodity becomes a ledger, such as eur, and the account assets:bank becomes
-assets:bank@EUR. A positive amount credits the account, so that balances keep their signs. Missing ledgers and accounts are created. If
-a transaction exchanges commodities, equity:conversion@EUR takes the difference. Prices, balance assertions, status marks, second dates
-and comments of postings are not kept. Use hledger 1.25 or later.
+Read each journal with its own program: hledger leaves out automatic postings without --auto, and some of ledger even with it. Use
+hledger 1.25 or later. With beancount 2, leave out the column meta.
+
+Each commodity becomes a ledger, such as eur, and the account assets:bank becomes assets:bank@EUR. A positive amount credits the account,
+so that balances keep their signs. Missing ledgers and accounts are created. If a transaction exchanges commodities,
+equity:conversion@EUR takes the difference. Prices, balance assertions, status marks, second dates and comments of postings are not kept.
+A posting with a date of its own in hledger counts on the date of its transaction, which can be in another month.
 
 The command can be repeated after each change of the journal, and posts only new transactions. Nothing is sent if a row cannot be read,
-or if a transaction looks like an edited version of a posted one: then choose with --edited. A transaction that was removed from the
-journal stays in the ledger.")]
+or if a transaction looks like an edited version of a posted one: then choose with --edited. --from and --to also set the period in which
+the command looks for such versions. A transaction that was removed from the journal stays in the ledger.")]
 pub struct ImportJournal {
     #[command(flatten)]
     source: Source,
-    /// Asset code of a commodity, such as '$=USD'. The option can be repeated.
-    #[arg(long = "commodity", value_name = "NAME=CODE", value_parser = commodity)]
-    commodities: Vec<(String, String)>,
+    #[command(flatten)]
+    units: Units,
+    #[command(flatten)]
+    selection: Selection,
     /// What to do with posted transactions that were edited in the journal.
     #[arg(long, value_enum)]
     edited: Option<Edited>,
@@ -68,19 +80,6 @@ enum Edited {
     Add,
 }
 
-fn commodity(text: &str) -> Result<(String, String), String> {
-    let (name, code) = text
-        .rsplit_once('=')
-        .filter(|(_, code)| is_asset(code))
-        .ok_or("write the commodity and its asset code, such as '$=USD'")?;
-    Ok((name.to_owned(), code.to_owned()))
-}
-
-/// Returns true if `code` can be an asset, and in lower case the id of its ledger.
-fn is_asset(code: &str) -> bool {
-    id::is_valid(code) && code.len() <= ASSET_LEN_MAX && !code.contains([':', '@'])
-}
-
 /// Returns the failure for a file that cannot be posted.
 fn unusable(why: &str) -> Failure {
     Failure::usage(format!("nothing was sent\n{why}"))
@@ -89,27 +88,34 @@ fn unusable(why: &str) -> Failure {
 impl ImportJournal {
     /// Reads the journal, posts its new transactions, and prints the results.
     pub async fn run(self, global: &Global) -> Result {
-        let file = self.source.read(true, interchange::read_postings)?;
+        let mut file = self.source.read(true, interchange::read_postings)?;
         let client = global.client()?;
         let (ledgers, _) = list::<Ledger>(global, &client, "/v1/ledgers").await?;
-        let units = self.units(&file, &ledgers)?;
+        let units = self
+            .units
+            .apply(&mut file, &ledgers)
+            .map_err(|why| unusable(&why))?;
         let journal = Journal::new(&file.rows, &units);
-        let journal = journal.map_err(|why| unusable(&message(&file.name, &why)))?;
-        let (known, posted) = books(global, &client).await?;
+        let Journal {
+            transactions,
+            names,
+        } = journal.map_err(|why| unusable(&message(&file.name, &why)))?;
         let scales = ledgers.iter().map(|ledger| (&*ledger.id, ledger.scale));
         let of_units = units.values().map(|unit| (&*unit.ledger, unit.scale));
         let scales: Scales<'_> = scales.chain(of_units).collect();
-        let plan = {
-            let known = known.iter().map(|known| (&*known.account.id, known));
-            let known: HashMap<&str, &DescribedAccount> = known.collect();
-            Plan::new(journal.transactions, posted, |new, old| {
-                let (new, old) = (amounts(new, &scales), amounts(old, &scales));
-                is_export(&new, &old, &journal.names, &known)
-            })
-        };
+        self.selection.check(|id| scales.contains_key(id))?;
+        let (plan, known) = self.plan(global, &client, transactions, &names).await?;
+        let changed = plan.exported.iter().filter(|Versions { new, old }| {
+            !is_export(
+                &amounts(new, &scales),
+                &amounts(old, &scales),
+                &names,
+                &known,
+            )
+        });
         let changed = File {
             name: file.name.clone(),
-            rows: plan.changed.clone(),
+            rows: changed.map(|versions| versions.new[0].clone()).collect(),
         };
         let refuse = |transfer: &Transfer| {
             let id = &transfer.metadata[ID];
@@ -118,12 +124,21 @@ impl ImportJournal {
             ))
         };
         changed.check(refuse).map_err(|why| unusable(&why))?;
-        if !plan.edited.is_empty() && self.edited.is_none() {
-            return Err(plan.undecided(&scales));
+        if !plan.edited.is_empty() && self.edited != Some(Edited::Add) {
+            let edits = plan.describe_edits(&scales);
+            if self.edited.is_none() {
+                let message = format!(
+                    "nothing was sent: {edits}--edited replace reverses the old versions, and --edited add keeps them too"
+                );
+                return Err(Failure::new(Exit::Conflict, message));
+            }
+            note(&format!(
+                "{edits}--edited replace reverses the old versions"
+            ));
         }
-        plan.explain();
+        plan.explain(&file.rows);
         let edited = plan.edited.iter();
-        let old = edited.map(|(new, old)| reversal(old, new[0].line));
+        let old = edited.map(|Versions { new, old }| reversal(old, new[0].line));
         let reversed: Vec<_> = old
             .filter(|_| self.edited == Some(Edited::Replace))
             .collect();
@@ -131,10 +146,10 @@ impl ImportJournal {
             name: file.name,
             rows: [&reversed[..], &plan.new].concat().concat(),
         };
-        check_names(&known, &journal.names)?;
-        let closed = known.iter().filter(|known| known.closed);
+        check_names(&known, &names)?;
+        let closed = known.values().filter(|known| known.closed);
         let closed: BTreeSet<String> = closed.map(|known| known.account.id.clone()).collect();
-        let (accounts, new) = with_missing(known, &file.rows, &units, &journal.names);
+        let (accounts, new) = with_missing(known, &file.rows, &units, &names);
         file.check(|transfer| {
             let sides = [&transfer.debit_account, &transfer.credit_account];
             match sides.into_iter().find(|id| closed.contains(*id)) {
@@ -145,6 +160,26 @@ impl ImportJournal {
             }
         })
         .map_err(|why| unusable(&why))?;
+        let is_new = |unit: &&Unit| {
+            let is_used = accounts.all().any(|account| account.ledger == unit.ledger);
+            is_used && ledgers.iter().all(|ledger| ledger.id != unit.ledger)
+        };
+        let new_ledgers = units
+            .values()
+            .filter(is_new)
+            .map(|unit| (&unit.ledger, unit));
+        let new_ledgers: BTreeMap<_, _> = new_ledgers.collect();
+        for Unit {
+            ledger,
+            asset,
+            scale,
+        } in new_ledgers.values()
+        {
+            let minor = decimal(1, *scale);
+            note(&format!(
+                "new ledger {ledger} with scale {scale}: its minor unit is {minor} {asset} (see --scale)"
+            ));
+        }
         if self.dry_run {
             let minor = |transfer: &Transfer| transfer.amount.minor(0).unwrap_or_default();
             let transfers = file
@@ -164,11 +199,7 @@ impl ImportJournal {
                 global.output,
             );
         }
-        let is_new = |unit: &&Unit| {
-            let is_used = accounts.all().any(|account| account.ledger == unit.ledger);
-            is_used && ledgers.iter().all(|ledger| ledger.id != unit.ledger)
-        };
-        for unit in units.values().filter(is_new) {
+        for unit in new_ledgers.values() {
             let ledger = NewLedger {
                 id: unit.ledger.clone(),
                 asset: unit.asset.clone(),
@@ -208,75 +239,129 @@ impl ImportJournal {
         results.end(global, &client, "transactions")
     }
 
-    /// Returns the ledger of each commodity in the file.
-    fn units(
+    /// Compares the `transactions` of a journal with the posted ones. `names` has the accounts of the journal. Also returns the existing
+    /// accounts that the plan refers to.
+    async fn plan(
         &self,
-        file: &File<journal::Posting>,
-        ledgers: &[Ledger],
-    ) -> Result<BTreeMap<String, Unit>> {
-        let codes: BTreeMap<_, _> = self.commodities.iter().cloned().collect();
-        // The scale of an existing ledger is fixed. A new one gets the most decimal places in the file. All amounts in the first file can
-        // be whole, so the ledger of a currency gets at least two.
-        let existing = ledgers.iter().map(|ledger| {
-            let unit = Unit {
-                ledger: ledger.id.clone(),
-                asset: ledger.asset.clone(),
-                scale: ledger.scale,
-            };
-            (ledger.id.clone(), (unit, false))
-        });
-        let mut units: BTreeMap<String, (Unit, bool)> = existing.collect();
-        let mut of_commodities = BTreeMap::new();
-        for posting in &file.rows {
-            let name = &posting.commodity;
-            let refuse =
-                |why: String| unusable(&format!("{}, line {}: {why}", file.name, posting.line));
-            let asset = codes.get(name).unwrap_or(name);
-            if !is_asset(asset) {
-                return Err(refuse(format!(
-                    "the commodity {name:?} needs an asset code, such as USD or EUR: --commodity '{name}=CODE'"
-                )));
+        global: &Global,
+        client: &Client,
+        transactions: Vec<Vec<Transfer>>,
+        names: &BTreeMap<String, String>,
+    ) -> Result<(Plan, Existing)> {
+        let has_ids = transactions
+            .iter()
+            .any(|chain| !field(chain, ID).is_empty());
+        let (mut existing, mut sources, mut used) =
+            (Existing::new(), Sources::default(), BTreeSet::new());
+        let look = |described: DescribedAccount| {
+            let account = &described.account;
+            let (asset, sums) = (&account.balance.asset, account.balance.sums);
+            let short = short_id(&account.id, asset);
+            // An edit can change all accounts of a transaction, so those of the file are not enough.
+            if sums.debits_posted > 0 && (has_ids || short != account.id) {
+                sources.add(account);
             }
-            let ledger = asset.to_lowercase();
-            let new = || {
-                let is_currency =
-                    asset.len() == 3 && asset.bytes().all(|b| b.is_ascii_alphabetic());
-                let (ledger, asset) = (ledger.clone(), asset.clone());
-                let unit = Unit {
-                    ledger,
-                    asset,
-                    scale: if is_currency { 2 } else { 0 },
-                };
-                (unit, true)
-            };
-            let (unit, is_new) = units.entry(ledger.clone()).or_insert_with(new);
-            if unit.asset != *asset {
-                return Err(refuse(format!(
-                    "the ledger {ledger} is for {}, not for {asset}: choose another asset code with --commodity '{name}=CODE'",
-                    unit.asset
-                )));
+            let in_journal = format!("{short}@{asset}");
+            if sums != Default::default() && names.contains_key(&in_journal) {
+                used.insert(in_journal);
             }
-            if *is_new {
-                unit.scale = unit.scale.max(posting.amount.places());
+            if names.contains_key(&account.id) {
+                existing.insert(account.id.clone(), described);
             }
-            of_commodities.insert(name.clone(), ledger);
+        };
+        let index = each(global, client, "/v1/accounts", look).await?;
+        let mut known = Known::read(global, client, &sources, index, &transactions).await?;
+        let mut edits = Edits::new(&transactions, &self.selection);
+        let selected = transactions
+            .iter()
+            .filter(|chain| self.selection.has(chain))
+            .count();
+        let (mut new, exported) = known.divide(transactions);
+        new = without_known_openings(new, &used)?;
+        new.sort_by(|a, b| field(a, DATE).cmp(field(b, DATE)));
+        let mut edited = Vec::new();
+        if known.has_others() {
+            edits.look_for(&new);
+            let mut history = History::open(global, client, &sources).await?;
+            while let Some(posted) = history.next().await? {
+                if posted.index() <= index && known.is_other(&posted) {
+                    edits.compare(posted.chain());
+                }
+            }
+            if self.edited != Some(Edited::Add) {
+                edits.remove_regrouped(&mut new);
+            }
+            edited = edits.finish(&new);
         }
-        let of_commodities = of_commodities.into_iter();
-        Ok(of_commodities
-            .map(|(name, ledger)| (name, units[&ledger].0.clone()))
-            .collect())
+        new.retain(|chain| self.selection.has(chain));
+        edited.retain(|versions| self.selection.has(&versions.new));
+        if let Some(gap) = known.gap.filter(|_| !new.is_empty()) {
+            note(&format!(
+                "warning: {gap}. An edited version of such a transaction counts as a new one"
+            ));
+        }
+        let old = edited
+            .iter()
+            .chain(&exported)
+            .flat_map(|versions| &versions.old);
+        let ids = old.flat_map(|transfer| [&*transfer.debit_account, &*transfer.credit_account]);
+        let others: Existing = find(
+            global,
+            client,
+            "accounts",
+            ids.filter(|id| !existing.contains_key(*id)),
+        )
+        .await?;
+        existing.extend(others);
+        let exist = selected - new.len();
+        Ok((
+            Plan {
+                new,
+                exist,
+                exported,
+                edited,
+            },
+            existing,
+        ))
     }
 }
 
+/// Accounts of the cluster, by their ids.
+type Existing = BTreeMap<String, DescribedAccount>;
+
+/// Removes the opening balances of an export from `new` if the cluster has the earlier transfers that they sum up. `used` contains the
+/// accounts of the journal that have transfers.
+fn without_known_openings(
+    new: Vec<Vec<Transfer>>,
+    used: &BTreeSet<String>,
+) -> Result<Vec<Vec<Transfer>>> {
+    let mut kept = Vec::new();
+    for chain in new {
+        let (line, changes) = (chain[0].line, changes(&chain));
+        let count = changes.keys().filter(|id| used.contains(**id)).count();
+        if field(&chain, OPENING).is_empty() || count == 0 {
+            kept.push(chain);
+        } else if count == changes.len() {
+            note(&format!(
+                "the opening balances in line {line} are left out, because all their accounts have transfers. To post them, remove the tag {OPENING}"
+            ));
+        } else {
+            return Err(unusable(&format!(
+                "some accounts of the opening balances in line {line} have transfers: remove the transaction, or its tag {OPENING} to post it"
+            )));
+        }
+    }
+    Ok(kept)
+}
+
 /// Fails if an existing account has another full name than in the journal. Its id then belongs to two accounts.
-fn check_names(known: &[DescribedAccount], names: &BTreeMap<String, String>) -> Result {
-    for DescribedAccount {
-        account, metadata, ..
-    } in known
-    {
-        let old = full_name(&account.id, &account.balance.asset, metadata);
+fn check_names(known: &Existing, names: &BTreeMap<String, String>) -> Result {
+    for described in known.values() {
+        let account = &described.account;
+        let old = full_name(&account.id, &account.balance.asset, &described.metadata);
         if let (Some(old), Some(new)) = (old, names.get(&account.id))
             && old != new
+            && name_of(described) != *new
         {
             let id = &account.id;
             return Err(unusable(&format!(
@@ -287,10 +372,26 @@ fn check_names(known: &[DescribedAccount], names: &BTreeMap<String, String>) -> 
     Ok(())
 }
 
-/// Returns the name of an account in a journal.
-pub fn name_of(described: &DescribedAccount) -> &str {
+/// Returns the name of an account in a journal, in a form that hledger and ledger read as nothing but a name.
+pub fn name_of(described: &DescribedAccount) -> String {
     let (id, asset) = (&described.account.id, &described.account.balance.asset);
-    full_name(id, asset, &described.metadata).unwrap_or_else(|| short_id(id, asset))
+    let is_plain = |name: &&str| {
+        let is_virtual = name.starts_with(['(', '[', '<']) && name.ends_with([')', ']', '>']);
+        let is_word = |word: &str| {
+            !word.is_empty() && !word.contains(|c: char| c.is_whitespace() || c.is_control())
+        };
+        !is_virtual && !name.starts_with(['*', '!', ';', ':']) && name.split(' ').all(is_word)
+    };
+    let name = full_name(id, asset, &described.metadata).filter(is_plain);
+    let mut name = name.unwrap_or_else(|| short_id(id, asset)).to_owned();
+    // ledger drops empty parts of a name, and reads these first words as directives.
+    while name.contains("::") {
+        name = name.replace("::", ":_:");
+    }
+    if matches!(name.split(' ').next(), Some("assert" | "check" | "expr")) {
+        name.insert_str(0, "x-");
+    }
+    name
 }
 
 /// The number of decimal places of each ledger.
@@ -317,7 +418,7 @@ fn is_export(
     new: &BTreeMap<&str, String>,
     old: &BTreeMap<&str, String>,
     names: &BTreeMap<String, String>,
-    known: &HashMap<&str, &DescribedAccount>,
+    known: &Existing,
 ) -> bool {
     // Ledgers with the same asset can have different scales.
     let short = |amount: &str| match amount.contains('.') {
@@ -331,10 +432,11 @@ fn is_export(
         let Some(known) = known.get(*id) else {
             return false;
         };
+        let name = name_of(known);
         let end = format!("@{}", known.account.balance.asset);
         new.iter().any(|(new_id, new_amount)| {
             // If several accounts have the same name, an export adds numbers to it.
-            let number = names[*new_id].strip_prefix(name_of(known));
+            let number = names[*new_id].strip_prefix(&name);
             let is_number = |text: &str| text.strip_prefix('-').is_some_and(id::is_digits);
             number.is_some_and(|number| number.is_empty() || is_number(number))
                 && new_id.ends_with(&end)
@@ -346,21 +448,19 @@ fn is_export(
 
 /// Returns the accounts of `rows`, and those of them that must be created. `known` contains the existing accounts.
 fn with_missing(
-    known: Vec<DescribedAccount>,
+    mut known: Existing,
     rows: &[Transfer],
     units: &BTreeMap<String, Unit>,
     names: &BTreeMap<String, String>,
 ) -> (Accounts, Vec<NewDescribedAccount>) {
-    let known = known.into_iter().map(|described| described.account);
-    let mut known: HashMap<String, Account> =
-        known.map(|account| (account.id.clone(), account)).collect();
     let (mut accounts, mut new) = (Accounts(BTreeMap::new()), Vec::new());
     for transfer in rows {
         for id in [&transfer.debit_account, &transfer.credit_account] {
             if accounts.0.contains_key(id) {
                 continue;
             }
-            let account = known.remove(id).unwrap_or_else(|| {
+            let account = known.remove(id).map(|described| described.account);
+            let account = account.unwrap_or_else(|| {
                 let ledger = transfer.ledger.clone().unwrap_or_default();
                 let unit = units.values().find(|unit| unit.ledger == ledger);
                 let unit = unit.expect("the ledger belongs to a commodity of the file");
@@ -401,9 +501,6 @@ fn ask_for(chain: &[Transfer]) -> (String, Ask) {
     (transaction.id.clone(), transaction.ask())
 }
 
-/// The end of the id of a transaction that reverses another one.
-const REVERSED: &str = ".reversed";
-
 /// Returns the transaction that reverses `chain`, whose new version is on `line`.
 fn reversal(chain: &[Transfer], line: usize) -> Vec<Transfer> {
     let reversed = chain.iter().rev().map(|transfer| Transfer {
@@ -419,109 +516,22 @@ fn reversal(chain: &[Transfer], line: usize) -> Vec<Transfer> {
     reversed
 }
 
-/// Removes transactions that were reversed, and their reversals.
-pub fn remove_reversed(transactions: &mut BTreeMap<String, Vec<Transfer>>) -> BTreeSet<String> {
-    let ids = transactions.keys().filter(|id| id.starts_with(PREFIX));
-    let reversed = ids.filter_map(|id| id.strip_suffix(REVERSED));
-    let reversed: BTreeSet<String> = reversed.map(str::to_owned).collect();
-    transactions.retain(|id, _| !reversed.contains(id.strip_suffix(REVERSED).unwrap_or(id)));
-    reversed
-}
-
 /// The difference between a journal and the ledger.
 struct Plan {
     /// The transactions to post, by date.
     new: Vec<Vec<Transfer>>,
     /// Number of transactions that were posted earlier.
     exist: usize,
-    /// The first transfers of transactions that come from an export, but differ from the posted ones.
-    changed: Vec<Transfer>,
-    /// New transactions that look like edited versions of posted ones, each with the posted one.
-    edited: Vec<(Vec<Transfer>, Vec<Transfer>)>,
-    /// Number of other posted transactions from the time of the journal that the journal lacks.
-    missing: usize,
+    /// Transactions that come from an export, and name the id of a posted one.
+    exported: Vec<Versions>,
+    /// New transactions that look like edited versions of posted ones.
+    edited: Vec<Versions>,
 }
 
 impl Plan {
-    /// Compares the `transactions` of a journal with the `posted` ones. `is_export` returns true if a transaction of the journal has the
-    /// same content as a posted one that no import created.
-    fn new(
-        transactions: Vec<Vec<Transfer>>,
-        posted: Vec<Vec<Transfer>>,
-        is_export: impl Fn(&[Transfer], &[Transfer]) -> bool,
-    ) -> Plan {
-        let posted = posted.into_iter().map(|chain| (chain[0].id.clone(), chain));
-        let (mut posted, mut others): (BTreeMap<String, Vec<Transfer>>, BTreeMap<_, _>) =
-            posted.partition(|(id, _)| id.starts_with(PREFIX));
-        let reversed = remove_reversed(&mut posted);
-        let dates = transactions
-            .iter()
-            .map(|chain| field(chain, DATE).to_owned());
-        let dates: BTreeSet<String> = dates.collect();
-        let (mut new, mut changed, mut exist) = (Vec::new(), Vec::new(), 0);
-        // Equal transactions have the same hash, and are numbered.
-        let mut counts: HashMap<String, usize> = HashMap::new();
-        for mut chain in transactions {
-            let count = counts.entry(chain[0].id.clone()).or_default();
-            let id = loop {
-                *count += 1;
-                let id = match *count {
-                    1 => chain[0].id.clone(),
-                    number => format!("{}.{number}", chain[0].id),
-                };
-                if !reversed.contains(&id) {
-                    break id;
-                }
-            };
-            if posted.remove(&id).is_some() {
-                exist += 1;
-                continue;
-            }
-            match others.remove(field(&chain, ID)) {
-                Some(old) if is_export(&chain, &old) => exist += 1,
-                Some(_) => changed.push(chain[0].clone()),
-                None => {
-                    journal::name(&mut chain, &id);
-                    new.push(chain);
-                }
-            }
-        }
-        new.sort_by(|a, b| field(a, DATE).cmp(field(b, DATE)));
-        // A file that was imported before can have a corrected date outside its other dates, but usually in the same month. A file with only
-        // new transactions, such as those of the next week, says nothing about the days before.
-        let compared = if exist == 0 { 10 } else { 7 };
-        let part = |date: &str| date.chars().take(compared).collect::<String>();
-        let ends = [dates.first(), dates.last()].map(|date| date.map(|date| part(date)));
-        posted.retain(|_, chain| {
-            let date = Some(part(field(chain, DATE)));
-            ends[0] <= date && date <= ends[1]
-        });
-        let mut by_features: HashMap<[String; 2], Vec<String>> = HashMap::new();
-        for (id, chain) in &posted {
-            for pair in features(chain) {
-                by_features.entry(pair).or_default().push(id.clone());
-            }
-        }
-        let mut edited = Vec::new();
-        for chain in &new {
-            let similar = features(chain)
-                .into_iter()
-                .filter_map(|pair| by_features.get(&pair));
-            let old = similar.flatten().find_map(|id| posted.remove(id));
-            edited.extend(old.map(|old| (chain.clone(), old)));
-        }
-        Plan {
-            new,
-            exist,
-            changed,
-            edited,
-            missing: posted.len(),
-        }
-    }
-
-    /// Returns the failure for edited transactions about which the user has not decided.
-    fn undecided(&self, scales: &Scales<'_>) -> Failure {
-        let rows = self.edited.iter().map(|(new, old)| {
+    /// Returns a sentence and a table about the edited transactions.
+    fn describe_edits(&self, scales: &Scales<'_>) -> String {
+        let rows = self.edited.iter().map(|Versions { new, old }| {
             let (now, before) = (amounts(new, scales), amounts(old, scales));
             let mut accounts = now.keys().chain(before.keys()).copied();
             let account = accounts.find(|id| now.get(*id) != before.get(*id));
@@ -542,19 +552,26 @@ impl Plan {
             ("OLD ID", "/id"),
         ];
         let (count, table) = (self.edited.len(), table_of(&columns, &rows));
-        let message = format!(
-            "nothing was sent: {count} transactions look like edited versions of posted ones\n{table}\
-             --edited replace reverses the old versions, and --edited add keeps them too"
-        );
-        Failure::new(Exit::Conflict, message)
+        format!("{count} transactions look like edited versions of posted ones\n{table}")
     }
 
-    /// Tells the user what the ledger does not show.
-    fn explain(&self) {
-        if self.missing > 0 {
+    /// Tells the user what the ledger does not show of the new transactions among `postings`.
+    fn explain(&self, postings: &[journal::Posting]) {
+        let lines: BTreeSet<usize> = self.new.iter().map(|chain| chain[0].line).collect();
+        let mut new = journal::by_transaction(postings);
+        new.retain(|postings| lines.contains(&postings[0].line));
+        let mut dated = new.iter().flatten().filter(|posting| posting.has_date);
+        if let Some(first) = dated.next() {
+            let (line, count) = (first.line, 1 + dated.count());
             note(&format!(
-                "{} posted transactions from the same months are not in this file, and stay in the ledger",
-                self.missing
+                "{count} postings have a date of their own, the first in line {line}: they count on the date of their transaction"
+            ));
+        }
+        let mut long = new.iter().filter(|postings| postings[0].has_long_comment());
+        if let Some(first) = long.next() {
+            let (line, count) = (first[0].line, 1 + long.count());
+            note(&format!(
+                "{count} comments are too long for one value of metadata, the first in line {line}: they are divided into tags and other text"
             ));
         }
         let is_exchange = |chain: &&Vec<Transfer>| {
@@ -568,16 +585,4 @@ impl Plan {
             ));
         }
     }
-}
-
-/// Returns pairs of the features of a transaction. If two transactions share a pair, one may be an edited version of the other.
-fn features(chain: &[Transfer]) -> [[String; 2]; 3] {
-    let [date, description] =
-        [DATE, DESCRIPTION].map(|name| format!("{name} {}", field(chain, name)));
-    let changes = format!("{:?}", changes(chain));
-    [
-        [date.clone(), description.clone()],
-        [date, changes.clone()],
-        [description, changes],
-    ]
 }

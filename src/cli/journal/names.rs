@@ -1,4 +1,4 @@
-//! Names of accounts, commodities and metadata in the form that beancount accepts.
+//! Names of accounts, commodities and metadata in the form that the programs for journals accept.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -85,7 +85,8 @@ pub fn currency(asset: &str) -> String {
     if !name.starts_with(|c: char| c.is_ascii_uppercase()) {
         name.insert(0, 'X');
     }
-    if name.len() < 2 || !name.ends_with(|c: char| c.is_ascii_alphanumeric()) {
+    let is_keyword = ["TRUE", "FALSE", "NULL"].contains(&name.as_str());
+    if name.len() < 2 || !name.ends_with(|c: char| c.is_ascii_alphanumeric()) || is_keyword {
         name.push('X');
     }
     name
@@ -107,6 +108,37 @@ pub fn key(name: &str) -> String {
         valid.insert_str(0, "x-");
     }
     valid
+}
+
+/// Commodities with a meaning: ledger converts hours, minutes and seconds, and hledger takes `AUTO` for a missing amount.
+pub const SPECIAL_COMMODITIES: [&str; 4] = ["h", "m", "s", "AUTO"];
+
+/// Returns a commodity for hledger and ledger, in quotes if it could be read as a part of an expression.
+pub fn commodity(name: &str) -> String {
+    let is_keyword = ["and", "div", "else", "false", "if", "not", "or", "true"].contains(&name);
+    if is_keyword || !name.bytes().all(|byte| byte.is_ascii_alphabetic()) {
+        return format!("\"{name}\"");
+    }
+    name.to_owned()
+}
+
+/// Returns true if ledger acts on the tag `name`. It drops a transaction whose `uuid` it knows, replaces the description with `payee`, and
+/// evaluates `value`.
+pub fn is_special_tag(name: &str) -> bool {
+    ["uuid", "payee", "value"]
+        .iter()
+        .any(|special| name.eq_ignore_ascii_case(special))
+}
+
+/// Returns the name of metadata as a tag of hledger and ledger.
+pub fn tag(name: &str) -> String {
+    if is_special_tag(name) {
+        return format!("x-{name}");
+    }
+    name.replace(
+        |c: char| c.is_whitespace() || c.is_control() || [',', ':'].contains(&c),
+        "-",
+    )
 }
 
 #[cfg(test)]

@@ -1,0 +1,284 @@
+//! Reads posted transactions one by one, with a bounded number of transfers in memory.
+//!
+//! The API lists transfers by account or by ledger, and a transaction can span both. Several lists are therefore merged by the position in
+//! the log. The newest transaction comes first, so a reversal is known before the transaction that it reverses.
+
+use std::collections::{BTreeMap, BinaryHeap, HashSet, VecDeque};
+use std::fmt;
+
+use super::GROUP_LEN_MAX;
+use crate::cli::Global;
+use crate::cli::output::{Failure, Result};
+use crate::client::ledgers::{Account, Transfer, path};
+use crate::client::{Ask, Client, Error, Level, Page};
+use crate::interchange::journal::{DATE, PREFIX, add_pair, date};
+use crate::interchange::{self, Amount};
+
+/// The end of the id of a transaction that reverses an imported one.
+pub const REVERSED: &str = ".reversed";
+
+/// Maximum number of accounts whose own lists are read.
+const ACCOUNT_LISTS_MAX: usize = 128;
+/// Number of transfers in the pages of all lists together.
+const BUFFERED: usize = 4000;
+/// Minimum size of a page, however many lists there are.
+const PAGE_LEN_MIN: usize = 16;
+
+/// The accounts whose debits must be read, by ledger. Each transfer debits one account, so it is read once.
+#[derive(Default)]
+pub struct Sources(BTreeMap<String, Vec<String>>);
+
+impl Sources {
+    /// Adds an account.
+    pub fn add(&mut self, account: &Account) {
+        let ids = self.0.entry(account.ledger.clone()).or_default();
+        if ids.len() <= ACCOUNT_LISTS_MAX {
+            ids.push(account.id.clone());
+        }
+    }
+
+    /// Returns the lists to read. For the list of a ledger, the node passes over the transfers of all ledgers, so small ledgers are read by
+    /// account.
+    fn targets(&self) -> Vec<String> {
+        let mut ledgers: Vec<_> = self.0.iter().collect();
+        ledgers.sort_by_key(|(_, ids)| ids.len());
+        let mut targets = Vec::new();
+        for (ledger, ids) in ledgers {
+            if targets.len() + ids.len() <= ACCOUNT_LISTS_MAX {
+                targets.extend(
+                    ids.iter()
+                        .map(|id| path("accounts", id, "/transfers?side=debit")),
+                );
+            } else {
+                targets.push(format!("/v1/transfers?ledger={ledger}"));
+            }
+        }
+        targets
+    }
+}
+
+/// The span of log time that contains all transfers whose period files are missing.
+pub struct Gap {
+    /// The first time, in the format of RFC 3339.
+    pub from: String,
+    /// The end, which is excluded.
+    pub to: String,
+}
+
+impl Gap {
+    fn of(error: &Error) -> Option<Gap> {
+        let (Error::Rejection(rejection), Some("history_archived")) = (error, error.code()) else {
+            return None;
+        };
+        let time = |name: &str| Some(rejection.problem.extra.get(name)?.as_str()?.to_owned());
+        Some(Gap {
+            from: time("from")?,
+            to: time("to")?,
+        })
+    }
+}
+
+impl fmt::Display for Gap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Gap { from, to } = self;
+        write!(
+            f,
+            "the node lacks period files with transfers that were posted between {from} and {to}"
+        )
+    }
+}
+
+/// A posted transaction. A single transfer is a transaction too.
+pub struct Posted {
+    /// The transfers that the lists contain, in the order of the log. There is at least one.
+    pub transfers: Vec<Transfer>,
+    /// Set for the old version of an edited transaction, and for its reversal.
+    pub is_cancelled: bool,
+}
+
+impl Posted {
+    /// Returns the id of the transaction.
+    pub fn id(&self) -> &str {
+        transaction_of(&self.transfers[0].id)
+    }
+
+    /// Returns the index of the log entry.
+    pub fn index(&self) -> u64 {
+        self.transfers[0].created_index
+    }
+
+    /// Returns the id of the imported transaction that this one reverses.
+    pub fn reverses(&self) -> Option<&str> {
+        self.id()
+            .strip_suffix(REVERSED)
+            .filter(|id| id.starts_with(PREFIX))
+    }
+
+    /// Gives the transaction a valid date: that of its metadata, unless it is before `earliest`, or else the day of posting. Returns false
+    /// if the metadata has another value, which then gets another name.
+    pub fn settle_date(&mut self, earliest: &str) -> bool {
+        let Transfer {
+            metadata,
+            created_at,
+            ..
+        } = &mut self.transfers[0];
+        let valid = metadata.get(DATE).and_then(|text| date(text));
+        if let Some(date) = valid.filter(|date| date.as_str() >= earliest) {
+            metadata.insert(DATE.to_owned(), date);
+        } else if let Some(other) =
+            metadata.insert(DATE.to_owned(), created_at.chars().take(10).collect())
+        {
+            add_pair(metadata, DATE, other);
+            return false;
+        }
+        true
+    }
+
+    /// Converts the transaction to the form that it has in a file.
+    pub fn chain(mut self) -> Vec<interchange::Transfer> {
+        self.settle_date("");
+        self.transfers[0].id = self.id().to_owned();
+        let row = |transfer: Transfer| interchange::Transfer {
+            line: 0,
+            id: transfer.id,
+            debit_account: transfer.debit_account,
+            credit_account: transfer.credit_account,
+            amount: Amount::Minor(transfer.amount),
+            code: transfer.code,
+            linked: transfer.linked,
+            metadata: transfer.metadata,
+            ledger: transfer.ledger,
+            position: Some((transfer.created_index, transfer.seq)),
+        };
+        self.transfers.into_iter().map(row).collect()
+    }
+}
+
+/// Returns the id of the transaction that the transfer `id` belongs to.
+pub fn transaction_of(id: &str) -> &str {
+    id.split_once('/')
+        .map_or(id, |(transaction, _)| transaction)
+}
+
+/// A list of transfers that is being read.
+#[derive(Default)]
+struct List {
+    target: String,
+    /// The log time before which the list continues after a missing file.
+    before: Option<String>,
+    cursor: Option<String>,
+    page: VecDeque<Transfer>,
+    is_last_page: bool,
+}
+
+/// The transactions of some accounts, the newest first. Those that were posted after [`History::open`] began can be incomplete.
+pub struct History<'a> {
+    global: &'a Global,
+    client: &'a Client,
+    lists: Vec<List>,
+    /// The position of the next transfer of each list, and the number of the list.
+    heads: BinaryHeap<((u64, u32), usize)>,
+    /// Ids of reversed transactions that have not come yet.
+    reversed: HashSet<String>,
+    /// The part that was skipped so far.
+    pub gap: Option<Gap>,
+}
+
+impl<'a> History<'a> {
+    /// Reads the first page of each list.
+    pub async fn open(
+        global: &'a Global,
+        client: &'a Client,
+        sources: &Sources,
+    ) -> Result<History<'a>> {
+        let list = |target| List {
+            target,
+            ..List::default()
+        };
+        let mut history = History {
+            global,
+            client,
+            lists: sources.targets().into_iter().map(list).collect(),
+            heads: BinaryHeap::new(),
+            reversed: HashSet::new(),
+            gap: None,
+        };
+        for number in 0..history.lists.len() {
+            history.advance(number).await?;
+        }
+        Ok(history)
+    }
+
+    /// Returns the next older transaction.
+    pub async fn next(&mut self) -> Result<Option<Posted>> {
+        let mut transfers: Vec<Transfer> = Vec::new();
+        while let Some(&(_, number)) = self.heads.peek() {
+            let page = &mut self.lists[number].page;
+            let id = transaction_of(&page[0].id);
+            if transfers
+                .last()
+                .is_some_and(|last| transaction_of(&last.id) != id)
+            {
+                break;
+            }
+            transfers.extend(page.pop_front());
+            self.heads.pop();
+            self.advance(number).await?;
+        }
+        if transfers.is_empty() {
+            return Ok(None);
+        }
+        transfers.reverse();
+        let mut posted = Posted {
+            transfers,
+            is_cancelled: true,
+        };
+        if let Some(id) = posted.reverses() {
+            self.reversed.insert(id.to_owned());
+        } else {
+            posted.is_cancelled = self.reversed.remove(posted.id());
+        }
+        Ok(Some(posted))
+    }
+
+    /// Adds the next transfer of a list to the heads, if there is one.
+    async fn advance(&mut self, number: usize) -> Result {
+        let limit = (BUFFERED / self.lists.len()).clamp(PAGE_LEN_MIN, GROUP_LEN_MAX);
+        let list = &mut self.lists[number];
+        while list.page.is_empty() && !list.is_last_page {
+            let ask = Ask::read(&list.target, Level::Leader)
+                .param("sort", Some("-created_at"))
+                .param("limit", Some(&limit.to_string()))
+                .param("to", list.before.as_deref())
+                .param("cursor", list.cursor.as_deref());
+            match self.global.try_ask(self.client, &ask).await {
+                Ok(answer) => {
+                    let wrong =
+                        |error| Failure::refused(format!("the list {}: {error}", list.target));
+                    let page: Page<Transfer> =
+                        serde_json::from_slice(&answer.body).map_err(wrong)?;
+                    list.is_last_page = page.next_cursor.is_none();
+                    (list.page, list.cursor) = (page.data.into(), page.next_cursor);
+                }
+                Err(error) => {
+                    let is_further =
+                        |gap: &Gap| list.before.as_ref().is_none_or(|time| gap.from < *time);
+                    let gap = Gap::of(&error).filter(is_further);
+                    let gap = gap.ok_or_else(|| Failure::of(error, self.client))?;
+                    (list.before, list.cursor) = (Some(gap.from.clone()), None);
+                    self.gap = Some(match self.gap.take() {
+                        Some(other) => Gap {
+                            from: gap.from.min(other.from),
+                            to: gap.to.max(other.to),
+                        },
+                        None => gap,
+                    });
+                }
+            }
+        }
+        if let Some(next) = list.page.front() {
+            self.heads.push(((next.created_index, next.seq), number));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,211 @@
+//! Chooses the ledger of each commodity in a journal, and the scale of new ledgers.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use clap::Args;
+
+use crate::cli::import::File;
+use crate::cli::output::note;
+use crate::client::ledgers::Ledger;
+use crate::interchange::journal::{Posting, Unit, by_transaction};
+use crate::machine::{ASSET_LEN_MAX, SCALE_MAX, id};
+
+/// Common currencies with at most two decimal places. Their form does not tell them from shares or coins, which can have many.
+const CURRENCIES: &str = "AED ARS AUD BDT BGN BRL CAD CHF CLP CNY COP CZK DKK EGP EUR GBP HKD HUF IDR ILS INR ISK JPY KES KRW KZT MAD \
+    MXN MYR NGN NOK NZD PEN PHP PKR PLN QAR RON RSD RUB SAR SEK SGD THB TRY TWD UAH USD VND ZAR";
+
+/// The options for commodities.
+#[derive(Debug, Args)]
+pub struct Units {
+    /// Asset code of a commodity, such as '$=USD'. The option can be repeated.
+    #[arg(long = "commodity", value_name = "NAME=CODE", value_parser = commodity)]
+    commodities: Vec<(String, String)>,
+    /// Decimal places of a new ledger, such as EUR=2. They never change. The option can be repeated [default: as in the file].
+    #[arg(long = "scale", value_name = "CODE=PLACES", value_parser = scale)]
+    scales: Vec<(String, u8)>,
+    /// Round amounts that have more decimal places than their ledger.
+    #[arg(long)]
+    round: bool,
+}
+
+fn commodity(text: &str) -> Result<(String, String), String> {
+    let (name, code) = text
+        .rsplit_once('=')
+        .filter(|(_, code)| is_asset(code))
+        .ok_or("write the commodity and its asset code, such as '$=USD'")?;
+    Ok((name.to_owned(), code.to_owned()))
+}
+
+/// Returns the id of a ledger, and its scale.
+fn scale(text: &str) -> Result<(String, u8), String> {
+    let (code, places) = text.split_once('=').unwrap_or_default();
+    match places.parse() {
+        Ok(places) if is_asset(code) && places <= SCALE_MAX => Ok((code.to_lowercase(), places)),
+        _ => Err(format!(
+            "write an asset code and 0 to {SCALE_MAX} decimal places, such as EUR=2"
+        )),
+    }
+}
+
+/// Returns true if `code` can be an asset, and in lower case the id of its ledger.
+fn is_asset(code: &str) -> bool {
+    id::is_valid(code) && code.len() <= ASSET_LEN_MAX && !code.contains([':', '@'])
+}
+
+/// Returns the option that gives the commodity `name` a code, for a shell.
+fn code_option(name: &str) -> String {
+    format!("--commodity '{}=CODE'", name.replace('\'', "'\\''"))
+}
+
+impl Units {
+    /// Returns the ledger of each commodity in `file`, and rounds its amounts if the user allows that. The error names every commodity
+    /// that needs an option.
+    pub(super) fn apply(
+        &self,
+        file: &mut File<Posting>,
+        ledgers: &[Ledger],
+    ) -> Result<BTreeMap<String, Unit>, String> {
+        let mut units = self.assets(file, ledgers)?;
+        let mut scales = guess_scales(&file.rows, &units);
+        let existing: BTreeMap<_, _> = ledgers
+            .iter()
+            .map(|ledger| (ledger.id.clone(), ledger.scale))
+            .collect();
+        let mut fixed = existing.clone();
+        for (ledger, wanted) in &self.scales {
+            if !existing.contains_key(ledger) && !scales.contains_key(ledger) {
+                return Err(format!(
+                    "--scale: no commodity of {} belongs to the ledger {ledger}",
+                    file.name
+                ));
+            }
+            let scale = *fixed.entry(ledger.clone()).or_insert(*wanted);
+            if scale != *wanted {
+                return Err(format!(
+                    "--scale: the ledger {ledger} has the scale {scale}, which cannot change. Another asset code in --commodity gives a new ledger"
+                ));
+            }
+        }
+        scales.extend(fixed);
+        for unit in units.values_mut() {
+            unit.scale = scales[&unit.ledger];
+        }
+        let is_too_precise = |posting: &&mut Posting| {
+            posting.amount.needed_places() > units[&posting.commodity].scale
+        };
+        let mut precise: Vec<&mut Posting> = file.rows.iter_mut().filter(is_too_precise).collect();
+        let Some(first) = precise.first() else {
+            return Ok(units);
+        };
+        if self.round {
+            let (count, line) = (precise.len(), first.line);
+            note(&format!(
+                "{count} amounts are rounded to the scale of their ledger, the first in line {line}"
+            ));
+            for posting in precise {
+                posting.amount.round(units[&posting.commodity].scale);
+            }
+            return Ok(units);
+        }
+        // The amount with the most places shows which scale is enough.
+        precise.sort_by_key(|posting| {
+            (
+                posting.commodity.clone(),
+                std::cmp::Reverse(posting.amount.needed_places()),
+            )
+        });
+        precise.dedup_by(|a, b| a.commodity == b.commodity);
+        let problems = precise.iter().map(|posting| {
+            let Unit { ledger, asset, scale } = &units[&posting.commodity];
+            let (line, amount, places) = (posting.line, &posting.amount, posting.amount.needed_places());
+            let remedy = if existing.contains_key(ledger) {
+                let option = code_option(&posting.commodity);
+                format!("the ledger has {scale}: use --round, or move {asset} to a new ledger with {option}")
+            } else {
+                format!("the new ledger {ledger} would have {scale}: use --round, or --scale {asset}={places}")
+            };
+            format!("{}, line {line}: \"{amount}\" has {places} decimal places, {remedy}", file.name)
+        });
+        Err(problems.collect::<Vec<_>>().join("\n"))
+    }
+
+    /// Returns the ledger and the asset of each commodity, still without a scale.
+    fn assets(
+        &self,
+        file: &File<Posting>,
+        ledgers: &[Ledger],
+    ) -> Result<BTreeMap<String, Unit>, String> {
+        let codes: BTreeMap<_, _> = self.commodities.iter().cloned().collect();
+        let mut assets: BTreeMap<_, _> = ledgers
+            .iter()
+            .map(|ledger| (ledger.id.clone(), &ledger.asset))
+            .collect();
+        let (mut units, mut seen, mut problems) = (BTreeMap::new(), BTreeSet::new(), Vec::new());
+        for Posting {
+            line,
+            commodity: name,
+            ..
+        } in &file.rows
+        {
+            if !seen.insert(name) {
+                continue;
+            }
+            let asset = codes.get(name).unwrap_or(name);
+            let ledger = asset.to_lowercase();
+            let known = *assets.entry(ledger.clone()).or_insert(asset);
+            let why = if !is_asset(asset) {
+                format!("the commodity {name:?} needs an asset code, such as USD or EUR:")
+            } else if known != asset {
+                format!(
+                    "the ledger {ledger} is for {known}, not for {asset}: choose another asset code with"
+                )
+            } else {
+                units.insert(
+                    name.clone(),
+                    Unit {
+                        ledger,
+                        asset: asset.clone(),
+                        scale: 0,
+                    },
+                );
+                continue;
+            };
+            problems.push(format!(
+                "{}, line {line}: {why} {}",
+                file.name,
+                code_option(name)
+            ));
+        }
+        if problems.is_empty() {
+            Ok(units)
+        } else {
+            Err(problems.join("\n"))
+        }
+    }
+}
+
+/// Returns for each ledger the most decimal places of its `postings`.
+fn guess_scales(postings: &[Posting], units: &BTreeMap<String, Unit>) -> BTreeMap<String, u8> {
+    let mut scales = BTreeMap::new();
+    for postings in by_transaction(postings) {
+        let is_exchange = postings
+            .iter()
+            .any(|posting| posting.commodity != postings[0].commodity);
+        for posting in postings {
+            let Unit { ledger, asset, .. } = &units[&posting.commodity];
+            // All amounts in the first file can be whole, so what looks like a currency gets at least two places.
+            let has_cents =
+                asset.len() == 3 && asset.bytes().all(|byte| byte.is_ascii_alphabetic());
+            let scale = scales
+                .entry(ledger.clone())
+                .or_insert(if has_cents { 2 } else { 0 });
+            // A quantity times a price can have any number of places, and hledger pads other amounts of the currency with zeros.
+            if !has_cents || !CURRENCIES.contains(&asset.to_uppercase()) {
+                *scale = posting.amount.places().min(SCALE_MAX).max(*scale);
+            } else if !is_exchange {
+                *scale = posting.amount.needed_places().min(SCALE_MAX).max(*scale);
+            }
+        }
+    }
+    scales
+}
