@@ -1,0 +1,296 @@
+"""Difficult imports and exports, each on a new node, with hledger, ledger and beancount as judges. scripts/journals.sh starts this program.
+
+usage: cases.py QUORATE PORT FOLDER BEANCOUNT [TEST...]    (files are written to FOLDER; BEANCOUNT has the programs of beancount 3)
+"""
+
+import collections
+import csv
+import io
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import time
+import unittest
+from decimal import Decimal
+
+QUORATE, PORT, FOLDER, BEANCOUNT = sys.argv[1], sys.argv[2], pathlib.Path(sys.argv[3]), pathlib.Path(sys.argv[4])
+JOURNALS = pathlib.Path(__file__).parent
+ENVIRONMENT = {**os.environ, "QUORATE_ENDPOINTS": f"http://127.0.0.1:{PORT}", "LC_ALL": "C.UTF-8"}
+QUERY = "select id, date, description, tags, links, account, str(number) as amount, currency"
+
+
+def run(*command, text="", code=0):
+    done = subprocess.run(command, input=text, capture_output=True, text=True, env=ENVIRONMENT, timeout=300, check=False)
+    assert code in (None, done.returncode), f"{command} ended with {done.returncode}: {done.stderr}{done.stdout}"
+    return done
+
+
+def saved(name, text):
+    (FOLDER / name).write_text(text)
+    return FOLDER / name
+
+
+def hledger(*journals):
+    files = [f"--file={saved(f'{number}.journal', text)}" for number, text in enumerate(journals)]
+    return run("hledger", *files, "print", "-x", "--auto", "-O", "csv").stdout
+
+
+def ledger(journal, *options):
+    return run("ledger", "--args-only", "-f", "-", "csv", *options, text=journal).stdout
+
+
+def beancount(journal):
+    done = run(BEANCOUNT / "bean-query", "-f", "csv", saved("books.beancount", journal), f"{QUERY}, entry.meta as meta")
+    assert not done.stderr, done.stderr
+    return done.stdout
+
+
+def rows(table):
+    return list(csv.DictReader(io.StringIO(table)))
+
+
+def sums(table):
+    """Returns the balances in the CSV of hledger or beancount, by the ids of imported accounts."""
+    found = collections.Counter()
+    for row in rows(table):
+        found[f"{row['account']}@{row.get('commodity') or row['currency']}"] += Decimal(row["amount"])
+    return {account: amount for account, amount in found.items() if amount}
+
+
+def post(table, *options, code=0):
+    return run(QUORATE, "journal", "import", "-", "-o", "json", *options, text=table, code=code)
+
+
+def created(table, *options):
+    return json.loads(post(table, *options).stdout)["summary"]["created"]
+
+
+def export(*options):
+    return run(QUORATE, "journal", "export", *options)
+
+
+def balances():
+    accounts = map(json.loads, run(QUORATE, "account", "list", "--all", "-o", "jsonl").stdout.splitlines())
+    found = {account["id"]: Decimal(account["balance"]["display"]) for account in accounts}
+    return {account: amount for account, amount in found.items() if amount and not account.startswith("equity:conversion")}
+
+
+def paid(date, description, account, amount, source="bank"):
+    return f"{date} {description}\n    {account}  {amount}\n    {source}\n\n"
+
+
+def batch(kind, objects):
+    run(QUORATE, kind, "batch", "-", text="\n".join(map(json.dumps, objects)))
+
+
+def create(asset, *accounts):
+    run(QUORATE, "ledger", "create", asset.lower(), "--asset", asset, "--scale", "2")
+    batch("account", ({"id": account, "ledger": asset.lower()} for account in accounts))
+
+
+def transfer(name, debit, credit, metadata):
+    return {"id": name, "debit_account": debit, "credit_account": credit, "amount": "500", "metadata": metadata}
+
+
+def peak_mib(*arguments):
+    """Runs a command, and returns the most memory that it used. A new interpreter starts it, because a child inherits that figure."""
+    measure = "import resource as r, subprocess, sys; subprocess.check_output(sys.argv[1:]); print(r.getrusage(r.RUSAGE_CHILDREN).ru_maxrss)"
+    return int(run(sys.executable, "-c", measure, QUORATE, *arguments).stdout) / 1024
+
+
+class Cases(unittest.TestCase):
+    def setUp(self):
+        node = subprocess.Popen([QUORATE, "dev", "--port", PORT], env=ENVIRONMENT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.addCleanup(node.wait)
+        self.addCleanup(node.terminate)
+        end = time.monotonic() + 60
+        while run(QUORATE, "status", code=None).returncode != 0:
+            assert node.poll() is None and time.monotonic() < end, "the node does not start"
+            time.sleep(0.05)
+
+    def test_an_edit_is_not_posted_twice(self):
+        rest = paid("2025-06-01", "power", "home", "60 EUR") + paid("2025-06-28", "water", "home", "20 EUR")
+        post(hledger(rest + paid("2052-06-09", "vet", "dog", "75 EUR")))
+        for edit in [
+            ("2025-06-09", "vet", "dog", "75 EUR"),
+            ("2025-06-09", "shots", "cat", "75 EUR"),
+            ("2025-06-10", "shots", "cat", "57 EUR"),
+            ("2025-06-10", "pills", "cat", "58 EUR"),
+            ("2025-06-11", "drops", "cat", "58 EUR"),
+            ("2025-06-11", "drops", "bird", "58 EUR", "cash"),
+            ("2024-11-06", "drops", "bird", "58 EUR", "cash"),
+            ("2025-06-11", "drops", "bird", "58 EUR", "cash"),
+        ]:
+            table = hledger(rest + paid(*edit))
+            post(table, code=4)
+            post(table, "--edited", "replace")
+            self.assertEqual(balances(), sums(table), edit)
+        self.assertEqual(len(rows(hledger(export().stdout))), 6)
+
+    def test_the_journal_of_last_year_is_no_edit(self):
+        def months(year, count):
+            return "".join(paid(f"{year}-0{month + 1}-01", "rent", "home", "100 EUR") for month in range(count))
+
+        post(hledger(months(2024, 3) + paid("2024-02-05", "club", "home", "1 EUR")))
+        post(hledger(months(2025, 1)))
+        done = post(hledger(months(2025, 2) + paid("2025-02-05", "club", "home", "1 EUR")), "--edited", "replace")
+        self.assertEqual(balances()["home@EUR"], 502)
+        self.assertIn("only in their date", done.stderr)
+        # The manual undoes a transaction in this way.
+        club = done.stderr.split('"club" (')[1].split(")")[0]
+        run(QUORATE, "transfer", "refund", club, "--id", f"{club}.reversed")
+        self.assertEqual(export().stdout.count("club"), 1)
+
+    def test_ledger_is_read_with_its_automatic_postings(self):
+        sale = paid("2025/06/02", 'a \\ "b",  ; shop: 7', "till", "50 EUR", "sales")
+        table = ledger("= /^sales/\n    (vat)  0.2\n\n" + sale + sale)
+        self.assertEqual([created(table), created(table)], [2, 0])
+        self.assertEqual(balances(), {"till@EUR": 100, "sales@EUR": -100, "vat@EUR": -20})
+        self.assertIn('* a \\ "b",\n    ; shop: 7\n', export().stdout)
+        for name in ["household.journal", "names.journal"]:
+            journal = (JOURNALS / name).read_text()
+            post(hledger(journal))
+            self.assertEqual(created(ledger(journal)), 0)
+
+    def test_beancount_2_and_3_are_read(self):
+        tagged = '2026-03-28 * "Shop" "Dust" #b #a ^r7\n  Assets:Bank  0.00000001 BTC\n  Equity:Opening\n'
+        journal = (JOURNALS / "fund.beancount").read_text() + tagged
+        table = beancount(journal)
+        self.assertEqual(created(table), 7)
+        self.assertEqual(balances(), sums(table))
+        self.assertEqual(created(run("bean-query", "-f", "csv", saved("2.beancount", journal), QUERY).stdout), 0)
+        alone = saved("tagged.beancount", 'plugin "beancount.plugins.auto_accounts"\n' + tagged)
+        self.assertEqual(created(hledger(run("bean-report", alone, "hledger").stdout)), 0)
+        described = '2026-03-29 * "Fee"\n  due: 2026-04-01\n  who: "O\'Hara, Jo"\n  Assets:Bank  -1 USD\n  Expenses:Fees\n'
+        self.assertEqual(created(beancount(journal + described)), 1)
+        self.assertIn('  due: "2026-04-01"\n  who: "O\'Hara, Jo"\n', export("--beancount").stdout)
+
+    def test_the_date_of_a_posting_gets_a_note(self):
+        comments = ["date:2025-07-02", "[7/3]", "part [2 of 3]"]
+        done = post(hledger("".join(paid("2025-06-30", "cheque", "roof", f"9 EUR  ; {comment}") for comment in comments)))
+        self.assertIn("2 postings have a date of their own", done.stderr)
+
+    def test_a_report_by_the_time_of_posting_says_so(self):
+        post(hledger(paid("1965-06-30", "cheque", "roof", "9 EUR")))
+        self.assertIn("did not exist at that time", run(QUORATE, "trial-balance", "eur", "--at", "2020-01-01").stderr)
+        statement = [QUORATE, "account", "statement", "roof@EUR", "--to", "2020-01-01"]
+        self.assertIn("--by date", run(*statement).stderr)
+        self.assertIn("1965-06-30", run(*statement, "--by", "date").stdout)
+
+    def test_a_price_does_not_choose_the_scale(self):
+        gas = paid("2025-06-02", "gas", "tank", "12.5 KG @ 1.333 EUR") + paid("2025-06-03", "gas", "tank", "0.5 KG @ 0.25 EUR")
+        self.assertIn("use --round, or --scale EUR=4", post(hledger(gas), code=2).stderr)
+        self.assertIn("new ledger eur with scale 6", post(hledger(gas), "--scale", "EUR=6", "--dry-run").stderr)
+        done = post(hledger(gas), "--round")
+        self.assertIn("new ledger eur with scale 2", done.stderr)
+        self.assertIn("2 amounts are rounded", done.stderr)
+        self.assertEqual(balances()["bank@EUR"], Decimal("-16.78"))
+        self.assertEqual(created(hledger(gas), "--round"), 0)
+        self.assertIn("cannot change", post(hledger(gas), "--scale", "EUR=4", code=2).stderr)
+        post(hledger(gas), "--commodity", "EUR=EUR4", "--edited", "replace")
+        self.assertEqual(balances(), {"bank@EUR4": Decimal("-16.7875"), "tank@KG": 13})
+
+    def test_a_mark_before_three_digits_is_a_decimal_mark(self):
+        post(hledger("commodity 1.000,000 OAK\n" + paid("2025-06-02", "plan", "depot", "7,125 OAK @@ 9.00 EUR")))
+        post(hledger(paid("2025-06-03", "nails", "stock", "4 TIN @ 2.750 EUR")))
+        self.assertEqual(balances(), {"depot@OAK": Decimal("7.125"), "stock@TIN": 4, "bank@EUR": -20})
+
+    def test_several_journals_in_one_call(self):
+        first, second = paid("2025-01-01", "start", "till", "5 EUR"), paid("2025-01-01", "start", "purse", "7 EUR", "gifts")
+        third = paid("2025-01-04", "soap", "home", "2 EUR")
+        self.assertEqual(created(hledger(first, third)), 2)
+        post(hledger(second), "--edited", "add")
+        table = hledger(first, second, third)
+        self.assertEqual(created(table, "--edited", "replace"), 0)
+        self.assertEqual(balances(), sums(table))
+
+    def test_all_commodities_without_a_code_are_named(self):
+        names = [f"fund {number}" for number in range(30)]
+        done = post(hledger("".join(paid("2025-01-01", "buy", "depot", f'1 "{name}"') for name in names)), code=2)
+        for name in names:
+            self.assertIn(f"--commodity '{name}=CODE'", done.stderr)
+
+    def test_a_comment_survives_and_its_id_stays(self):
+        comment = "see http://127.0.0.1/a, at 9:15, code:K2"
+        post(hledger(paid("2025-06-02", f"ink  ; {comment}", "office", "3 EUR")))
+        # Released versions have posted this id.
+        run(QUORATE, "transaction", "show", "journal-2e619cb8bdbe4f1e00078d06961c19f7")
+        post(hledger(paid("2025-06-03", "pens  ; box [1]\n    ; uuid: 5", "check", "4 EUR")))
+        journal = export().stdout
+        self.assertEqual(rows(hledger(journal))[0]["comment"], comment)
+        self.assertEqual([created(hledger(journal)), created(ledger(journal))], [0, 0])
+
+    def test_an_export_means_the_same_in_all_programs(self):
+        accounts = ["check", "assert", "expr", "a::b", "a:b"]
+        create("USD", "bank", *accounts)
+        named = {"x_v_@USD": "(v)", "p__q@USD": "p  q", "x_r@USD": ";r", "s_t@USD": "s\nt"}
+        batch("account", ({"id": key, "ledger": "usd", "metadata": {"name": name}} for key, name in named.items()))
+        pairs = [(name, "1/") for name in ["uuid", "UUID", "Payee", "value", "a:", "quorate-id", "quorate-opening", "lineno"]]
+        comments = ["due [2031-05-01]", "see [1]", "[=x]", "uuid: 7", "a UUID: 8", "b:: 1/", "a: b\n[3]", "quorate-id: z", "payee: z"]
+        pairs += [("comment", text) for text in comments] + [("customer", "Roe, Kim"), ("code", "a)b")]
+        pairs += [("date", text) for text in ["2025-02-29", "2025-04-31", "0001-01-01", "30.06.2025"]]
+        sent = [transfer(f"t{number}", "bank", "a:b", {"date": "2025-06-02", name: text}) for number, (name, text) in enumerate(pairs * 2)]
+        sent += [transfer(f"a{number}", "bank", account, {}) for number, account in enumerate([*accounts, *named])]
+        batch("transfer", sent)
+        self.assertEqual(created(hledger(export().stdout)), 0)
+        for asset in ["h", "and", "AUTO", "TRUE"]:
+            create(asset, f"{asset}1", f"{asset}2")
+            sent.append(transfer(asset, f"{asset}1", f"{asset}2", {}))
+        batch("transfer", sent)
+
+        done = export()
+        table = hledger(done.stdout)
+        self.assertEqual(sorted(sums(table).values()), sorted(balances().values()))
+        wanted = [(row["date"], row["description"], row["account"], Decimal(row["amount"])) for row in rows(table)]
+        found = ledger(done.stdout, "--date-format", "%F", "--csv-format", r"%(date),%(payee),%(account),%(quantity(amount))\n")
+        self.assertEqual([(*row[:3], Decimal(row[3])) for row in csv.reader(io.StringIO(found))], wanted)
+        found = [(row["date"], row["description"], Decimal(row["amount"])) for row in rows(beancount(export("--beancount").stdout))]
+        self.assertEqual(found, [(date, description, amount) for date, description, _, amount in wanted])
+        values = run("hledger", "-f", "-", "tags", "--values", "customer|original-date", text=done.stdout).stdout.splitlines()
+        self.assertLessEqual({"Roe; Kim", "30.06.2025"}, set(values))
+        self.assertRegex(done.stderr, "8 transactions.*original-date")
+
+    def test_debits_can_be_positive(self):
+        create("USD", "sales")
+        run(QUORATE, "account", "create", "cash", "--ledger", "usd", "--credits-must-not-exceed-debits")
+        batch("transfer", [transfer("t", "cash", "sales", {})])
+        self.assertIn("--debits-positive", export().stderr)
+        self.assertEqual(sums(hledger(export("--debits-positive").stdout)), {"cash@USD": 5, "sales@USD": -5})
+
+    def test_a_period_begins_with_opening_balances(self):
+        months = [paid(f"2025-0{month}-01", f"month {month}", "home", f"{month} EUR") for month in (1, 2, 3)]
+        table = hledger("".join(months) + paid("2025-02-02", "trip", "travel", "9 CHF"))
+        february = ["--from", "2025-02-01", "--to", "2025-03-01", "--ledger", "eur"]
+        self.assertEqual([created(table, *february), created(table)], [1, 3])
+        part = hledger(export(*february).stdout)
+        home = [(row["description"], row["amount"]) for row in rows(part) if row["account"] != "bank"]
+        self.assertEqual(home, [("Opening balances", "1.00"), ("month 2", "2.00")])
+        self.assertEqual(sums(beancount(export(*february, "--beancount").stdout)), {"Equity:Bank@EUR": -3, "Equity:Home@EUR": 3})
+        self.assertEqual(created(part), 0)
+        post(part.replace("home", "flat"), code=2)
+        self.assertEqual(created(part, "--commodity", "EUR=SEK", "--edited", "add"), 2)
+        self.assertIn("count twice", post(hledger(months[0]), "--commodity", "EUR=SEK", "--edited", "add").stderr)
+        run(QUORATE, "journal", "export", "--ledger", "EUR", code=3)
+
+    def test_memory_does_not_grow_with_the_stored_transfers(self):
+        def date(number):
+            return f"2025-01-{number % 28 + 1:02}"
+
+        def store(numbers):
+            batch("transfer", (transfer(f"journal-{n}", f"c{n % 200}@USD", "bank@USD", {"date": date(n), "code": str(n)}) for n in numbers))
+
+        create("USD", "bank@USD", *(f"c{number}@USD" for number in range(200)))
+        table = saved("one.csv", hledger(paid("2025-01-05", "tea", "home", "2 USD")))
+        commands = [("journal", "export"), ("journal", "import", table, "--dry-run")]
+        store(range(2000))
+        before = [peak_mib(*command) for command in commands]
+        store(range(2000, 24000))
+        for command, peak in zip(commands, before, strict=True):
+            self.assertLess(peak_mib(*command), peak + 10, command)
+        heads = [line for line in export().stdout.splitlines() if line.startswith("2025")]
+        assert heads == [f"{date(number)} * ({number})" for number in sorted(range(24000), key=date)], "the order is wrong"
+
+
+unittest.main(argv=[sys.argv[0], *sys.argv[5:]])
