@@ -38,6 +38,11 @@ mod tests;
 /// Size of the block cache, in bytes, for a database that does not serve requests.
 pub const SCAN_CACHE_BYTES: u64 = 64 << 20;
 
+/// Maximum time to wait until RocksDB has recovered from a full disk. It tries that every five seconds, and must then flush.
+const RECOVERY_MAX: Duration = Duration::from_secs(30);
+/// Pause between two attempts during that time.
+const RECOVERY_POLL: Duration = Duration::from_millis(50);
+
 /// Mode for opening a database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
@@ -216,8 +221,42 @@ impl Db {
     /// Writes a batch to RocksDB's memtables. Readers see the changes when this call returns. The changes are durable after the
     /// next flush.
     pub fn write(&self, batch: DbBatch<'_>) -> Result<(), Fault> {
+        // An attempt consumes its batch. Only a database that has had an error pays for a copy.
+        if self.background_errors()? == 0 {
+            return self.write_once(batch.batch);
+        }
+        self.despite_recovery(|| self.write_once(WriteBatch::from_data(batch.batch.data())))
+    }
+
+    /// Repeats `attempt` while it fails for lack of space although the disk has room, for at most [`RECOVERY_MAX`].
+    ///
+    /// A compaction can need more space than the disk has, and frees its files when it fails. RocksDB keeps the error until there is room
+    /// for that compaction. Meanwhile, any atomic flush fails with it, and RocksDB then refuses all writes. From that state, it recovers by
+    /// itself as soon as there is room for a flush.
+    fn despite_recovery(&self, attempt: impl Fn() -> Result<(), Fault>) -> Result<(), Fault> {
+        let needed = Table::Journal.write_buffer_bytes() as u64;
+        let has_room = || {
+            directory::free_space(&self.path)
+                .is_ok_and(|free| free.bytes >= needed && free.files > 0)
+        };
+        let (mut result, mut deadline) = (attempt(), None);
+        while result.as_ref().is_err_and(lacks_space) && has_room() {
+            let now = Instant::now();
+            if now >= *deadline.get_or_insert(now + RECOVERY_MAX) {
+                break;
+            }
+            std::thread::sleep(RECOVERY_POLL);
+            // An empty write shows whether the recovery has ended. Each request for a flush before that would delay it by a second.
+            result = self
+                .write_once(WriteBatch::default())
+                .and_then(|()| attempt());
+        }
+        result
+    }
+
+    fn write_once(&self, batch: WriteBatch) -> Result<(), Fault> {
         self.db
-            .write_opt(batch.batch, &self.write_options)
+            .write_opt(batch, &self.write_options)
             .map_err(|error| self.fault("write", error))
     }
 
@@ -377,12 +416,14 @@ impl Db {
         self.db.compact_range_cf(handle, None::<&[u8]>, Some(to));
     }
 
-    /// Raises the alarm if RocksDB has found damage in the background. It would otherwise report this only at the next write, which
-    /// may come much later.
+    /// Raises the alarm if an error in the background has made RocksDB refuse all writes for good. It would otherwise report this only
+    /// at the next write, which may come much later. A full disk is the only error from which RocksDB recovers.
     pub fn probe(&self) {
-        if self.background_errors().is_ok_and(|errors| errors > 0) {
-            // Any other error is reported by the next write that it hinders.
-            let _ = self.write(self.batch());
+        if self.background_errors().is_ok_and(|errors| errors > 0)
+            && let Err(fault) = self.write_once(WriteBatch::default())
+            && !lacks_space(&fault)
+        {
+            self.raise(&fault);
         }
     }
 
@@ -408,6 +449,11 @@ impl Db {
 /// Returns a message about the database in `path`.
 fn about(path: &Path, what: impl Display) -> String {
     format!("state database {}: {what}", path.display())
+}
+
+/// Returns whether `fault` reports a full disk.
+fn lacks_space(fault: &Fault) -> bool {
+    fault.what.contains(dirs::NO_SPACE)
 }
 
 /// Runs `read`, which may wait for the disk. The thread can be one on which a runtime runs its tasks. The runtime then continues its
@@ -564,9 +610,11 @@ impl Sst<'_> {
             .map_err(|error| db.fault("write of a file to ingest", error))?;
         let mut options = IngestExternalFileOptions::default();
         options.set_move_files(true);
-        db.db
-            .ingest_external_file_cf_opts(db.handle(self.table), &options, vec![self.path])
-            .map_err(|error| db.fault(format_args!("ingest into {}", self.table.name()), error))
+        db.despite_recovery(|| {
+            db.db
+                .ingest_external_file_cf_opts(db.handle(self.table), &options, vec![&self.path])
+                .map_err(|error| db.fault(format_args!("ingest into {}", self.table.name()), error))
+        })
     }
 }
 
@@ -586,17 +634,22 @@ impl Db {
     /// compare a table with the number of another table, and treat the table as flushed although it is not. However, RocksDB's
     /// call always makes all memtables with earlier writes immutable, and an immutable memtable disappears only when its file is
     /// listed in the manifest. This function therefore waits until no table has an immutable memtable.
+    ///
+    /// RocksDB's own wait may also fail without a reason. After two compactions have failed for lack of space, it returns their error
+    /// until there is room for them, even if there is nothing to flush.
     pub fn flush(&self) -> Result<(), Fault> {
-        let errors = self.background_errors()?;
-        self.begin_flush(true)?;
-        self.await_flush(errors)
+        self.despite_recovery(|| {
+            let errors = self.background_errors()?;
+            self.begin_flush()?;
+            self.await_flush(errors)
+        })
     }
 
-    fn begin_flush(&self, wait: bool) -> Result<(), Fault> {
+    fn begin_flush(&self) -> Result<(), Fault> {
         let handles: Vec<&ColumnFamily> =
             Table::ALL.iter().map(|&table| self.handle(table)).collect();
         let mut options = FlushOptions::default();
-        options.set_wait(wait);
+        options.set_wait(false);
         self.db
             .flush_cfs_opt(&handles, &options)
             .map_err(|error| self.fault("flush", error))
@@ -611,7 +664,7 @@ impl Db {
         for table in Table::ALL {
             while self.property(table, "rocksdb.num-immutable-mem-table")? > 0 {
                 // This empty write detects severe errors: after such an error, RocksDB refuses every write and returns the error.
-                self.write(self.batch())?;
+                self.write_once(WriteBatch::default())?;
                 if self.background_errors()? > errors {
                     self.check_progress(&mut idle_since)?;
                 }
@@ -826,7 +879,9 @@ pub fn all_exist(path: &Path) -> Result<bool, rocksdb::Error> {
     Ok(Table::ALL.iter().all(exists))
 }
 
-/// Database options that the `rocksdb` crate has no setters for. RocksDB must not retry silently after a background error.
+/// Database options that the `rocksdb` crate has no setters for. RocksDB must not retry silently after a background error. It
+/// recovers from a full disk whatever these options say.
+///
 /// Closing the database does not flush it: a clean shutdown calls [`Db::flush`] first, and tests simulate a crash by
 /// dropping the handle.
 const DATABASE_OPTIONS: &str = "avoid_flush_during_shutdown=true;max_bgerror_resume_count=0;verify_manifest_content_on_close=true";

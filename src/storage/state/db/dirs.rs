@@ -296,11 +296,14 @@ const READING: [&str; 5] = [
     "While prefetching",
 ];
 
+/// Text of the system error for a full disk.
+pub(super) const NO_SPACE: &str = "No space left on device";
+
 /// Texts of system errors that do not mean that stored data is damaged. These errors are recognized by their text, because
 /// RocksDB reports them under various error kinds.
 const PASSING: [&str; 6] = [
     DEVICE,
-    "No space left on device",
+    NO_SPACE,
     "Too many open files",
     "Permission denied",
     "Cannot allocate memory",

@@ -64,58 +64,166 @@ fn a_flush_that_fails_in_the_background_ends_the_wait_for_it() {
     fs::remove_dir_all(&path).unwrap();
     // This call does not wait for the flush, as if RocksDB had skipped the table. It therefore does not return the error of
     // the flush.
-    let _ = db.begin_flush(false);
+    let _ = db.begin_flush();
     let (done, told) = std::sync::mpsc::channel();
     std::thread::spawn(move || done.send(db.await_flush(0)));
     let waited = told.recv_timeout(Duration::from_secs(60));
     assert!(waited.expect("it never ends").is_err());
 }
-#[test]
-fn a_compaction_that_failed_for_want_of_room_ends_no_later_flush() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("state-0");
-    let db = Db::open(&path, Access::Create, 1 << 20).unwrap();
-    let put = |value: &[u8]| {
-        let mut batch = db.batch();
-        batch.put(Table::Kv, b"a", value);
-        batch.put(Table::Kv, b"z", value);
-        db.write(batch).unwrap();
-    };
+
+/// Writes the keys `a` and `z`, so that all files overlap.
+fn put(db: &Db, value: &[u8]) {
+    let mut batch = db.batch();
+    batch.put(Table::Kv, b"a", value);
+    batch.put(Table::Kv, b"z", value);
+    db.write(batch).unwrap();
+}
+
+/// Creates a database with two files that a compaction can merge.
+fn with_two_files(path: &Path) -> Db {
+    let db = Db::open(path, Access::Create, 1 << 20).unwrap();
     for value in [b"1", b"2"] {
-        put(value);
+        put(&db, value);
         db.flush().unwrap();
     }
-    // The compaction creates its files under these names. They are links to `/dev/full`, so writing to them fails.
-    let files = fs::read_dir(&path).unwrap();
+    db
+}
+
+/// Runs `work` while the names of the next table files are links to `target`, which cannot be written.
+fn writing_to(target: &Path, db: &Db, work: impl FnOnce()) {
+    let files = fs::read_dir(db.path()).unwrap();
     let number = |name: &str| name.strip_suffix(".sst")?.parse::<u64>().ok();
     let last = files.filter_map(|file| number(file.unwrap().file_name().to_str()?));
     let last = last.max().unwrap();
-    let full: Vec<_> = (last + 1..last + 100)
-        .map(|number| path.join(format!("{number:06}.sst")))
+    let links: Vec<_> = (last + 1..last + 100)
+        .map(|number| db.path().join(format!("{number:06}.sst")))
         .collect();
-    for name in &full {
-        std::os::unix::fs::symlink("/dev/full", name).unwrap();
+    for link in &links {
+        std::os::unix::fs::symlink(target, link).unwrap();
     }
-    let mut options = rocksdb::CompactOptions::default();
-    options.set_bottommost_level_compaction(rocksdb::BottommostLevelCompaction::Force);
-    let everything: Option<&[u8]> = None;
-    db.db
-        .compact_range_cf_opt(db.handle(Table::Kv), everything, everything, &options);
-    let errors = db.background_errors().unwrap();
-    assert!(errors > 0, "the compaction succeeded");
-    for name in &full {
+    work();
+    for link in &links {
         // RocksDB has already deleted some of the links.
-        let _ = fs::remove_file(name);
+        let _ = fs::remove_file(link);
     }
-    // RocksDB clears the error in the background, once the disk has room. A flush that ends before this fails, too.
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while db.db.wait_for_compact(&Default::default()).is_err() {
-        assert!(Instant::now() < deadline, "the error stays");
-        std::thread::sleep(FLUSH_POLL);
+}
+
+fn compact_in_vain(db: &Db) {
+    let errors = db.background_errors().unwrap();
+    db.compact(Table::Kv, b"zz");
+    assert!(
+        db.background_errors().unwrap() > errors,
+        "the compaction succeeded"
+    );
+}
+
+/// Opens a database whose compactions move its directory to `away` once they have created their file. RocksDB then cannot measure
+/// the free space, and waits five seconds before it tries to recover again, as on a disk without room for the compaction.
+fn reopen_with_slow_recovery(db: Db, away: &Path) -> Db {
+    drop(db.db);
+    let cache = Cache::new_lru_cache(1 << 20);
+    let tables = Table::ALL.map(|table| {
+        let mut options = table_options(table, &cache).unwrap();
+        let (path, away) = (db.path.clone(), away.to_owned());
+        options.set_disable_auto_compactions(true);
+        options.set_compaction_filter("move", move |_: u32, key: &[u8], _: &[u8]| {
+            if key == b"z" {
+                fs::rename(&path, &away).unwrap();
+            }
+            rocksdb::CompactionDecision::Keep
+        });
+        ColumnFamilyDescriptor::new(table.name(), options)
+    });
+    let options = database_options(Access::Existing).unwrap();
+    Db {
+        db: DB::open_cf_descriptors(&options, &db.path, tables).unwrap(),
+        ..db
     }
-    put(b"3");
-    db.begin_flush(false).unwrap();
-    db.await_flush(errors).unwrap();
-    put(b"4");
-    db.flush().unwrap();
+}
+
+/// Lets two compactions fail for lack of space. `work` must then bring the value `3` to the disk.
+fn survives_failed_compactions(work: impl FnOnce(&Db)) {
+    let dir = tempfile::tempdir().unwrap();
+    let (path, away) = (dir.path().join("state-0"), dir.path().join("away"));
+    let db = reopen_with_slow_recovery(with_two_files(&path), &away);
+    let alarm = Alarm::new(dir.path());
+    db.set_alarm(Some(alarm.clone()));
+    for _ in 0..2 {
+        writing_to(Path::new("/dev/full"), &db, || {
+            compact_in_vain(&db);
+            fs::rename(&away, &path).unwrap();
+        });
+    }
+    work(&db);
+    db.probe();
+    assert!(alarm.watch().borrow().is_none());
+    drop(db);
+    let db = Db::read_only(&path).unwrap();
+    assert_eq!(&*db.get(Table::Kv, b"a").unwrap().unwrap(), b"3");
+}
+
+/// Starts a flush, as full memtables would, and waits until RocksDB refuses writes because of it, or has already recovered.
+fn flush_in_background(db: &Db) {
+    put(db, b"earlier");
+    db.begin_flush().unwrap();
+    let _ = db.await_flush(db.background_errors().unwrap());
+}
+
+#[test]
+fn compactions_without_room_end_no_later_flush() {
+    survives_failed_compactions(|db| {
+        put(db, b"3");
+        db.flush().unwrap();
+    });
+}
+
+#[test]
+fn compactions_without_room_end_no_later_write() {
+    survives_failed_compactions(|db| {
+        flush_in_background(db);
+        put(db, b"3");
+        db.flush().unwrap();
+    });
+}
+
+#[test]
+fn compactions_without_room_end_no_later_ingestion() {
+    survives_failed_compactions(|db| {
+        flush_in_background(db);
+        let mut file = db.sst(Table::Kv, "rows").unwrap();
+        file.put(b"a", b"3").unwrap();
+        file.ingest().unwrap();
+    });
+}
+
+#[test]
+fn a_lasting_background_error_raises_the_alarm_without_a_write() {
+    let dir = tempfile::tempdir().unwrap();
+    let db = with_two_files(&dir.path().join("state-0"));
+    let alarm = Alarm::new(dir.path());
+    db.set_alarm(Some(alarm.clone()));
+    writing_to(dir.path(), &db, || compact_in_vain(&db));
+    db.probe();
+    let fault = alarm.watch().borrow().clone().expect("an alarm");
+    assert!(fault.what.contains("Is a directory"), "{fault}");
+    assert!(!fault.is_damage, "the next start can use the state");
+}
+
+#[test]
+fn a_full_disk_raises_no_alarm_without_a_write() {
+    let dir = tempfile::tempdir().unwrap();
+    let db = with_two_files(&dir.path().join("state-0"));
+    let alarm = Alarm::new(dir.path());
+    db.set_alarm(Some(alarm.clone()));
+    put(&db, b"3");
+    writing_to(Path::new("/dev/full"), &db, || {
+        db.begin_flush().unwrap();
+        let deadline = Instant::now() + Duration::from_secs(60);
+        while db.background_errors().unwrap() == 0 {
+            assert!(Instant::now() < deadline, "the error is not counted");
+            std::thread::sleep(FLUSH_POLL);
+        }
+        db.probe();
+    });
+    assert!(alarm.watch().borrow().is_none());
 }
