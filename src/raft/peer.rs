@@ -29,7 +29,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use crate::mutants;
 use crate::mutants::Mutant;
 use crate::raft::core::{Noise, Types, Waiter, blocking, convert, is_removed, reads, times};
-use crate::raft::health::{PeerContext, Report, is_promised};
+use crate::raft::health::{PeerContext, Report, is_late_transfer, is_promised};
 use crate::raft::peer::fence::{Fence, Refusal, check_candidate, check_member, check_room};
 use crate::raft::store::{Raft, SnapshotDir};
 use crate::raft::wire;
@@ -257,9 +257,13 @@ impl Peer {
     }
 
     async fn vote(&self, header: &Header, cursor: Cursor) -> Result<Answer, Refusal> {
-        let asked: rare::VoteAsked = asked(cursor)?;
+        let mut asked: rare::VoteAsked = asked(cursor)?;
         self.gate()?;
         check_candidate(&self.metrics()?, header.from, asked.last)?;
+        if asked.leadership_transfer {
+            let is_late = is_late_transfer(self.raft()?, asked.last).await;
+            asked.leadership_transfer = !is_late.map_err(failed)?;
+        }
         // If the leader transfers its leadership, the voters need not keep their promise to elect no other node.
         let is_promised = !asked.leadership_transfer && {
             let Peer { context, .. } = self;

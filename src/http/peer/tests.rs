@@ -49,6 +49,9 @@ hold! {
     a_snapshot_of_a_leader_that_was_replaced_is_answered_with_the_vote_of_now
     heartbeats_pass_a_snapshot_that_is_stuck_and_its_end_can_be_asked_for
     a_snapshot_counts_as_delivered_only_once_it_is_installed
+    no_entry_is_applied_before_a_snapshot_that_waits_for_the_disk
+    no_entry_is_applied_before_a_snapshot_that_waits_for_another
+    a_late_vote_of_a_transfer_does_not_end_the_lease_of_a_newer_leader
 }
 
 #[tokio::test]

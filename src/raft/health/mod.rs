@@ -12,4 +12,4 @@ pub use clocks::{Clocks, LogClock, Now};
 pub use contact::{LastContact, Naps, QuorumAcks, Silence, leader, quorum_ack_age, role};
 pub use context::{PeerContext, PeerHealth, Report};
 pub use disk_space::Space;
-pub use vote_gate::{Gate, is_promised};
+pub use vote_gate::{Gate, is_late_transfer, is_promised};

@@ -24,6 +24,7 @@ use tokio::time::Instant;
 use crate::raft::core::{Options, Types, times};
 use crate::raft::health::BootHistory;
 use crate::raft::store::Raft;
+use crate::storage::LogId;
 
 /// Gate that decides whether this node may help to elect a leader. All clones open at the same time.
 #[derive(Clone, Copy, Debug)]
@@ -85,6 +86,23 @@ pub async fn is_promised(
         let is_recent = renewed.is_some_and(|renewed| renewed.elapsed() < promise);
         let leader = vote.leader_id.node_id;
         vote.committed && is_recent && leader != me && !heard.is_newer(leader)
+    })
+    .await
+}
+
+/// Returns whether this node has voted for a newer leader than the one that handed its leadership to a candidate. A leader can give up
+/// only its own lease, but the core lets the vote request of a transfer override any lease.
+///
+/// The request does not name the leader that handed over. However, its successor stands only with that leader's whole log, so `last`,
+/// the last entry of the candidate, is an entry of that leader.
+///
+/// A newer leader can appear between this check and the vote. No read is stale even then: that leader serves reads only once a majority
+/// has its first entry, and this majority refuses the candidate for its older log.
+pub async fn is_late_transfer(raft: &Raft, last: Option<LogId>) -> Result<bool, Fatal<Types>> {
+    let handed_over = last.map(|last| (last.term, last.node));
+    raft.with_raft_state(move |state| {
+        let known = &state.vote_ref().leader_id;
+        Some((known.term, known.node_id)) > handed_over
     })
     .await
 }

@@ -106,10 +106,15 @@ async fn a_stop_amid_an_installation_leaves_the_snapshot_that_the_next_start_nee
 
 /// A snapshot up to T2-5, made elsewhere.
 pub(in crate::raft) async fn snapshot_of_another(root: &Path) -> RaftSnapshot {
+    snapshot_up_to(root, 5).await
+}
+
+/// A snapshot of T1-0 to T1-3, and of the entries of term 2 up to index `last`.
+pub(in crate::raft) async fn snapshot_up_to(root: &Path, last: u64) -> RaftSnapshot {
     let state = State::open(&root.join("other/state"), state_options()).unwrap();
     let mut other = machine(state, FlushGate::off(), &root.join("other"));
     let old = (0..4).map(|index| Ok((blank(1, index), None)));
-    let new = (4..6).map(|index| Ok((blank(2, index), None)));
+    let new = (4..=last).map(|index| Ok((blank(2, index), None)));
     other.apply(stream::iter(old.chain(new))).await.unwrap();
     let built = other.get_snapshot_builder().await.build_snapshot().await;
     built.unwrap()

@@ -235,3 +235,27 @@ pub(crate) async fn a_distant_peer_is_reached_although_connecting_takes_most_of_
         }
     }
 }
+
+pub(crate) async fn a_late_vote_of_a_transfer_does_not_end_the_lease_of_a_newer_leader(
+    serve: Serve,
+) {
+    // Node 1 led in term 1, and handed over to node 4. Node 3 was elected before the request of node 4 arrives.
+    let last = convert::raft_log_id(log_id(1, 1, 2));
+    let mut request = VoteRequest::new(candidate_vote(2, 4), Some(last));
+    request.leadership_transfer = true;
+    for newer in [leader_vote(1, 3), leader_vote(2, 3)] {
+        let node = follower(2, serve).await;
+        node.raft.append_entries(append(0, 3, 0)).await.unwrap();
+        let candidate = Stranger::new(4, CLUSTER);
+        let mut link = node.patient_link_from(&candidate, Lane::Unary, Tcp::default());
+        let mut beat = append(3, 0, 0);
+        beat.vote = newer;
+        let lease_end = Instant::now() + options().election_max;
+        node.raft.append_entries(beat).await.unwrap();
+        let answer = link.vote(request.clone(), ttl()).await.unwrap();
+        assert!(
+            !answer.vote_granted || Instant::now() >= lease_end,
+            "{newer}"
+        );
+    }
+}

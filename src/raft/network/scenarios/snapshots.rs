@@ -1,8 +1,13 @@
 //! Tests of the senders whose snapshots are accepted, and of requests that must not wait behind a snapshot.
 
+use std::path::Path;
+
+use futures_util::FutureExt as _;
+use tokio::task::JoinHandle;
+
 use crate::raft::network::scenarios::*;
 use crate::raft::store::{RaftSnapshot, Snapshots};
-use crate::raft::tests::install::snapshot_of_another;
+use crate::raft::tests::install::snapshot_up_to;
 use crate::storage::snapshot::{FileEntry, SnapshotManifest};
 use crate::storage::state::Applied;
 
@@ -115,15 +120,24 @@ pub(crate) async fn heartbeats_pass_a_snapshot_that_is_stuck_and_its_end_can_be_
     assert!(ended.contains("the test says so"), "{ended}");
 }
 
-pub(crate) async fn a_snapshot_counts_as_delivered_only_once_it_is_installed(serve: Serve) {
-    let root = tempfile::tempdir().unwrap();
-    let made = snapshot_of_another(root.path()).await.snapshot;
+/// Returns a snapshot of the test cluster that ends at index `last` of term 2.
+async fn sendable(root: &Path, last: u64) -> RaftSnapshot {
+    let root = root.join(last.to_string());
+    std::fs::create_dir(&root).unwrap();
+    let made = snapshot_up_to(&root, last).await;
     let manifest = SnapshotManifest {
         cluster: Some(CLUSTER.to_owned()),
-        ..made.manifest.clone()
+        ..made.snapshot.manifest.clone()
     };
-    let snapshots = Snapshots::open(root.path().join("snapshots"), None, None).unwrap();
-    let snapshot = snapshots.hold(made.path.clone(), manifest, false).unwrap();
+    let snapshots = Snapshots::open(root.join("snapshots"), None, None).unwrap();
+    let path = snapshots.new_path();
+    std::fs::rename(&made.snapshot.path, &path).unwrap();
+    snapshots.hold(path, manifest, false).unwrap()
+}
+
+pub(crate) async fn a_snapshot_counts_as_delivered_only_once_it_is_installed(serve: Serve) {
+    let root = tempfile::tempdir().unwrap();
+    let snapshot = sendable(root.path(), 5).await;
     let last = snapshot.meta.last_log_id;
 
     let node = follower(2, serve).await;
@@ -170,4 +184,89 @@ pub(crate) async fn a_snapshot_counts_as_delivered_only_once_it_is_installed(ser
     assert_eq!(node.state.applied().log_id, Some(last));
     // If node 2 lost the snapshot now, the leader would refuse its answers.
     assert!(vitals.heard.lost(2, vote, last).is_some());
+}
+
+/// Returns a request of node 1, which leads in `term`, with entries of the log from which [`sendable`] makes its snapshots.
+fn uncommitted(term: u64, indexes: std::ops::Range<u64>) -> AppendEntriesRequest<Types> {
+    let id = |index| log_id(if index < 4 { 1 } else { 2 }, 1, index);
+    AppendEntriesRequest {
+        vote: leader_vote(term, 1),
+        prev_log_id: indexes
+            .start
+            .checked_sub(1)
+            .map(id)
+            .map(convert::raft_log_id),
+        entries: indexes
+            .map(|index| entry(id(index), EntryPayload::Blank))
+            .collect(),
+        leader_commit: None,
+    }
+}
+
+/// Sends a snapshot as the leader of term 3.
+fn offer(node: &Node, leader: &Stranger, snapshot: RaftSnapshot) -> JoinHandle<()> {
+    let mut link = node.patient_link_from(leader, Lane::Snapshot, Tcp::default());
+    tokio::spawn(async move {
+        let never = std::future::pending();
+        let sending = link.full_snapshot(leader_vote(3, 1), snapshot, never, ttl());
+        sending.await.unwrap();
+    })
+}
+
+/// Returns whether the core accepts the snapshot that ends at `last` within `limit`.
+async fn accepts(node: &Node, last: u64, limit: Duration) -> bool {
+    let accepted =
+        |now: &RaftMetrics<Types>| now.local_committed.is_some_and(|id| id.index == last);
+    let wait = node.raft.wait(Some(limit));
+    wait.metrics(accepted, "it is accepted").await.is_ok()
+}
+
+pub(crate) async fn no_entry_is_applied_before_a_snapshot_that_waits_for_the_disk(serve: Serve) {
+    let root = tempfile::tempdir().unwrap();
+    let snapshot = sendable(root.path(), 20).await;
+    let (node, leader) = (follower(2, serve).await, Stranger::new(1, CLUSTER));
+    for request in [uncommitted(2, 0..6), uncommitted(3, 3..3)] {
+        node.raft.append_entries(request).await.unwrap();
+    }
+    let hung = node.disk.hang();
+    for indexes in [3..4, 4..5, 5..9, 9..9] {
+        node.raft
+            .append_entries(uncommitted(3, indexes))
+            .now_or_never();
+    }
+    let sent = offer(&node, &leader, snapshot);
+    assert!(accepts(&node, 20, SOON).await);
+    assert_eq!(node.state.applied().log_id, None);
+    drop(hung);
+    timeout(SOON, sent).await.unwrap().unwrap();
+    assert_eq!(node.state.applied().log_id, Some(log_id(2, 1, 20)));
+}
+
+pub(crate) async fn no_entry_is_applied_before_a_snapshot_that_waits_for_another(serve: Serve) {
+    let root = tempfile::tempdir().unwrap();
+    let (older, newer) = (
+        sendable(root.path(), 5).await,
+        sendable(root.path(), 20).await,
+    );
+    let (node, leader) = (follower(2, serve).await, Stranger::new(1, CLUSTER));
+    for request in [uncommitted(2, 0..9), uncommitted(3, 0..0)] {
+        node.raft.append_entries(request).await.unwrap();
+    }
+    let hung = node.disk.hang();
+    node.log.save_vote(node.vote().unwrap(), Box::new(drop));
+    let given_up = offer(&node, &leader, older);
+    assert!(accepts(&node, 5, SOON).await);
+    given_up.abort();
+    // The node has these entries already. After the installation, the core pauses between the two requests, and applies what it can.
+    for indexes in [6..7, 7..8] {
+        node.raft
+            .append_entries(uncommitted(3, indexes))
+            .now_or_never();
+    }
+    let sent = offer(&node, &leader, newer);
+    let is_early = accepts(&node, 20, Duration::from_secs(2)).await;
+    drop(hung);
+    timeout(SOON, sent).await.unwrap().unwrap();
+    assert!(!is_early, "the core had two snapshots at once");
+    assert_eq!(node.state.applied().log_id, Some(log_id(2, 1, 20)));
 }
