@@ -7,7 +7,8 @@
 # - A decoded value is encoded again, and the result is another value.
 # - The next layer cannot process an accepted input. For example, an accepted transfer must fit into a log entry.
 #
-#   scripts/fuzz.sh ci                                   each reader for two seconds
+#   scripts/fuzz.sh ci                                   each reader with 5,000 inputs from a fixed seed. QUORATE_SEED selects another
+#                                                        seed (default: 1)
 #   scripts/fuzz.sh [READER...] [--quiet-for DURATION]   the given readers, or all of them. Each reader runs until it has found no new
 #                                                        code for this time (default: 1h)
 #   scripts/fuzz.sh keep [READER...]                     adds the inputs that reach more code to the example inputs in the repository
@@ -43,6 +44,9 @@ WORK=${CARGO_TARGET_DIR:-$ROOT/target}/fuzz
 CORPUS=$ROOT/tests/fuzz/corpus
 # Example inputs of one reader may have this many bytes in total.
 EXAMPLES_BYTES_MAX=6000
+# Number of inputs for each reader in `ci`, and the seed from which they are generated.
+CI_INPUTS=5000
+SEED=${QUORATE_SEED:-1}
 FAILED=0
 
 # build LEVEL: builds the fuzzer. With a higher optimization level, the fuzzer is faster, but the build takes longer.
@@ -54,13 +58,12 @@ build() {
 
 readers() { "$FUZZER" 2>/dev/null; }
 
-# fuzz READER SECONDS FOLDER...: generates inputs for this time. New inputs are stored in the first folder. A stack of 1 MiB reveals
-# recursion without a limit.
+# fuzz READER ARGUMENT...: runs libFuzzer with these arguments. A stack of 1 MiB reveals recursion without a limit.
 fuzz() {
-  local reader=$1 seconds=$2 log=$WORK/logs/$1
-  shift 2
-  mkdir --parents "$WORK/logs" "$WORK/failed/$reader" "$@"
-  if ! (ulimit -s 1024 && QUORATE_READER=$reader "$FUZZER" "-max_total_time=$seconds" -timeout=10 -rss_limit_mb=2048 \
+  local reader=$1 log=$WORK/logs/$1
+  shift
+  mkdir --parents "$WORK/logs" "$WORK/failed/$reader"
+  if ! (ulimit -s 1024 && QUORATE_READER=$reader "$FUZZER" -timeout=10 -rss_limit_mb=2048 \
     -print_final_stats=1 "-artifact_prefix=$WORK/failed/$reader/" "$@") >"$log" 2>&1; then
     say "$reader failed:"
     grep --after-context=2 --max-count=1 --extended-regexp 'panicked at|memory allocation|ERROR: libFuzzer' "$log" || tail -3 "$log"
@@ -94,19 +97,25 @@ pack() {
   done < <(find "$1" -type f -size +0 -printf '%s %p\n' | sort --numeric-sort | cut --delimiter=' ' --fields=2-) | sort --unique
 }
 
-# briefly READER: runs a reader with its example inputs for two seconds, and forgets the new inputs.
+# briefly READER: runs a reader with its example inputs and with inputs from the seed, and forgets the new ones. Nothing else may
+# influence the inputs: neither the time, nor the order of the files in a folder, nor the operands of comparisons, which include
+# addresses, nor the random keys of hash tables.
 briefly() {
-  local folder status=0
+  local folder examples status=0
   folder=$(mktemp --directory)
-  unpack "$1" "$folder/examples"
-  # The fuzzer stops after the second that is complete after this time.
-  fuzz "$1" 1 "$folder/new" "$folder/examples" || status=1
+  unpack "$1" "$folder"
+  examples=$(find "$folder" -type f | sort --version-sort | paste --serial --delimiters=,)
+  LD_PRELOAD=$WORK/random.so fuzz "$1" "-seed=$SEED" "-runs=$CI_INPUTS" "-seed_inputs=$examples" -reload=0 -use_cmp=0 || status=1
   rm --recursive --force "$folder"
   return "$status"
 }
 
 ci() {
-  local reader running=0
+  local reader running=0 features=0
+  # With 0, libFuzzer would choose a seed itself.
+  [[ $SEED =~ ^[1-9][0-9]{0,8}$ ]] || die "QUORATE_SEED must be a number from 1 to 999999999"
+  mkdir --parents "$WORK"
+  cc -shared -fPIC -o "$WORK/random.so" "$ROOT/tests/fuzz/random.c"
   while read -r reader; do
     ((running < $(nproc))) || { wait -n || FAILED=1; running=$((running - 1)); }
     briefly "$reader" &
@@ -116,8 +125,11 @@ ci() {
     wait -n || FAILED=1
     running=$((running - 1))
   done
-  ((FAILED == 0)) || exit 1
-  say "fuzz: $(readers | wc --lines) readers accepted all inputs"
+  ((FAILED == 0)) || die "to repeat this run: QUORATE_SEED=$SEED scripts/fuzz.sh ci"
+  while read -r reader; do
+    features=$((features + $(last_number ft: "$reader")))
+  done < <(readers)
+  say "fuzz: $(readers | wc --lines) readers accepted all inputs of seed $SEED, which reached $features coverage features"
 }
 
 # seconds DURATION: converts a duration such as 90s, 5m or 2h to seconds.
@@ -169,7 +181,7 @@ long() {
     for ((first = 0; first < ${#left[@]}; first += cores)); do
       group=("${left[@]:first:cores}")
       for reader in "${group[@]}"; do
-        fuzz "$reader" "$turn" "$WORK/inputs/$reader" &
+        fuzz "$reader" "-max_total_time=$turn" "$WORK/inputs/$reader" &
         job[$reader]=$!
       done
       for reader in "${group[@]}"; do
