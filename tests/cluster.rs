@@ -12,6 +12,8 @@ mod dev;
 mod distance;
 #[path = "cluster/encrypted.rs"]
 mod encrypted;
+#[path = "cluster/export.rs"]
+mod export;
 #[path = "cluster/formats.rs"]
 mod formats;
 #[path = "cluster/hostile.rs"]

@@ -9,18 +9,20 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use super::Global;
+use super::arguments::temporary_dir;
 use super::format::{show, tell};
 use super::global::asking;
 use super::output::{Exit, Failure, Result, audited, note};
 use crate::http::rfc3339_now;
-use crate::node::{Remains, remains};
+use crate::machine::Memory;
+use crate::node::{Remains, on_signals, raise_open_files, remains};
 use crate::storage::audit::AuditReport;
 use crate::storage::directory::keep_private;
-use crate::storage::export::{ExportPages, Exported, Line};
+use crate::storage::export::{ExportPages, Exported, Line, Replica};
 use crate::storage::identity::{DataDir, Identity, OpenError};
 use crate::storage::log::Report;
 use crate::storage::snapshot::SnapshotReport;
-use crate::storage::state::{State, VerifyReport};
+use crate::storage::state::{Scratch, State, VerifyReport};
 use crate::storage::{LogId, audit, export, log, snapshot};
 
 /// Check the data directory of a stopped node: every record of its log, its state (by deriving it again from the period files and the journal), its
@@ -330,6 +332,8 @@ Each command, and each transfer of a batch, is a line of JSON: index and term of
 `expect`, `result` (true: done, false: refused), `code` (reason of a refusal), and `dup` for a
 repetition. Once a part of the journal is closed, the export begins after it, and repetitions and some
 refusals have no `result`.
+To learn the results, the export builds a copy of the state below $TMPDIR (default: /tmp), and removes it
+at the end. If it cannot create a directory there, it keeps the copy in memory.
 Ends with 1 if the log does not lead to the state that the node stored. The output is then useless.")]
     Export {
         /// Data directory of a stopped node [default: export the log of a running node].
@@ -346,10 +350,10 @@ impl Log {
     pub fn run(self, global: &Global) -> Result {
         let Log::Export { data_dir, until } = self;
         let mut lines = Lines::new();
-        let exported = match &data_dir {
-            Some(dir) => stopped(dir, until, &mut lines),
-            None => asking(running(global, until, &mut lines)),
-        };
+        let exported = with_replica(|replica| match &data_dir {
+            Some(dir) => stopped(dir, replica, until, &mut lines),
+            None => asking(running(global, replica, until, &mut lines)),
+        });
         // The command also succeeds if the program that reads its output closes the pipe early.
         if lines.is_closed {
             return Ok(());
@@ -365,13 +369,51 @@ impl Log {
     }
 }
 
-fn stopped(dir: &Path, until: Option<u64>, lines: &mut Lines) -> Result<Exported> {
-    // `inspect` locks the directory, so that no node can start during the export.
-    let dir = DataDir::inspect(dir).map_err(|error| refused(&error))?;
-    export::export(&dir, until, |line| lines.write(line)).map_err(|error| refused(&error))
+/// Runs `export` with an empty state in a temporary directory.
+fn with_replica(export: impl FnOnce(&mut dyn Replica) -> Result<Exported>) -> Result<Exported> {
+    let dir = match temporary_dir(&std::env::temp_dir(), "quorate-export-") {
+        Ok(dir) => dir,
+        // A container may have no directory that can be written.
+        Err(error) => {
+            note(&format!(
+                "the export keeps a copy of the state in memory; set TMPDIR to keep it on a disk: {error}"
+            ));
+            return export(&mut Memory::without_old_values());
+        }
+    };
+    let path = dir.path().to_owned();
+    on_signals(move |signal| {
+        // The state may create a file during the removal.
+        while std::fs::remove_dir_all(&path)
+            .is_err_and(|error| error.kind() == ErrorKind::DirectoryNotEmpty)
+        {}
+        std::process::exit(128 + signal.as_raw_value());
+    })?;
+    // The state keeps one file open for every few megabytes. If the limit stays low, it is still enough for most states.
+    let _ = raise_open_files(0);
+    let mut scratch = Scratch::create(dir.path()).map_err(|error| refused(&error))?;
+    export(&mut scratch)
 }
 
-async fn running(global: &Global, until: Option<u64>, lines: &mut Lines) -> Result<Exported> {
+fn stopped(
+    dir: &Path,
+    replica: &mut dyn Replica,
+    until: Option<u64>,
+    lines: &mut Lines,
+) -> Result<Exported> {
+    // `inspect` locks the directory, so that no node can start during the export.
+    let dir = DataDir::inspect(dir).map_err(|error| refused(&error))?;
+    let (log, state) = (dir.log_dir(), dir.state_dir());
+    export::export_of(&log, &state, replica, until, |line| lines.write(line))
+        .map_err(|error| refused(&error))
+}
+
+async fn running(
+    global: &Global,
+    replica: &mut dyn Replica,
+    until: Option<u64>,
+    lines: &mut Lines,
+) -> Result<Exported> {
     let client = global.client()?;
     let mut pages = ExportPages::new(until);
     loop {
@@ -381,7 +423,7 @@ async fn running(global: &Global, until: Option<u64>, lines: &mut Lines) -> Resu
         let page = global
             .ask_of(&client, &ask.param("to", to.as_deref()))
             .await?;
-        let taken = pages.take(&page.body, |line| lines.write(line));
+        let taken = pages.take_into(replica, &page.body, |line| lines.write(line));
         if let Some(exported) = taken.map_err(|error| refused(&error))? {
             return Ok(exported);
         }

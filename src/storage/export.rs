@@ -11,12 +11,16 @@
 //! [`export`] reads the data directory of a stopped node. A running node only returns its log and its journal, in pages (see
 //! [`page`]). The client that receives the pages uses [`ExportPages`] to apply the entries, so the node needs no memory for this.
 //! A page can be requested at any time, because applied entries never change.
+//!
+//! [`export`] and [`ExportPages::take`] keep the derived state in memory. The command line keeps it on the disk instead: see [`Replica`].
 
 #[cfg(any(test, feature = "fuzzing"))]
 pub(in crate::storage) mod fuzzing;
 pub(super) mod line;
+mod replica;
 
 pub use line::Line;
+pub(crate) use replica::Replica;
 
 use std::collections::{BTreeMap, btree_map};
 use std::io;
@@ -51,13 +55,16 @@ pub fn export(
     until: Option<u64>,
     each: impl FnMut(&Line) -> io::Result<()>,
 ) -> Result<Exported, OpenError> {
-    export_of(&dir.log_dir(), &dir.state_dir(), until, each)
+    let replica = &mut Memory::without_old_values();
+    export_of(&dir.log_dir(), &dir.state_dir(), replica, until, each)
 }
 
-/// Exports as [`export`] does. `log` and `state` are the directories of the log and of the state.
-pub(in crate::storage) fn export_of(
+/// Exports as [`export`] does. `log` and `state` are the directories of the log and of the state. The entries are applied to
+/// `replica`.
+pub(crate) fn export_of(
     log: &Path,
     state: &Path,
+    replica: &mut dyn Replica,
     until: Option<u64>,
     mut each: impl FnMut(&Line) -> io::Result<()>,
 ) -> Result<Exported, OpenError> {
@@ -68,7 +75,7 @@ pub(in crate::storage) fn export_of(
     let first = begin(entries.first(), entries.end(), journal.applied().log_id);
     let mut export = Export::new(first, until, journal.floor().into())?;
     let name = |number| journal.account(number).map(|fixed| fixed.id);
-    journal.follow(|journaled| export.journaled(journaled, &read, &name, &mut each))?;
+    journal.follow(|journaled| export.journaled(replica, journaled, &read, &name, &mut each))?;
     export.silent(last, &read).map_err(OpenError)?;
     export.end(last)
 }
@@ -89,8 +96,8 @@ fn begin(first: u64, end: u64, applied: Option<LogId>) -> u64 {
 /// The state of an export that is in progress.
 #[derive(Clone, Debug)]
 struct Export {
-    /// The state after the last entry that was processed. `None` if the export began after a floor.
-    state: Option<Memory>,
+    /// False if the export began after a floor, so that the state cannot be derived.
+    derives_state: bool,
     /// Index of the first entry that is exported.
     first: u64,
     /// Log index of the next entry that must be checked.
@@ -115,7 +122,7 @@ impl Export {
             first
         };
         Ok(Export {
-            state: (closed == 0).then(Memory::without_old_values),
+            derives_state: closed == 0,
             first,
             next: first,
             until,
@@ -135,6 +142,7 @@ impl Export {
     /// this function also checks that the entries between the previous one and this one are of other types.
     fn journaled(
         &mut self,
+        replica: &mut dyn Replica,
         journaled: &Journaled,
         read: &impl Fn(u64) -> Result<Option<LogEntry>, String>,
         name: &line::Name<'_>,
@@ -150,12 +158,10 @@ impl Export {
             self.digest = journaled.digest;
         }
         if index < self.first {
-            let Some(state) = &mut self.state else {
-                return Ok(());
-            };
-            let records = journaled.records().map_err(in_entry)?;
-            let followed = state.follow(index, journaled.time_ns, &records);
-            return followed.map_err(in_entry);
+            if self.derives_state {
+                replica.follow(journaled).map_err(in_entry)?;
+            }
+            return Ok(());
         }
         for silent in self.next..index {
             if there(silent)?.kind == Kind::Commands {
@@ -165,19 +171,14 @@ impl Export {
             }
         }
         self.next = index + 1;
-        let lines = match &mut self.state {
-            Some(state) => line::apply(state, &there(index)?),
-            None => {
-                let records = journaled.records().map_err(in_entry)?;
-                line::pair(&there(index)?, journaled.time_ns, &records, name)
-            }
+        let lines = if self.derives_state {
+            replica.apply(&there(index)?)
+        } else {
+            let records = journaled.records().map_err(in_entry)?;
+            line::pair(&there(index)?, journaled.time_ns, &records, name)
         };
         let lines = lines.map_err(|fault| in_entry(fault.what))?;
-        if self
-            .state
-            .as_ref()
-            .is_some_and(|state| state.digest() != journaled.digest)
-        {
+        if self.derives_state && replica.digest() != journaled.digest {
             return Err(in_entry(
                 "its commands have other results than those in the journal".to_owned(),
             ));
@@ -351,6 +352,8 @@ pub struct ExportPages {
     until: Option<u64>,
     next: u64,
     under_way: Option<UnderWay>,
+    /// The replica of [`ExportPages::take`].
+    memory: Memory,
 }
 
 #[derive(Clone, Debug)]
@@ -369,6 +372,7 @@ impl ExportPages {
             until,
             next: 0,
             under_way: None,
+            memory: Memory::without_old_values(),
         }
     }
 
@@ -401,6 +405,19 @@ impl ExportPages {
     /// `each` has received.
     pub fn take(
         &mut self,
+        page: &[u8],
+        each: impl FnMut(&Line) -> io::Result<()>,
+    ) -> Result<Option<Exported>, OpenError> {
+        let mut memory = std::mem::take(&mut self.memory);
+        let taken = self.take_into(&mut memory, page, each);
+        self.memory = memory;
+        taken
+    }
+
+    /// Processes a page as [`ExportPages::take`] does, but applies its entries to `replica`, which must be the same for all pages.
+    pub(crate) fn take_into(
+        &mut self,
+        replica: &mut dyn Replica,
         page: &[u8],
         mut each: impl FnMut(&Line) -> io::Result<()>,
     ) -> Result<Option<Exported>, OpenError> {
@@ -451,7 +468,7 @@ impl ExportPages {
             }
         };
         self.next = next;
-        way.take(&page, &closed.accounts, &mut each)
+        way.take(replica, &page, &closed.accounts, &mut each)
             .map_err(OpenError)?;
         if page.upto < end.index {
             return Ok(None);
@@ -465,6 +482,7 @@ impl ExportPages {
 impl UnderWay {
     fn take(
         &mut self,
+        replica: &mut dyn Replica,
         page: &Page,
         accounts: &BTreeMap<u64, String>,
         each: &mut impl FnMut(&Line) -> io::Result<()>,
@@ -485,7 +503,7 @@ impl UnderWay {
             accounts.get(&number).cloned().ok_or_else(missing)
         };
         let export = &mut self.export;
-        let mut whole = |journaled: &_| export.journaled(journaled, &read, &name, each);
+        let mut whole = |journaled: &_| export.journaled(replica, journaled, &read, &name, each);
         for (key, value) in &page.rows {
             self.follower.row(key, value, &mut whole)?;
         }

@@ -9,7 +9,7 @@ use crate::machine::entry::Entry;
 use crate::machine::reply::Existence;
 use crate::machine::{
     AccountRef, ChangeOf, Command, Expect, Fault, Memory, NewTransfer, Past, Record, Rejection,
-    Reply, Step, Store as _, TransferResult,
+    Reply, Step, Store, TransferResult,
 };
 use crate::storage::{Kind, LogEntry, LogId};
 
@@ -125,12 +125,19 @@ pub(in crate::storage) fn accounts(entry: &LogEntry) -> Result<Vec<u64>, Fault> 
 /// Applies `entry` to `state`, and returns the lines for its commands.
 pub(in crate::storage) fn apply(state: &mut Memory, entry: &LogEntry) -> Result<Vec<Line>, Fault> {
     let outcome = state.apply_in_term(entry.id.term, entry.id.index, &entry.body)?;
+    answered(state, entry, outcome.time_ns, &outcome.replies)
+}
+
+/// Returns the lines for the commands of `entry`, which `state` has just applied with these `replies`.
+pub(super) fn answered(
+    state: &mut dyn Store,
+    entry: &LogEntry,
+    time_ns: u64,
+    replies: &[Reply],
+) -> Result<Vec<Line>, Fault> {
     let mut lines = EntryLines::new(Known::State(state));
-    for ((command, blank), reply) in commands(entry, outcome.time_ns)?
-        .iter()
-        .zip(outcome.replies)
-    {
-        lines.add(command, &reply, blank)?;
+    for ((command, blank), reply) in commands(entry, time_ns)?.iter().zip(replies) {
+        lines.add(command, reply, blank)?;
     }
     Ok(lines.lines)
 }
@@ -213,7 +220,7 @@ pub(in crate::storage) fn pair(
 /// The facts about earlier entries that an export has.
 enum Known<'a> {
     /// The state after the entry.
-    State(&'a mut Memory),
+    State(&'a mut dyn Store),
     /// Only the ids of accounts.
     Names(&'a Name<'a>),
 }

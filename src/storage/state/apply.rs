@@ -387,11 +387,11 @@ fn put_journal(batch: &mut DbBatch<'_>, overlay: &Overlay) -> u64 {
 
 /// Gives the state machine access to the state while it applies an entry. Recent data is in memory, and old data is in the
 /// tables.
-struct Applier<'a> {
+pub(super) struct Applier<'a> {
     core: &'a Core,
     live: &'a mut Live,
     /// Journal records of this entry so far.
-    rows: EntryRows,
+    pub(super) rows: EntryRows,
     /// Number of refused transfers in `rows`. This number never decreases, because refused transfers are never undone.
     refused: u64,
     /// Small rows that this entry has changed, with the number of the record and the old value.
@@ -401,7 +401,7 @@ struct Applier<'a> {
 }
 
 impl<'a> Applier<'a> {
-    fn new(core: &'a Core, live: &'a mut Live, rows: EntryRows) -> Applier<'a> {
+    pub(super) fn new(core: &'a Core, live: &'a mut Live, rows: EntryRows) -> Applier<'a> {
         Applier {
             core,
             live,

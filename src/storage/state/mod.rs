@@ -19,7 +19,7 @@
 //! | `apply`, `key_scan`, `seal` | applying entries, and writing recent transfers to the tables |
 //! | `close`, `closed`, `periods` | closing the old part of the journal, the rows that stay of it, and its files |
 //! | `read`, `keys`, `transfers`, `search`, `follow` | reads |
-//! | `scrub`, `verify`, `journal_reader` | checks, sums, and the journal for tools |
+//! | `scrub`, `verify`, `journal_reader`, `scratch` | checks and sums; the journal and a temporary state for tools |
 
 mod accounts;
 mod apply;
@@ -43,6 +43,7 @@ mod live;
 mod load;
 mod periods;
 mod read;
+mod scratch;
 mod scrub;
 mod seal;
 mod search;
@@ -69,6 +70,8 @@ pub use verify::VerifyReport;
 
 pub use crate::machine::KvRow;
 pub use crate::storage::{Applied, Pace};
+
+pub(crate) use scratch::Scratch;
 
 pub(in crate::storage) use db::meta::Floor;
 pub(in crate::storage) use journal_reader::{

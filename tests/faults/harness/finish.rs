@@ -516,6 +516,8 @@ pub(super) fn verify(binary: &Path, data: &Path) -> anyhow::Result<Verified> {
 /// The applied log up to `until`, and the digest there.
 pub(super) fn export(binary: &Path, data: &Path, until: u64) -> anyhow::Result<(String, String)> {
     let output = Command::new(binary)
+        // Without a temporary directory, the export uses the store in memory, which shares no mistake with the store of the nodes.
+        .env("TMPDIR", "/dev/null")
         .args(["log", "export", "--until", &until.to_string(), "--data-dir"])
         .arg(data)
         .output()?;

@@ -5,11 +5,12 @@ use std::sync::mpsc;
 
 use super::closing::{close_all, with_cuts};
 use super::workload::Workload;
-use super::{memory, open, tuning};
-use crate::machine::entry;
+use super::{memory, open, tuning, unsynced_dir};
+use crate::machine::{Memory, entry};
 use crate::storage::export::{ExportPages, Exported, Line, export_of, page_of};
 use crate::storage::log::{Log, LogOptions};
 use crate::storage::state::handle::State;
+use crate::storage::state::scratch::Scratch;
 use crate::storage::{Kind, LogEntry, OpenError};
 
 /// A node's log and state.
@@ -202,7 +203,9 @@ fn entries_that_a_leader_wrote_alone_are_not_exported_between_install_and_purge(
     node.state.close().unwrap();
     drop(node);
     let at = |name| dir.path().join(name);
-    let stopped = export_of(&at("log"), &at("state"), None, |line| panic!("{line:?}"));
+    let stopped = export_of(&at("log"), &at("state"), &mut Memory::new(), None, |line| {
+        panic!("{line:?}")
+    });
     assert_eq!(stopped.unwrap(), seen);
     let node = Node::new(dir.path());
     // The purge, and what comes after.
@@ -255,7 +258,7 @@ fn an_export_begins_after_the_closed_entries_and_says_so_if_more_are_closed() {
     node.state.close().unwrap();
     drop(node);
     let (at, mut offline) = (|name| dir.path().join(name), Vec::new());
-    let stopped = export_of(&at("log"), &at("state"), None, |line| {
+    let stopped = export_of(&at("log"), &at("state"), &mut Memory::new(), None, |line| {
         offline.push(line.clone());
         Ok(())
     });
@@ -289,4 +292,24 @@ fn pages_that_do_not_lead_to_the_digest_stored_are_an_error() {
     assert!(error.0.contains("gives digest"), "{error}");
     let strange = ExportPages::new(None).take(b"<html>", |_| Ok(()));
     assert!(strange.unwrap_err().0.contains("not a page"));
+}
+
+#[test]
+fn a_state_on_the_disk_gives_the_same_export_as_one_in_memory() {
+    for (seed, purged) in [(0, 0), (1, 40), (2, 100), (3, 140)] {
+        let (dir, temporary) = (unsynced_dir(), unsynced_dir());
+        let entries = Workload::new(seed).entries(160);
+        let node = Node::new(dir.path());
+        node.apply(&entries);
+        node.log.purge(entries[purged].id);
+        let (due, end, _) = node.export(usize::MAX, None).unwrap();
+        let mut scratch = Scratch::create_tuned(temporary.path(), tuning(seed % 2 == 1)).unwrap();
+        let page = page_of(usize::MAX, &node.log, &node.state, 0, None).unwrap();
+        let mut lines = Vec::new();
+        let taken = ExportPages::new(None).take_into(&mut scratch, &page, |line| {
+            lines.push(line.clone());
+            Ok(())
+        });
+        assert_eq!((taken.unwrap(), lines), (Some(end), due), "seed {seed}");
+    }
 }

@@ -1,0 +1,46 @@
+//! The state in which an export applies the entries again.
+
+use super::line::{self, Line};
+use crate::machine::{Fault, Memory};
+use crate::storage::LogEntry;
+use crate::storage::state::{Journaled, Scratch};
+
+/// A copy of the state of a node. It is empty when an export begins.
+pub(crate) trait Replica {
+    /// Adds an entry whose commands are purged, from its records.
+    fn follow(&mut self, entry: &Journaled) -> Result<(), String>;
+    /// Applies an entry, and returns the lines for its commands.
+    fn apply(&mut self, entry: &LogEntry) -> Result<Vec<Line>, Fault>;
+    /// Returns the chain digest after the last entry.
+    fn digest(&self) -> [u8; 32];
+}
+
+impl Replica for Memory {
+    fn follow(&mut self, entry: &Journaled) -> Result<(), String> {
+        Memory::follow(self, entry.index, entry.time_ns, &entry.records()?)
+    }
+
+    fn apply(&mut self, entry: &LogEntry) -> Result<Vec<Line>, Fault> {
+        line::apply(self, entry)
+    }
+
+    fn digest(&self) -> [u8; 32] {
+        Memory::digest(self)
+    }
+}
+
+impl Replica for Scratch {
+    fn follow(&mut self, entry: &Journaled) -> Result<(), String> {
+        self.add(entry).map_err(|fault| fault.what)
+    }
+
+    fn apply(&mut self, entry: &LogEntry) -> Result<Vec<Line>, Fault> {
+        let replies = self.execute(entry)?;
+        let time_ns = self.applied().time_ns;
+        self.read(|state| line::answered(state, entry, time_ns, &replies))
+    }
+
+    fn digest(&self) -> [u8; 32] {
+        self.applied().digest
+    }
+}
