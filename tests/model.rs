@@ -96,7 +96,7 @@ mod staleness;
 
 use std::time::Instant;
 
-use stateright::{Checker, HasDiscoveries, Model};
+use stateright::{Checker, Expectation, HasDiscoveries, Model};
 
 use protocol::Cluster;
 use settings::{
@@ -113,13 +113,26 @@ const SMALL: Bounds = Bounds {
     first_leaders: 1,
 };
 
-/// Searches everything and asserts that each promise holds and everything hoped for happens.
+/// Number of steps after which a search ends in the debug profile. The whole searches need the optimizer, as in `scripts/test.sh`.
+const DEBUG_STEPS: usize = 100_000;
+
+/// Searches everything and asserts that each promise holds and everything hoped for happens. In the debug profile, asserts only that
+/// each promise holds in the first [`DEBUG_STEPS`] steps.
 fn holds(name: &str, cluster: Cluster) {
     let start = Instant::now();
     let search = cluster
         .checker()
         .threads(2)
         .finish_when(HasDiscoveries::AnyFailures);
+    if cfg!(debug_assertions) {
+        let search = search.target_state_count(DEBUG_STEPS).spawn_bfs().join();
+        for property in search.model().properties() {
+            if property.expectation == Expectation::Always {
+                search.assert_no_discovery(property.name);
+            }
+        }
+        return;
+    }
     let search = search.spawn_bfs().join();
     search.assert_properties();
     assert!(search.is_done(), "{name}: the search ended early");

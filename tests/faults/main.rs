@@ -81,6 +81,9 @@ struct Args {
     #[arg(long, hide = true)]
     nocapture: bool,
     /// As other test binaries take it, and of no effect.
+    #[arg(long, short, hide = true)]
+    quiet: bool,
+    /// As other test binaries take it, and of no effect.
     #[arg(long, hide = true)]
     format: Option<String>,
     /// As other test binaries take it, and of no effect.

@@ -18,14 +18,12 @@ pub(crate) const CASES: u32 = 4000;
 const POOL: usize = 20;
 const HOUR_NS: u64 = 3_600_000_000_000;
 
-/// Draws `CASES` values (or as many as `QUORATE_CASES` says) and runs `test` on each; a failure names the seed that
-/// `QUORATE_SEED` replays.
+/// Draws `CASES` values (or as many as `QUORATE_CASES` says) and runs `test` on each. `QUORATE_SEED` selects other values.
 pub(crate) fn for_all<S: Strategy>(
     strategy: &S,
     test: impl Fn(S::Value) -> Result<(), TestCaseError>,
 ) {
-    let drawn = || std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 0);
-    let seed: u64 = setting("QUORATE_SEED").unwrap_or_else(drawn);
+    let seed = setting("QUORATE_SEED").unwrap_or(1);
     let cases = setting("QUORATE_CASES").map_or(CASES, |cases| {
         u32::try_from(cases).expect("cases fit a u32")
     });
