@@ -102,12 +102,12 @@ pub async fn start(
         guards: Guards::ALL,
     };
     let (client, context) = assemble(parts, |context| net.knowing(&context)).await?;
-    keep_window(&client, options);
+    tend_database(&client, options);
     Ok((client, Peer::new(context)))
 }
 
-/// Starts the task that keeps the journal within its window. Only a state on the disk needs it.
-fn keep_window(client: &Client, options: Options) {
+/// Starts the tasks that keep the journal within its window and look for background errors. Only a state on the disk needs them.
+fn tend_database(client: &Client, options: Options) {
     let node = &client.node;
     let closer = Closer {
         state: node.state.clone(),
@@ -117,6 +117,8 @@ fn keep_window(client: &Client, options: Options) {
         options,
     };
     node.faults.supervise("closing", closer.run());
+    let probing = watchdog::probe_state(node.state.clone());
+    node.faults.supervise("probing", probing);
 }
 
 /// Everything that is needed to assemble a node.

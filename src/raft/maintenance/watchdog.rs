@@ -22,6 +22,7 @@ use crate::raft::members::leadership_transfer::HandOver;
 use crate::raft::store::Raft;
 use crate::raft::write::queue::Queue;
 use crate::storage::log::Log;
+use crate::storage::state::State;
 use crate::storage::{now, watch};
 
 /// Reports a fault if the consensus core fails or ends. A fault of the state also ends the core. In that case, [`watch_state`]
@@ -71,6 +72,19 @@ pub async fn watch_state(mut found: watch::Receiver<Option<Fault>>, faults: Faul
         false => fault.what,
     };
     report_unless_stopping(&faults, &what).await;
+}
+
+/// Time between two checks for errors of the database in the background.
+const PROBE_EVERY: Duration = Duration::from_millis(250);
+
+/// Lets the state look regularly for a failed flush or compaction, which [`watch_state`] then reports.
+pub async fn probe_state(state: State) {
+    loop {
+        tokio::time::sleep(PROBE_EVERY).await;
+        let state = state.clone();
+        // A check that cannot run is repeated in the next round.
+        let _ = blocking::run(move || state.probe()).await;
+    }
 }
 
 /// Reports `what` as a fault, unless the node is being stopped on purpose. While a node is being stopped, it is normal that the

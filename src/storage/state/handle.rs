@@ -108,6 +108,11 @@ impl State {
         self.root.alarm.watch()
     }
 
+    /// Notifies the receivers of [`State::fault`] if the database has failed in the background. This call blocks the thread.
+    pub(crate) fn probe(&self) {
+        self.core().db.probe();
+    }
+
     /// Records on the disk that this state is wrong, because it differs from the state of the majority. Also notifies the
     /// receivers that [`State::fault`] has returned. `how` describes the difference.
     pub fn mark_damaged(&self, how: &str) {
