@@ -145,7 +145,7 @@ pub fn mod_index() -> Object {
 /// Returns the schema of the timeout of a request.
 pub fn timeout() -> Object {
     object(Type::String)
-        .pattern(Some("^[1-9][0-9]{0,8}(ms|s|m|h)$"))
+        .pattern(Some("^[1-9][0-9]{0,8}(ms|s|m|h|d)$"))
         .examples(["5s", "500ms"])
         .build()
 }
@@ -153,7 +153,7 @@ pub fn timeout() -> Object {
 /// Returns the schema of a duration, which can be zero.
 pub fn duration() -> Object {
     object(Type::String)
-        .pattern(Some("^[0-9]{1,9}(ms|s|m|h)$"))
+        .pattern(Some("^[0-9]{1,9}(ms|s|m|h|d)$"))
         .examples(["500ms", "0ms"])
         .build()
 }

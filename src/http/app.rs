@@ -9,10 +9,14 @@ use std::time::{Duration, Instant};
 use axum::http::StatusCode;
 use bytes::Bytes;
 use tokio::sync::watch;
+use tokio::time::timeout_at;
 
 use crate::api::cluster::Joining;
 use crate::http::access::AccessRules;
-use crate::http::core::{Limits, Permitted, ReadTerms, Result};
+use crate::http::core::error::no_turn;
+use crate::http::core::{
+    Budget, ClientRequest, Limits, Permitted, ReadTerms, Result, Share, Turn, deadline,
+};
 use crate::http::hub::Hub;
 use crate::http::listener::Phase;
 use crate::laboratory::Laboratory;
@@ -66,6 +70,8 @@ impl App {
 pub struct Served {
     pub app: App,
     pub meter: Meter,
+    /// The memory and the turns that all requests share.
+    pub budget: Arc<Budget>,
     /// Connections to the client listeners of other nodes, for forwarded requests, and for handlers that need data from these nodes.
     pub peers: crate::client::Pool,
     /// Held while this node changes the access list, so that concurrent changes do not have to be repeated.
@@ -99,6 +105,28 @@ impl Served {
             let limit = format!("at most 1 large transaction is applied at a time, and this one has waited {waited} ms");
             raft::WriteError::Overloaded { limit }.into()
         })
+    }
+
+    /// Waits for a turn to read, but only until the deadline of `call`.
+    pub async fn turn(&self, call: &ClientRequest) -> Result<Turn> {
+        let turn = timeout_at(deadline(call).into(), self.budget.turn()).await;
+        turn.map_err(|_| no_turn())
+    }
+
+    /// Lets the rest of the handler of `call` run in a turn. A handler calls this before it reads an amount of data that the client
+    /// chooses, and after it has waited for other nodes.
+    pub async fn take_turn(&self, call: &ClientRequest) -> Result<()> {
+        let turn = self.turn(call).await?;
+        call.drawn.lock().turn = Some(turn);
+        // The service enters the turn when it next polls the handler.
+        tokio::task::yield_now().await;
+        Ok(())
+    }
+
+    /// Takes the share for the answer out of `call`. It is empty, unless the request has waited for memory.
+    pub fn answer_share(&self, call: &ClientRequest) -> Share {
+        let share = call.drawn.lock().answer.take();
+        share.unwrap_or_else(|| self.budget.share())
     }
 
     /// Waits until this node can serve a read that meets `terms` from its own state.
@@ -135,6 +163,12 @@ pub type Shared = Arc<Served>;
 pub async fn blocking<T: Send + 'static>(
     read: impl FnOnce() -> Result<T, crate::machine::Fault> + Send + 'static,
 ) -> Result<T> {
+    // The read continues if its client disconnects, so it must keep the turn.
+    let turn = Turn::current();
+    let read = move || {
+        let _turn = turn;
+        read()
+    };
     Ok(raft::run_blocking(read)
         .await
         .expect("a read does not panic")?)

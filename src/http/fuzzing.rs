@@ -112,9 +112,7 @@ fn json(bytes: &[u8]) {
                 let chain = chain.iter().map(transfers::Draft::command).collect();
                 check_command(Command::Transfers(chain));
             }
-            drop(read_object(body, |fields| {
-                batch::read_transactions(fields, 8)
-            }));
+            drop(batch::read_transactions(body, 8));
         }
         b'6' => drop(read_object(body, tokens::new_token)),
         b'7' => drop(read_object(body, tokens::rotation)),

@@ -11,6 +11,7 @@ mod audit;
 mod forward;
 mod gate;
 pub mod site;
+mod spend;
 
 use std::convert::Infallible;
 use std::fmt::Display;
@@ -37,12 +38,12 @@ use crate::client::request::new_key;
 use crate::http::admin::pages::{lines, render};
 use crate::http::app::{App, Served, Shared};
 use crate::http::core::{
-    ACKNOWLEDGED_BY, APPLIED, Answer, ApiError, Bound, ClientRequest, Code, Headers, LENGTH_HEADER,
-    Limits, Memory, NODE, Problem, REQUEST_ID, Repeat, Result, SERVED_BY, SERVER_TIMING, SESSION,
-    Share, http_date, session_index_of, session_token, values,
+    ACKNOWLEDGED_BY, APPLIED, Answer, ApiError, Bound, Budget, ClientRequest, Code, Headers,
+    LENGTH_HEADER, Limits, NODE, Problem, REQUEST_ID, Repeat, Result, SERVED_BY, SERVER_TIMING,
+    SESSION, Share, Turn, http_date, session_index_of, session_token, values,
 };
 use crate::http::hub::Hub;
-use crate::http::input::{discard_body, no_memory, read_body};
+use crate::http::input::{discard_body, read_body};
 use crate::http::listener::{Endless, Phase, Refused, Remote};
 use crate::http::routes::Router;
 use crate::http::service::admission::Admission;
@@ -50,9 +51,6 @@ use crate::http::service::gate::Gate;
 use crate::http::{console, endpoints, etcd};
 use crate::raft::{Standing, millis};
 use crate::tls::names::Owner;
-
-/// Answers of at least this length, in bytes, count towards the memory limit `bodies_bytes_max` while they are being sent.
-const HELD_LEN_MIN: usize = 64 << 10;
 
 const ROLE: HeaderName = HeaderName::from_static("quorate-role");
 const LEADER: HeaderName = HeaderName::from_static("quorate-leader");
@@ -67,7 +65,6 @@ pub struct ClientService {
     router: Arc<Router>,
     /// Position of the first route for clients of etcd. These routes follow all others.
     etcd_from: usize,
-    bodies: Arc<Memory>,
     admission: Arc<Admission>,
     gate: Arc<Gate>,
 }
@@ -90,6 +87,7 @@ impl ClientService {
         let needs_encryption = app.tls.as_ref().is_some_and(|tls| !tls.accepts_plain());
         let peers = Pool::between_nodes(connector, needs_encryption, app.laboratory.clone());
         let app = Arc::new(Served {
+            budget: Budget::new(app.limits.bodies_bytes_max),
             app,
             meter,
             peers,
@@ -103,7 +101,6 @@ impl ClientService {
         ClientService {
             router: Arc::new(router),
             etcd_from,
-            bodies: Memory::new(app.limits.bodies_bytes_max),
             admission: Arc::new(Admission::new(app.limits.clone(), app.raft.clone())),
             gate: Arc::new(Gate::new(app.raft.clone(), app.access, app.urls.clone())),
             app,
@@ -118,7 +115,11 @@ impl ClientService {
 
     /// Returns an empty share of the memory for bodies.
     pub(in crate::http) fn share(&self) -> Share {
-        self.bodies.share()
+        self.budget().share()
+    }
+
+    pub(in crate::http) fn budget(&self) -> &Arc<Budget> {
+        &self.app.budget
     }
 
     pub(in crate::http) fn limits(&self) -> &Limits {
@@ -188,21 +189,23 @@ impl ClientService {
         if let Err(refused) = admitted {
             return Box::pin(self.turn_away(&call, refused, body)).await;
         }
-        let mut share = None;
         if !body.is_end_stream() {
-            let share = share.insert(self.bodies.share());
+            let share = call.drawn.get_mut().request.insert(self.share());
             match read_body(body, bound, limits, share).await {
                 Ok(body) => call.body = body,
                 Err(error) => return self.finish(&call, Err(error)),
             }
         }
+        // The turn comes first, so that a write joins the queue of writes as soon as it has found room there.
+        let turn = match self.parse_turn(&call).await {
+            Ok(turn) => turn,
+            Err(refused) => return Box::pin(self.turn_away(&call, refused, Body::empty())).await,
+        };
         let answer = match self.admission.place(&call).await {
-            Ok(_held) if call.rules().is_audited => return Box::pin(self.act(call)).await,
-            Ok(_held) => self.serve(&call).await,
+            Ok(_held) if call.rules().is_audited => return Box::pin(self.act(call, turn)).await,
+            Ok(_held) => self.serve_in_budget(&call, turn).await,
             Err(refused) => Err(refused),
         };
-        drop(share);
-        let answer = answer.and_then(|answer| self.hold(&call, answer));
         self.finish(&call, answer)
     }
 
@@ -244,40 +247,14 @@ impl ClientService {
 
     /// Serves a request that the audit log may record, and writes the line for the audit log (see [`audit`]). Both happen in a
     /// separate task, so that the line is written even if the client disconnects.
-    async fn act(&self, call: Box<ClientRequest>) -> Response {
+    async fn act(&self, call: Box<ClientRequest>, turn: Option<Turn>) -> Response {
         let edge = self.clone();
         let acting = tokio::spawn(async move {
-            let response = edge.serve(&call).await;
+            let response = edge.serve_in_budget(&call, turn).await;
             let response = edge.finish(&call, response);
             audit::note(&edge.app.raft, &call, response).await
         });
         acting.await.expect("an act does not panic")
-    }
-
-    /// Counts a large answer to a read towards the memory limit `bodies_bytes_max` until the answer has been sent. Otherwise, a
-    /// client could exhaust the memory if it requested many pages and did not read the answers. The answer to a write is not
-    /// counted, and is therefore never refused for lack of memory.
-    fn hold(&self, call: &ClientRequest, mut answer: Answer) -> Result {
-        let exact = answer.response.body().size_hint().exact();
-        let Some(len) = exact.and_then(|len| usize::try_from(len).ok()) else {
-            return Ok(answer);
-        };
-        if len < HELD_LEN_MIN || call.rules().repeat != Repeat::Read {
-            return Ok(answer);
-        }
-        let mut share = self.bodies.share();
-        if !share.grow(len) {
-            return Err(no_memory(&self.app.limits));
-        }
-        answer.response = answer
-            .response
-            .map(|body| match body.collect().now_or_never() {
-                Some(Ok(bytes)) => Body::from(share.hold(bytes.to_bytes())),
-                Some(Err(_)) | None => {
-                    unreachable!("the length of an answer is known once it is in memory")
-                }
-            });
-        Ok(answer)
     }
 
     /// Serves the request on this node by calling its handler.
@@ -333,7 +310,8 @@ impl ClientService {
         let applied = self.app.raft.view().index();
         let answer = answer.unwrap_or_else(|error| {
             let is_stopping = stopping > Phase::Serving;
-            self.render(call, error, is_stopping, &raft_json(&standing, applied))
+            let raft = raft_json(&standing, applied);
+            self.count_error(self.render(call, error, is_stopping, &raft))
         });
         let Answer {
             mut response,

@@ -1,5 +1,8 @@
 //! The key-value store.
 
+#[path = "budget.rs"]
+mod budget;
+
 use serde_json::json;
 
 use crate::nodes::{Nodes, run};

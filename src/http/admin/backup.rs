@@ -254,6 +254,7 @@ async fn applied_log(app: &Shared, call: &ClientRequest) -> Result {
         ReadLevel::Follower => Permitted::new(terms.level, app.raft.permit_any(), call.received),
         ReadLevel::Leader | ReadLevel::Lease => app.permit(terms).await?,
     };
+    app.take_turn(call).await?;
     let index = app.raft.view().index();
     let raft = app.raft.clone();
     let page = blocking(move || raft.applied_page(from, to)).await?;

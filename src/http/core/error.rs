@@ -11,6 +11,7 @@ use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value, json};
 
 use crate::http::core::answer::{Answer, Permitted, read_headers};
+use crate::http::core::budget::Budget;
 use crate::http::core::headers::{INDEX, REPLAYED, SERVER_TIMING, Timing, mod_index_value};
 use crate::http::core::request::ClientRequest;
 use crate::http::core::time::rfc3339;
@@ -402,6 +403,28 @@ pub fn too_many(what: &str, have: usize, max: usize, setting: &str) -> ApiError 
     Problem::limit(Code::TooManyItems, detail, setting, max).into()
 }
 
+impl Budget {
+    /// Returns the refusal of a request for which there is no memory.
+    pub fn exhausted(&self) -> Problem {
+        self.exhausted_as(Code::Overloaded)
+    }
+
+    /// Returns the error with this `code` for a lack of memory.
+    pub fn exhausted_as(&self, code: Code) -> Problem {
+        let max = self.bytes_max();
+        let detail =
+            format!("the requests in progress would exceed bodies_bytes_max, which is {max} bytes");
+        Problem::limit(code, detail, "bodies_bytes_max", max)
+    }
+}
+
+/// Returns the refusal of a request that has waited too long for a turn.
+pub fn no_turn() -> ApiError {
+    let detail =
+        "all turns for large requests are taken, and the timeout of this one allows no longer wait";
+    ApiError::new(Code::Overloaded, detail)
+}
+
 /// Returns a human-readable description of a refusal.
 pub fn describe_refusal(rejection: &Rejection) -> String {
     match rejection {
@@ -527,6 +550,11 @@ impl Problems {
     /// Returns whether the answer lists no further error. Such errors are only counted.
     pub fn is_full(&self) -> bool {
         self.found.len() == LISTED_MAX
+    }
+
+    /// Counts `count` errors that the answer does not list, because it is full.
+    pub fn add_unlisted(&mut self, count: usize) {
+        self.count += count;
     }
 
     /// Returns whether there is an error in this place.

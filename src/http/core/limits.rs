@@ -1,14 +1,12 @@
-//! The rules that each route declares, the limits on requests, and the limit on the memory that all request bodies and large answers use
-//! together. The service applies them before it calls a handler.
+//! The rules that each route declares, and the limits on requests. The service applies them before it calls a handler.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-
-use bytes::Bytes;
 
 use crate::http::access::Need;
 use crate::machine::{BATCH_LEN_MAX, VALUE_LEN_MAX};
+
+/// Maximum length of a body that is parsed for a sender without a token, in bytes.
+pub const PUBLIC_BODY_LEN_MAX: usize = 4 << 10;
 
 /// Limits on requests. Each field is a setting with the same name. If a request exceeds a limit, the error names the setting.
 #[derive(Clone, Debug)]
@@ -25,7 +23,7 @@ pub struct Limits {
     pub batch_transfers_max: usize,
     /// Maximum total length of the keys and values in one page of a list, in bytes.
     pub page_bytes_max: usize,
-    /// Maximum total length of all request bodies in memory and all large answers that are being sent, in bytes.
+    /// Memory for the requests in progress: their bodies, what they parse and read, and their unsent answers, in bytes.
     pub bodies_bytes_max: usize,
     /// Maximum number of writes in progress. A write is in progress from the time when its whole body has arrived until it is
     /// answered.
@@ -81,6 +79,7 @@ impl Limits {
             BodyLimit::Plain => ("body_bytes_max", self.body_bytes_max),
             BodyLimit::Batch => ("batch_body_bytes_max", self.batch_body_bytes_max),
             BodyLimit::Value => ("value_bytes_max", self.value_bytes_max),
+            BodyLimit::Public => ("the limit for a call without a token", PUBLIC_BODY_LEN_MAX),
         };
         Bound { setting, bytes }
     }
@@ -98,78 +97,6 @@ impl Limits {
     }
 }
 
-/// Counts the bytes of all request bodies and large answers in memory, and limits their total.
-#[derive(Debug)]
-pub struct Memory {
-    taken: AtomicUsize,
-    max: usize,
-}
-
-/// A number of bytes that [`Memory`] counts. When the share is dropped, its bytes are no longer counted.
-#[derive(Debug)]
-pub struct Share {
-    of: Arc<Memory>,
-    bytes: usize,
-}
-
-impl Memory {
-    pub fn new(max: usize) -> Arc<Memory> {
-        Arc::new(Memory {
-            taken: AtomicUsize::new(0),
-            max,
-        })
-    }
-
-    /// Creates a share of 0 bytes.
-    pub fn share(self: &Arc<Memory>) -> Share {
-        Share {
-            of: self.clone(),
-            bytes: 0,
-        }
-    }
-}
-
-impl Share {
-    /// Adds `bytes` to the share. If the total would exceed the limit, returns `false` and adds nothing.
-    pub fn grow(&mut self, bytes: usize) -> bool {
-        // Relaxed ordering is enough, because no other data depends on this counter.
-        let taken = self.of.taken.fetch_add(bytes, Ordering::Relaxed);
-        self.bytes += bytes;
-        if taken.saturating_add(bytes) <= self.of.max {
-            return true;
-        }
-        self.of.taken.fetch_sub(bytes, Ordering::Relaxed);
-        self.bytes -= bytes;
-        false
-    }
-
-    /// Attaches this share to `bytes`. The share is released when the last reference to the bytes is dropped. For an answer, this
-    /// happens once it has been sent.
-    pub fn hold(self, bytes: Bytes) -> Bytes {
-        Bytes::from_owner(Held {
-            bytes,
-            _share: self,
-        })
-    }
-}
-
-struct Held {
-    bytes: Bytes,
-    _share: Share,
-}
-
-impl AsRef<[u8]> for Held {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
-}
-
-impl Drop for Share {
-    fn drop(&mut self) {
-        self.of.taken.fetch_sub(self.bytes, Ordering::Relaxed);
-    }
-}
-
 /// The setting that limits the length of a request body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BodyLimit {
@@ -179,6 +106,8 @@ pub enum BodyLimit {
     Batch,
     /// `value_bytes_max`.
     Value,
+    /// [`PUBLIC_BODY_LEN_MAX`], which is fixed.
+    Public,
 }
 
 /// Everything that a route declares about its requests. `ClientService` applies these rules before it calls the handler.
@@ -281,34 +210,6 @@ impl Repeat {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn memory_is_shared_up_to_its_bound_and_given_back() {
-        let memory = Memory::new(10);
-        let (mut one, mut other) = (memory.share(), memory.share());
-        assert!(one.grow(9));
-        assert!(!other.grow(2));
-        assert!(other.grow(1));
-        assert!(!other.grow(1));
-        drop(one);
-        assert!(other.grow(9));
-        drop(other);
-        assert_eq!(memory.taken.load(Ordering::Relaxed), 0);
-    }
-
-    #[test]
-    fn an_answer_keeps_its_share_until_its_last_piece_is_gone() {
-        let memory = Memory::new(10);
-        let mut share = memory.share();
-        assert!(share.grow(4));
-        let mut bytes = share.hold(Bytes::from_static(b"abcd"));
-        let piece = bytes.split_to(1);
-        assert_eq!(piece, "a");
-        drop(bytes);
-        assert!(!memory.share().grow(7));
-        drop(piece);
-        assert!(memory.share().grow(10));
-    }
 
     #[test]
     fn a_body_earns_time_by_arriving() {

@@ -1,6 +1,7 @@
 //! Requests, answers and errors, and the rules that each endpoint declares. All endpoints use these types.
 
 pub mod answer;
+pub mod budget;
 pub mod code;
 pub mod error;
 pub mod headers;
@@ -13,6 +14,7 @@ pub mod time;
 pub use answer::{
     Answer, Indexed, Permitted, created_or_exists, created_status, display, location,
 };
+pub use budget::{Budget, Purpose, Share, Turn};
 pub use code::{Code, Outcome};
 pub use error::{
     ApiError, LISTED_MAX, Place, Problem, Problems, Result, ValidationErrors, describe_refusal,
@@ -22,13 +24,13 @@ pub use headers::{
     ACKNOWLEDGED_BY, ACKS, APPLIED, CONSISTENCY_HEADER, Headers, INDEX, LENGTH_HEADER, LEVELS,
     NODE, REQUEST_ID, SERVED_BY, SERVER_TIMING, add_forward, mod_index_value,
 };
-pub use limits::{BodyLimit, Bound, Limits, Memory, Repeat, Rules, Share};
+pub use limits::{BodyLimit, Bound, Limits, Repeat, Rules};
 pub use page::{LIMIT_DEFAULT, LIMIT_MAX, Range, list_params};
 pub use read_terms::{
     ON_STALE, READ_PARAMS, ROUTES, ReadTerms, SESSION, session_index_of, session_token,
 };
 pub use request::{
-    BYTES, ClientRequest, Credential, JSON, METADATA, Matched, Params, TEXT, choose_media,
-    deadline, parse_duration, values,
+    BYTES, ClientRequest, Credential, DURATION_UNITS, JSON, METADATA, Matched, Params, TEXT,
+    choose_media, deadline, parse_duration, values,
 };
 pub use time::{http_date, rfc3339, rfc3339_now};

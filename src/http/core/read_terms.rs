@@ -14,7 +14,7 @@ use crate::client::answer::parsed;
 use crate::client::session::SESSION_HEADER;
 use crate::http::core::error::{ApiError, Code, Place, Problem, Problems, Result};
 use crate::http::core::headers::{APPLIED, INDEX, Piece, REQUESTED, STALENESS, join_pieces};
-use crate::http::core::request::{ClientRequest, Params, parse_duration};
+use crate::http::core::request::{ClientRequest, DURATION_UNITS, Params, parse_duration};
 use crate::raft;
 use crate::raft::{History, ReadError, ReadLevel};
 
@@ -102,7 +102,8 @@ impl ClientRequest {
         let age_max = params.get("max_staleness").and_then(|text| {
             let age = parse_duration(&text);
             if age.is_none() {
-                let detail = format!("{text:?} is not a duration, such as 500ms or 0ms");
+                let detail =
+                    format!("{text:?} is not a duration, such as 500ms or 0ms ({DURATION_UNITS})");
                 params.wrong("max_staleness", detail);
             }
             age

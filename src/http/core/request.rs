@@ -12,9 +12,11 @@ use std::time::{Duration, Instant};
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, header};
 use bytes::Bytes;
+use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 
 use crate::http::access::{Access, Caller, Need, Scope};
+use crate::http::core::budget::Drawn;
 use crate::http::core::error::{ApiError, Code, Place, Problem, Problems, Result};
 use crate::http::core::headers::{
     CONSISTENCY_HEADER, FORWARDED_HEADER, LEVELS, REQUEST_ID, SENDER_HEADER, TIMEOUT_HEADER, Timing,
@@ -88,6 +90,8 @@ pub struct ClientRequest {
     pub stages: OnceLock<WriteStages>,
     /// Set if the request asked for an acknowledgement by all voters. True if all voters had the write on disk in time.
     pub is_on_all_voters: OnceLock<bool>,
+    /// The part of the budget of the node that this request holds.
+    pub drawn: Mutex<Drawn>,
 }
 
 impl ClientRequest {
@@ -119,7 +123,18 @@ impl ClientRequest {
             session_index: 0,
             stages: OnceLock::new(),
             is_on_all_voters: OnceLock::new(),
+            drawn: Mutex::default(),
         }
+    }
+
+    /// Counts `bytes` that are parsed from the body, until the request is answered.
+    pub fn draw(&self, bytes: usize) -> Result<()> {
+        if let Some(share) = &mut self.drawn.lock().request
+            && !share.grow(bytes)
+        {
+            return Err(share.budget().exhausted().into());
+        }
+        Ok(())
     }
 
     /// Returns whether the request is a read (GET or HEAD), which changes nothing.
@@ -528,7 +543,9 @@ fn checked_timeout(
 ) -> Option<Duration> {
     let timeout = parse_duration(text).filter(|timeout| !timeout.is_zero());
     if timeout.is_none() {
-        let detail = format!("{text:?} is not a duration above zero, such as 500ms or 5s");
+        let detail = format!(
+            "{text:?} is not a duration above zero, such as 500ms or 5s ({DURATION_UNITS})"
+        );
         problems.add(place(), Code::InvalidValue, detail);
     }
     timeout
@@ -556,7 +573,10 @@ fn parse_level(text: &str) -> Option<ReadLevel> {
     }
 }
 
-/// Parses a duration such as `500ms`, `5s`, `2m` or `1h`. The text must be a whole number, followed by one of these four units.
+/// Describes the form of a duration in errors.
+pub const DURATION_UNITS: &str = "a whole number with the unit ms, s, m, h or d";
+
+/// Parses a duration such as `500ms`, `5s`, `2m`, `1h` or `7d`. The text must be a whole number, followed by one of these units.
 pub fn parse_duration(text: &str) -> Option<Duration> {
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let (number, unit) = text.split_at(digits);
@@ -566,6 +586,7 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
         "s" => 1000,
         "m" => 60_000,
         "h" => 3_600_000,
+        "d" => 86_400_000,
         _ => return None,
     };
     number.checked_mul(millis).map(Duration::from_millis)

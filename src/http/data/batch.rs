@@ -28,7 +28,7 @@ use crate::http::data::transfers::{
 };
 use crate::http::doc::Operation;
 use crate::http::input::fields::{self, Fields};
-use crate::http::input::json::{Value, read_list, read_object};
+use crate::http::input::json::{Pairs, Value, read_list};
 use crate::http::routes::Routes;
 use crate::interchange;
 use crate::interchange::{Format, Options, Transfer, Unreadable};
@@ -71,7 +71,7 @@ pub fn routes(limits: &Limits) -> Routes {
     )
     .writes()
     .takes(
-        fields::describe(|fields| read_transactions(fields, max)),
+        fields::describe(|fields| describe_transactions(fields, max)),
         example,
     );
     let rules = || Rules::write(WRITE_LEDGER, Repeat::ById).large(BodyLimit::Batch, 3);
@@ -139,11 +139,63 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
     conclude(&results, must_post, &written)
 }
 
-/// Reads at most `max` transactions, each as a chain of transfers.
-pub fn read_transactions<'a>(fields: &mut Fields<'_, 'a>, max: usize) -> Vec<Vec<Draft<'a>>> {
+/// Describes the body that [`read_transactions`] reads.
+fn describe_transactions(fields: &mut Fields<'_, '_>, max: usize) {
     fields
         .about("The transactions, in the order in which they are posted.")
-        .objects("transactions", true, Some(max), transactions::read)
+        .objects("transactions", true, Some(&(1..=max)), transactions::read);
+}
+
+/// Reads transactions with at most `max` postings in all, each as a chain of transfers.
+pub fn read_transactions(body: &[u8], max: usize) -> Result<Vec<Vec<Draft<'_>>>> {
+    const NAME: &str = "transactions";
+    let mut problems = Problems::default();
+    let (mut chains, mut count, mut postings) = (Vec::new(), 0, 0);
+    let mut pairs = read_list(body, NAME, |element| {
+        match element {
+            // Elements beyond a limit are only counted, because the batch will be refused.
+            _ if count >= max || postings > max => {}
+            Value::Object(pairs) => {
+                let fields = Fields::new("/transactions", Some(count), pairs, &mut problems);
+                let chain = fields.read(transactions::read);
+                postings += chain.len();
+                chains.push(chain);
+            }
+            other => {
+                let pointer = Place::Pointer(format!("/{NAME}/{count}"));
+                let detail = format!("must be an object, not {}", other.kind());
+                problems.add(pointer, Code::InvalidValue, detail);
+            }
+        }
+        count += 1;
+    })?;
+    if has_list(NAME, &mut pairs, &mut problems) && !(1..=max).contains(&count) {
+        let detail = fields::wrong_length(NAME, &(1..=max), count);
+        return Err(ApiError::invalid(
+            Place::Pointer(format!("/{NAME}")),
+            detail,
+        ));
+    }
+    if postings > max {
+        return Err(too_many(
+            "or more postings",
+            postings,
+            max,
+            "batch_transfers_max",
+        ));
+    }
+    problems.finish()?;
+    Ok(chains)
+}
+
+/// Checks the fields that [`read_list`] has returned. Returns whether the array `name` is among them.
+fn has_list(name: &str, pairs: &mut Pairs<'_>, problems: &mut Problems) -> bool {
+    Fields::new("", None, pairs, problems).read(|fields| {
+        // The elements were already read, so the array in `pairs` has none.
+        let read = |_: &mut Problems, _, _| Ok(());
+        let list = fields.list(name, true, ArrayBuilder::new, "an array", None, read);
+        list.is_some()
+    })
 }
 
 async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
@@ -152,19 +204,11 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
     let max = app.limits.batch_transfers_max;
     // Each span has the places of the postings of one transaction.
     let (mut drafts, mut spans) = (Vec::new(), Vec::<Range<usize>>::new());
-    for chain in read_object(&call.body, |fields| read_transactions(fields, max))? {
+    for chain in read_transactions(&call.body, max)? {
         spans.push(drafts.len()..drafts.len() + chain.len());
         drafts.extend(chain);
     }
-    if drafts.len() > max {
-        return Err(too_many(
-            "postings",
-            drafts.len(),
-            max,
-            "batch_transfers_max",
-        ));
-    }
-    transactions::copy_metadata(&mut drafts)?;
+    transactions::copy_metadata(call, &mut drafts)?;
     let pointer = |place| {
         let which = spans.partition_point(|span| span.end <= place);
         format!(
@@ -266,14 +310,10 @@ pub fn read(body: &[u8], max: usize) -> Result<Vec<Draft<'_>>> {
         }
         count += 1;
     })?;
-    Fields::new("", None, &mut pairs, &mut problems).read(|fields| {
-        // The elements were already read, so the array in `pairs` has none.
-        let read = |_: &mut Problems, _, _| Ok(());
-        let list = fields.list(LIST, true, ArrayBuilder::new, "an array", None, read);
-        if list.is_some() && count == 0 {
-            fields.wrong(LIST, "\"transfers\" is empty");
-        }
-    });
+    if has_list(LIST, &mut pairs, &mut problems) && count == 0 {
+        let pointer = Place::Pointer(format!("/{LIST}"));
+        problems.add(pointer, Code::InvalidValue, "\"transfers\" is empty");
+    }
     if count > max {
         return Err(too_many("transfers", count, max, "batch_transfers_max"));
     }
@@ -472,6 +512,28 @@ pub fn file_options(headers: &HeaderMap) -> Option<Options<'_>> {
     })
 }
 
+/// Refuses a file that has far more rows or fields than a batch can have. Each would need much more memory than its bytes.
+fn check_file_size(body: &[u8], options: &Options<'_>) -> Result<()> {
+    const CSV_LINES_MAX: usize = 100_000;
+    const SEPARATORS_MAX: usize = 1_000_000;
+    let refuse = |what: &str, max: usize| {
+        let detail = format!("the file has more than {max} {what}");
+        Err(Problem::new(Code::TooManyItems, detail)
+            .with("limit", max)
+            .into())
+    };
+    let lines = body.split(|byte| matches!(byte, b'\r' | b'\n'));
+    let mut lines = lines.filter(|line| !line.is_empty());
+    if matches!(options.format, Some(Format::Csv)) && lines.nth(CSV_LINES_MAX).is_some() {
+        return refuse("lines", CSV_LINES_MAX);
+    }
+    let is_separator = |byte: &&u8| matches!(byte, b',' | b';' | b'\t' | b'|' | b'{');
+    if body.iter().filter(is_separator).count() > SEPARATORS_MAX {
+        return refuse("separators of fields", SEPARATORS_MAX);
+    }
+    Ok(())
+}
+
 /// Reads the transfers of the body. If one row cannot be read, the whole body is refused.
 pub async fn read_file(
     app: &Shared,
@@ -479,6 +541,7 @@ pub async fn read_file(
     options: &Options<'_>,
     deadline: Instant,
 ) -> Result<Vec<Draft<'static>>> {
+    check_file_size(&call.body, options)?;
     let transfers = interchange::read(&call.body, options).map_err(|why| {
         let has_lines = call.body.iter().any(|byte| b"\r\n".contains(byte));
         match has_lines {

@@ -18,6 +18,7 @@ use crate::api::schema;
 use crate::api::text::Text;
 use crate::http::access::{Access, READ_KEYS, Scope, WRITE_KEYS};
 use crate::http::app::{Shared, blocking};
+use crate::http::core::budget::SMALL_BYTES_MAX;
 use crate::http::core::{
     Answer, ApiError, BYTES, BodyLimit, ClientRequest, Code, Indexed, JSON, Limits, Params,
     Permitted, Place, Problem, Problems, READ_PARAMS, Range, ReadTerms, Repeat, Result, Rules,
@@ -67,12 +68,25 @@ pub fn key_after<'c>(call: &'c ClientRequest, prefix: &str) -> Result<std::borro
 /// Reads a page of at most `limit` keys, from the present state or from the one after the entry at `at_index`.
 async fn read_page(
     app: &Shared,
+    call: &ClientRequest,
     terms: ReadTerms,
     range: KeyRange,
     at_index: Option<u64>,
     limit: usize,
 ) -> Result<(Permitted, At<KvPage>)> {
     let permit = app.permit(terms.after(at_index.unwrap_or(0))).await?;
+    if at_index.is_none() {
+        // A short list, such as the queue of a lock, must not wait behind long ones.
+        let (view, range) = (app.raft.view(), range.clone());
+        let bytes_max = SMALL_BYTES_MAX.min(app.limits.page_bytes_max);
+        if let Ok(page) =
+            blocking(move || view.kv_list(&range, When::Now, limit, bytes_max)).await?
+            && (!page.value.more || page.value.rows.len() == limit)
+        {
+            return Ok((permit, page));
+        }
+    }
+    app.take_turn(call).await?;
     let (view, bytes_max) = (app.raft.view(), app.limits.page_bytes_max);
     let when = at_index.map_or(When::Now, When::Index);
     let found = blocking(
@@ -109,7 +123,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let (permit, found) = match at_index {
         None => (app.permit(terms).await?, app.raft.view().kv(&key)?),
         Some(_) => {
-            let read = read_page(app, terms, KeyRange::key(&*key), at_index, 1);
+            let read = read_page(app, call, terms, KeyRange::key(&*key), at_index, 1);
             let (permit, At { index, mut value }) = Box::pin(read).await?;
             let value = value.rows.pop();
             (permit, At { index, value })
@@ -151,7 +165,7 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
     params.problems.finish()?;
     call.check_access(Scope::Keys, Access::Read, &prefix)?;
     let keys = KeyRange::prefix(&prefix).after(range.after.as_deref());
-    let (permit, found) = read_page(app, terms, keys, at_index, range.limit).await?;
+    let (permit, found) = read_page(app, call, terms, keys, at_index, range.limit).await?;
     // `has_more` describes the same state as the rows. Keys that were written later do not count.
     let (rows, has_more) = (found.value.rows, found.value.more);
     let next = rows.last().filter(|_| has_more).map(|row| row.key.clone());

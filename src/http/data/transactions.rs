@@ -36,9 +36,11 @@ use crate::http::routes::Routes;
 use crate::machine::entry::ENTRY_LEN_MAX;
 use crate::machine::id::{POSTINGS_MAX, is_posting, posting};
 use crate::machine::{Command, Rejection, Reply, TransferResult, reply};
-use crate::raft::{At, TransferRow};
+use crate::raft::{At, TransferRow, Written};
 
 pub const TRANSACTIONS: &str = "/v1/transactions/";
+/// Maximum number of postings whose answer needs no turn.
+const LIGHT_POSTINGS_MAX: usize = 32;
 /// Description of the refusal of a transaction whose id stands for more or fewer postings.
 pub const OTHER_POSTINGS: &str =
     "the id belongs to a transaction or a transfer with other postings";
@@ -117,7 +119,7 @@ pub fn read<'a>(fields: &mut Fields<'_, 'a>) -> Vec<Draft<'a>> {
     let metadata = read_metadata(fields);
     let mut chain = fields
         .about("The postings, in the order in which they are posted. Each has the fields of a transfer.")
-        .objects("postings", true, Some(POSTINGS_MAX), Draft::read_posting);
+        .objects("postings", true, Some(&(1..=POSTINGS_MAX)), Draft::read_posting);
     link(&mut chain, id, metadata);
     chain
 }
@@ -136,7 +138,7 @@ fn link<'a>(chain: &mut [Draft<'a>], id: Cow<'a, str>, metadata: Cow<'a, str>) {
 
 /// Gives each later posting in `drafts` a copy of the metadata of its transaction. Searches and statements then show the order number and
 /// the date also for a fee.
-pub fn copy_metadata(drafts: &mut [Draft<'_>]) -> Result<()> {
+pub fn copy_metadata(call: &ClientRequest, drafts: &mut [Draft<'_>]) -> Result<()> {
     let mut bytes = 0;
     for place in 1..drafts.len() {
         if !is_posting(&drafts[place].id) {
@@ -153,7 +155,7 @@ pub fn copy_metadata(drafts: &mut [Draft<'_>]) -> Result<()> {
         }
         drafts[place].metadata = drafts[place - 1].metadata.clone();
     }
-    Ok(())
+    call.draw(bytes)
 }
 
 /// The answer to a transfer.
@@ -278,7 +280,7 @@ async fn post(
     mut chain: Vec<Draft<'_>>,
     field: &str,
 ) -> Result {
-    copy_metadata(&mut chain)?;
+    copy_metadata(call, &mut chain)?;
     let url = format!("{TRANSACTIONS}{}", chain[0].id);
     let command = Command::Transfers(chain.iter().map(Draft::command).collect());
     let pending = write(app, call, terms, command);
@@ -294,6 +296,18 @@ async fn post(
             return Err(in_posting(field, place, draft.of.as_deref(), error));
         }
     }
+    let answer = posted(app, &chain, results, &written);
+    let is_heavy = chain.len() > LIGHT_POSTINGS_MAX;
+    Ok(location(app.budget.run_if(is_heavy, answer).await?, &url))
+}
+
+/// Returns the answer for the transaction `chain`, which was posted with these `results`.
+async fn posted(
+    app: &Shared,
+    chain: &[Draft<'_>],
+    results: &[TransferResult],
+    written: &Written,
+) -> Result {
     let existence = match results[0] {
         TransferResult::Created(_) => reply::Existence::Created,
         _ => reply::Existence::Existed,
@@ -304,19 +318,18 @@ async fn post(
         .collect();
     let view = app.raft.view();
     let mut postings = blocking(move || view.transfers_at(&positions)).await?;
-    for (posting, draft) in postings.iter_mut().zip(&chain) {
+    for (posting, draft) in postings.iter_mut().zip(chain) {
         if posting.archived.is_some() {
             posting.id = draft.id.to_string();
         }
     }
     if existence == reply::Existence::Created {
-        show_as_made(&mut postings, &chain);
+        show_as_made(&mut postings, chain);
     }
     let mut transaction = Transaction::new(postings, written.index);
     let (status, result) = created_status(existence);
     transaction.result = Some(result);
-    let answer = Answer::json(&transaction).status(status).written(&written);
-    Ok(location(answer, &url))
+    Ok(Answer::json(&transaction).status(status).written(written))
 }
 
 /// Adds to the error for a transaction which posting was refused. `field` is the part of the request that describes the postings, and
@@ -362,6 +375,7 @@ fn in_posting(field: &str, place: usize, of: Option<&str>, error: ApiError) -> A
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(TRANSACTIONS)?.into_owned();
     let permit = app.permit(call.only_read_terms()?).await?;
+    app.take_turn(call).await?;
     let (view, wanted) = (app.raft.view(), id.clone());
     let At { index, value } = blocking(move || postings(&view, &wanted)).await?;
     let absent = || ApiError::absent(Code::TransferNotFound, &id, index, &permit);

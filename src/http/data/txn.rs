@@ -15,6 +15,7 @@ use crate::api::schema;
 use crate::api::text::Text;
 use crate::http::access::{READ_KEYS, WRITE_KEYS};
 use crate::http::app::Shared;
+use crate::http::core::budget::SMALL_BYTES_MAX;
 use crate::http::core::{
     Answer, ApiError, BodyLimit, ClientRequest, Code, Indexed, Place, Repeat, Result, Rules,
 };
@@ -35,7 +36,7 @@ use crate::raft::Written;
 
 const LEASES: &str = "/v1/leases/";
 /// Describes a valid time to live in errors.
-pub const TTL: &str = "a duration in whole seconds, such as 30s or 2h";
+pub const TTL: &str = "a duration in whole seconds, such as 30s, 5m, 2h or 7d";
 /// Describes a valid id of a lease in errors.
 pub const LEASE: &str = "the id of a lease";
 
@@ -109,7 +110,7 @@ pub fn routes() -> Routes {
 }
 
 pub fn ttl_schema() -> Object {
-    schema::pattern("^[1-9][0-9]{0,5}[smh]$")
+    schema::pattern("^([1-9][0-9]{0,5}[smh]|[1-9][0-9]{0,4}d)$")
 }
 
 pub fn lease_schema() -> Object {
@@ -166,7 +167,25 @@ async fn txn(app: &Shared, call: &ClientRequest) -> Result {
     let terms = call.terms("POST /v1/kv-txn")?;
     let ops = read_object(&call.body, read_txn)?;
     let written = execute(app, call, &terms, KeyCommand::Txn(ops)).await?;
-    let (revision, done) = results(&written)?;
+    let answer = async { txn_answer(&written) };
+    app.budget
+        .run_if(is_large(results(&written)?.1), answer)
+        .await
+}
+
+/// Returns whether the answer with these results needs a turn.
+pub fn is_large(results: &[Done]) -> bool {
+    let rows = results.iter().flat_map(|done| match done {
+        Done::Got(rows) | Done::Deleted(_, rows) => rows.as_slice(),
+        Done::Put(_, Some(previous)) => std::slice::from_ref(&**previous),
+        _ => &[],
+    });
+    let sizes = rows.map(|row| size_of_val(row) + row.key.len() + row.value.len());
+    sizes.sum::<usize>() > SMALL_BYTES_MAX
+}
+
+fn txn_answer(written: &Written) -> Result {
+    let (revision, done) = results(written)?;
     let results = done.iter().cloned().filter_map(|done| match done {
         Done::Put(row, _) => Some(OpResult::ModIndex(row.modified.to_string())),
         Done::Deleted(count, _) => Some(OpResult::Deleted(count)),
@@ -179,31 +198,20 @@ async fn txn(app: &Shared, call: &ClientRequest) -> Result {
         revision: Text(revision),
         index: Text(written.index),
     };
-    Ok(Answer::json(&body).written(&written))
+    Ok(Answer::json(&body).written(written))
 }
 
 pub fn read_txn(fields: &mut Fields<'_, '_>) -> Vec<Op> {
+    let lengths = Some(&(0..=OPS_MAX));
     let conditions = fields
         .about("The conditions. Each has a key and one more field.")
-        .objects("compare", false, None, read_condition);
+        .objects("compare", false, lengths, read_condition);
     let success = fields
         .about("The operations if all conditions hold.")
-        .objects("success", false, None, read_op);
+        .objects("success", false, lengths, read_op);
     let failure = fields
         .about("The operations otherwise.")
-        .objects("failure", false, None, read_op);
-    for (name, len) in [
-        ("compare", conditions.len()),
-        ("success", success.len()),
-        ("failure", failure.len()),
-    ] {
-        if len > OPS_MAX {
-            fields.wrong(
-                name,
-                format!("{name:?} has {len} elements, but at most {OPS_MAX} are allowed"),
-            );
-        }
-    }
+        .objects("failure", false, lengths, read_op);
     let [success, failure] = [success, failure].map(|ops| ops.into_iter().flatten().collect());
     Op::branch(conditions.into_iter().flatten().collect(), success, failure)
 }
@@ -373,6 +381,7 @@ fn lease_id(call: &ClientRequest) -> Result<u64> {
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = lease_id(call)?;
     let permit = app.permit(call.only_read_terms()?).await?;
+    app.take_turn(call).await?;
     let found = find_lease(app, call, id, Keys::Listed).await?;
     let absent = || ApiError::absent(Code::LeaseNotFound, &id.to_string(), found.index, &permit);
     let row = found.value.ok_or_else(absent)?;

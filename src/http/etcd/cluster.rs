@@ -109,6 +109,7 @@ pub async fn hash(app: &Shared, call: &ClientRequest) -> Result {
     call.check_access(Scope::Keys, Access::Read, "")?;
     let asked = u64::try_from(Message(&body(call)?).number("revision")?).unwrap_or(0);
     let counter = catch_up(app, call, true).await?;
+    app.take_turn(call).await?;
     let (view, at) = (
         app.raft.view(),
         if asked == 0 { counter.revision } else { asked },

@@ -2,24 +2,54 @@
 
 use std::cmp::Ordering;
 use std::ops::RangeInclusive;
+use std::time::Instant;
 
 use bytes::Bytes;
-use serde_json::Value;
 
 use super::message::{
-    INVALID, Message, answer, body, catch_up, error, execute, key_value, object, refusal,
+    INVALID, Message, answer, body, catch_up, error, execute, header, object, refusal,
 };
+use super::response::{Content, OpResponse, Response, json_len_max};
+use crate::api::schema::size;
 use crate::http::access::{Access, Scope};
 use crate::http::app::{Shared, blocking};
-use crate::http::core::{ApiError, ClientRequest, Code, Result};
+use crate::http::core::budget::SMALL_BYTES_MAX;
+use crate::http::core::{ApiError, ClientRequest, Code, Purpose, Result, Share, deadline};
+use crate::http::data::txn::is_large;
 use crate::machine::{
-    Attach, Compare, Done, Fault, KeyCommand, KeyRange, KvRow, OPS_MAX, Op, Rejection, Relation,
-    Target,
+    Attach, Compare, Done, KeyCommand, KeyRange, KvRow, OPS_MAX, Op, Rejection, Relation,
+    TXN_BYTES_MAX, TXN_KEYS_MAX, Target,
 };
 use crate::raft::{View, When};
 
 /// Maximum size of the keys and values that a range holds in memory, in bytes.
 const RANGE_BYTES_MAX: usize = 64 << 20;
+/// Maximum number of keys that a range reads without a turn.
+const LIGHT_KEYS_MAX: usize = 1000;
+/// Size that each key in the answer to a transaction counts in addition, in bytes.
+const TXN_ROW_BYTES: usize = 32;
+
+fn too_large(limit: &str) -> ApiError {
+    error(INVALID, &format!("request is too large: {limit}"))
+}
+
+/// What the ranges of the past in one transaction may still read together.
+struct Allowance {
+    keys: usize,
+    bytes: usize,
+    /// No range begins after this time. Each one reads the journal, even if it finds no key.
+    deadline: Instant,
+}
+
+impl Allowance {
+    fn new(call: &ClientRequest) -> Allowance {
+        Allowance {
+            keys: TXN_KEYS_MAX,
+            bytes: TXN_BYTES_MAX,
+            deadline: deadline(call),
+        }
+    }
+}
 
 /// A request for a range of keys.
 #[derive(Clone, Debug)]
@@ -68,27 +98,25 @@ impl Range {
         self.has_keys && (self.has_values || self.sort[1] == 4)
     }
 
-    /// Adds the next key of the range to `rows`, unless it cannot be in the answer. Returns its size there.
-    fn keep(&self, rows: &mut Vec<KvRow>, mut row: KvRow) -> usize {
+    /// Returns what the answer may need of the next key, if `kept` keys before it were kept.
+    fn keep(&self, kept: usize, mut row: KvRow) -> Option<KvRow> {
         let revisions = [row.revisions.created, row.revisions.modified];
         let mut pairs = self.revisions.iter().zip(revisions);
         let is_wanted = pairs.all(|(wanted, revision)| wanted.contains(&revision.cast_signed()));
         // Without an order or a filter, etcd sorts only the keys up to the first one beyond the limit.
         let is_short =
             self.sort == [1, 0] || (self.sort[0] == 0 && self.revisions == [Range::ALL; 2]);
-        if !self.has_keys || !is_wanted || (is_short && rows.len() > self.limit) {
-            return 0;
+        if !self.has_keys || !is_wanted || (is_short && kept > self.limit) {
+            return None;
         }
         if !self.needs_values() {
             row.value = Bytes::new();
         }
-        let size = size_of::<KvRow>() + row.key.len() + row.value.len();
-        rows.push(row);
-        size
+        Some(row)
     }
 
     /// Returns the answer with the kept `rows`. The range has `count` keys.
-    fn message(&self, mut rows: Vec<KvRow>, count: usize) -> Value {
+    fn message(&self, mut rows: Vec<KvRow>, count: usize) -> Content {
         let order = |a: &KvRow, b: &KvRow| -> Ordering {
             match self.sort[1] {
                 0 => a.key.cmp(&b.key),
@@ -106,43 +134,134 @@ impl Range {
             }
         });
         let more = rows.len() > self.limit;
-        let shown = rows.into_iter().take(self.limit).map(|mut row| {
-            row.value
-                .truncate(if self.has_values { usize::MAX } else { 0 });
-            key_value(&row)
-        });
-        object([
-            ("kvs", shown.collect()),
-            ("more", more.into()),
-            ("count", count.into()),
-        ])
+        rows.truncate(self.limit);
+        rows.shrink_to_fit();
+        if !self.has_values {
+            for row in &mut rows {
+                row.value = Bytes::new();
+            }
+        }
+        Content::Range {
+            kvs: rows,
+            more,
+            count,
+        }
     }
 
-    /// Reads the range from the state of this node. Returns the present revision and the answer.
-    fn scan(&self, view: &View) -> Result<Result<(u64, Value), Rejection>, Fault> {
-        let (mut rows, mut count, mut bytes) = (Vec::new(), 0, 0);
+    /// Reads a range of the present. Returns the revision and the answer, or `None` if the range is so long that it needs a turn.
+    fn scan_light(&self, view: &View) -> Result<Option<(u64, Content)>> {
+        let (mut rows, mut count, mut bytes, mut is_light) = (Vec::new(), 0, 0, true);
+        let scanned = view.kv_scan(&self.keys, When::Now, &mut |row| {
+            count += 1;
+            bytes += row.key.len() + row.value.len();
+            is_light = count <= LIGHT_KEYS_MAX && bytes <= SMALL_BYTES_MAX;
+            rows.extend(self.keep(rows.len(), row));
+            is_light
+        })?;
+        let revision = scanned.map_err(refusal)?.value.unwrap_or(1);
+        Ok(is_light.then(|| (revision, self.message(rows, count))))
+    }
+
+    /// Reads the range, and counts its rows and their JSON in `share`. Returns the present revision and the answer. If the memory runs
+    /// out, the scan continues without rows, to find the size that the request must wait for.
+    fn scan(&self, view: &View, share: &mut Share) -> Result<(u64, Content)> {
+        let mut rows = Some(Vec::new());
+        let (mut count, mut kept, mut rows_bytes, mut json_bytes) = (0, 0, 0, 0);
         let scanned = view.kv_scan(&self.keys, self.when, &mut |row| {
             count += 1;
-            bytes += self.keep(&mut rows, row);
-            bytes <= RANGE_BYTES_MAX
+            let Some(row) = self.keep(kept, row) else {
+                return true;
+            };
+            kept += 1;
+            rows_bytes += size_of::<KvRow>() + row.key.len() + row.value.len();
+            json_bytes += json_len_max(&row);
+            let needed = (rows_bytes + json_bytes).next_multiple_of(SMALL_BYTES_MAX);
+            match &mut rows {
+                Some(rows) if share.cover(needed, Purpose::Read) => rows.push(row),
+                _ => rows = None,
+            }
+            rows_bytes <= RANGE_BYTES_MAX
         })?;
-        Ok(scanned.and_then(|at| match bytes <= RANGE_BYTES_MAX {
-            true => Ok((at.value.unwrap_or(1), self.message(rows, count))),
-            false => Err(Rejection::TxnTooLarge),
-        }))
+        let revision = scanned.map_err(refusal)?.value.unwrap_or(1);
+        if rows_bytes > RANGE_BYTES_MAX {
+            let max = size(RANGE_BYTES_MAX);
+            return Err(too_large(&format!("a range can return {max}")));
+        }
+        let Some(rows) = rows else {
+            share.give_up((rows_bytes + json_bytes).next_multiple_of(SMALL_BYTES_MAX));
+            return Err(share.budget().exhausted().into());
+        };
+        Ok((revision, self.message(rows, count)))
+    }
+
+    /// Reads a range of the past for a transaction. The inner error tells that this node does not have the revision.
+    fn recall(&self, view: &View, left: &mut Allowance) -> Result<Result<Content, Rejection>> {
+        if Instant::now() > left.deadline {
+            let detail = "the ranges of the past need more time than the timeout of the request";
+            return Err(ApiError::new(Code::Overloaded, detail));
+        }
+        let (mut rows, mut count, mut held) = (Vec::new(), 0, 0);
+        let cost = |row: &KvRow| TXN_ROW_BYTES + row.key.len() + row.value.len();
+        // With a limit, only some of the rows are returned.
+        let held_max = if self.limit == usize::MAX {
+            left.bytes
+        } else {
+            RANGE_BYTES_MAX
+        };
+        let scanned = view.kv_scan(&self.keys, self.when, &mut |row| {
+            count += 1;
+            if let Some(row) = self.keep(rows.len(), row) {
+                held += cost(&row);
+                rows.push(row);
+            }
+            count <= left.keys && held <= held_max
+        })?;
+        if let Err(rejection) = scanned {
+            return Ok(Err(rejection));
+        }
+        let content = self.message(rows, count);
+        let returned = content.rows().iter().map(cost).sum::<usize>();
+        if count > left.keys || held > held_max || returned > left.bytes {
+            let max = size(TXN_BYTES_MAX);
+            return Err(too_large(&format!(
+                "a transaction can concern {TXN_KEYS_MAX} keys and return {max}"
+            )));
+        }
+        left.keys -= count;
+        left.bytes -= returned;
+        Ok(Ok(content))
     }
 }
 
 pub async fn range(app: &Shared, call: &ClientRequest) -> Result {
-    let body = body(call)?;
-    let range = Range::read(Message(&body))?;
+    let (range, accepts_stale) = {
+        let body = body(call)?;
+        (
+            Range::read(Message(&body))?,
+            Message(&body).flag("serializable")?,
+        )
+    };
     call.check_access(Scope::Keys, Access::Read, range.keys.start())?;
-    catch_up(app, call, Message(&body).flag("serializable")?).await?;
-    let view = app.raft.view();
-    let (revision, message) = blocking(move || range.scan(&view))
-        .await?
-        .map_err(refusal)?;
-    Ok(answer(app, revision, message))
+    catch_up(app, call, accepts_stale).await?;
+    let (revision, content) = read_range(app, call, range).await?;
+    let header = header(app, revision);
+    Ok(Response { header, content }.into_answer())
+}
+
+/// Reads `range` from the state of this node. Returns the present revision and the answer.
+async fn read_range(app: &Shared, call: &ClientRequest, range: Range) -> Result<(u64, Content)> {
+    // A short range, such as the queue of a lock, must not wait behind long ones.
+    if matches!(range.when, When::Now) {
+        let (view, range) = (app.raft.view(), range.clone());
+        if let Some(found) = blocking(move || Ok(range.scan_light(&view))).await?? {
+            return Ok(found);
+        }
+    }
+    app.take_turn(call).await?;
+    let (view, mut share) = (app.raft.view(), app.answer_share(call));
+    let (found, share) = blocking(move || Ok((range.scan(&view, &mut share), share))).await?;
+    call.drawn.lock().answer = Some(share);
+    found
 }
 
 /// A request that can be part of a transaction.
@@ -278,79 +397,96 @@ impl Request {
         }
     }
 
-    /// Returns the name and the content of the response. `results` has the result of this request next. `revision` has the revisions
-    /// so far and after the transaction. Returns `None` if a range of the past can no longer be read.
+    /// Returns the content of the response. `results` has the result of this request next. `revision` has the revisions so far and after
+    /// the transaction. With ranges of the past, this must run in a turn.
     fn response(
         &self,
         view: &View,
+        left: &mut Allowance,
         revision: &mut [u64; 2],
         results: &mut impl Iterator<Item = Done>,
-    ) -> Option<(&'static str, Value)> {
-        if let Request::Range(
-            range @ Range {
-                when: When::Revision(_),
-                ..
-            },
-        ) = self
+    ) -> Result<Content> {
+        if let Request::Range(range) = self
+            && matches!(range.when, When::Revision(_))
         {
-            return Some(("response_range", range.scan(view).ok()?.ok()?.1));
+            return range.recall(view, left)?.map_err(refusal);
         }
-        Some(match (self, results.next()?) {
-            (Request::Range(range), Done::Got(all)) => {
+        Ok(match (self, results.next()) {
+            (Request::Range(range), Some(Done::Got(all))) => {
                 let (count, mut rows) = (all.len(), Vec::new());
                 for row in all {
-                    range.keep(&mut rows, row);
+                    rows.extend(range.keep(rows.len(), row));
                 }
-                ("response_range", range.message(rows, count))
+                range.message(rows, count)
             }
-            (_, Done::Put(_, previous)) => {
+            (_, Some(Done::Put(_, prev_kv))) => {
                 revision[0] = revision[1];
-                let previous = previous.as_deref().map(key_value);
-                ("response_put", object([("prev_kv", previous.into())]))
+                Content::Put { prev_kv }
             }
-            (_, Done::Deleted(count, rows)) => {
-                revision[0] = revision[usize::from(count > 0)];
-                let previous = rows.iter().map(key_value).collect();
-                (
-                    "response_delete_range",
-                    object([("deleted", count.into()), ("prev_kvs", previous)]),
-                )
+            (_, Some(Done::Deleted(deleted, prev_kvs))) => {
+                revision[0] = revision[usize::from(deleted > 0)];
+                Content::Delete { deleted, prev_kvs }
             }
-            (Request::Txn(_, branches), Done::If(holds)) => {
-                let responses = branches[usize::from(!holds)].iter().map(|request| {
-                    let (name, mut response) = request.response(view, revision, results)?;
-                    let shown = (name != "response_txn").then_some(revision[0]);
-                    response["header"] = object([("revision", shown.into())]);
-                    Some(object([(name, response)]))
+            (Request::Txn(_, branches), Some(Done::If(succeeded))) => {
+                let responses = branches[usize::from(!succeeded)].iter().map(|request| {
+                    let content = request.response(view, left, revision, results)?;
+                    let is_txn = matches!(content, Content::Txn { .. });
+                    let header = object([("revision", (!is_txn).then_some(revision[0]).into())]);
+                    Ok(OpResponse(Response { header, content }))
                 });
-                let responses = responses.collect::<Option<_>>()?;
-                (
-                    "response_txn",
-                    object([("succeeded", holds.into()), ("responses", responses)]),
-                )
+                let responses = responses.collect::<Result<_>>()?;
+                Content::Txn {
+                    succeeded,
+                    responses,
+                }
             }
-            _ => return None,
+            _ => return Err(ApiError::lost("key")),
         })
     }
 
     async fn execute(self, app: &Shared, call: &ClientRequest) -> Result {
         let mut past = Vec::new();
         let ops = self.ops(&mut past);
-        for range in past {
+        for range in &past {
             call.check_access(Scope::Keys, Access::Read, range.keys.start())?;
+        }
+        if !past.is_empty() && !self.changes().is_empty() {
+            Box::pin(check_past(app, call, &past)).await?;
         }
         let (index, done) = execute(app, call, KeyCommand::Txn(ops)).await?;
         let (revision, results) = done.map_err(refusal)?;
-        let view = app.raft.view();
         let is_change = |done: &Done| matches!(done, Done::Put(..) | Done::Deleted(1.., _));
-        let before = revision - u64::from(results.iter().any(is_change));
-        let response = blocking(move || {
-            Ok(self.response(&view, &mut [before, revision], &mut results.into_iter()))
-        });
-        let lost = || ApiError::new(Code::CommitTimeout, "a range of the past is gone");
-        let (_, message) = response.await?.ok_or_else(lost)?;
-        Ok(answer(app, revision, message).index(index))
+        let has_changed = results.iter().any(is_change);
+        let is_heavy = !past.is_empty() || is_large(&results);
+        let answer = async {
+            let (view, left) = (app.raft.view(), &mut Allowance::new(call));
+            let revisions = &mut [revision - u64::from(has_changed), revision];
+            let content = self.response(&view, left, revisions, &mut results.into_iter())?;
+            let header = header(app, revision);
+            Ok(Response { header, content }.into_answer().index(index))
+        };
+        match app.budget.run_if(is_heavy, answer).await {
+            // A refusal would tell the client that nothing has changed.
+            Err(_) if has_changed => Err(ApiError::new(
+                Code::CommitTimeout,
+                "a range of the past cannot be read",
+            )),
+            answer => answer,
+        }
     }
+}
+
+/// Refuses a transaction whose ranges of the `past` are too large, before it changes anything. The ranges of all branches count, because
+/// the branch is not known yet.
+async fn check_past(app: &Shared, call: &ClientRequest, past: &[&Range]) -> Result<()> {
+    catch_up(app, call, false).await?;
+    let turn = app.turn(call).await?;
+    let (view, mut left) = (app.raft.view(), Allowance::new(call));
+    // The state machine refuses a missing revision, but only in the branch that applies.
+    turn.enter(|| {
+        past.iter()
+            .try_for_each(|range| range.recall(&view, &mut left).map(drop))
+    })
 }
 
 fn compare(message: Message<'_>) -> Result<Compare> {
@@ -377,27 +513,24 @@ fn compare(message: Message<'_>) -> Result<Compare> {
 
 /// Returns the operations of the transaction in `message`, if it is valid.
 #[cfg(any(test, feature = "fuzzing"))]
-pub fn txn_ops(message: &Value) -> Option<Vec<Op>> {
+pub fn txn_ops(message: &serde_json::Value) -> Option<Vec<Op>> {
     let request = Request::txn(Message(message), OPS_MAX).ok()?;
     Some(request.ops(&mut Vec::new()))
 }
 
 pub async fn put(app: &Shared, call: &ClientRequest) -> Result {
-    Request::put(Message(&body(call)?))?
-        .execute(app, call)
-        .await
+    let request = Request::put(Message(&body(call)?))?;
+    request.execute(app, call).await
 }
 
 pub async fn delete(app: &Shared, call: &ClientRequest) -> Result {
-    Request::delete(Message(&body(call)?))?
-        .execute(app, call)
-        .await
+    let request = Request::delete(Message(&body(call)?))?;
+    request.execute(app, call).await
 }
 
 pub async fn txn(app: &Shared, call: &ClientRequest) -> Result {
-    Request::txn(Message(&body(call)?), OPS_MAX)?
-        .execute(app, call)
-        .await
+    let request = Request::txn(Message(&body(call)?), OPS_MAX)?;
+    request.execute(app, call).await
 }
 
 pub async fn compact(app: &Shared, call: &ClientRequest) -> Result {

@@ -9,10 +9,14 @@ use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Map, Value, json};
 
+use super::response::KeyValue;
 use crate::http::app::{Served, Shared, blocking};
-use crate::http::core::{Answer, ApiError, ClientRequest, Code, Problem, Result, deadline};
+use crate::http::core::{
+    Answer, ApiError, BodyLimit, ClientRequest, Code, Problem, Result, deadline,
+};
 use crate::http::data::idempotency::Terms;
 use crate::http::data::key_commands;
+use crate::http::input::json::{VALUES_MAX, check_limits, too_deep};
 use crate::machine::{Counter, Done, KeyCommand, KeyRange, KvRow, Rejection, Reply};
 use crate::raft::{ReadLevel, ReadTerms};
 
@@ -33,6 +37,9 @@ pub const LEFT_OUT: &str = "Quorate has no such call in this protocol. It has `q
 const CODE: &str = "etcd";
 /// Maximum length of a body, in bytes. It has room for the 1.5 MiB that etcd accepts.
 const BODY_LEN_MAX: usize = 2 << 20;
+/// Memory of a parsed object or array, and of each value in it, in bytes.
+const CONTAINER_BYTES: usize = 640;
+const VALUE_BYTES: usize = 96;
 
 /// Returns the error with this code of gRPC.
 pub fn error(code: u8, text: &str) -> ApiError {
@@ -69,7 +76,7 @@ pub fn render(call: &ClientRequest, problem: &Problem) -> Answer {
     let is_of_group = groups
         .iter()
         .any(|group| call.uri.path().starts_with(group));
-    let known = |code, text| (code, format!("etcdserver: {text}"));
+    let known = |code, text: &str| (code, format!("etcdserver: {text}"));
     let own = problem
         .extra
         .get(CODE)
@@ -80,6 +87,19 @@ pub fn render(call: &ClientRequest, problem: &Problem) -> Answer {
         Code::Unauthenticated => known(INVALID, "user name is empty"),
         Code::Forbidden => known(DENIED, "permission denied"),
         Code::DiskFull => known(EXHAUSTED, "mvcc: database space exceeded"),
+        // Clients know the exact text only for the limits that etcd has too.
+        Code::BodyTooLarge if call.rules().body == BodyLimit::Public => known(
+            INVALID,
+            &format!("request is too large: {}", problem.detail),
+        ),
+        Code::Overloaded => known(
+            UNAVAILABLE,
+            &format!("too many requests: {}", problem.detail),
+        ),
+        Code::CommitTimeout if problem.extra.contains_key("limit") => known(
+            UNAVAILABLE,
+            &format!("request timed out: {}", problem.detail),
+        ),
         Code::BodyTooLarge => known(INVALID, "request is too large"),
         Code::NoLeader | Code::NotTheLeader => known(UNAVAILABLE, "no leader"),
         Code::UpgradePending | Code::MemberTooOld => (UNAVAILABLE, problem.detail.clone()),
@@ -111,10 +131,29 @@ pub fn body(call: &ClientRequest) -> Result<Value> {
     if call.body.len() > BODY_LEN_MAX {
         return Err(refusal(Rejection::TxnTooLarge));
     }
+    // Each value but the first follows one of these bytes. Strings can contain them too, so the counts are upper bounds.
+    let count = |wanted: fn(&&u8) -> bool| call.body.iter().filter(wanted).count();
+    let containers = count(|byte| matches!(byte, b'{' | b'['));
+    let values = 1 + containers + count(|byte| matches!(byte, b','));
+    if values > VALUES_MAX {
+        check_limits(&call.body)?;
+    }
+    let tree_bytes =
+        containers.min(VALUES_MAX) * CONTAINER_BYTES + values.min(VALUES_MAX) * VALUE_BYTES;
+    // The service has already counted more than a small tree for a large body.
+    if tree_bytes > call.body.len() / 2 {
+        call.draw(tree_bytes)?;
+    }
     match serde_json::from_slice(&call.body) {
         Ok(Value::Object(fields)) => Ok(fields.into()),
         Err(_) if call.body.trim_ascii().is_empty() => Ok(Value::Null),
-        _ => Err(error(INVALID, "the body must be one JSON object")),
+        other => {
+            let why = other.err().as_ref().and_then(too_deep);
+            Err(error(
+                INVALID,
+                why.as_deref().unwrap_or("the body must be one JSON object"),
+            ))
+        }
     }
 }
 
@@ -240,30 +279,28 @@ pub fn encoded(bytes: impl AsRef<[u8]>) -> Value {
 }
 
 pub fn key_value(row: &KvRow) -> Value {
-    object([
-        ("key", encoded(&row.key)),
-        ("create_revision", row.revisions.created.into()),
-        ("mod_revision", row.revisions.modified.into()),
-        ("version", row.version.into()),
-        ("value", encoded(&row.value)),
-        ("lease", row.revisions.lease.cast_signed().into()),
-    ])
+    json!(KeyValue::from(row))
 }
 
 /// Adds the header that every answer has to `message`.
 pub fn with_header(app: &Served, revision: u64, mut message: Value) -> Value {
+    message["header"] = header(app, revision);
+    message
+}
+
+/// Returns the header that every answer has.
+pub fn header(app: &Served, revision: u64) -> Value {
     let standing = app.raft.standing();
     // A restored cluster gets another id, so that clients do not trust their old revisions.
     let cluster = standing
         .history
         .map(|of| u64::from(of.cluster) << 32 | of.epoch);
-    message["header"] = object([
+    object([
         ("cluster_id", cluster.into()),
         ("member_id", standing.node.into()),
         ("revision", revision.into()),
         ("raft_term", standing.term.into()),
-    ]);
-    message
+    ])
 }
 
 pub fn answer(app: &Served, revision: u64, message: Value) -> Answer {

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `message` | numbers, bytes and errors in the form of the gateway |
 //! | `kv` | ranges, writes and transactions |
+//! | `response` | the answers with keys |
 //! | `lease`, `watch` | leases, and streams of changes |
 //! | `cluster` | members, status and tokens |
 
@@ -14,6 +15,7 @@ mod cluster;
 mod kv;
 mod lease;
 mod message;
+mod response;
 mod watch;
 
 use axum::http::{HeaderValue, Request, Uri, header};
@@ -67,7 +69,10 @@ pub fn routes() -> Routes {
     }
     let (read, public, known) = (
         Rules::read(READ_KEYS),
-        Rules::public(),
+        Rules {
+            body: BodyLimit::Public,
+            ..Rules::public()
+        },
         Rules::read(Need::AnyToken),
     );
     let write = Rules::write(WRITE_KEYS, Repeat::Never).large(BodyLimit::Batch, 1);

@@ -6,6 +6,8 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use utoipa::openapi::schema::{
@@ -13,7 +15,7 @@ use utoipa::openapi::schema::{
 };
 
 use crate::api::schema;
-use crate::http::core::{Code, Place, Problems, parse_duration};
+use crate::http::core::{Code, DURATION_UNITS, Place, Problems, parse_duration};
 use crate::http::input::json::{Pairs, Value};
 use crate::machine::{
     METADATA_KEY_LEN_MAX, METADATA_LEN_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX, id,
@@ -71,6 +73,14 @@ pub fn describe<'a, T>(read: impl Fn(&mut Fields<'_, 'a>) -> T) -> Object {
     object.build()
 }
 
+/// Returns the maximum number of elements that `read` accepts in the array `name`.
+pub fn elements_max<'a, T>(read: impl Fn(&mut Fields<'_, 'a>) -> T, name: &str) -> Option<usize> {
+    match sheet(read).into_iter().find(|(known, ..)| known == name)? {
+        (.., Schema::Array(array)) => array.max_items,
+        _ => None,
+    }
+}
+
 impl<'v, 'a> Fields<'v, 'a> {
     /// Creates a reader for an object with the fields `pairs`. `base` is the JSON pointer to the object. If `place` is set,
     /// `base` points to an array, and the object is the element at this position.
@@ -93,14 +103,11 @@ impl<'v, 'a> Fields<'v, 'a> {
     /// unknown or a duplicate.
     pub fn read<T>(mut self, read: impl Fn(&mut Fields<'_, 'a>) -> T) -> T {
         let made = read(&mut self);
-        if !self.pairs.is_empty() {
-            // A batch can have thousands of misspelt fields. Most of these errors are only counted, and need no names.
-            let sheet = if self.problems.is_full() {
-                Vec::new()
-            } else {
-                sheet(read)
-            };
-            let known: Vec<String> = sheet.into_iter().map(|(name, ..)| name).collect();
+        if self.problems.is_full() {
+            // A batch can have a million misspelt fields.
+            self.problems.add_unlisted(self.pairs.len());
+        } else if !self.pairs.is_empty() {
+            let known: Vec<String> = sheet(read).into_iter().map(|(name, ..)| name).collect();
             for (name, _) in std::mem::take(self.pairs) {
                 let (code, detail) = match known.iter().any(|known| *known == name) {
                     true => (Code::DuplicateField, format!("{name:?} is given twice")),
@@ -201,6 +208,10 @@ impl<'v, 'a> Fields<'v, 'a> {
 
     /// Records that the required field `name` is missing, unless its value is already known to be invalid.
     pub fn missing(&mut self, name: &str) {
+        if self.problems.is_full() {
+            self.problems.add_unlisted(1);
+            return;
+        }
         let place = Place::Pointer(self.pointer(name));
         if !self.problems.has(&place) {
             let detail = format!("{name:?} is missing");
@@ -233,11 +244,7 @@ impl<'v, 'a> Fields<'v, 'a> {
         let schema = || schema().into();
         self.convert(name, is_needed, schema, |value| match value {
             Value::Text(text) if good(&text) => Ok(Some(text)),
-            Value::Text(text) => {
-                let shown: String = text.chars().take(SHOWN_MAX).collect();
-                Err(format!("{name:?} must be {wanted}, not {shown:?}"))
-            }
-            other => Err(mismatch(name, wanted, &other)),
+            other => Err(unwanted_text(name, wanted, &other)),
         })
     }
 
@@ -300,11 +307,12 @@ impl<'v, 'a> Fields<'v, 'a> {
         })
     }
 
-    /// Takes an optional duration above zero, such as `90s` or `720h`.
+    /// Takes an optional duration above zero, such as `90s` or `7d`.
     pub fn duration(&mut self, name: &str) -> Option<Duration> {
-        let wanted = "a duration above zero, such as \"720h\"";
+        static WANTED: LazyLock<String> =
+            LazyLock::new(|| format!("a duration above zero, such as \"7d\" ({DURATION_UNITS})"));
         let parse = |text: &str| parse_duration(text).filter(|duration| !duration.is_zero());
-        self.parsed(name, schema::timeout, wanted, parse)
+        self.parsed(name, schema::timeout, &WANTED, parse)
     }
 
     /// Takes an optional string, and converts it with `parse`. `wanted` describes a valid string in errors.
@@ -326,7 +334,7 @@ impl<'v, 'a> Fields<'v, 'a> {
                 };
                 parsed
                     .map(Some)
-                    .ok_or_else(|| mismatch(name, wanted, &value))
+                    .ok_or_else(|| unwanted_text(name, wanted, &value))
             },
         )
     }
@@ -366,7 +374,7 @@ impl<'v, 'a> Fields<'v, 'a> {
     }
 
     /// Takes an array, whose schema is `schema`, and converts its elements with `parse`. Records an error for each element that
-    /// `parse` refuses. `wanted` describes the array in an error. If `max` is set, the array must have 1 to `max` elements. Returns
+    /// `parse` refuses. `wanted` describes the array in an error. `lengths` limits the number of elements. Returns
     /// `None` if the field is absent or invalid.
     pub fn list<T>(
         &mut self,
@@ -374,19 +382,18 @@ impl<'v, 'a> Fields<'v, 'a> {
         is_needed: bool,
         schema: impl FnOnce() -> ArrayBuilder,
         wanted: &str,
-        max: Option<usize>,
+        lengths: Option<&RangeInclusive<usize>>,
         mut parse: impl FnMut(&mut Problems, usize, Value<'a>) -> Result<T, String>,
     ) -> Option<Vec<T>> {
         let schema = || schema().build().into();
         let items = self.convert(name, is_needed, schema, |value| match value {
-            // The elements are not converted if there are too many, because they would need more memory than the body.
-            Value::List(items) if max.is_some_and(|max| !(1..=max).contains(&items.len())) => {
-                let (max, count) = (max.unwrap_or_default(), items.len());
-                Err(format!(
-                    "{name:?} must have 1 to {max} elements, not {count}"
-                ))
-            }
-            Value::List(items) => Ok(Some(items)),
+            Value::List(items) => match lengths {
+                // The elements are not converted if there are too many, because they would need more memory than the body.
+                Some(lengths) if !lengths.contains(&items.len()) => {
+                    Err(wrong_length(name, lengths, items.len()))
+                }
+                _ => Ok(Some(items)),
+            },
             other => Err(mismatch(name, wanted, &other)),
         })?;
         let mut made = Vec::with_capacity(items.len());
@@ -426,18 +433,19 @@ impl<'v, 'a> Fields<'v, 'a> {
         texts.unwrap_or_default()
     }
 
-    /// Takes an array of objects, and reads the fields of each object with `read`. If `max` is set, the array must have 1 to `max`
-    /// elements. Returns an empty list if the array is absent.
+    /// Takes an array of objects, and reads the fields of each object with `read`. `lengths` limits the number of elements.
+    /// Returns an empty list if the array is absent.
     pub fn objects<T>(
         &mut self,
         name: &str,
         is_needed: bool,
-        max: Option<usize>,
+        lengths: Option<&RangeInclusive<usize>>,
         read: impl Fn(&mut Fields<'_, 'a>) -> T,
     ) -> Vec<T> {
         let schema = || {
             let list = ArrayBuilder::new().items(describe(&read));
-            list.min_items(max.map(|_| 1)).max_items(max)
+            list.min_items(lengths.map(|lengths| *lengths.start()))
+                .max_items(lengths.map(|lengths| *lengths.end()))
         };
         let base = self.pointer(name);
         let parse = |problems: &mut Problems, place, item| match item {
@@ -446,7 +454,7 @@ impl<'v, 'a> Fields<'v, 'a> {
             }
             other => Err(format!("must be an object, not {}", other.kind())),
         };
-        let made = self.list(name, is_needed, schema, "an array", max, parse);
+        let made = self.list(name, is_needed, schema, "an array", lengths, parse);
         made.unwrap_or_default()
     }
 
@@ -518,6 +526,7 @@ impl<'v, 'a> Fields<'v, 'a> {
                 name,
                 format!("{name:?} has {have} pairs, but at most {METADATA_PAIRS_MAX} are allowed"),
             );
+            return Cow::Borrowed("");
         }
         let mut sorted = BTreeMap::new();
         for (key, value) in pairs {
@@ -556,6 +565,14 @@ impl<'v, 'a> Fields<'v, 'a> {
     }
 }
 
+/// Describes the array `name`, whose `count` of elements is not one of `lengths`.
+pub fn wrong_length(name: &str, lengths: &RangeInclusive<usize>, count: usize) -> String {
+    match (lengths.start(), lengths.end()) {
+        (0, max) => format!("{name:?} has {count} elements, but at most {max} are allowed"),
+        (min, max) => format!("{name:?} must have {min} to {max} elements, not {count}"),
+    }
+}
+
 /// Converts the value of the field `name` into an amount in minor units.
 fn minor_units(name: &str, value: Value<'_>) -> Result<u128, String> {
     Err(match value {
@@ -576,6 +593,15 @@ fn minor_units(name: &str, value: Value<'_>) -> Result<u128, String> {
         Value::Null => format!("{name:?} must not be null"),
         other => mismatch(name, "minor units as a string, such as \"1250\"", &other),
     })
+}
+
+/// Describes an invalid `value` in the field `name`, which takes certain strings.
+fn unwanted_text(name: &str, wanted: &str, value: &Value<'_>) -> String {
+    let Value::Text(text) = value else {
+        return mismatch(name, wanted, value);
+    };
+    let shown: String = text.chars().take(SHOWN_MAX).collect();
+    format!("{name:?} must be {wanted}, not {shown:?}")
 }
 
 /// Describes a `value` of the wrong type in the field `name`.

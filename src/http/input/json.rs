@@ -4,15 +4,25 @@
 //! A body is parsed into a [`Value`]. [`Fields`] then reads the fields of an object one by one. [`Fields`] records an error for
 //! each field that is missing, has the wrong type, or is unknown. The transfers of a batch are read one at a time into the same
 //! list, so that the node does not allocate a new list for each of thousands of transfers.
+//!
+//! A value needs much more memory than its text, so the parser stops after [`VALUES_MAX`] values.
 
 use std::borrow::Cow;
+use std::cell::{Cell, RefCell};
 use std::fmt;
 
 use serde::Deserialize;
-use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
 
-use crate::http::core::{ApiError, Code, Place, Problems, Result};
-use crate::http::input::fields::Fields;
+use crate::http::core::{ApiError, Code, Place, Problem, Problems, Result};
+use crate::http::input::fields::{Fields, elements_max};
+
+/// Maximum number of values in a body, or in one element of a batch. Arrays and objects count as well as their contents.
+pub const VALUES_MAX: usize = 20_000;
+/// Maximum depth of arrays and objects within each other. `serde_json` enforces it.
+const DEPTH_MAX: usize = 127;
+/// Maximum length of the name of a field, in bytes. Errors quote names.
+const NAME_LEN_MAX: usize = 1024;
 
 /// Names and values of the fields of an object, in the order of the body.
 pub type Pairs<'a> = Vec<(Cow<'a, str>, Value<'a>)>;
@@ -51,8 +61,24 @@ impl Value<'_> {
     }
 }
 
+/// Counts the values that the parser keeps.
+#[derive(Default)]
+struct Tally {
+    values: Cell<usize>,
+    /// The outermost field in which the parser has stopped.
+    field: RefCell<String>,
+    /// The number of elements that the outermost array had when the parser stopped.
+    elements: Cell<usize>,
+}
+
+impl Tally {
+    fn is_exceeded(&self) -> bool {
+        self.values.get() > VALUES_MAX
+    }
+}
+
 /// Parses a value. `P` handles the parts of the value.
-struct Parser<P>(P);
+struct Parser<'t, P>(P, &'t Tally);
 
 /// Handles the parts of a value that is being parsed. By default, all of them are kept.
 trait Parts<'a>: Sized {
@@ -62,9 +88,16 @@ trait Parts<'a>: Sized {
     }
 
     /// Reads the elements of an array.
-    fn elements<A: SeqAccess<'a>>(self, mut items: A) -> Result<Vec<Value<'a>>, A::Error> {
+    fn elements<A: SeqAccess<'a>>(
+        self,
+        mut items: A,
+        tally: &Tally,
+    ) -> Result<Vec<Value<'a>>, A::Error> {
         let mut list = Vec::new();
-        while let Some(item) = items.next_element_seed(Parser(()))? {
+        while let Some(item) = items
+            .next_element_seed(Parser((), tally))
+            .inspect_err(|_| tally.elements.set(list.len()))?
+        {
             list.push(item);
         }
         Ok(list)
@@ -84,9 +117,15 @@ impl<'a> Parts<'a> for Pairs<'a> {
 struct Each<F>(F);
 
 impl<'a, F: FnMut(&mut Value<'a>)> Parts<'a> for Each<F> {
-    fn elements<A: SeqAccess<'a>>(mut self, mut items: A) -> Result<Vec<Value<'a>>, A::Error> {
+    fn elements<A: SeqAccess<'a>>(
+        mut self,
+        mut items: A,
+        tally: &Tally,
+    ) -> Result<Vec<Value<'a>>, A::Error> {
         let mut spare = Pairs::with_capacity(8);
-        while let Some(mut item) = items.next_element_seed(Parser(spare))? {
+        let kept = tally.values.get();
+        while let Some(mut item) = items.next_element_seed(Parser(spare, tally))? {
+            tally.values.set(kept);
             (self.0)(&mut item);
             spare = match item {
                 Value::Object(pairs) => pairs,
@@ -98,15 +137,20 @@ impl<'a, F: FnMut(&mut Value<'a>)> Parts<'a> for Each<F> {
     }
 }
 
-impl<'de, P: Parts<'de>> DeserializeSeed<'de> for Parser<P> {
+impl<'de, P: Parts<'de>> DeserializeSeed<'de> for Parser<'_, P> {
     type Value = Value<'de>;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value<'de>, D::Error> {
+        let Parser(_, tally) = self;
+        tally.values.set(tally.values.get() + 1);
+        if tally.is_exceeded() {
+            return Err(D::Error::custom("too many values"));
+        }
         deserializer.deserialize_any(self)
     }
 }
 
-impl<'de, P: Parts<'de>> Visitor<'de> for Parser<P> {
+impl<'de, P: Parts<'de>> Visitor<'de> for Parser<'_, P> {
     type Value = Value<'de>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -142,13 +186,16 @@ impl<'de, P: Parts<'de>> Visitor<'de> for Parser<P> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, items: A) -> Result<Value<'de>, A::Error> {
-        self.0.elements(items).map(Value::List)
+        self.0.elements(items, self.1).map(Value::List)
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Value<'de>, A::Error> {
-        let mut pairs = self.0.pairs();
-        while let Some(Name(name)) = map.next_key()? {
-            pairs.push((name, map.next_value_seed(Parser(()))?));
+        let Parser(parts, tally) = self;
+        let mut pairs = parts.pairs();
+        while let Some(name) = next_name(&mut map)? {
+            let value = map.next_value_seed(Parser((), tally));
+            let value = value.inspect_err(|_| *tally.field.borrow_mut() = name.to_string())?;
+            pairs.push((name, value));
         }
         Ok(Value::Object(pairs))
     }
@@ -158,6 +205,16 @@ impl<'de, P: Parts<'de>> Visitor<'de> for Parser<P> {
 #[derive(Deserialize)]
 struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
 
+fn next_name<'de, A: MapAccess<'de>>(map: &mut A) -> Result<Option<Cow<'de, str>>, A::Error> {
+    match map.next_key()? {
+        Some(Name(name)) if name.len() > NAME_LEN_MAX => {
+            let wanted = format!("the name of a field with at most {NAME_LEN_MAX} bytes");
+            Err(A::Error::invalid_length(name.len(), &wanted.as_str()))
+        }
+        name => Ok(name.map(|Name(name)| name)),
+    }
+}
+
 /// Reads an object that has an array in the field `list`. Passes each element of this array to `each`, and returns the fields of the
 /// object. The array in them is empty.
 pub fn read_list<'a>(
@@ -165,15 +222,17 @@ pub fn read_list<'a>(
     list: &'static str,
     each: impl FnMut(&mut Value<'a>),
 ) -> Result<Pairs<'a>> {
-    parse(body, WithList { list, each })
+    let tally = &Tally::default();
+    parse(body, WithList { list, each, tally }, tally)
 }
 
-struct WithList<F> {
+struct WithList<'t, F> {
     list: &'static str,
     each: F,
+    tally: &'t Tally,
 }
 
-impl<'de, F: FnMut(&mut Value<'de>)> DeserializeSeed<'de> for WithList<F> {
+impl<'de, F: FnMut(&mut Value<'de>)> DeserializeSeed<'de> for WithList<'_, F> {
     type Value = Pairs<'de>;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Pairs<'de>, D::Error> {
@@ -181,7 +240,7 @@ impl<'de, F: FnMut(&mut Value<'de>)> DeserializeSeed<'de> for WithList<F> {
     }
 }
 
-impl<'de, F: FnMut(&mut Value<'de>)> Visitor<'de> for WithList<F> {
+impl<'de, F: FnMut(&mut Value<'de>)> Visitor<'de> for WithList<'_, F> {
     type Value = Pairs<'de>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -190,10 +249,10 @@ impl<'de, F: FnMut(&mut Value<'de>)> Visitor<'de> for WithList<F> {
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Pairs<'de>, A::Error> {
         let mut pairs = Pairs::new();
-        while let Some(Name(name)) = map.next_key()? {
+        while let Some(name) = next_name(&mut map)? {
             let value = match name == self.list {
-                true => map.next_value_seed(Parser(Each(&mut self.each)))?,
-                false => map.next_value_seed(Parser(()))?,
+                true => map.next_value_seed(Parser(Each(&mut self.each), self.tally))?,
+                false => map.next_value_seed(Parser((), self.tally))?,
             };
             pairs.push((name, value));
         }
@@ -201,7 +260,7 @@ impl<'de, F: FnMut(&mut Value<'de>)> Visitor<'de> for WithList<F> {
     }
 }
 
-fn parse<'a, S: DeserializeSeed<'a>>(body: &'a [u8], seed: S) -> Result<S::Value> {
+fn parse<'a, S: DeserializeSeed<'a>>(body: &'a [u8], seed: S, tally: &Tally) -> Result<S::Value> {
     let malformed = |detail: String| ApiError::new(Code::MalformedJson, detail);
     // Checks the whole body for valid UTF-8 once, so that the JSON parser need not check each string.
     let text = std::str::from_utf8(body)
@@ -209,22 +268,63 @@ fn parse<'a, S: DeserializeSeed<'a>>(body: &'a [u8], seed: S) -> Result<S::Value
     // Some programs write a byte order mark before JSON. RFC 8259 allows a parser to ignore it.
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut deserializer = serde_json::Deserializer::from_str(text);
-    let value = seed
-        .deserialize(&mut deserializer)
-        .map_err(|error| match error.is_data() {
-            true => ApiError::new(Code::InvalidValue, format!("the body has an {error}")),
-            false => malformed(error.to_string()),
-        })?;
+    let value = seed.deserialize(&mut deserializer).map_err(|error| {
+        if tally.is_exceeded() {
+            let detail = format!(
+                "the body, or one element of a batch, has more than {VALUES_MAX} JSON values"
+            );
+            Problem::new(Code::TooManyItems, detail)
+                .with("limit", VALUES_MAX)
+                .into()
+        } else if error.is_data() {
+            // The error can quote a string of any length.
+            ApiError::new(
+                Code::InvalidValue,
+                format!("the body has an {:.300}", error.to_string()),
+            )
+        } else {
+            malformed(too_deep(&error).unwrap_or_else(|| error.to_string()))
+        }
+    })?;
     deserializer
         .end()
         .map_err(|error| malformed(error.to_string()))?;
     Ok(value)
 }
 
+/// Describes `error` if its cause is the depth of the body.
+pub fn too_deep(error: &serde_json::Error) -> Option<String> {
+    // The library has no category for this error.
+    let is_too_deep = error.to_string().starts_with("recursion limit exceeded");
+    is_too_deep.then(|| format!("the body has more than {DEPTH_MAX} levels of arrays and objects"))
+}
+
+/// Checks that `body` is JSON within the limits of this parser.
+pub fn check_limits(body: &[u8]) -> Result<()> {
+    let tally = Tally::default();
+    parse(body, Parser((), &tally), &tally).map(drop)
+}
+
+/// Returns the error for the array in which the parser has stopped, if it had more elements than `read` accepts. That limit tells the
+/// client more than the one on all values.
+fn long_array<'a, T>(tally: &Tally, read: impl Fn(&mut Fields<'_, 'a>) -> T) -> Option<ApiError> {
+    if !tally.is_exceeded() {
+        return None;
+    }
+    let name = tally.field.take();
+    let max = elements_max(read, &name)?;
+    (tally.elements.get() > max).then(|| {
+        let detail = format!("{name:?} has too many elements: at most {max} are allowed");
+        ApiError::invalid(Place::Pointer(format!("/{name}")), detail)
+    })
+}
+
 /// Parses a body that must be a JSON object, and reads its fields with `read`. Returns the result of `read`, unless there were
 /// errors.
 pub fn read_object<'a, T>(body: &'a [u8], read: impl Fn(&mut Fields<'_, 'a>) -> T) -> Result<T> {
-    let mut pairs = match parse(body, Parser(()))? {
+    let tally = Tally::default();
+    let parsed = parse(body, Parser((), &tally), &tally);
+    let mut pairs = match parsed.map_err(|error| long_array(&tally, &read).unwrap_or(error))? {
         Value::Object(pairs) => pairs,
         other => {
             let detail = format!("the body must be an object, not {}", other.kind());

@@ -66,8 +66,11 @@ pub async fn read_body(
             return Err(too_large(have, bound));
         }
         if !share.grow(data.len()) {
+            // The other bodies can use this memory to become complete.
+            drop((first, all, data));
+            share.shrink_to(0);
             reader.discard().await;
-            return Err(no_memory(limits));
+            return Err(share.budget().exhausted().into());
         }
         if first.is_empty() && all.is_empty() {
             first = data;
@@ -179,15 +182,6 @@ pub fn too_large(have: u64, bound: Bound) -> ApiError {
     let Bound { setting, bytes } = bound;
     let detail = format!("the body has at least {have} bytes, but {setting} is {bytes}");
     Problem::limit(Code::BodyTooLarge, detail, setting, bytes).into()
-}
-
-/// Returns the error for a body or an answer that would exceed the memory limit `bodies_bytes_max`.
-pub fn no_memory(limits: &Limits) -> ApiError {
-    let max = limits.bodies_bytes_max;
-    let detail = format!(
-        "the bodies of all requests in progress would exceed bodies_bytes_max, which is {max} bytes"
-    );
-    Problem::limit(Code::Overloaded, detail, "bodies_bytes_max", max).into()
 }
 
 /// Refuses bodies that are compressed or partial, according to their headers (RFC 9110, 8.4 and 14.5). The node supports neither. If

@@ -7,7 +7,7 @@ use futures_util::StreamExt;
 use http_body_util::{Full, StreamBody};
 use hyper::body::Frame;
 
-use crate::http::core::Memory;
+use crate::http::core::Budget;
 use crate::http::core::request::tests::call;
 
 const FOUR: Bound = Bound {
@@ -30,7 +30,7 @@ async fn take_with(
     body: impl HttpBody<Data = Bytes, Error = Infallible>,
     limits: &Limits,
 ) -> Result<Bytes, Problem> {
-    let mut share = Memory::new(limits.bodies_bytes_max).share();
+    let mut share = Budget::new(limits.bodies_bytes_max).share();
     match read_body(body, FOUR, limits, &mut share).await {
         Ok(body) => Ok(body),
         Err(ApiError::Problem(problem)) => Err(*problem),

@@ -1,0 +1,185 @@
+//! Serves a request within the [`Budget`] of the node: runs its heavy parts in turns, and counts its answer until it has been sent.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::body::{Body, BodyDataStream};
+use bytes::Bytes;
+use futures_util::stream::Fuse;
+use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
+use http_body_util::BodyExt;
+use hyper::body::Body as _;
+use tokio::time::timeout_at;
+
+use crate::http::core::budget::SMALL_BYTES_MAX;
+use crate::http::core::error::no_turn;
+use crate::http::core::{
+    Answer, ApiError, Budget, ClientRequest, Code, Purpose, Repeat, Result, Turn, deadline,
+};
+use crate::http::listener::Endless;
+use crate::http::service::ClientService;
+
+/// Minimum length of a body that is parsed in a turn, in bytes. A shorter one takes a few milliseconds at most.
+const HEAVY_BODY_LEN_MIN: usize = 128 << 10;
+/// Memory that a large body needs until it is answered, as a multiple of its length: itself, its parsed form, and its command.
+const BODY_FACTOR: usize = 3;
+
+impl ClientService {
+    /// Waits for a turn to parse the body of `call`, if it is large.
+    pub(super) async fn parse_turn(&self, call: &ClientRequest) -> Result<Option<Turn>> {
+        if call.body.len() < HEAVY_BODY_LEN_MIN {
+            return Ok(None);
+        }
+        let budget = &self.app.budget;
+        // A write that begins just before its deadline would end with an unknown outcome.
+        let now = Instant::now();
+        let until = now + deadline(call).saturating_duration_since(now) / 2;
+        let turn = Box::pin(timeout_at(until.into(), budget.parse_turn())).await;
+        let turn = turn.map_err(|_| no_turn())?;
+        // The waiting bodies may fill the memory for requests, and only their end frees it.
+        if let Some(share) = &mut call.drawn.lock().request
+            && !share.cover(call.body.len() * BODY_FACTOR, Purpose::Finished)
+        {
+            return Err(budget.exhausted().into());
+        }
+        Ok(Some(turn))
+    }
+
+    /// Serves `call`. A read whose answer does not fit waits for memory and starts again. `parse_turn` lasts until the handler first waits.
+    pub(super) async fn serve_in_budget(
+        &self,
+        call: &ClientRequest,
+        mut parse_turn: Option<Turn>,
+    ) -> Result {
+        loop {
+            let answer = {
+                let mut serving = pin!(self.serve(call));
+                poll_fn(|context| {
+                    let turn = parse_turn.take().or_else(|| call.drawn.lock().turn.clone());
+                    match turn {
+                        Some(turn) => turn.enter(|| serving.as_mut().poll(context)),
+                        None => serving.as_mut().poll(context),
+                    }
+                })
+                .await
+            };
+            let turn = call.drawn.lock().turn.take();
+            let answer = match answer {
+                Ok(answer) if is_small(&answer) => return Ok(answer),
+                Ok(answer) => Box::pin(self.count(call, answer, turn.as_ref())).await,
+                refused => refused,
+            };
+            drop(turn);
+            let share = call.drawn.lock().answer.take();
+            let wanted = match (&answer, share.and_then(|share| share.wanted())) {
+                (Err(ApiError::Problem(problem)), Some(wanted))
+                    if problem.code == Code::Overloaded && Instant::now() < deadline(call) =>
+                {
+                    wanted
+                }
+                _ => return answer,
+            };
+            // The data can grow in the meantime.
+            let reserving = self.app.budget.reserve(wanted + wanted / 32);
+            match Box::pin(timeout_at(deadline(call).into(), reserving)).await {
+                Ok(share) => call.drawn.lock().answer = Some(share),
+                Err(_) => return answer,
+            }
+        }
+    }
+
+    /// Counts `answer` until it has been sent. Otherwise, clients that do not read their answers could exhaust the memory.
+    async fn count(&self, call: &ClientRequest, mut answer: Answer, turn: Option<&Turn>) -> Result {
+        let budget = self.app.budget.clone();
+        let body = std::mem::take(answer.response.body_mut());
+        let body = if body.size_hint().exact().is_some() {
+            Body::from(self.hold(call, in_memory(body))?)
+        } else if answer.response.extensions().get::<Endless>().is_some() {
+            // If a piece does not fit, the stream ends, and its client resumes.
+            let hold = move |(): &mut (), piece: Result<Bytes, axum::Error>| {
+                let held = piece.map(|piece| budget.hold(piece, Purpose::Stream));
+                std::future::ready(held.transpose())
+            };
+            Body::from_stream(body.into_data_stream().scan((), hold))
+        } else if let Some(turn) = turn {
+            // An export begins with its heading and the rows that the handler has read, which must be counted before the turn ends.
+            let mut pieces = StreamExt::fuse(body.into_data_stream());
+            let first = pieces.by_ref().take(2).try_collect::<Vec<Bytes>>();
+            let first = turn.clone().run(first).await;
+            let first = first.map_err(|error| ApiError::new(Code::Internal, error.to_string()))?;
+            export(budget, self.hold(call, first.concat().into())?, pieces)
+        } else {
+            // Files and the streams of other nodes pass in pieces of a fixed size.
+            body
+        };
+        *answer.response.body_mut() = body;
+        Ok(answer)
+    }
+
+    fn hold(&self, call: &ClientRequest, bytes: Bytes) -> Result<Bytes> {
+        let budget = &self.app.budget;
+        if call.rules().repeat != Repeat::Read {
+            call.drawn.lock().request = None;
+            return budget.hold(bytes, Purpose::Finished).ok_or_else(|| {
+                let mut lost = budget.exhausted_as(Code::CommitTimeout);
+                lost.detail = format!("the answer to the write is lost: {}", lost.detail);
+                lost.into()
+            });
+        }
+        let mut share = self.app.answer_share(call);
+        if share.cover(bytes.len(), Purpose::Read) {
+            return Ok(share.hold(bytes));
+        }
+        call.drawn.lock().answer = Some(share);
+        Err(budget.exhausted().into())
+    }
+
+    /// Counts an error response, which can list thousands of results. If it does not fit, only its status and headers are sent.
+    pub(super) fn count_error(&self, mut answer: Answer) -> Answer {
+        if !is_small(&answer) {
+            let bytes = in_memory(std::mem::take(answer.response.body_mut()));
+            let held = self.app.budget.hold(bytes, Purpose::Finished);
+            *answer.response.body_mut() = held.unwrap_or_default().into();
+        }
+        answer
+    }
+}
+
+fn is_small(answer: &Answer) -> bool {
+    let len = answer.response.body().size_hint().exact();
+    len.is_some_and(|len| len <= SMALL_BYTES_MAX as u64)
+}
+
+fn in_memory(body: Body) -> Bytes {
+    match body.collect().now_or_never() {
+        Some(Ok(bytes)) => bytes.to_bytes(),
+        Some(Err(_)) | None => unreachable!("an answer of known length is in memory"),
+    }
+}
+
+/// Returns a body with the piece `first` and the `rest`. Each further piece waits for as much memory as the one before, and for a turn.
+fn export(budget: Arc<Budget>, first: Bytes, rest: Fuse<BodyDataStream>) -> Body {
+    let next = move |(mut rest, expected): (Fuse<BodyDataStream>, usize)| {
+        let budget = budget.clone();
+        // The body is not polled while its client does not read, so a place in a queue must belong to a task.
+        let reading = tokio::spawn(async move {
+            let mut share = budget.share();
+            if !share.cover(expected, Purpose::Read) {
+                share = budget.reserve(expected).await;
+            }
+            let Some(piece) = budget.turn().await.run(rest.try_next()).await? else {
+                return Ok(None);
+            };
+            let len = piece.len();
+            if !share.cover(len, Purpose::Finished) {
+                return Err(axum::Error::new(budget.exhausted().detail));
+            }
+            Ok(Some((share.hold(piece), (rest, len))))
+        });
+        reading.map(|read| read.unwrap_or_else(|error| Err(axum::Error::new(error))))
+    };
+    let rest = stream::try_unfold((rest, first.len()), next);
+    Body::from_stream(stream::iter([Ok(first)]).chain(rest))
+}

@@ -1,0 +1,124 @@
+//! The budget that all requests share, and limits whose refusal must change nothing. `scripts/limits.sh` tests every route under load.
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use crate::locks::upgraded;
+use crate::nodes::{Nodes, run};
+
+const JSON: [(&str, &str); 1] = [("content-type", "application/json")];
+
+/// Starts a node with 1 MiB for all requests, and stores 800 KB under `a/`.
+async fn narrow_node() -> Nodes {
+    let nodes = Nodes::formed_with(1, |config| {
+        config.etcd_listen = Some("127.0.0.1:0".parse().unwrap());
+        let requests = &mut config.requests;
+        requests.bodies_bytes_max = 1 << 20;
+        requests.batch_body_bytes_max = 1 << 20;
+        requests.page_bytes_max = 1 << 20;
+        requests.timeout_default = requests.timeout_max;
+    })
+    .await;
+    upgraded(&nodes, None).await;
+    for number in 0..4 {
+        let (path, value) = (format!("/v1/kv/a/{number}"), "v".repeat(200_000));
+        assert_eq!(nodes.put(1, &path, &[], &value).await.status, 201);
+    }
+    nodes
+}
+
+async fn etcd(nodes: &Nodes, path: &str, body: &Value) -> Value {
+    let mut stream = TcpStream::connect(nodes.etcd_address(1)).await.unwrap();
+    let (body, mut answer) = (body.to_string(), String::new());
+    let request = format!(
+        "POST /v3/{path} HTTP/1.0\r\ncontent-length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    stream.write_all(request.as_bytes()).await.unwrap();
+    stream.read_to_string(&mut answer).await.unwrap();
+    serde_json::from_str(answer.split_once("\r\n\r\n").unwrap().1).unwrap()
+}
+
+fn stored_keys() -> Value {
+    json!({ "key": BASE64_STANDARD.encode("a/"), "range_end": BASE64_STANDARD.encode("a0") })
+}
+
+#[test]
+fn reads_that_do_not_fit_together_are_served_one_after_the_other() {
+    run(async {
+        let (nodes, range) = (narrow_node().await, stored_keys());
+        let (ranges, pages, write) = tokio::join!(
+            join_all((0..6).map(|_| etcd(&nodes, "kv/range", &range))),
+            join_all((0..6).map(|_| nodes.get(1, "/v1/kv?prefix=a/"))),
+            nodes.put(1, "/v1/kv/b", &[], "small"),
+        );
+        for range in ranges {
+            assert_eq!(range["kvs"].as_array().map(Vec::len), Some(4), "{range}");
+        }
+        for page in pages {
+            assert_eq!(page.json()["data"].as_array().map(Vec::len), Some(4));
+        }
+        assert_eq!(write.status, 201);
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn a_transaction_that_reads_too_much_of_the_past_changes_nothing() {
+    run(async {
+        let (nodes, mut range) = (narrow_node().await, stored_keys());
+        range["revision"] =
+            etcd(&nodes, "maintenance/status", &json!({})).await["header"]["revision"].take();
+        let read = json!({ "request_range": range });
+        let put = json!({ "request_put": { "key": BASE64_STANDARD.encode("b") } });
+        let refused = etcd(
+            &nodes,
+            "kv/txn",
+            &json!({ "success": [put, read, read, read] }),
+        )
+        .await;
+        assert_eq!(refused["code"], 3);
+        assert!(refused["error"].to_string().contains("2 MiB"), "{refused}");
+        assert_eq!(nodes.get(1, "/v1/kv/b").await.status, 404);
+        let done = etcd(&nodes, "kv/txn", &json!({ "success": [put, read, read] })).await;
+        assert_eq!(done["responses"][2]["response_range"]["count"], "4");
+        assert_eq!(nodes.get(1, "/v1/kv/b").await.status, 200);
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn a_duration_can_have_days_and_its_error_names_the_units() {
+    run(async {
+        let nodes = Nodes::formed(1).await;
+        upgraded(&nodes, None).await;
+        let lease = nodes
+            .ask(1, "POST", "/v1/leases?timeout=1d", &JSON, r#"{"ttl":"7d"}"#)
+            .await;
+        assert_eq!(lease.json()["ttl"], "604800s");
+        let hold = async |expires_in: &str| {
+            let hold = json!({
+                "id": "h", "kind": "hold", "debit_account": "a", "credit_account": "b", "amount": "1", "expires_in": expires_in,
+            });
+            nodes
+                .ask(1, "POST", "/v1/transfers", &JSON, hold.to_string())
+                .await
+                .json()
+        };
+        let refused = hold("1w").await;
+        let detail = refused["detail"].as_str().unwrap();
+        assert!(
+            detail.ends_with("ms, s, m, h or d), not \"1w\""),
+            "{detail}"
+        );
+        let parsed = hold("7d").await;
+        assert!(
+            parsed["code"].to_string().contains("account_not_found"),
+            "{parsed}"
+        );
+        nodes.end().await;
+    });
+}
