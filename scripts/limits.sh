@@ -1,0 +1,27 @@
+#!/usr/bin/env bash
+# Sends the most expensive permitted request, and one just above each limit, to every route and every gRPC method of a node: first alone,
+# then from 40 clients. The node can use only its default memory budget. It must live, each refusal must name its limit, and the writes of
+# another client must succeed within a second meanwhile. The times hold for an optimized binary.
+#
+#   scripts/limits.sh [OPTION...] [PATTERN...]    runs the cases whose names match a regular expression, by default all
+#
+#   --list            print the names of the cases
+#   --seed N          seed of the data and of the order of the cases (default 1)
+#   --clients N       clients that send a request at once (default 40)
+#   --slowdown N      multiply the timeouts and the time for a write, for a debug binary (default 1)
+#
+#   QUORATE_PORT  port of the node (default 7850); peers and clients of etcd have the next two
+#   QUORATE_BIN   a built binary to run instead of building one
+set -euo pipefail
+# shellcheck source=scripts/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+case ${1:-} in help | --help | -h) usage && exit ;; esac
+
+python=python3
+if ! "$python" -c 'import grpc' 2>/dev/null; then
+  tools=${CARGO_TARGET_DIR:-$ROOT/target}/limits-python
+  python=$tools/bin/python
+  [[ -x $python ]] || install_python "$tools" grpcio==1.86.1 || die "grpcio cannot be installed"
+fi
+build_binary
+exec "$python" -B -u "$ROOT/tests/limits/check.py" --binary "$(binary)" --port "${QUORATE_PORT:-7850}" "$@"
