@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the same commands of etcdctl against three nodes of a real etcd and three nodes of Quorate. Fails if an output or an exit code
 # differs. Ids, names of members, addresses, versions, sizes, times and positions in the Raft log may differ. Revisions may not.
-# Takes less than a minute.
+# Then restarts the nodes of Quorate in turn, which must end no watch, lock or election. Takes about a minute.
 #
 #   scripts/etcdctl.sh
 #
@@ -224,6 +224,37 @@ commands() {
   cluster
 }
 
+# must_show NAME PATTERN: fails unless that command prints a line with the pattern.
+must_show() { wait_until 30 grep --quiet "$2" "$DIR/$1" || die "etcdctl ${BEGUN[$1 line]} does not print $2: $(<"$DIR/$1")"; }
+
+rolling_restart() {
+  local node name AT=$ALL
+  begin watcher watch rolling --rev "$(($(revision) + 1))"
+  begin holder lock mutex
+  begin elected elect vote one
+  must_show holder mutex/
+  must_show elected '^one'
+  begin waiter lock mutex
+  begin candidate elect vote two
+  begin listener elect --listen vote
+  must_show listener '^one'
+  for name in mutex/ vote/; do wait_until 30 has_keys "$name" 2 || die "nobody waits for $name"; done
+  for node in 1 2 3; do
+    "$ROOT/scripts/cluster.sh" restart "$node" >/dev/null
+    ctl put rolling "after-$node" >/dev/null
+    must_show watcher "after-$node"
+  done
+  for name in watcher holder elected waiter candidate listener; do
+    ! has_ended "${BEGUN[$name]}" || die "a rolling restart has ended etcdctl ${BEGUN[$name line]}: $(<"$DIR/$name")"
+  done
+  [[ $(grep --count after- "$DIR/watcher") == 3 ]] || die "the watch has repeated a change: $(<"$DIR/watcher")"
+  ! grep '^mutex/\|^vote/' "$DIR/waiter" "$DIR/candidate" || die "a rolling restart has made a second holder"
+  kill -TERM "${BEGUN[holder]}" "${BEGUN[elected]}"
+  must_show waiter mutex/
+  must_show candidate '^two'
+  must_show listener '^two'
+}
+
 # The commands must not reach an etcd that was there before, so the logs must show that these nodes serve.
 serves() { grep --quiet 'serving .*\(insecure\|client traffic\)' "$DIR/etcd-$1.log"; }
 start_etcd
@@ -233,3 +264,5 @@ commands "$(IFS=, && say "${ETCD_CLIENTS[*]}")" >"$DIR/expected"
 commands "$(seq --format '127.0.0.1:%g' --separator , "$((QUORATE_ETCD_PORT + 1))" "$((QUORATE_ETCD_PORT + 3))")" >"$DIR/got"
 diff --unified --show-function-line '^\$' --label etcd --label Quorate "$DIR/expected" "$DIR/got" || die "the outputs differ"
 say "$(grep --count '^\$' "$DIR/got") commands of $(etcdctl version | sed --quiet 1p) give the same output as against ${VERSIONS[etcd]}"
+rolling_restart
+say "watch, lock and elect go on during a rolling restart"

@@ -19,6 +19,7 @@ use crate::http::core::{
 };
 use crate::http::hub::Hub;
 use crate::http::listener::Phase;
+use crate::http::streams::Quota;
 use crate::laboratory::Laboratory;
 use crate::raft;
 use crate::raft::{Histogram, Metrics, rows};
@@ -82,6 +83,8 @@ pub struct Served {
     pub key_changes: Hub,
     /// The same for the ledger.
     pub ledger_changes: Hub,
+    /// The open watches and feeds, in all protocols.
+    pub watches: Arc<Quota>,
     /// The last known [`App::etcd_url`] of each member.
     pub etcd_urls: parking_lot::Mutex<BTreeMap<u64, Option<String>>>,
     /// The OpenAPI document. The node creates the document when a client requests it for the first time.

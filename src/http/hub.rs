@@ -3,7 +3,7 @@
 //! A client has a log index and no queue, so a slow one costs no memory. Clients at the same index get the same [`Batch`]. Each read is a
 //! task of its own, because the stream of a client that does not read is not polled, and must therefore hold nothing that others need.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,17 +34,43 @@ pub struct Notice {
     pub subject: String,
     pub data: Box<RawValue>,
     /// The change of a key, for clients that get it in another form.
-    pub change: Option<KeyChange>,
+    pub change: Option<Arc<KeyChange>>,
 }
 
-/// All changes in the entries after `after` and up to `last`.
+/// The only subject whose changes a client wants, or `None` for all subjects.
+pub type Interest = Arc<Option<String>>;
+
+/// The only subjects whose changes are read, or `None` for all subjects.
+pub type Subjects = Option<BTreeSet<String>>;
+
+/// All changes of `subjects` in the entries after `after` and up to `last`.
 #[derive(Debug)]
 pub struct Batch {
     pub after: u64,
     pub last: u64,
     /// Set if the node had applied later entries when it read these.
     pub has_more: bool,
+    pub subjects: Subjects,
     pub notices: Vec<Notice>,
+}
+
+impl Batch {
+    /// Returns the memory of the changes, in bytes.
+    pub fn bytes(&self) -> usize {
+        let size = |notice: &Notice| {
+            size_of::<Notice>()
+                + notice.subject.len()
+                + notice.data.get().len()
+                + notice.change.as_deref().map_or(0, KeyChange::bytes)
+        };
+        self.notices.iter().map(size).sum()
+    }
+
+    fn covers(&self, wanted: Option<&str>) -> bool {
+        self.subjects
+            .as_ref()
+            .is_none_or(|subjects| wanted.is_some_and(|one| subjects.contains(one)))
+    }
 }
 
 /// The changes of one kind.
@@ -54,7 +80,12 @@ pub struct Hub {
     new: Arc<Shelf>,
     /// Older changes. Clients that catch up thus neither displace the batches of the others nor delay their reads.
     old: Arc<Shelf>,
+    /// What the clients want. The newest changes are read once for all of them.
+    interests: Mutex<BTreeSet<Interest>>,
 }
+
+/// The log index after which a read begins, and the subject of its clients if they have only one.
+type ReadKey = (u64, Option<String>);
 
 /// The result of a read, once it has ended.
 type Read = watch::Sender<Option<Result<Arc<Batch>>>>;
@@ -63,54 +94,119 @@ type Read = watch::Sender<Option<Result<Arc<Batch>>>>;
 struct Shelf {
     /// Batches with their sizes, in the order in which they were read.
     kept: Mutex<VecDeque<(Arc<Batch>, usize)>>,
-    /// The reads that have not ended, by the log index after which they begin.
-    reads: Mutex<HashMap<u64, Read>>,
+    /// The reads that have not ended.
+    reads: Mutex<HashMap<ReadKey, Read>>,
     /// Held during a read. The value is the time of the last one, if it has reached the present.
     turn: tokio::sync::Mutex<Option<Instant>>,
 }
 
 impl Hub {
-    /// Returns a batch with the entry after `index`, unless that entry is not applied yet. The batch can begin earlier. `read` reads the
-    /// batch after `index`, and runs only if no other client has asked for it.
-    pub async fn after<F>(&self, index: u64, read: impl FnOnce() -> F) -> Result<Arc<Batch>>
+    /// Makes the reads of the newest changes include `subject`, or all subjects, until the result is dropped.
+    pub fn register(&self, subject: Option<String>) -> Interest {
+        let mut interests = self.interests.lock();
+        let interest = interests
+            .get(&subject)
+            .cloned()
+            .unwrap_or_else(|| Arc::new(subject));
+        interests.retain(|interest| Arc::strong_count(interest) > 1);
+        interests.insert(Arc::clone(&interest));
+        interest
+    }
+
+    /// Returns `wanted` together with the subjects of all other clients.
+    fn with_others(&self, wanted: Option<&str>) -> Subjects {
+        let interests = self.interests.lock();
+        let others = interests
+            .iter()
+            .filter(|interest| Arc::strong_count(interest) > 1);
+        let all = others.map(|interest| interest.as_deref()).chain([wanted]);
+        all.map(|subject| subject.map(str::to_owned)).collect()
+    }
+
+    /// Returns a batch with the entry after `index`, unless that entry is not applied yet. The batch can begin earlier, and can have more
+    /// than the `wanted` subject. `read` reads the batch after `index`, and runs only if no other client has asked for it.
+    pub async fn after<F>(
+        &self,
+        index: u64,
+        wanted: Option<&str>,
+        read: impl Fn(Subjects) -> F,
+    ) -> Result<Arc<Batch>>
     where
         F: Future<Output = Result<Batch>> + Send + 'static,
     {
-        if let Some(batch) = self.new.find(index).or_else(|| self.old.find(index)) {
+        if let Some(batch) = self
+            .new
+            .find(index, wanted)
+            .or_else(|| self.old.find(index, wanted))
+        {
             return Ok(batch);
         }
-        let is_later = |(batch, _): &(Arc<Batch>, _)| batch.last > index;
-        let shelf = match self.new.kept.lock().iter().any(is_later) {
-            true => &self.old,
-            false => &self.new,
-        };
+        let is_behind = self
+            .new
+            .kept
+            .lock()
+            .iter()
+            .any(|(batch, _)| batch.last > index);
+        if !is_behind {
+            let batch = self
+                .new
+                .join((index, None), wanted, || read(self.with_others(wanted)))
+                .await?;
+            // The read may have begun before this client came.
+            if batch.covers(wanted) {
+                return Ok(batch);
+            }
+        }
+        let own = wanted.map(str::to_owned);
+        self.old
+            .join((index, own.clone()), wanted, || {
+                read(own.map(|one| BTreeSet::from([one])))
+            })
+            .await
+    }
+}
+
+impl Shelf {
+    /// Returns the result of the read with this `key`, and begins it if necessary.
+    async fn join<F>(
+        self: &Arc<Shelf>,
+        key: ReadKey,
+        wanted: Option<&str>,
+        read: impl FnOnce() -> F,
+    ) -> Result<Arc<Batch>>
+    where
+        F: Future<Output = Result<Batch>> + Send + 'static,
+    {
         let mut result = {
-            let mut reads = shelf.reads.lock();
-            let begin = || {
-                tokio::spawn(Arc::clone(shelf).read(index, read()));
+            let mut reads = self.reads.lock();
+            let begin = |key: &ReadKey| {
+                tokio::spawn(Arc::clone(self).read(key.clone(), wanted.map(str::to_owned), read()));
                 Read::default()
             };
-            reads.entry(index).or_insert_with(begin).subscribe()
+            reads.entry(key).or_insert_with_key(begin).subscribe()
         };
         let result = result.wait_for(Option::is_some).await.ok();
         let result = result.and_then(|result| result.clone());
         result.expect("a read with clients has a result")
     }
-}
 
-impl Shelf {
-    /// Serves the clients that wait for the entry after `index`.
-    async fn read(self: Arc<Shelf>, index: u64, read: impl Future<Output = Result<Batch>>) {
+    /// Serves the clients that wait for the read with this `key`. The first of them has asked for `wanted`.
+    async fn read(
+        self: Arc<Shelf>,
+        key: ReadKey,
+        wanted: Option<String>,
+        read: impl Future<Output = Result<Batch>>,
+    ) {
         let mut turn = self.turn.lock().await;
         {
             // Clients that come and go must not leave a queue of reads behind.
             let mut reads = self.reads.lock();
-            if reads[&index].is_closed() {
-                reads.remove(&index);
+            if reads[&key].is_closed() {
+                reads.remove(&key);
                 return;
             }
         }
-        let result = match self.find(index) {
+        let result = match self.find(key.0, wanted.as_deref()) {
             Some(batch) => Ok(batch),
             None => {
                 if let Some(last) = *turn {
@@ -121,29 +217,23 @@ impl Shelf {
                 result
             }
         };
-        if let Some(read) = self.reads.lock().remove(&index) {
+        if let Some(read) = self.reads.lock().remove(&key) {
             read.send_replace(Some(result));
         }
     }
 
-    fn find(&self, index: u64) -> Option<Arc<Batch>> {
+    fn find(&self, index: u64, wanted: Option<&str>) -> Option<Arc<Batch>> {
         let kept = self.kept.lock();
         let mut batches = kept.iter().rev().map(|(batch, _)| batch);
         batches
-            .find(|batch| (batch.after..batch.last).contains(&index))
+            .find(|batch| (batch.after..batch.last).contains(&index) && batch.covers(wanted))
             .cloned()
     }
 
     fn keep(&self, batch: Batch) -> Arc<Batch> {
         let batch = Arc::new(batch);
-        let size = |notice: &Notice| {
-            size_of::<Notice>()
-                + notice.subject.len()
-                + notice.data.get().len()
-                + notice.change.as_ref().map_or(0, KeyChange::bytes)
-        };
         let mut kept = self.kept.lock();
-        kept.push_back((Arc::clone(&batch), batch.notices.iter().map(size).sum()));
+        kept.push_back((Arc::clone(&batch), batch.bytes()));
         let bytes =
             |kept: &VecDeque<(_, usize)>| kept.iter().map(|(_, bytes)| bytes).sum::<usize>();
         // The newest batch always stays, because the other clients are waiting for it.
@@ -165,18 +255,47 @@ mod tests {
 
     /// Returns the end of the batch after `after`. Each read has five entries, and counts in `reads`.
     async fn ask(hub: &Hub, reads: &Arc<AtomicU32>, after: u64) -> u64 {
-        let reads = Arc::clone(reads);
-        let read = || async move {
-            reads.fetch_add(1, Ordering::Relaxed);
-            tokio::task::yield_now().await;
-            Ok(Batch {
-                after,
-                last: after + 5,
-                has_more: true,
-                notices: Vec::new(),
-            })
+        ask_for(hub, reads, after, None).await.last
+    }
+
+    async fn ask_for(
+        hub: &Hub,
+        reads: &Arc<AtomicU32>,
+        after: u64,
+        wanted: Option<&str>,
+    ) -> Arc<Batch> {
+        let read = |subjects| {
+            let reads = Arc::clone(reads);
+            async move {
+                reads.fetch_add(1, Ordering::Relaxed);
+                tokio::task::yield_now().await;
+                Ok(Batch {
+                    after,
+                    last: after + 5,
+                    has_more: true,
+                    subjects,
+                    notices: Vec::new(),
+                })
+            }
         };
-        hub.after(after, read).await.unwrap().last
+        hub.after(after, wanted, read).await.unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_read_has_only_the_subjects_that_clients_want() {
+        let (hub, reads) = (Hub::default(), Arc::default());
+        let ask = async |after, wanted| {
+            let subjects = ask_for(&hub, &reads, after, wanted).await.subjects.clone();
+            subjects.map_or_else(|| "all".to_owned(), String::from_iter)
+        };
+        let [_a, b] = ["a", "b"].map(|subject| hub.register(Some(subject.to_owned())));
+        // The last two clients come after the read has begun.
+        let asking = [Some("a"), Some("b"), Some("c"), None].map(|wanted| ask(100, wanted));
+        assert_eq!(join_all(asking).await, ["ab", "ab", "c", "all"]);
+        assert_eq!(reads.load(Ordering::Relaxed), 3);
+        assert_eq!(ask(0, Some("b")).await, "b");
+        drop(b);
+        assert_eq!(ask(105, Some("a")).await, "a");
     }
 
     #[tokio::test]

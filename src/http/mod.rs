@@ -51,6 +51,7 @@ pub mod listener;
 pub mod peer;
 mod routes;
 mod service;
+mod streams;
 
 pub use access::AccessRules;
 pub use app::App;

@@ -8,6 +8,7 @@
 
 mod admission;
 mod audit;
+mod calls;
 mod forward;
 mod gate;
 pub mod site;
@@ -47,7 +48,9 @@ use crate::http::input::{discard_body, read_body};
 use crate::http::listener::{Endless, Phase, Refused, Remote};
 use crate::http::routes::Router;
 use crate::http::service::admission::Admission;
+use crate::http::service::calls::Calls;
 use crate::http::service::gate::Gate;
+use crate::http::streams::Quota;
 use crate::http::{console, endpoints, etcd};
 use crate::raft::{Standing, millis};
 use crate::tls::names::Owner;
@@ -67,6 +70,7 @@ pub struct ClientService {
     etcd_from: usize,
     admission: Arc<Admission>,
     gate: Arc<Gate>,
+    calls: Arc<Calls>,
 }
 
 impl ClientService {
@@ -88,6 +92,7 @@ impl ClientService {
         let peers = Pool::between_nodes(connector, needs_encryption, app.laboratory.clone());
         let app = Arc::new(Served {
             budget: Budget::new(app.limits.bodies_bytes_max),
+            watches: Quota::new("watches", &app.limits),
             app,
             meter,
             peers,
@@ -102,6 +107,7 @@ impl ClientService {
             router: Arc::new(router),
             etcd_from,
             admission: Arc::new(Admission::new(app.limits.clone(), app.raft.clone())),
+            calls: Arc::new(Calls::new(&app.limits)),
             gate: Arc::new(Gate::new(app.raft.clone(), app.access, app.urls.clone())),
             app,
         }

@@ -275,7 +275,7 @@ fn a_connection_with_http_2_has_limits_and_ends_when_it_is_idle() {
         read.await.expect("the node closes the connection").unwrap();
         // The first frame has the settings, each with a number and a value.
         let settings: Vec<_> = frames[9..][..frames[2].into()].chunks(6).collect();
-        for (number, value) in [(3, 256_u32), (6, 20_000)] {
+        for (number, value) in [(3, 20_000_u32), (6, 20_000)] {
             let setting = [&[0, number][..], &value.to_be_bytes()].concat();
             assert!(settings.contains(&&setting[..]), "{settings:?}");
         }

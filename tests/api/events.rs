@@ -1,7 +1,7 @@
 //! The watch of keys and the feed of the ledger: every change once and in order, on every node, and an error instead of a gap.
 
 use std::process::Stdio;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate::client::events::{Event, Events};
 use quorate::client::{Client, Options};
@@ -220,6 +220,67 @@ fn the_feed_is_the_same_from_the_journal_and_from_files_and_names_a_missing_file
         nodes.restart(1).await;
         let gap = nodes.get(1, &format!("/v1/feed?since={middle}")).await;
         assert_eq!((gap.status, &gap.json()["file"]), (410, &period["file"]));
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn the_feed_of_a_small_ledger_does_not_pay_for_a_large_one() {
+    run(async {
+        let archive = tempfile::tempdir().unwrap();
+        let nodes = cluster(1, &archive).await;
+        nodes
+            .post(
+                1,
+                "/v1/ledgers",
+                &json!({ "id": "eur", "asset": "EUR", "scale": 2 }),
+            )
+            .await;
+        for id in ["c", "d"] {
+            nodes
+                .post(1, "/v1/accounts", &json!({ "id": id, "ledger": "eur" }))
+                .await;
+        }
+        let first = pages(&nodes, 1, "/v1/feed?ledger=eur&", "0").await;
+        assert_eq!(first.len(), 3);
+        let (mut since, mut times) = (
+            first[2]["id"]
+                .as_str()
+                .unwrap()
+                .split('.')
+                .next()
+                .unwrap()
+                .to_owned(),
+            Vec::new(),
+        );
+        for round in 0..3 {
+            let mut transfers: Vec<_> = (0..2000)
+                .map(|n| transfer(&format!("t{round}-{n}")))
+                .collect();
+            transfers.push(json!({ "id": format!("e{round}"), "debit_account": "c", "credit_account": "d", "amount": "1" }));
+            let posted = nodes
+                .post(
+                    1,
+                    "/v1/transfers/batch?timeout=30s",
+                    &json!({ "transfers": transfers }),
+                )
+                .await;
+            let read = async |ledger: &str, count: usize| {
+                let target = format!("/v1/feed?ledger={ledger}&since={since}");
+                let began = Instant::now();
+                let page = nodes.get(1, &target).await;
+                let took = began.elapsed();
+                assert_eq!(page.json()["events"].as_array().unwrap().len(), count);
+                took
+            };
+            // If the first read made the events of both ledgers, the second one would find them ready.
+            times.push((read("eur", 1).await, read("usd", 2000).await));
+            since = posted.header("quorate-index").into();
+        }
+        assert!(
+            times.iter().any(|(small, large)| *small * 2 < *large),
+            "{times:?}"
+        );
         nodes.end().await;
     });
 }

@@ -17,6 +17,7 @@ use futures_util::{Stream, StreamExt, stream};
 use serde::Serialize;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
+use tokio_util::task::AbortOnDropHandle;
 use utoipa::ToSchema;
 
 use crate::api::kv::Record;
@@ -24,18 +25,20 @@ use crate::api::ledgers::Ledger;
 use crate::api::schema;
 use crate::http::access::{Access, READ_ALL_LEDGERS, READ_KEYS, Scope};
 use crate::http::app::{Shared, blocking};
+use crate::http::core::budget::SMALL_BYTES_MAX;
 use crate::http::core::time::parse_time;
 use crate::http::core::{
-    Answer, ApiError, ClientRequest, Code, JSON, Params, Place, Problem, READ_PARAMS, Result,
-    Rules, choose_media,
+    Answer, ApiError, ClientRequest, Code, JSON, Params, Place, Problem, Purpose, READ_PARAMS,
+    Result, Rules, Turn, choose_media,
 };
 use crate::http::data::kv;
 use crate::http::data::ledgers::Account;
 use crate::http::data::transfers::Transfer;
 use crate::http::doc::Operation;
-use crate::http::hub::{Batch, Notice};
+use crate::http::hub::{Batch, Interest, Notice, Subjects};
 use crate::http::listener::{Endless, Phase};
 use crate::http::routes::Routes;
+use crate::http::streams::{Holder, Lot};
 use crate::machine::id::is_digits;
 use crate::machine::{KeyRange, KvRow, Position, Step};
 use crate::raft::{self, Happened, KeyChange, ReadLevel, TransferRow, View};
@@ -46,6 +49,8 @@ const MADE: &[&str] = &[JSON, EVENTS];
 const PROGRESS: Duration = Duration::from_secs(5);
 /// Size of the previous values after which the other changes of a batch come without them, in bytes.
 const PREVIOUS_BYTES_MAX: usize = 16 << 20;
+/// Size of the previous values that a stream can have without drawing from the budget, in bytes.
+const PREVIOUS_BYTES_FREE: usize = 4 << 10;
 /// Maximum number of changes in the history of a key.
 const LOG_MAX: usize = 1000;
 /// Header that makes nginx pass each event on at once.
@@ -151,7 +156,7 @@ pub enum Topic {
     /// Those of these keys.
     Keys(KeyRange),
     /// Those of the ledger with this id, or of all ledgers.
-    Ledger(Option<String>),
+    Ledger(Interest),
 }
 
 async fn watch(app: &Shared, call: &ClientRequest) -> Result {
@@ -164,7 +169,13 @@ async fn watch(app: &Shared, call: &ClientRequest) -> Result {
 async fn feed(app: &Shared, call: &ClientRequest) -> Result {
     let mut params = call.params(&[&["since", "ledger"], READ_PARAMS].concat());
     let ledger = params.id("ledger").map(Into::into);
-    follow(app, call, params, Topic::Ledger(ledger)).await
+    follow(
+        app,
+        call,
+        params,
+        Topic::Ledger(app.ledger_changes.register(ledger)),
+    )
+    .await
 }
 
 /// The place where a client begins.
@@ -234,7 +245,8 @@ async fn follow(
     let permit = app.permit(terms.after(seen)).await?;
     let view = app.raft.view();
     let index = view.index();
-    if let Topic::Ledger(Some(id)) = &topic
+    if let Topic::Ledger(interest) = &topic
+        && let Some(id) = interest.as_deref()
         && view.ledger(id)?.value.is_none()
     {
         return Err(ApiError::absent(Code::LedgerNotFound, id, index, &permit));
@@ -260,6 +272,9 @@ async fn follow(
     };
     // The first changes are read before the answer begins, so that a client that is too late gets an error response.
     let batch = follower.read().await?;
+    if batch.bytes() > SMALL_BYTES_MAX || (wants_previous && !batch.notices.is_empty()) {
+        app.take_turn(call).await?;
+    }
     let events = follower.events(&batch).await?;
     if choose_media(&call.headers, MADE)? == JSON {
         let page = EventPage {
@@ -273,18 +288,26 @@ async fn follow(
     let rest = stream::unfold(follower, |mut follower| async move {
         Some((follower.next().await.ok()?, follower))
     });
-    Ok(endless(app, EVENTS, first, rest).read(index, &permit))
+    let lot = app
+        .watches
+        .take(Holder::of(&call.caller))
+        .map_err(ApiError::Problem)?;
+    Ok(endless(app, lot, EVENTS, first, rest).read(index, &permit))
 }
 
-/// Returns an answer with the piece `first` and then the `rest`. It ends when this node stops.
+/// Returns an answer with the piece `first` and then the `rest`. It ends when this node stops, and keeps `lot` until then.
 pub fn endless(
     app: &Shared,
+    lot: Lot,
     media: &'static str,
     first: Bytes,
     rest: impl Stream<Item = Bytes> + Send + 'static,
 ) -> Answer {
     let mut phase = app.phase.clone();
-    let stops = async move { drop(phase.wait_for(|phase| *phase > Phase::Serving).await) };
+    let stops = async move {
+        drop(phase.wait_for(|phase| *phase > Phase::Serving).await);
+        drop(lot);
+    };
     let pieces = stream::iter([first]).chain(rest.take_until(stops));
     let mut answer = Answer::stream(media, Body::from_stream(pieces.map(Ok::<_, Infallible>)));
     answer.response.extensions_mut().insert(Endless);
@@ -316,17 +339,18 @@ impl Follower {
                 after,
                 last: after,
                 has_more: false,
+                subjects: None,
                 notices: Vec::new(),
             }));
         }
         let is_of_keys = matches!(self.topic, Topic::Keys(_));
-        let hub = if is_of_keys {
-            &self.app.key_changes
-        } else {
-            &self.app.ledger_changes
+        let (hub, wanted) = match &self.topic {
+            Topic::Keys(_) => (&self.app.key_changes, None),
+            Topic::Ledger(id) => (&self.app.ledger_changes, id.as_deref()),
         };
-        let read = || read_batch(self.app.raft.view(), is_of_keys, after);
-        hub.after(after, read).await
+        let read = |subjects| read_batch(self.app.raft.view(), is_of_keys, after, subjects);
+        // The box keeps a waiting stream small.
+        Box::pin(hub.after(after, wanted, read)).await
     }
 
     /// Returns the time by which a client must get a sign of life.
@@ -362,7 +386,7 @@ impl Follower {
         let is_wanted = |notice: &&Notice| {
             let is_of_topic = match &self.topic {
                 Topic::Keys(range) => range.contains(&notice.subject),
-                Topic::Ledger(id) => id.as_ref().is_none_or(|id| *id == notice.subject),
+                Topic::Ledger(id) => id.as_deref().is_none_or(|id| id == notice.subject),
             };
             is_of_topic && notice.at > self.at
         };
@@ -373,20 +397,7 @@ impl Follower {
                 .iter()
                 .filter_map(|notice| notice.change.clone())
                 .collect();
-            let view = self.app.raft.view();
-            previous = blocking(move || {
-                let (mut rows, mut bytes) = (Vec::new(), 0);
-                while let Some(change) = changes
-                    .get(rows.len())
-                    .filter(|_| bytes < PREVIOUS_BYTES_MAX)
-                {
-                    let row = view.previous(change, 0)?.ok().flatten();
-                    bytes += row.as_ref().map_or(0, |row| row.value.len());
-                    rows.push(row);
-                }
-                Ok(rows)
-            })
-            .await?;
+            previous = read_previous(self.app.clone(), changes).await?;
         }
         self.at = end_of(batch.last);
         Ok(wanted
@@ -427,6 +438,45 @@ impl Follower {
         }
         Ok(self.text(&[]))
     }
+}
+
+/// Returns the keys as they were before these `changes`, up to [`PREVIOUS_BYTES_MAX`]. The read is a task of its own, because
+/// the stream of a client that does not read is not polled, and would keep its turn.
+async fn read_previous(app: Shared, changes: Vec<Arc<KeyChange>>) -> Result<Vec<Option<KvRow>>> {
+    let own_turn = Turn::current();
+    let reading = tokio::spawn(async move {
+        let _turn = match own_turn {
+            Some(turn) => turn,
+            None => app.budget.turn().await,
+        };
+        let view = app.raft.view();
+        let read = blocking(move || {
+            let (mut rows, mut bytes) = (Vec::new(), 0);
+            while let Some(change) = changes
+                .get(rows.len())
+                .filter(|_| bytes < PREVIOUS_BYTES_MAX)
+            {
+                let row = view.previous(change, 0)?.ok().flatten();
+                bytes += row.as_ref().map_or(0, |row| row.value.len());
+                rows.push(row);
+            }
+            Ok(rows)
+        });
+        let (rows, mut share) = (read.await?, app.budget.share());
+        let size = |row: &KvRow| size_of::<KvRow>() + row.key.len() + row.value.len();
+        let bytes: usize = rows.iter().flatten().map(size).sum();
+        // Thousands of small shares would take the room of small writes, so this one counts as large.
+        if bytes > PREVIOUS_BYTES_FREE
+            && !share.cover(bytes.max(SMALL_BYTES_MAX + 1), Purpose::Stream)
+        {
+            return Err(ApiError::from(app.budget.exhausted()));
+        }
+        Ok((rows, share))
+    });
+    let read = AbortOnDropHandle::new(reading).await;
+    let (rows, _share) =
+        read.map_err(|_| ApiError::new(Code::ShuttingDown, "this node stops"))??;
+    Ok(rows)
 }
 
 impl Event {
@@ -472,6 +522,7 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
     params.problems.finish()?;
     call.check_access(Scope::Keys, Access::Read, &key)?;
     let permit = app.permit(terms).await?;
+    app.take_turn(call).await?;
     let (view, bytes_max) = (app.raft.view(), app.limits.page_bytes_max);
     let found =
         blocking(move || view.kv_log(&key, limit.unwrap_or(LOG_MAX / 10), bytes_max)).await?;
@@ -484,19 +535,20 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
     Ok(Answer::json(&log).read(found.index, &permit))
 }
 
-/// Reads the changes of keys, or else those of the ledger, after the entry at `after`.
-async fn read_batch(view: View, is_of_keys: bool, after: u64) -> Result<Batch> {
+/// Reads the changes of keys, or else those of the ledgers in `subjects`, after the entry at `after`.
+async fn read_batch(view: View, is_of_keys: bool, after: u64, subjects: Subjects) -> Result<Batch> {
     let read = blocking(move || {
         let applied = view.index();
         let found = match is_of_keys {
             true => view.key_changes(after)?,
-            false => Some(view.ledger_changes(after)?),
+            false => Some(view.changes_of_ledgers(after, subjects.as_ref())?),
         };
         Ok(match found {
             Some(found) => Ok(Batch {
                 after,
                 last: found.index,
                 has_more: found.index < applied,
+                subjects,
                 notices: found.value.into_iter().map(notice).collect(),
             }),
             None => Err(view.history()?.floor),
@@ -522,7 +574,7 @@ fn notice((at, happened): (Position, Happened)) -> Notice {
             } else {
                 "delete"
             };
-            let of_key = change.insert(of_key);
+            let of_key = change.insert(Arc::new(of_key));
             (name, of_key.key.clone(), key_data(of_key, None))
         }
         Happened::Ledger(row) => ("ledger", row.id.clone(), to_raw_value(&Ledger::from(row))),

@@ -23,7 +23,7 @@ use crate::raft::{ReadLevel, ReadTerms};
 pub const INVALID: u8 = 3;
 const NOT_FOUND: u8 = 5;
 const DENIED: u8 = 7;
-const EXHAUSTED: u8 = 8;
+pub const EXHAUSTED: u8 = 8;
 pub const PRECONDITION: u8 = 9;
 pub const OUT_OF_RANGE: u8 = 11;
 pub const UNIMPLEMENTED: u8 = 12;

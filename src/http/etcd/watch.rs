@@ -4,14 +4,16 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 
 use super::message::{
-    Message, UNIMPLEMENTED, body, catch_up, encoded, error, key_value, object, with_header,
+    EXHAUSTED, Message, UNIMPLEMENTED, body, catch_up, encoded, error, key_value, object,
+    with_header,
 };
 use crate::http::access::{Access, Scope};
 use crate::http::app::{Shared, blocking};
 use crate::http::core::{Answer, ClientRequest, JSON, Result};
 use crate::http::data::events::{Follower, Topic, end_of, endless};
 use crate::http::hub::Batch;
-use crate::machine::KvRow;
+use crate::http::streams::Holder;
+use crate::machine::{KEY_LEN_MAX, KvRow};
 use crate::raft::{KeyChange, When};
 
 /// Number of quiet intervals after which a client gets a notice of progress without having asked. An idle connection would be closed.
@@ -35,7 +37,7 @@ pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
     let request = Message(&body).message("create_request")?;
     let request =
         request.ok_or_else(|| error(UNIMPLEMENTED, "a request can only create a watch"))?;
-    let (range, filters) = (
+    let (mut range, filters) = (
         request.range()?,
         request.choices("filters", &["NOPUT", "NODELETE"])?,
     );
@@ -48,6 +50,13 @@ pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
         return Ok(Answer::json(
             &json!({ "result": with_header(app, counter.revision, refused) }),
         ));
+    }
+    let lot = app.watches.take(Holder::of(&call.caller));
+    let lot = lot.map_err(|full| error(EXHAUSTED, &full.detail))?;
+    // The watch keeps its bounds, and further bytes do not change their order with any key.
+    for bound in [&mut range.from, &mut range.to] {
+        bound.truncate(KEY_LEN_MAX + 1);
+        bound.shrink_to_fit();
     }
     let start = match request.number("start_revision")? {
         0 => counter.revision + 1,
@@ -105,7 +114,7 @@ pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
             None => Some((watch.last().await?, None)),
         }
     });
-    Ok(endless(app, JSON, first.into(), rest))
+    Ok(endless(app, lot, JSON, first.into(), rest))
 }
 
 impl Watch {

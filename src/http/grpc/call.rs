@@ -1,49 +1,108 @@
-//! A call of gRPC: its messages, and the requests to the JSON gateway that serve it.
+//! A call of gRPC: its sender, its limits, and the requests to the JSON gateway that serve it.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use axum::body::Body;
+use axum::http::request::Parts;
 use axum::http::{HeaderValue, Request, header};
-use bytes::{Buf as _, Bytes, BytesMut};
+use axum::response::Response;
+use bytes::Bytes;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
 use http_body_util::Full;
-use serde_json::Value;
+use serde_json::{Value, json};
+use tokio::sync::Semaphore;
 
-use super::wire;
+use crate::http::access::Caller;
 use crate::http::core::Share;
 use crate::http::etcd;
-use crate::http::listener::Remote;
+use crate::http::listener::{Connection, InUse, Remote};
 use crate::http::service::ClientService;
+use crate::http::streams::{Holder, Lot};
 use crate::tls::names::Owner;
 
-/// Maximum length of a message of a client, in bytes.
-const MESSAGE_LEN_MAX: usize = 2 << 20;
+pub const INVALID: u64 = 3;
+pub const DENIED: u64 = 7;
+pub const EXHAUSTED: u64 = 8;
+pub const UNIMPLEMENTED: u64 = 12;
+pub const UNAVAILABLE: u64 = 14;
+
+/// Interval at which a long call checks that its token is still valid.
+const TOKEN_CHECK: Duration = Duration::from_secs(5);
+/// Memory for its head that the limit on calls already allows for, in bytes.
+const HEAD_BYTES_FREE: usize = 2 << 10;
+/// Memory for a header besides its text, in bytes.
+const HEADER_BYTES: usize = 100;
 
 /// The code and the text of an error of gRPC.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status(pub u64, pub String);
 
 impl Status {
-    /// Returns the error after which a client asks another node.
-    pub fn unavailable() -> Status {
-        Status(14, "etcdserver: no leader".to_owned())
+    /// Returns an error after which a client tries again, perhaps on another node.
+    pub fn unavailable(why: &str) -> Status {
+        Status(UNAVAILABLE, format!("etcdserver: {why}"))
+    }
+
+    pub fn stopped() -> Status {
+        Status::unavailable("server stopped")
+    }
+
+    pub fn interrupted() -> Status {
+        Status::unavailable("this node cannot continue the call")
+    }
+
+    /// Returns the one error with the code 14 after which clients give up their watches and renewals.
+    pub fn no_leader() -> Status {
+        Status::unavailable("no leader")
+    }
+
+    /// Returns the error in a response of the gateway.
+    async fn of(refusal: Response) -> Status {
+        match next(&mut messages(refusal.into_body())).await {
+            Ok(error) => Status(
+                error["code"].as_u64().unwrap_or(UNAVAILABLE),
+                error["error"].as_str().unwrap_or_default().to_owned(),
+            ),
+            Err(status) => status,
+        }
     }
 }
 
 /// Messages in their JSON form. The first error ends the call.
 pub type Messages = BoxStream<'static, Result<Value, Status>>;
 
-/// The sender of a call.
-#[derive(Clone)]
-pub struct Sender {
+/// What the head of a call says about its sender.
+pub struct Origin {
     pub service: ClientService,
     pub remote: Remote,
-    pub token: Option<HeaderValue>,
-    pub certificate: Option<Owner>,
+    connection: Arc<Connection>,
+    token: Option<HeaderValue>,
+    certificate: Option<Owner>,
+    head_bytes: usize,
 }
 
-impl Sender {
-    /// Sends `message` to the gateway at `/v3/` and `path`, with the permissions of this sender.
-    pub async fn open(&self, path: &str, message: &Value) -> Result<Messages, Status> {
+impl Origin {
+    pub fn new(service: ClientService, head: &Parts, remote: Remote) -> Origin {
+        let headers = &head.headers;
+        let token = headers
+            .get("token")
+            .or_else(|| headers.get(header::AUTHORIZATION));
+        let sizes = headers
+            .iter()
+            .map(|(name, value)| HEADER_BYTES + name.as_str().len() + value.len());
+        Origin {
+            service,
+            remote,
+            connection: head.extensions.get().cloned().unwrap_or_default(),
+            token: token.cloned(),
+            certificate: head.extensions.get().cloned(),
+            head_bytes: sizes.sum(),
+        }
+    }
+
+    fn request<B>(&self, path: &str, body: B) -> Request<B> {
         let mut request = Request::post(format!("/v3/{path}")).header(header::HOST, "localhost");
         if let Some(token) = &self.token {
             request = request.header(header::AUTHORIZATION, token);
@@ -51,48 +110,168 @@ impl Sender {
         if let Some(owner) = &self.certificate {
             request = request.extension(owner.clone());
         }
-        let request = request.body(Full::new(Bytes::from(message.to_string())));
-        let request = etcd::adopt(request.expect("the path is one of the gateway"));
-        let response = self.service.answer(request, Some(self.remote)).await;
-        let is_done = response.status().is_success();
-        // Each piece of an answer has whole messages.
-        let parse = |piece: Bytes| {
-            let all = serde_json::Deserializer::from_slice(&piece).into_iter::<Value>();
-            stream::iter(Vec::from_iter(
-                all.map(|message| message.map_err(|_| Status::unavailable())),
-            ))
-        };
-        let pieces = response
-            .into_body()
-            .into_data_stream()
-            .map_err(|_| Status::unavailable());
-        let unwrap = |mut message: Value| {
-            message
-                .get_mut("result")
-                .map(Value::take)
-                .unwrap_or(message)
-        };
-        let mut messages = pieces.map_ok(parse).try_flatten().map_ok(unwrap).boxed();
-        if is_done {
-            return Ok(messages);
-        }
-        let error = next(&mut messages).await?;
-        let text = error["error"].as_str().unwrap_or_default();
-        Err(Status(
-            error["code"].as_u64().unwrap_or(14),
-            text.to_owned(),
-        ))
+        etcd::adopt(request.body(body).expect("the path is one of the gateway"))
     }
 
-    /// Does the same as [`Sender::open`], and returns the only answer.
-    pub async fn ask(&self, path: &str, message: &Value) -> Result<Value, Status> {
-        next(&mut self.open(path, message).await?).await
+    /// Returns the sender, if it has a valid token or needs none.
+    pub async fn identify(&self) -> Result<Caller, Status> {
+        // Every token may use this endpoint. The scopes are checked for each message.
+        let request = self.request("maintenance/status", ());
+        let found = tokio::select! {
+            // A known token needs no wait, and thus no room in the lobby.
+            biased;
+            found = Box::pin(self.service.identify(request, self.remote)) => found,
+            why = self.service.calls().lobby.stay() => return Err(Status::unavailable(&why)),
+        };
+        match found {
+            Ok(caller) => Ok(caller),
+            Err(refusal) => Err(Status::of(refusal).await),
+        }
+    }
+
+    /// Counts the call as one of `caller`, or as one without a token.
+    pub fn admit(self, caller: Option<Caller>) -> Result<Sender, Status> {
+        let address = self.remote.address;
+        let holders = match &caller {
+            Some(caller) => [vec![Holder::Connection(address)], Holder::of(caller)].concat(),
+            None => vec![Holder::Anonymous(address)],
+        };
+        let lot = self.service.calls().open.take(holders);
+        let lot = lot.map_err(|full| Status::unavailable(&full.detail))?;
+        let head = self.buffer(self.head_bytes.saturating_sub(HEAD_BYTES_FREE))?;
+        Ok(Arc::new(Call {
+            origin: self,
+            caller,
+            working: OnceLock::new(),
+            _held: (lot, head),
+        }))
+    }
+
+    /// Draws memory for something small that stays as long as the client likes.
+    pub fn buffer(&self, bytes: usize) -> Result<Share, Status> {
+        for buffer in [&self.connection.buffer, &self.service.calls().buffer] {
+            let mut share = buffer.share();
+            if share.grow(bytes) {
+                return Ok(share);
+            }
+        }
+        Err(self.no_memory())
+    }
+
+    pub fn no_memory(&self) -> Status {
+        Status::unavailable(&self.service.budget().exhausted().detail)
     }
 }
 
-/// Returns the next message of a stream that should not end.
-pub async fn next(messages: &mut Messages) -> Result<Value, Status> {
-    messages.next().await.ok_or_else(Status::unavailable)?
+/// An open call. It counts towards the limits until it is dropped.
+pub struct Call {
+    pub origin: Origin,
+    caller: Option<Caller>,
+    working: OnceLock<InUse>,
+    _held: (Lot, Share),
+}
+
+/// Sends requests to the gateway, with the permissions of a call.
+pub type Sender = Arc<Call>;
+
+impl Call {
+    /// Notes that the client has asked for something.
+    pub fn begin_work(&self) {
+        if self.caller.is_some() {
+            self.working
+                .get_or_init(|| self.origin.connection.work.begin());
+        }
+    }
+
+    /// Returns when the sender may no longer keep this call open.
+    pub async fn expelled(&self) -> Status {
+        let Some(caller) = &self.caller else {
+            return Status::unavailable(&self.origin.service.calls().lobby.stay().await);
+        };
+        if caller.name().is_none() {
+            return std::future::pending().await;
+        }
+        loop {
+            tokio::time::sleep(TOKEN_CHECK).await;
+            if Box::pin(self.origin.identify()).await.is_err() {
+                // The client learns the reason when it tries again.
+                return Status::interrupted();
+            }
+        }
+    }
+
+    async fn send_in_turn(
+        &self,
+        turns: &Semaphore,
+        path: &str,
+        message: &Value,
+    ) -> Result<Body, Status> {
+        self.begin_work();
+        let _turn = turns.acquire().await;
+        let origin = &self.origin;
+        let request = origin.request(path, Full::new(Bytes::from(message.to_string())));
+        // Without the box, a call would have the size of this future even while it waits for something else.
+        let response = Box::pin(origin.service.answer(request, Some(origin.remote))).await;
+        if response.status().is_success() {
+            Ok(response.into_body())
+        } else {
+            Err(Status::of(response).await)
+        }
+    }
+
+    /// Sends `message` to the gateway at `/v3/` and `path`, and returns the body of the answer.
+    pub async fn send(&self, path: &str, message: &Value) -> Result<Body, Status> {
+        self.send_in_turn(&self.origin.connection.turns, path, message)
+            .await
+    }
+
+    /// Does the same as [`Call::send`], and returns the messages of the answer.
+    pub async fn open(&self, path: &str, message: &Value) -> Result<Messages, Status> {
+        self.send(path, message).await.map(messages)
+    }
+
+    /// Does the same as [`Call::send`], and returns the only message.
+    pub async fn ask(&self, path: &str, message: &Value) -> Result<Value, Status> {
+        next(&mut self.open(path, message).await?).await
+    }
+
+    /// Renews a lease, without waiting for the other requests of the connection.
+    pub async fn renew(&self, lease: i64) -> Result<Value, Status> {
+        let (turns, request) = (
+            &self.origin.service.calls().renewals,
+            json!({ "ID": lease }),
+        );
+        let answer = self
+            .send_in_turn(turns, "lease/keepalive", &request)
+            .await?;
+        next(&mut messages(answer)).await
+    }
+}
+
+/// Returns the messages in an answer of the gateway. Each piece of it has whole messages.
+fn messages(answer: Body) -> Messages {
+    // A message stays text, which the budget counts, until it is needed.
+    let parse = |mut piece: Bytes| {
+        stream::iter(std::iter::from_fn(move || {
+            let mut all = serde_json::Deserializer::from_slice(&piece).into_iter::<Value>();
+            let message = all.next()?.map_err(|_| Status::interrupted());
+            piece = piece.slice_ref(piece[all.byte_offset()..].trim_ascii_start());
+            Some(message)
+        }))
+    };
+    let unwrap = |mut message: Value| {
+        message
+            .get_mut("result")
+            .map(Value::take)
+            .unwrap_or(message)
+    };
+    let pieces = answer.into_data_stream().map_err(|_| Status::interrupted());
+    pieces.map_ok(parse).try_flatten().map_ok(unwrap).boxed()
+}
+
+/// Returns the next item of a stream that should not end.
+pub async fn next<T>(items: &mut BoxStream<'static, Result<T, Status>>) -> Result<T, Status> {
+    items.next().await.ok_or_else(Status::interrupted)?
 }
 
 /// Returns a number in an answer of the gateway.
@@ -101,58 +280,4 @@ pub fn number(value: &Value) -> i64 {
         .as_str()
         .and_then(|text| text.parse().ok())
         .unwrap_or(0)
-}
-
-/// Reads the messages of a client, which are of the type `message`. Their bytes count towards the limit on all bodies.
-pub fn requests(service: &ClientService, body: Body, message: &'static str) -> Messages {
-    let too_large = || Status(3, "etcdserver: request is too large".to_owned());
-    let state = (body.into_data_stream(), BytesMut::new(), service.clone());
-    let read = stream::try_unfold(state, move |(mut pieces, mut unread, service)| async move {
-        let mut share: Share = service.share();
-        loop {
-            if let Some(&[is_compressed, ref len @ ..]) = unread.first_chunk::<5>() {
-                let len = u32::from_be_bytes(*len) as usize;
-                if is_compressed != 0 {
-                    return Err(Status(
-                        12,
-                        "Quorate takes no compressed messages".to_owned(),
-                    ));
-                }
-                if len > MESSAGE_LEN_MAX {
-                    return Err(too_large());
-                }
-                if let Some(bytes) = unread.get(5..5 + len) {
-                    let invalid = || {
-                        Status(
-                            3,
-                            "the message is not valid, or has too many fields".to_owned(),
-                        )
-                    };
-                    let decoded = wire::decode(message, bytes).ok_or_else(invalid)?;
-                    unread.advance(5 + len);
-                    // A long call must not keep the buffer of its largest message.
-                    let unread = if unread.is_empty() {
-                        BytesMut::new()
-                    } else {
-                        unread
-                    };
-                    return Ok(Some((decoded, (pieces, unread, service))));
-                }
-            }
-            let piece = match unread.is_empty() {
-                true => pieces.next().await,
-                false => {
-                    let waited =
-                        tokio::time::timeout(service.limits().body_timeout, pieces.next()).await;
-                    Some(waited.ok().flatten().ok_or_else(Status::unavailable)?)
-                }
-            };
-            match piece {
-                None => return Ok(None),
-                Some(Ok(piece)) if share.grow(piece.len()) => unread.extend_from_slice(&piece),
-                Some(_) => return Err(Status::unavailable()),
-            }
-        }
-    });
-    read.boxed()
 }

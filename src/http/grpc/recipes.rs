@@ -4,7 +4,10 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use futures_util::{StreamExt, stream};
 use serde_json::{Value, json};
 
-use super::call::{Messages, Sender, Status, next, number};
+use super::call::{INVALID, Messages, Sender, Status, next, number};
+use super::frames::Received;
+use crate::http::core::Share;
+use crate::machine::KEY_LEN_MAX;
 
 /// Time to live of a candidate that has brought no lease, in seconds.
 const TTL_DEFAULT: u64 = 60;
@@ -14,7 +17,17 @@ fn failed(text: &str) -> Status {
 }
 
 /// Executes the `method` of one of these services.
-pub async fn run(sender: Sender, method: &str, request: Value) -> Result<Messages, Status> {
+pub async fn run(sender: Sender, method: &str, received: Received) -> Result<Messages, Status> {
+    let Received {
+        message: request,
+        share,
+    } = received;
+    if name(&request).len() > KEY_LEN_MAX {
+        return Err(Status(
+            INVALID,
+            format!("a name can have at most {KEY_LEN_MAX} bytes"),
+        ));
+    }
     let leader = &request["leader"];
     let if_leads = |change: Value| {
         let leads =
@@ -22,7 +35,7 @@ pub async fn run(sender: Sender, method: &str, request: Value) -> Result<Message
         json!({ "compare": [leads], "success": [change] })
     };
     let answer = match method.rsplit('/').next() {
-        Some("Lock" | "Campaign") => campaign(&sender, &request).await?,
+        Some("Lock" | "Campaign") => Box::pin(campaign(&sender, request, share)).await?,
         Some("Unlock") => sender.ask("kv/deleterange", &request).await?,
         Some("Proclaim" | "Resign") if leader.is_null() => {
             return Err(failed("\"leader\" field must be provided"));
@@ -46,15 +59,20 @@ pub async fn run(sender: Sender, method: &str, request: Value) -> Result<Message
                 .filter(|first| first["kv"].is_object())
                 .ok_or_else(|| failed("election: no leader"))?
         }
-        _ => return Ok(observe(sender, request)),
+        _ => return Ok(observe(sender, json!({ "name": request["name"] }))),
     };
     Ok(stream::iter([Ok(answer)]).boxed())
 }
 
+fn name(request: &Value) -> Vec<u8> {
+    BASE64_STANDARD
+        .decode(request["name"].as_str().unwrap_or_default())
+        .unwrap_or_default()
+}
+
 /// Returns the name in `request` with `end` after it, in the form of a message.
 fn named(request: &Value, end: &str) -> String {
-    let name = BASE64_STANDARD.decode(request["name"].as_str().unwrap_or_default());
-    BASE64_STANDARD.encode([&name.unwrap_or_default(), end.as_bytes()].concat())
+    BASE64_STANDARD.encode([&name(request), end.as_bytes()].concat())
 }
 
 /// Returns a range with the oldest or the newest candidate for the name in `request`.
@@ -98,7 +116,7 @@ impl Drop for Leaving<'_> {
     }
 }
 
-async fn campaign(sender: &Sender, request: &Value) -> Result<Value, Status> {
+async fn campaign(sender: &Sender, mut request: Value, share: Share) -> Result<Value, Status> {
     let lease = match request["lease"].as_i64() {
         None | Some(0) => number(
             &sender
@@ -107,18 +125,23 @@ async fn campaign(sender: &Sender, request: &Value) -> Result<Value, Status> {
         ),
         Some(lease) => lease,
     };
-    let key = json!({ "key": named(request, &format!("/{lease:x}")) });
-    let put =
-        json!({ "key": key["key"], "value": request["value"], "lease": lease, "prev_kv": true });
+    let key = json!({ "key": named(&request, &format!("/{lease:x}")) });
+    let put = json!({ "key": key["key"], "value": request["value"].take(), "lease": lease, "prev_kv": true });
     let stored = sender.ask("kv/put", &put).await?;
-    let written = &stored["header"]["revision"];
-    let revision = stored["prev_kv"].get("create_revision").unwrap_or(written);
+    let written = stored["header"]["revision"].clone();
+    let revision = stored["prev_kv"]
+        .get("create_revision")
+        .unwrap_or(&written)
+        .clone();
+    // A waiting candidate must not keep values in memory.
+    drop((put, stored, share));
     let unchanged = json!({ "key": key["key"], "target": "MOD", "mod_revision": written });
     let leave = json!({ "compare": [unchanged], "success": [{ "request_delete_range": key }] });
     // If the key was there before, an earlier call with this lease could be the holder.
     let mut leaving = Leaving(sender, Some(leave).filter(|_| revision == written));
-    let mut ahead = candidates(request, "DESCEND");
-    ahead["max_create_revision"] = (number(revision) - 1).into();
+    let mut ahead = candidates(&request, "DESCEND");
+    ahead["max_create_revision"] = (number(&revision) - 1).into();
+    ahead["keys_only"] = true.into();
     loop {
         let found = sender.ask("kv/range", &ahead).await?;
         let Some(before) = found["kvs"].get(0) else {
@@ -127,7 +150,7 @@ async fn campaign(sender: &Sender, request: &Value) -> Result<Value, Status> {
         wait(sender, json!({ "key": before["key"] }), &found["header"]).await?;
     }
     let own = sender.ask("kv/range", &key).await?;
-    if own["kvs"][0]["create_revision"] != *revision {
+    if own["kvs"][0]["create_revision"] != revision {
         return Err(failed("mutex: session is expired"));
     }
     leaving.1 = None;
@@ -141,11 +164,12 @@ fn observe(sender: Sender, request: Value) -> Messages {
         (sender, request, Value::Null),
         |(sender, request, last)| async move {
             loop {
-                let now = first(&sender, &request).await?;
-                if now["kv"].is_object() && now["kv"] != last {
-                    let last = now["kv"].clone();
-                    return Ok(Some((now, (sender, request, last))));
+                let mut now = first(&sender, &request).await?;
+                let version = json!([now["kv"]["key"], now["kv"]["mod_revision"]]);
+                if now["kv"].is_object() && version != last {
+                    return Ok(Some((now, (sender, request, version))));
                 }
+                now["kv"] = Value::Null;
                 wait(&sender, candidates(&request, "NONE"), &now["header"]).await?;
             }
         },

@@ -6,7 +6,9 @@ use futures_util::stream::{self, AbortHandle, BoxStream, SelectAll};
 use futures_util::{StreamExt, TryStreamExt};
 use serde_json::{Value, json};
 
-use super::call::{Messages, Sender, Status, next, number};
+use super::call::{DENIED, EXHAUSTED, Messages, Sender, Status, next, number};
+use super::frames::Requests;
+use crate::http::streams::{Holder, Lot};
 
 /// Maximum number of watches in one call.
 const WATCHES_MAX: usize = 10_000;
@@ -19,6 +21,8 @@ struct Watch {
     /// The first wanted revision, or 0.
     start: i64,
     wants_progress: bool,
+    /// Counts the watch for its connection. The gateway counts it for the token and the node.
+    _lot: Lot,
 }
 
 impl Watch {
@@ -31,7 +35,7 @@ impl Watch {
 struct Watches {
     sender: Sender,
     /// The requests, until the client has sent its last one.
-    requests: Option<Messages>,
+    requests: Option<Requests>,
     watches: BTreeMap<i64, Watch>,
     messages: SelectAll<BoxStream<'static, Result<(i64, Value), Status>>>,
     next_id: i64,
@@ -42,7 +46,7 @@ struct Watches {
 }
 
 /// Returns the answers to `requests`.
-pub fn watches(sender: Sender, requests: Messages) -> Messages {
+pub fn watches(sender: Sender, requests: Requests) -> Messages {
     let watches = Watches {
         sender,
         requests: Some(requests),
@@ -53,11 +57,13 @@ pub fn watches(sender: Sender, requests: Messages) -> Messages {
         notices: Vec::new(),
     };
     let answers = stream::try_unfold(watches, |mut watches| async move {
-        loop {
+        // Java's client closes a watch by cancelling it and ending its own half of the call.
+        while watches.requests.is_some() || !watches.watches.is_empty() {
             if let Some(answer) = watches.step().await? {
                 return Ok(Some((answer, watches)));
             }
         }
+        Ok(None)
     });
     answers.boxed()
 }
@@ -101,15 +107,14 @@ impl Watches {
         let request = async { Some(self.requests.as_mut()?.next().await) };
         tokio::select! {
             Some(request) = request => match request {
-                Some(request) => self.handle(&request?).await,
+                Some(request) => self.handle(&request?.message).await,
                 None => {
                     self.requests = None;
                     Ok(None)
                 }
             },
             Some(message) = self.messages.next() => message.map(|(id, message)| self.pass(id, message)),
-            // The client ends the call.
-            else => std::future::pending().await,
+            else => Err(Status::interrupted()),
         }
     }
 
@@ -153,8 +158,19 @@ impl Watches {
             ));
         }
         if self.watches.len() >= WATCHES_MAX {
-            return Ok(refused("the call has too many watches"));
+            return Ok(refused(&format!(
+                "the watches of this call have reached their limit of {WATCHES_MAX}"
+            )));
         }
+        let origin = &self.sender.origin;
+        let lot = match origin
+            .service
+            .watches()
+            .take(vec![Holder::Connection(origin.remote.address)])
+        {
+            Ok(lot) => lot,
+            Err(full) => return Ok(refused(&full.detail)),
+        };
         // A request for progress needs the progress of every watch.
         let wants_progress = std::mem::replace(&mut create["progress_notify"], true.into()) == true;
         let mut messages = match self
@@ -162,7 +178,8 @@ impl Watches {
             .open("watch", &json!({ "create_request": create }))
             .await
         {
-            Err(Status(7, why)) => {
+            Err(Status(EXHAUSTED, why)) => return Ok(refused(&why)),
+            Err(Status(DENIED, why)) => {
                 return Ok(refused(&format!(
                     "rpc error: code = PermissionDenied desc = {why}"
                 )));
@@ -179,7 +196,7 @@ impl Watches {
         let id = asked.unwrap_or(self.next_id);
         self.next_id += i64::from(asked.is_none());
         // If a watch ends by itself, the client must resume all of them, perhaps on another node.
-        let messages = messages.chain(stream::iter([Err(Status::unavailable())]));
+        let messages = messages.chain(stream::iter([Err(Status::interrupted())]));
         let (messages, end) = stream::abortable(messages.map_ok(move |message| (id, message)));
         self.messages.push(messages.boxed());
         let start = create["start_revision"].as_i64().unwrap_or(0);
@@ -194,6 +211,7 @@ impl Watches {
                 revision,
                 start,
                 wants_progress,
+                _lot: lot,
             },
         );
         created["watch_id"] = id.to_string().into();

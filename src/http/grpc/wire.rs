@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::LazyLock;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
 /// One message a line. Fields count from 1, unless a field begins with its number. A field without a type is an integer or an enumeration.
@@ -63,6 +64,9 @@ const FIELDS_MAX: usize = 20_000;
 /// The names of the values of enumerations in answers. Each stands for 1.
 const ONES: [&str; 2] = ["DELETE", "NOSPACE"];
 
+/// Maximum length of a text in JSON that is parsed as a whole, in bytes. Its tree can be ten times as large.
+const TREE_LEN_MAX: usize = 16 << 10;
+
 const VARINT: u64 = 0;
 const WITH_LENGTH: u64 = 2;
 
@@ -107,6 +111,11 @@ fn put_number(number: u64, out: &mut Vec<u8>) {
 /// Decodes a `message` of the table. Unknown fields are ignored. Returns `None` if the bytes are not valid.
 pub fn decode(message: &str, bytes: &[u8]) -> Option<Value> {
     decode_within(message, bytes, DEPTH_MAX, &mut { FIELDS_MAX })
+}
+
+/// Returns the text of the error for a message that [`decode`] refuses.
+pub fn refusal() -> String {
+    format!("the message is not valid, or has more than {FIELDS_MAX} fields or {DEPTH_MAX} levels")
 }
 
 fn decode_within(message: &str, mut rest: &[u8], depth: usize, left: &mut usize) -> Option<Value> {
@@ -165,27 +174,60 @@ pub fn encode(message: &str, object: &Value) -> Vec<u8> {
             one => std::slice::from_ref(one),
         };
         for value in values {
-            let text = value.as_str().unwrap_or_default();
-            let bytes = match field.kind {
-                "int" | "bool" => {
-                    let is_one = *value == true || ONES.contains(&text);
-                    let number = text
-                        .parse()
-                        .or_else(|_| text.parse().map(i64::cast_unsigned));
-                    put_number(field.number << 3 | VARINT, &mut out);
-                    put_number(number.unwrap_or(is_one.into()), &mut out);
-                    continue;
-                }
-                "bytes" => BASE64_STANDARD.decode(text).unwrap_or_default(),
-                "text" => text.into(),
-                inner => encode(inner, value),
-            };
-            put_number(field.number << 3 | WITH_LENGTH, &mut out);
-            put_number(bytes.len() as u64, &mut out);
-            out.extend(bytes);
+            field.put(value, &mut out);
         }
     }
     out
+}
+
+/// Does the same as [`encode`] with an answer as text, and appends the result to `out`.
+pub fn transcode(message: &str, text: &[u8], out: &mut Vec<u8>) -> serde_json::Result<()> {
+    if text.len() <= TREE_LEN_MAX {
+        out.extend(encode(message, &serde_json::from_slice(text)?));
+        return Ok(());
+    }
+    let object: HashMap<&str, Option<&RawValue>> = serde_json::from_slice(text)?;
+    for field in &MESSAGES[message] {
+        let values: Vec<&RawValue> = match object.get(field.name).copied().flatten() {
+            Some(all) if field.is_repeated => serde_json::from_str(all.get())?,
+            one => Vec::from_iter(one),
+        };
+        for value in values {
+            if MESSAGES.contains_key(field.kind) {
+                let mut inner = Vec::new();
+                transcode(field.kind, value.get().as_bytes(), &mut inner)?;
+                field.put_bytes(&inner, out);
+            } else {
+                field.put(&serde_json::from_str(value.get())?, out);
+            }
+        }
+    }
+    Ok(())
+}
+
+impl Field {
+    fn put(&self, value: &Value, out: &mut Vec<u8>) {
+        let text = value.as_str().unwrap_or_default();
+        match self.kind {
+            "int" | "bool" => {
+                let is_one = *value == true || ONES.contains(&text);
+                let number = text
+                    .parse()
+                    .or_else(|_| text.parse().map(i64::cast_unsigned));
+                put_number(self.number << 3 | VARINT, out);
+                put_number(number.unwrap_or(is_one.into()), out);
+            }
+            "bytes" => self.put_bytes(&BASE64_STANDARD.decode(text).unwrap_or_default(), out),
+            "text" => self.put_bytes(text.as_bytes(), out),
+            inner => self.put_bytes(&encode(inner, value), out),
+        }
+    }
+
+    fn put_bytes(&self, bytes: &[u8], out: &mut Vec<u8>) {
+        put_number(self.number << 3 | WITH_LENGTH, out);
+        put_number(bytes.len() as u64, out);
+        out.extend_from_slice(bytes);
+    }
 }
 
 #[cfg(test)]

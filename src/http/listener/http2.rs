@@ -1,26 +1,152 @@
 //! Connections in HTTP/2, which gRPC needs.
 
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use axum::response::Response;
+use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http_body_util::BodyExt;
 use hyper::Request;
-use hyper::body::Incoming;
+use hyper::body::{Frame, Incoming};
 use hyper::server::conn::http2::Builder;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use parking_lot::Mutex;
+use tokio::sync::{Semaphore, watch};
 
+use crate::http::core::Budget;
+use crate::http::listener::limit::ConnectionLimit;
+use crate::http::listener::stream::{PRESSED, TICK};
+use crate::http::listener::{ConnectionLimits, Phase};
 use crate::tls::MaybeTls;
 use crate::tls::node::Certified;
 
-/// Maximum number of requests in progress on one connection.
-const STREAMS_MAX: u32 = 256;
+/// Maximum number of open calls on one connection. The service refuses further ones.
+pub(crate) const CALLS_MAX: usize = 16_384;
+/// The limit that the protocol announces. It is above [`CALLS_MAX`], because a client that reaches it waits without an error.
+const STREAMS_MAX: u32 = 20_000;
+/// Maximum number of requests of one connection at which the node works at the same time.
+const TURNS: usize = 256;
+/// Number of unread bytes of one call after which its client must wait.
+const STREAM_WINDOW: u32 = 128 << 10;
+/// The same for all calls of a connection. The library counts each unread frame as 256 bytes, and cuts the connection if they reach half of
+/// this window. There is room for a [`STREAM_WINDOW`] of the shortest messages, so a burst of them makes the client wait instead.
+const CONNECTION_WINDOW: u32 = 10 << 20;
+/// Number of unsent bytes after which a call makes no further message.
+const SEND_BUFFER: usize = 16 << 10;
+/// Size of [`Connection::buffer`], in bytes.
+const BUFFER: usize = 256 << 10;
+/// Number of bytes that a client may leave unread for longer than the idle time. They take memory that other requests need.
+const OVERDUE_MAX: usize = 64 << 10;
+/// A client gets one more second for each this many bytes of a message.
+const RATE_MIN: usize = 64 << 10;
 /// Interval of the pings that find a client that has gone.
 const PING: Duration = Duration::from_secs(30);
+
+/// Tells for how long a connection has been without a kind of calls.
+#[derive(Debug)]
+pub(crate) struct Usage {
+    calls: Arc<()>,
+    last: Mutex<Instant>,
+}
+
+/// Counts a call in a [`Usage`] until this value is dropped.
+#[derive(Debug)]
+pub(crate) struct InUse(#[expect(dead_code, reason = "held for its drop")] Arc<()>);
+
+impl Usage {
+    fn new() -> Usage {
+        Usage {
+            calls: Arc::default(),
+            last: Mutex::new(Instant::now()),
+        }
+    }
+
+    pub(crate) fn begin(&self) -> InUse {
+        *self.last.lock() = Instant::now();
+        InUse(Arc::clone(&self.calls))
+    }
+
+    /// The result is as exact as the interval between the calls of this function.
+    fn idle(&self) -> Duration {
+        let mut last = self.last.lock();
+        if Arc::strong_count(&self.calls) > 1 {
+            *last = Instant::now();
+        }
+        last.elapsed()
+    }
+}
+
+/// The state of a connection. Each of its requests carries a reference.
+#[derive(Debug)]
+pub(crate) struct Connection {
+    /// All calls.
+    open: Usage,
+    /// The calls in which a permitted sender has asked for something. Only they keep the connection if the listener is nearly full.
+    pub(crate) work: Usage,
+    /// Makes a burst of requests wait, which would otherwise be refused as overload.
+    pub(crate) turns: Semaphore,
+    /// Memory that the calls of this connection have even if other connections have taken all that they share.
+    pub(crate) buffer: Arc<Budget>,
+    /// The pieces of answers, each with the time by which it should be sent.
+    unsent: Mutex<Vec<(Weak<Bytes>, Instant)>>,
+}
+
+/// A piece of an answer. The library drops it once it is sent.
+struct Unsent {
+    piece: Arc<Bytes>,
+    /// A call ends when the library has taken its last piece, but a large one needs the connection for longer.
+    _in_use: Option<[InUse; 2]>,
+}
+
+impl AsRef<[u8]> for Unsent {
+    fn as_ref(&self) -> &[u8] {
+        &self.piece
+    }
+}
+
+impl Default for Connection {
+    fn default() -> Connection {
+        Connection {
+            open: Usage::new(),
+            work: Usage::new(),
+            turns: Semaphore::new(TURNS),
+            buffer: Budget::new(BUFFER),
+            unsent: Mutex::default(),
+        }
+    }
+}
+
+impl Connection {
+    fn track(&self, piece: Bytes, idle: Duration) -> Bytes {
+        let due = Instant::now() + idle + Duration::from_secs((piece.len() / RATE_MIN) as u64);
+        let piece = Arc::new(piece);
+        self.unsent.lock().push((Arc::downgrade(&piece), due));
+        let _in_use = (piece.len() > OVERDUE_MAX).then(|| [self.open.begin(), self.work.begin()]);
+        Bytes::from_owner(Unsent { piece, _in_use })
+    }
+
+    fn overdue_bytes(&self) -> usize {
+        let (mut unsent, now) = (self.unsent.lock(), Instant::now());
+        unsent.retain(|(piece, _)| piece.strong_count() > 0);
+        unsent.shrink_to_fit();
+        let overdue = unsent.iter().filter(|(_, due)| *due < now);
+        overdue
+            .filter_map(|(piece, _)| Some(piece.upgrade()?.len()))
+            .sum()
+    }
+
+    /// Returns whether the client makes too little use of the connection to keep it. Must be called at each tick.
+    fn is_neglected(&self, idle: Duration, is_pressed: bool) -> bool {
+        let (without_calls, without_work) = (self.open.idle(), self.work.idle());
+        self.overdue_bytes() > OVERDUE_MAX
+            || without_calls > idle
+            || (is_pressed && without_work > PRESSED)
+    }
+}
 
 /// Returns true if the client of `stream` speaks HTTP/2. Waits for its first bytes, unless the connection is encrypted.
 pub async fn is_spoken(stream: &MaybeTls) -> bool {
@@ -31,49 +157,66 @@ pub async fn is_spoken(stream: &MaybeTls) -> bool {
     }
 }
 
-/// Answers the requests of a connection until it has been without any for `idle`, or until `closed` ends. Heads have at most `head_len_max`
-/// bytes. `tick` is the interval of these checks.
+/// Returns when a new connection has had its time to send a first byte.
+pub async fn first_byte_overdue(idle: Duration, door: &ConnectionLimit) {
+    let began = Instant::now();
+    while began.elapsed() < idle && !(door.is_pressed() && began.elapsed() >= PRESSED) {
+        tokio::time::sleep(TICK).await;
+    }
+}
+
+/// Answers the requests of a connection until its client neglects it, or this node stops.
 pub async fn connection(
     (stream, certified): (MaybeTls, Option<Certified>),
     answer: Box<dyn Fn(Request<Incoming>) -> BoxFuture<'static, Response> + Send>,
-    (idle, head_len_max, tick): (Duration, usize, Duration),
-    closed: &(dyn Fn() -> bool + Sync),
+    (limits, door): (ConnectionLimits, &ConnectionLimit),
+    mut phase: watch::Receiver<Phase>,
 ) {
-    // Each request has a reference until its answer has ended.
-    let busy = Arc::new(());
-    let (shared, owner) = (
-        Arc::downgrade(&busy),
-        certified.as_ref().map(|certified| certified.owner.clone()),
-    );
-    let last = Arc::new(parking_lot::Mutex::new(Instant::now()));
-    let began = last.clone();
+    let connection = Arc::new(Connection::default());
+    let shared = Arc::clone(&connection);
+    let owner = certified.as_ref().map(|certified| certified.owner.clone());
     let service = service_fn(move |mut request: Request<Incoming>| {
         if let Some(owner) = &owner {
             request.extensions_mut().insert(owner.clone());
         }
-        *began.lock() = Instant::now();
-        let held = shared.upgrade();
-        let hold = move |frame| (&held, frame).1;
+        request.extensions_mut().insert(Arc::clone(&shared));
+        let (connection, in_use) = (Arc::clone(&shared), shared.open.begin());
+        let track = move |frame: Frame<Bytes>| {
+            let _until_the_end = &in_use;
+            frame.map_data(|piece| connection.track(piece, limits.idle))
+        };
         answer(request)
-            .map(|response| Ok::<_, Infallible>(response.map(|body| body.map_frame(hold))))
+            .map(|response| Ok::<_, Infallible>(response.map(|body| body.map_frame(track))))
     });
     let mut builder = Builder::new(TokioExecutor::new());
     builder
         .timer(TokioTimer::new())
         .keep_alive_interval(PING)
         .max_concurrent_streams(STREAMS_MAX)
-        .max_header_list_size(u32::try_from(head_len_max).unwrap_or(u32::MAX));
+        // During a pause of the node, a client cancels each call whose deadline passes.
+        .max_pending_accept_reset_streams(STREAMS_MAX as usize)
+        .initial_stream_window_size(STREAM_WINDOW)
+        .initial_connection_window_size(CONNECTION_WINDOW)
+        .max_send_buf_size(SEND_BUFFER)
+        .max_header_list_size(u32::try_from(limits.head_len_max).unwrap_or(u32::MAX));
     let mut serving = std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
-    let mut is_ending = false;
-    while tokio::time::timeout(tick, serving.as_mut()).await.is_err() && !is_ending {
-        if Arc::strong_count(&busy) > 1 {
-            *last.lock() = Instant::now();
-        }
-        // Calls can last for ever, so they get only one more tick. Their clients then connect again.
-        is_ending = closed()
-            || last.lock().elapsed() > idle
+    let (mut is_told, mut was_due) = (false, false);
+    loop {
+        let is_closing = tokio::select! {
+            _ = serving.as_mut() => return,
+            () = tokio::time::sleep(TICK) => false,
+            _ = phase.wait_for(|phase| *phase >= Phase::Closing), if !is_told => true,
+        };
+        let is_due = connection.is_neglected(limits.idle, door.is_pressed())
+            || *phase.borrow() == Phase::Closed
             || certified.as_ref().is_some_and(Certified::has_ended);
-        if is_ending {
+        // Calls can last for ever, so they get only one more tick. Their clients then connect again.
+        if is_due && was_due {
+            return;
+        }
+        was_due = is_due;
+        if (is_due || is_closing) && !is_told {
+            is_told = true;
             serving.as_mut().graceful_shutdown();
         }
     }

@@ -11,6 +11,7 @@ mod http2;
 pub(crate) mod limit;
 mod stream;
 
+pub(crate) use http2::{CALLS_MAX, Connection, InUse};
 pub use limit::{Encryption, Refuse, Refused};
 
 use std::convert::Infallible;
@@ -189,18 +190,16 @@ pub async fn serve<A: Future<Output = Response> + Send + 'static>(
                 let is_http2 = limits.has_http2
                     && tokio::select! {
                         is_spoken = http2::is_spoken(&stream) => is_spoken,
-                        () = tokio::time::sleep(limits.idle) => return,
+                        () = http2::first_byte_overdue(limits.idle, &door) => return,
                         _ = closing.wait_for(|phase| *phase == Phase::Closed) => return,
                     };
                 if is_http2 {
                     let answer = Box::new(move |request| answer(remote, request).boxed());
-                    let closed = || *phase.borrow() == Phase::Closed;
-                    let limits = (limits.idle, limits.head_len_max, TICK);
                     return Box::pin(http2::connection(
                         (stream, certified),
                         answer,
-                        limits,
-                        &closed,
+                        (limits, &door),
+                        phase,
                     ))
                     .await;
                 }

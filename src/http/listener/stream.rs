@@ -26,7 +26,7 @@ pub(crate) const TICK: Duration = Duration::from_secs(1);
 
 /// Maximum idle time of a connection while the listener is nearly full. The same maximum then applies to the time that a client
 /// may take to send a request head.
-const PRESSED: Duration = Duration::from_secs(2);
+pub(crate) const PRESSED: Duration = Duration::from_secs(2);
 
 /// No request has arrived yet, or the connection no longer uses HTTP.
 pub(crate) const IDLE: u32 = 0;

@@ -3,6 +3,8 @@
 //! Each read returns the changes of whole entries, so its result depends only on the log index where it begins. Changes of keys exist only
 //! in the journal. Changes of the ledger also come from period files.
 
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use super::closed::{ShortRows, after};
@@ -58,11 +60,46 @@ impl View {
     /// # Errors
     /// Also if the next changes are in a period file that this node cannot reach.
     pub fn ledger_changes(&self, index: u64) -> Result<Happenings, Fault> {
+        self.changes_of_ledgers(index, None)
+    }
+
+    /// Does the same as [`View::ledger_changes`]. If `only` names ledgers, it leaves out the new accounts and transfers of the others.
+    pub(crate) fn changes_of_ledgers(
+        &self,
+        index: u64,
+        only: Option<&BTreeSet<String>>,
+    ) -> Result<Happenings, Fault> {
+        let is_wanted = |ledger| {
+            let Some(only) = only else { return Ok(true) };
+            let live = self.core.read()?;
+            Ok::<_, Fault>(
+                live.ledger(ledger)
+                    .is_none_or(|ledger| only.contains(&ledger.fixed.id)),
+            )
+        };
+        let mut accounts = HashMap::new();
+        let mut is_wanted_account = |number| {
+            if only.is_none() {
+                return Ok(true);
+            }
+            Ok::<_, Fault>(match accounts.entry(number) {
+                Entry::Occupied(known) => *known.get(),
+                Entry::Vacant(new) => *new.insert(is_wanted(self.core.fixed(number)?.ledger)?),
+            })
+        };
         let (mut value, mut transfers) = (Vec::new(), Vec::new());
         let mut each = |at, record: Record<'_>| {
+            if let Record::AccountCreated(new) = &record
+                && !is_wanted(new.ledger)?
+            {
+                return Ok(());
+            }
             match record.transfer() {
+                Some(transfer) if transfer.refusal != 0 => {}
                 // Transfers are read together, because they share chunks and accounts.
-                Some(transfer) => transfers.extend((transfer.refusal == 0).then_some(at)),
+                Some(transfer) => {
+                    transfers.extend(is_wanted_account(transfer.debit)?.then_some(at))
+                }
                 None => value.extend(self.happened(&record)?.map(|happened| (at, happened))),
             }
             Ok(())

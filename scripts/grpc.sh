@@ -1,0 +1,28 @@
+#!/usr/bin/env bash
+# Tests long calls, many calls and silent calls of gRPC with grpcio. Takes about two minutes, of which one is the test `Leases`.
+#
+#   scripts/grpc.sh           all tests of tests/clients/grpc_calls.py
+#   scripts/grpc.sh TEST...   only these, such as `Leases` or `-k silent`
+#
+#   QUORATE_PORT  as in cluster.sh (default here 9600)
+#   QUORATE_BIN   a built binary to run instead of building one
+set -euo pipefail
+# shellcheck source=scripts/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+case ${1:-} in help | --help | -h) usage && exit ;; esac
+
+GRPCIO_VERSION=1.86.1
+ENVIRONMENT=${CARGO_TARGET_DIR:-$ROOT/target}/grpcio-$GRPCIO_VERSION
+python3 -c 'import ensurepip' 2>/dev/null || install_packages python3-venv
+"$ENVIRONMENT/bin/python" -c 'import grpc' 2>/dev/null || install_python "$ENVIRONMENT" "grpcio==$GRPCIO_VERSION"
+build_binary
+QUORATE_BIN=$(realpath "$(binary)")
+QUORATE_DIR=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-grpc.XXXXXX")
+export QUORATE_BIN QUORATE_DIR QUORATE_PORT=${QUORATE_PORT:-9600}
+
+clean_up() {
+  "$ROOT/scripts/cluster.sh" wipe
+  rm --recursive --force "$QUORATE_DIR"
+}
+trap clean_up EXIT
+GRPC_VERBOSITY=error "$ENVIRONMENT/bin/python" -B "$ROOT/tests/clients/grpc_calls.py" "$@"

@@ -1,0 +1,116 @@
+//! What the calls on all connections in HTTP/2 share, and the check of a sender before its first message.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use axum::http::Request;
+use axum::response::Response;
+use tokio::sync::{Semaphore, watch};
+
+use crate::http::access::Caller;
+use crate::http::app::Shared;
+use crate::http::core::{Budget, ClientRequest, Limits};
+use crate::http::listener::{Phase, Remote};
+use crate::http::service::{ClientService, request_id};
+use crate::http::streams::{Lobby, Quota};
+use crate::tls::names::Owner;
+
+/// Maximum number of renewals of leases that all calls have in progress. On a follower, each needs a connection to the leader.
+const RENEWALS_MAX: usize = 512;
+/// Interval of the checks whether this node has a leader.
+const LEADER_CHECK: Duration = Duration::from_millis(250);
+
+/// The state that all calls share.
+pub struct Calls {
+    pub open: Arc<Quota>,
+    pub lobby: Lobby,
+    /// The memory for small things that a client can make the node keep, such as unread messages. In the budget for requests, they would
+    /// take the room of small writes.
+    pub buffer: Arc<Budget>,
+    pub renewals: Semaphore,
+    is_leader_lost: OnceLock<watch::Receiver<bool>>,
+}
+
+impl Calls {
+    pub fn new(limits: &Limits) -> Calls {
+        Calls {
+            open: Quota::new("calls", limits),
+            lobby: Lobby::default(),
+            buffer: Budget::new(limits.bodies_bytes_max / 4),
+            renewals: Semaphore::new(RENEWALS_MAX),
+            is_leader_lost: OnceLock::new(),
+        }
+    }
+}
+
+impl ClientService {
+    pub(in crate::http) fn calls(&self) -> &Calls {
+        &self.calls
+    }
+
+    pub(in crate::http) fn watches(&self) -> &Arc<Quota> {
+        &self.app.watches
+    }
+
+    /// Returns the sender of a request of a client of etcd, without serving the request.
+    ///
+    /// # Errors
+    /// The response, if the sender may not use the endpoint.
+    pub(in crate::http) async fn identify(
+        &self,
+        request: Request<()>,
+        remote: Remote,
+    ) -> Result<Caller, Response> {
+        let (mut head, ()) = request.into_parts();
+        let id = request_id(&head.headers);
+        let mut call = ClientRequest {
+            certificate: head.extensions.remove::<Owner>(),
+            route: self.router.find(&head.method, head.uri.path()),
+            remote: remote.is_encrypted.then_some(remote.address),
+            is_of_etcd: true,
+            ..ClientRequest::new(head.method, head.uri, head.headers, id, &self.app.limits)
+        };
+        match self.gate.admit(&mut call).await {
+            Ok(()) => Ok(call.caller),
+            Err(refused) => Err(self.finish(&call, Err(refused))),
+        }
+    }
+
+    /// Returns when this node has been without a leader for longer than an election takes.
+    pub(in crate::http) async fn leader_lost(&self) {
+        let begin = || {
+            let (sender, receiver) = watch::channel(false);
+            tokio::spawn(follow_leader(self.app.clone(), sender));
+            receiver
+        };
+        let mut is_lost = self.calls.is_leader_lost.get_or_init(begin).clone();
+        if is_lost.wait_for(|is_lost| *is_lost).await.is_err() {
+            // This node stops, which says nothing about the leader.
+            std::future::pending::<()>().await;
+        }
+    }
+}
+
+/// Keeps `is_lost` current until this node stops. One check is not enough: a node that has just started, stepped down or been suspended
+/// has no recent contact, although the cluster has a leader.
+async fn follow_leader(app: Shared, is_lost: watch::Sender<bool>) {
+    let (mut phase, mut missing) = (app.phase.clone(), Duration::ZERO);
+    loop {
+        let status = app.raft.status();
+        let silence = status
+            .quorum_ack_age
+            .or(status.leading)
+            .or(status.last_contact);
+        if silence.is_some_and(|silence| silence <= app.silence_max) {
+            missing = Duration::ZERO;
+        } else {
+            missing += LEADER_CHECK;
+        }
+        let now = missing > app.silence_max;
+        is_lost.send_if_modified(|before| std::mem::replace(before, now) != now);
+        let stops = phase.wait_for(|phase| *phase > Phase::Serving);
+        if tokio::time::timeout(LEADER_CHECK, stops).await.is_ok() {
+            return;
+        }
+    }
+}
