@@ -281,7 +281,7 @@ settings! {
     REQUESTS: page_bytes_max, Bytes(KIB, 64 * MIB), requests.page_bytes_max;
         "Size of keys and values that ends a page of a list"
     REQUESTS: bodies_bytes_max, Bytes(MIB, 64 * GIB), requests.bodies_bytes_max;
-        "Maximum total size of request bodies in progress and large unsent answers; beyond it, requests are refused as overloaded"
+        "Memory for requests in progress: bodies, what is parsed and read for them, and unsent answers; beyond it, reads wait and others are refused as overloaded"
     REQUESTS: writes_max, Count("writes", 1, 1_000_000), requests.writes_max;
         "Maximum number of writes in progress on a node; more are refused as overloaded before they are parsed"
     REQUESTS: lag_max, Time(1, 600 * SEC), requests.lag_max;

@@ -123,6 +123,8 @@ fn metadata_that_does_not_fit_changes_no_posting() {
         let last = set(&nodes, "/v1/transfers/o7%2F300", pairs(30, "x")).await;
         assert_eq!(last.status, 200);
         is_refused(json!({ "invoice": "A1" }), "32 pairs").await;
+        let fits = set(&nodes, "/v1/transactions/o7", json!({ "order": "8" })).await;
+        assert_eq!(fits.json()["postings"][299]["metadata"]["order"], "8");
         nodes.end().await;
     });
 }

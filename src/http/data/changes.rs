@@ -138,11 +138,15 @@ async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
         );
         return Err(ApiError::new(Code::TransferNotFound, detail));
     }
+    let is_large = found.len() > SHORT_MAX;
     let written = change_postings(app, call, &terms, found, &metadata).await?;
-    let view = app.raft.view();
-    let rows = blocking(move || postings(&view, &id)).await?;
-    let transaction = Transaction::new(rows.value, written.index);
-    Ok(Answer::json(&transaction).written(&written))
+    let answer = async move {
+        let view = app.raft.view();
+        let rows = blocking(move || postings(&view, &id)).await?;
+        let transaction = Transaction::new(rows.value, written.index);
+        Ok(Answer::json(&transaction).written(&written))
+    };
+    app.budget.run_if(is_large, answer).await
 }
 
 /// Returns the transfer `name`, or all postings of the transaction `name`, if the client can change them. The result is not empty.

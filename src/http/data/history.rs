@@ -161,6 +161,7 @@ async fn answer_list(
         // A later page shows the same state as the first page, which may be old by now.
         permit = permit.of_earlier_state();
     }
+    app.take_turn(call).await?;
     let view = app.raft.view();
     check_ledger(&view, search.ledger.as_deref(), &permit)?;
     let caller = call.caller.clone();

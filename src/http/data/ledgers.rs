@@ -232,6 +232,7 @@ async fn list_ledgers(app: &Shared, call: &ClientRequest) -> Result {
     let range = Range::read(&mut params, "ledgers", &[]);
     params.problems.finish()?;
     let permit = app.permit(terms).await?;
+    app.take_turn(call).await?;
     let (view, after, limit) = (app.raft.view(), range.after.clone(), range.limit + 1);
     let rows = blocking(move || view.ledgers(after.as_deref(), limit)).await?;
     let page = range.page(rows.index, rows.value, |row| row.id.clone(), Ledger::from);
@@ -265,6 +266,7 @@ async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(LEDGERS)?.into_owned();
     let terms = call.only_read_terms()?;
     let permit = app.permit(terms).await?;
+    app.take_turn(call).await?;
     let view = app.raft.view();
     let wanted = id.clone();
     let found = blocking(move || view.trial_balance(&wanted)).await?;
@@ -547,6 +549,7 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
             .try_for_each(|id| call.check_access(Scope::Ledger, Access::Read, id))?,
     }
     let (permit, past) = past::permit(app, terms, moment, page).await?;
+    app.take_turn(call).await?;
     let (view, after, limit) = (app.raft.view(), range.after.clone(), range.limit);
     check_ledger(&view, wanted.ledger.as_deref(), &permit)?;
     let (index, rows, more) = blocking(move || {
@@ -716,6 +719,7 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
     let Some(past) = past else {
         return Answer::found::<_, Account>(found, Code::AccountNotFound, &id, &permit);
     };
+    app.take_turn(call).await?;
     let exists = found.value.is_some();
     let account = move || match found.value {
         Some(row) => Account::of_past(&view, row, past),

@@ -95,6 +95,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     // Log entries may have been applied between the two searches.
     let start = start.index.min(end.index);
 
+    app.take_turn(call).await?;
     let (view, wanted) = (app.raft.view(), id.clone());
     let (found, balances) = blocking(move || {
         let balance = |index| Ok::<_, Fault>(view.balance_at(&wanted, index)?.unwrap_or_default());

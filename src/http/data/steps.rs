@@ -1,6 +1,7 @@
 //! Looks up the transfers that captures, voids, refunds and changes refer to. A request can name a transfer, a transaction, or a posting
 //! of a transaction.
 
+use std::sync::Arc;
 use std::time::Instant;
 
 use crate::http::app::{Shared, blocking};
@@ -9,6 +10,9 @@ use crate::http::data::transfers::{Draft, mark_shared};
 use crate::machine::id::{POSTINGS_MAX, named_transfer, posting};
 use crate::machine::{Fault, refusal};
 use crate::raft::{At, ReadLevel, TransferRow, View};
+
+/// Maximum number of names, and of postings of one name, that are read without a turn.
+const LIGHT_MAX: usize = 32;
 
 /// Looks up the earlier transfers that the steps in `drafts` refer to, and gives the steps their accounts. `pointer` returns the JSON
 /// pointer to the draft at a place of the list.
@@ -60,36 +64,70 @@ pub async fn read_named(
     if names.is_empty() {
         return Ok(Vec::new());
     }
-    let look = |names: Vec<String>| {
-        let view = app.raft.view();
-        blocking(move || {
-            let mut found = Vec::with_capacity(names.len());
-            for name in &names {
-                let id = named_transfer(name);
-                let first = view.transfer(id)?.value;
-                let is_posted = |row: &TransferRow| row.linked && row.refusal == 0;
-                let mut rows: Vec<_> =
-                    match first.as_ref().is_some_and(is_posted) && !name.contains('/') {
-                        true => postings(&view, id)?.value,
-                        false => first.into_iter().collect(),
-                    };
-                rows.iter_mut().for_each(shrink);
-                let is_several = rows.len() > 1;
-                found.push(rows);
-                if is_several {
-                    break;
-                }
-            }
-            Ok((names, found))
-        })
-    };
-    let (names, found) = look(names).await?;
+    let names: Arc<[String]> = names.into();
+    let found = look_up(app, names.clone(), shrink).await?;
     if !found.iter().any(Vec::is_empty) {
         return Ok(found);
     }
     // This node may not have applied the latest writes yet.
     app.raft.read(ReadLevel::Leader, deadline).await?;
-    Ok(look(names).await?.1)
+    look_up(app, names, shrink).await
+}
+
+/// Calls [`rows_of`] on another thread, and in a turn if there is much to read.
+async fn look_up(
+    app: &Shared,
+    names: Arc<[String]>,
+    shrink: fn(&mut TransferRow),
+) -> Result<Vec<Vec<TransferRow>>> {
+    if names.len() <= LIGHT_MAX {
+        let (view, names) = (app.raft.view(), names.clone());
+        let unless_long = blocking(move || {
+            for name in names.iter() {
+                if view
+                    .transfer(&posting(name, LIGHT_MAX + 1))?
+                    .value
+                    .is_some()
+                {
+                    return Ok(None);
+                }
+            }
+            rows_of(&view, &names, shrink).map(Some)
+        });
+        if let Some(found) = unless_long.await? {
+            return Ok(found);
+        }
+    }
+    let read = async move {
+        let view = app.raft.view();
+        blocking(move || rows_of(&view, &names, shrink)).await
+    };
+    app.budget.run_if(true, read).await
+}
+
+/// Returns the result of [`read_named`] as far as this node has applied the log.
+fn rows_of(
+    view: &View,
+    names: &[String],
+    shrink: fn(&mut TransferRow),
+) -> Result<Vec<Vec<TransferRow>>, Fault> {
+    let mut found = Vec::with_capacity(names.len());
+    for name in names {
+        let id = named_transfer(name);
+        let first = view.transfer(id)?.value;
+        let is_posted = |row: &TransferRow| row.linked && row.refusal == 0;
+        let mut rows: Vec<_> = match first.as_ref().is_some_and(is_posted) && !name.contains('/') {
+            true => postings(view, id)?.value,
+            false => first.into_iter().collect(),
+        };
+        rows.iter_mut().for_each(shrink);
+        let is_several = rows.len() > 1;
+        found.push(rows);
+        if is_several {
+            break;
+        }
+    }
+    Ok(found)
 }
 
 /// Returns the postings of the transaction `id`. A transfer is a transaction with one posting. The result is empty if there is neither.
