@@ -300,7 +300,7 @@ codes! {
         "Keep one operation for each key.";
     TxnTooLarge "txn_too_large" UNPROCESSABLE_ENTITY false
         "The transaction concerns too many keys"
-        "A transaction can compare, read and remove 100,000 keys, and can return 2 MiB."
+        "A transaction can compare, read and remove 100,000 keys, can do 256 MiB of work on stored keys, and can return 2 MiB."
         "Use longer prefixes, or list the keys instead.";
     TooManyLeases "too_many_leases" UNPROCESSABLE_ENTITY false
         "The client has the maximum of 1,000,000 leases"

@@ -16,7 +16,10 @@ use crate::http::core::headers::{INDEX, REPLAYED, SERVER_TIMING, Timing, mod_ind
 use crate::http::core::request::ClientRequest;
 use crate::http::core::time::rfc3339;
 use crate::machine::reply::fields;
-use crate::machine::{Archived, Exceeded, Fault, Rejection, Reply, TransferResult, idempotency};
+use crate::machine::{
+    Archived, Exceeded, Fault, Rejection, Reply, TXN_BYTES_MAX, TXN_KEYS_MAX, TXN_WORK_MAX,
+    TransferResult, idempotency,
+};
 use crate::raft::{Member, MemberError, ReadError, WriteError, Written};
 
 /// The content of an error response.
@@ -456,6 +459,11 @@ pub fn describe_refusal(rejection: &Rejection) -> String {
         Rejection::IdempotencyKeysFull => format!(
             "the maximum of {} idempotency keys is in use, and none has expired. Writes without a key are still accepted",
             idempotency::KEYS_MAX
+        ),
+        Rejection::TxnTooLarge => format!(
+            "a transaction can concern {TXN_KEYS_MAX} keys, return {} MiB, and do {} MiB of work",
+            TXN_BYTES_MAX >> 20,
+            TXN_WORK_MAX >> 20
         ),
         _ => Code::of_refusal(rejection).title().to_owned(),
     }

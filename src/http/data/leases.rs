@@ -12,6 +12,11 @@ use crate::http::core::{ApiError, ClientRequest, Code, Result};
 use crate::machine::{Attach, Fault, KeyCommand, Lease, Op, OtherLeases, Owner, Sender};
 use crate::raft::{At, LeaseRow, ReadLevel, View};
 
+/// Maximum size of the keys that a read of a lease returns, in bytes.
+const LISTED_BYTES_MAX: usize = 16 << 20;
+/// Size that each of these keys counts in addition, in bytes.
+const KEY_BYTES: usize = 32;
+
 /// Whether a read of a lease returns its keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keys {
@@ -39,29 +44,38 @@ fn key_outside_scope() -> ApiError {
 /// Returns the lease `id` from the state of this node.
 ///
 /// # Errors
-/// If the sender may not read one of its keys. Its owner may still ask for the time that is left.
+/// If the sender may not read one of its keys. Its owner may still ask for the time that is left. Also if the keys are too many.
 pub async fn find_lease(
     app: &Shared,
     call: &ClientRequest,
     id: u64,
     keys: Keys,
 ) -> Result<At<Option<LeaseRow>>> {
+    if keys == Keys::Listed {
+        app.take_turn(call).await?;
+    }
     let (view, caller) = (app.raft.view(), call.caller.clone());
     blocking(move || {
         let may_read = |start: &str| caller.check_start(Scope::Keys, Access::Read, start).is_ok();
         if keys == Keys::Omitted && (may_read("") || is_owner(&view, &caller, id)?) {
             return view.scan_lease(id, &mut |_| false).map(Ok);
         }
-        let (mut listed, mut is_in_scope) = (Vec::new(), true);
+        let (mut listed, mut bytes, mut is_in_scope) = (Vec::new(), 0, true);
         let At { index, value } = view.scan_lease(id, &mut |key| {
             is_in_scope = may_read(key);
             if keys == Keys::Listed {
+                bytes += KEY_BYTES + key.len();
                 listed.push(key.to_owned());
             }
-            is_in_scope
+            is_in_scope && bytes <= LISTED_BYTES_MAX
         })?;
         if !is_in_scope {
             return Ok(Err(key_outside_scope()));
+        }
+        if bytes > LISTED_BYTES_MAX {
+            let max = LISTED_BYTES_MAX >> 20;
+            let detail = format!("a read of a lease can return {max} MiB of keys: list the keys by their prefix instead");
+            return Ok(Err(ApiError::new(Code::TooManyItems, detail)));
         }
         let value = value.map(|lease| LeaseRow {
             keys: listed,

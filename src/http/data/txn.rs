@@ -176,7 +176,7 @@ async fn txn(app: &Shared, call: &ClientRequest) -> Result {
 /// Returns whether the answer with these results needs a turn.
 pub fn is_large(results: &[Done]) -> bool {
     let rows = results.iter().flat_map(|done| match done {
-        Done::Got(rows) | Done::Deleted(_, rows) => rows.as_slice(),
+        Done::Got(rows) | Done::Deleted(_, rows) | Done::Selected { rows, .. } => rows.as_slice(),
         Done::Put(_, Some(previous)) => std::slice::from_ref(&**previous),
         _ => &[],
     });
@@ -381,7 +381,6 @@ fn lease_id(call: &ClientRequest) -> Result<u64> {
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = lease_id(call)?;
     let permit = app.permit(call.only_read_terms()?).await?;
-    app.take_turn(call).await?;
     let found = find_lease(app, call, id, Keys::Listed).await?;
     let absent = || ApiError::absent(Code::LeaseNotFound, &id.to_string(), found.index, &permit);
     let row = found.value.ok_or_else(absent)?;

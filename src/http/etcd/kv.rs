@@ -1,13 +1,11 @@
 //! Ranges, writes and transactions of etcd. Every write becomes a transaction of the state machine.
 
-use std::cmp::Ordering;
-use std::ops::RangeInclusive;
 use std::time::Instant;
 
 use bytes::Bytes;
 
 use super::message::{
-    INVALID, Message, answer, body, catch_up, error, execute, header, object, refusal,
+    INVALID, Message, answer, body, catch_up, error, execute, header, object, refusal, too_large,
 };
 use super::response::{Content, OpResponse, Response, json_len_max};
 use crate::api::schema::size;
@@ -18,7 +16,7 @@ use crate::http::core::{ApiError, ClientRequest, Code, Purpose, Result, Share, d
 use crate::http::data::txn::is_large;
 use crate::machine::{
     Attach, Compare, Done, KeyCommand, KeyRange, KvRow, OPS_MAX, Op, Rejection, Relation,
-    TXN_BYTES_MAX, TXN_KEYS_MAX, Target,
+    Selection, SortBy, SortOrder, TXN_BYTES_MAX, TXN_KEYS_MAX, Target,
 };
 use crate::raft::{View, When};
 
@@ -28,10 +26,6 @@ const RANGE_BYTES_MAX: usize = 64 << 20;
 const LIGHT_KEYS_MAX: usize = 1000;
 /// Size that each key in the answer to a transaction counts in addition, in bytes.
 const TXN_ROW_BYTES: usize = 32;
-
-fn too_large(limit: &str) -> ApiError {
-    error(INVALID, &format!("request is too large: {limit}"))
-}
 
 /// What the ranges of the past in one transaction may still read together.
 struct Allowance {
@@ -56,57 +50,58 @@ impl Allowance {
 struct Range {
     keys: KeyRange,
     when: When,
-    limit: usize,
-    /// Numbers of the order and of the property in the protocol.
-    sort: [usize; 2],
+    selection: Selection,
     has_values: bool,
-    has_keys: bool,
-    /// The wanted revisions of the creation and of the last write.
-    revisions: [RangeInclusive<i64>; 2],
 }
 
 impl Range {
-    const ALL: RangeInclusive<i64> = 0..=i64::MAX;
-
     fn read(message: Message<'_>) -> Result<Range> {
         let between = |min, max| {
             let max = Some(message.number(max)?).filter(|max| *max != 0);
             Ok::<_, ApiError>(message.number(min)?..=max.unwrap_or(i64::MAX))
         };
-        let limit = usize::try_from(message.number("limit")?).ok();
+        let limit = match (message.flag("count_only")?, message.number("limit")?) {
+            (true, _) => 0,
+            (false, ..=0) => u64::MAX,
+            (false, limit) => limit.cast_unsigned(),
+        };
+        let orders = [
+            SortOrder::Unspecified,
+            SortOrder::Ascending,
+            SortOrder::Descending,
+        ];
+        let properties = [
+            SortBy::Key,
+            SortBy::Version,
+            SortBy::Created,
+            SortBy::Modified,
+            SortBy::Value,
+        ];
         let revision = u64::try_from(message.number("revision")?).ok();
         Ok(Range {
             keys: message.keys()?,
             when: revision
                 .filter(|at| *at > 0)
                 .map_or(When::Now, When::Revision),
-            limit: limit.filter(|limit| *limit > 0).unwrap_or(usize::MAX),
-            sort: [
-                message.choice("sort_order", &["NONE", "ASCEND", "DESCEND"])?,
-                message.choice("sort_target", &["KEY", "VERSION", "CREATE", "MOD", "VALUE"])?,
-            ],
+            selection: Selection {
+                created: between("min_create_revision", "max_create_revision")?,
+                modified: between("min_mod_revision", "max_mod_revision")?,
+                order: orders[message.choice("sort_order", &["NONE", "ASCEND", "DESCEND"])?],
+                by: properties[message
+                    .choice("sort_target", &["KEY", "VERSION", "CREATE", "MOD", "VALUE"])?],
+                limit,
+            },
             has_values: !message.flag("keys_only")?,
-            has_keys: !message.flag("count_only")?,
-            revisions: [
-                between("min_create_revision", "max_create_revision")?,
-                between("min_mod_revision", "max_mod_revision")?,
-            ],
         })
     }
 
     fn needs_values(&self) -> bool {
-        self.has_keys && (self.has_values || self.sort[1] == 4)
+        self.selection.limit > 0 && (self.has_values || self.selection.by == SortBy::Value)
     }
 
     /// Returns what the answer may need of the next key, if `kept` keys before it were kept.
     fn keep(&self, kept: usize, mut row: KvRow) -> Option<KvRow> {
-        let revisions = [row.revisions.created, row.revisions.modified];
-        let mut pairs = self.revisions.iter().zip(revisions);
-        let is_wanted = pairs.all(|(wanted, revision)| wanted.contains(&revision.cast_signed()));
-        // Without an order or a filter, etcd sorts only the keys up to the first one beyond the limit.
-        let is_short =
-            self.sort == [1, 0] || (self.sort[0] == 0 && self.revisions == [Range::ALL; 2]);
-        if !self.has_keys || !is_wanted || (is_short && kept > self.limit) {
+        if !self.selection.admits(kept, row.revisions) {
             return None;
         }
         if !self.needs_values() {
@@ -117,25 +112,7 @@ impl Range {
 
     /// Returns the answer with the kept `rows`. The range has `count` keys.
     fn message(&self, mut rows: Vec<KvRow>, count: usize) -> Content {
-        let order = |a: &KvRow, b: &KvRow| -> Ordering {
-            match self.sort[1] {
-                0 => a.key.cmp(&b.key),
-                1 => a.version.cmp(&b.version),
-                2 => a.revisions.created.cmp(&b.revisions.created),
-                3 => a.revisions.modified.cmp(&b.revisions.modified),
-                _ => a.value.cmp(&b.value),
-            }
-        };
-        rows.sort_by(|a, b| {
-            if self.sort[0] == 2 {
-                order(b, a)
-            } else {
-                order(a, b)
-            }
-        });
-        let more = rows.len() > self.limit;
-        rows.truncate(self.limit);
-        rows.shrink_to_fit();
+        let more = self.selection.finish(&mut rows);
         if !self.has_values {
             for row in &mut rows {
                 row.value = Bytes::new();
@@ -202,8 +179,8 @@ impl Range {
         }
         let (mut rows, mut count, mut held) = (Vec::new(), 0, 0);
         let cost = |row: &KvRow| TXN_ROW_BYTES + row.key.len() + row.value.len();
-        // With a limit, only some of the rows are returned.
-        let held_max = if self.limit == usize::MAX {
+        // With a limit, only some of the rows are returned. An order can need values that are not returned.
+        let held_max = if self.selection.limit == u64::MAX && self.selection.by != SortBy::Value {
             left.bytes
         } else {
             RANGE_BYTES_MAX
@@ -317,7 +294,7 @@ impl Request {
             let branch = list.into_iter().map(|message| Request::of(message, left));
             let branch: Vec<Request> = branch.collect::<Result<_>>()?;
             // The state machine checks only the operations that apply, but etcd checks all that could apply together.
-            let mut earlier = Vec::new();
+            let mut earlier: Vec<&Op> = Vec::new();
             for request in &branch {
                 let changes = request.changes();
                 if earlier.len() + changes.len() > 8 * OPS_MAX {
@@ -325,7 +302,7 @@ impl Request {
                 }
                 if changes
                     .iter()
-                    .any(|op| earlier.iter().any(|other| Op::collide(&[op, *other])))
+                    .any(|op| earlier.iter().any(|other| op.collides_with(other)))
                 {
                     return Err(refusal(Rejection::DuplicateKey));
                 }
@@ -367,8 +344,8 @@ impl Request {
         Request::txn(txn.ok_or_else(|| refusal(Rejection::KeyNotFound))?, max)
     }
 
-    /// Returns the operations for the state machine. It does not know the past, so such ranges are also added to `past`.
-    fn ops<'a>(&'a self, past: &mut Vec<&'a Range>) -> Vec<Op> {
+    /// Returns the operations for a state machine at `level`. It does not know the past, so such ranges are also added to `past`.
+    fn ops<'a>(&'a self, level: u8, past: &mut Vec<&'a Range>) -> Vec<Op> {
         match self {
             Request::Range(
                 range @ Range {
@@ -379,6 +356,11 @@ impl Request {
                 past.push(range);
                 vec![Op::Recall(*revision)]
             }
+            Request::Range(range) if level >= 4 => vec![Op::Select {
+                range: range.keys.clone(),
+                selection: range.selection.clone(),
+                values: range.has_values,
+            }],
             Request::Range(range) => vec![Op::Get {
                 range: range.keys.clone(),
                 values: range.needs_values(),
@@ -388,7 +370,7 @@ impl Request {
                 let ops = |branch: &'a Vec<Request>| {
                     branch
                         .iter()
-                        .flat_map(|request| request.ops(past))
+                        .flat_map(|request| request.ops(level, past))
                         .collect()
                 };
                 let [success, failure] = branches.each_ref().map(ops);
@@ -419,6 +401,11 @@ impl Request {
                 }
                 range.message(rows, count)
             }
+            (_, Some(Done::Selected { count, rows, more })) => Content::Range {
+                kvs: rows,
+                more,
+                count,
+            },
             (_, Some(Done::Put(_, prev_kv))) => {
                 revision[0] = revision[1];
                 Content::Put { prev_kv }
@@ -446,7 +433,7 @@ impl Request {
 
     async fn execute(self, app: &Shared, call: &ClientRequest) -> Result {
         let mut past = Vec::new();
-        let ops = self.ops(&mut past);
+        let ops = self.ops(app.raft.level(), &mut past);
         for range in &past {
             call.check_access(Scope::Keys, Access::Read, range.keys.start())?;
         }
@@ -515,7 +502,7 @@ fn compare(message: Message<'_>) -> Result<Compare> {
 #[cfg(any(test, feature = "fuzzing"))]
 pub fn txn_ops(message: &serde_json::Value) -> Option<Vec<Op>> {
     let request = Request::txn(Message(message), OPS_MAX).ok()?;
-    Some(request.ops(&mut Vec::new()))
+    Some(request.ops(crate::machine::entry::LEVEL, &mut Vec::new()))
 }
 
 pub async fn put(app: &Shared, call: &ClientRequest) -> Result {

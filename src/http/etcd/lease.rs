@@ -1,16 +1,18 @@
 //! Leases of etcd.
 
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::message::{
-    Message, OUT_OF_RANGE, answer, body, catch_up, encoded, error, execute, object, refusal,
-    with_header,
+    Message, OUT_OF_RANGE, answer, body, catch_up, encoded, error, execute, header, object,
+    refusal, too_large, with_header,
 };
+use crate::api::text::Text;
 use crate::http::access::{Access, Scope};
 use crate::http::app::{Shared, blocking};
 use crate::http::core::{Answer, ClientRequest, Result};
 use crate::http::data::leases::{Keys, find_lease};
-use crate::machine::{Done, KeyCommand, TTL_MAX};
+use crate::machine::{Done, KeyCommand, LEASES_MAX, TTL_MAX};
 
 /// Shortest time to live that etcd grants with its default settings, in seconds.
 const TTL_MIN: u64 = 2;
@@ -29,9 +31,11 @@ fn granted(asked: u64, results: &[Done]) -> Value {
 }
 
 pub async fn grant(app: &Shared, call: &ClientRequest) -> Result {
-    let body = body(call)?;
-    let ttl = u64::try_from(Message(&body).number("TTL")?).unwrap_or(0);
-    let (id, ttl) = (id(&body)?, ttl.max(TTL_MIN));
+    let (id, ttl) = {
+        let body = body(call)?;
+        (id(&body)?, Message(&body).number("TTL")?)
+    };
+    let ttl = u64::try_from(ttl).unwrap_or(0).max(TTL_MIN);
     if ttl > TTL_MAX {
         return Err(error(OUT_OF_RANGE, "too large lease TTL"));
     }
@@ -58,8 +62,10 @@ pub async fn revoke(app: &Shared, call: &ClientRequest) -> Result {
 }
 
 pub async fn show(app: &Shared, call: &ClientRequest) -> Result {
-    let body = body(call)?;
-    let (id, has_keys) = (id(&body)?, Message(&body).flag("keys")?);
+    let (id, has_keys) = {
+        let body = body(call)?;
+        (id(&body)?, Message(&body).flag("keys")?)
+    };
     let counter = catch_up(app, call, false).await?;
     let keys = if has_keys {
         Keys::Listed
@@ -83,11 +89,38 @@ pub async fn show(app: &Shared, call: &ClientRequest) -> Result {
     Ok(answer(app, counter.revision, message))
 }
 
+/// The answer with all leases.
+#[derive(Serialize)]
+struct LeaseList {
+    header: Value,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    leases: Vec<ListedLease>,
+}
+
+#[derive(Serialize)]
+struct ListedLease {
+    #[serde(rename = "ID")]
+    id: Text<i64>,
+}
+
 pub async fn list(app: &Shared, call: &ClientRequest) -> Result {
     call.check_access(Scope::Keys, Access::Read, "")?;
     let counter = catch_up(app, call, false).await?;
+    app.take_turn(call).await?;
     let view = app.raft.view();
-    let ids = blocking(move || view.leases()).await?.into_iter();
-    let leases = ids.map(|id| granted(id, &[])).collect();
-    Ok(answer(app, counter.revision, object([("leases", leases)])))
+    let leases = blocking(move || {
+        let mut leases = Vec::new();
+        view.scan_leases(&mut |id| {
+            let id = Text(id.cast_signed());
+            leases.push(ListedLease { id });
+            leases.len() as u64 <= LEASES_MAX
+        })?;
+        Ok(leases)
+    })
+    .await?;
+    if leases.len() as u64 > LEASES_MAX {
+        return Err(too_large(&format!("a list can have {LEASES_MAX} leases")));
+    }
+    let header = header(app, counter.revision);
+    Ok(Answer::json(&LeaseList { header, leases }))
 }

@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use super::response::KeyValue;
 use crate::http::app::{Served, Shared, blocking};
 use crate::http::core::{
-    Answer, ApiError, BodyLimit, ClientRequest, Code, Problem, Result, deadline,
+    Answer, ApiError, BodyLimit, ClientRequest, Code, Problem, Result, deadline, describe_refusal,
 };
 use crate::http::data::idempotency::Terms;
 use crate::http::data::key_commands;
@@ -47,6 +47,11 @@ pub fn error(code: u8, text: &str) -> ApiError {
     problem.with(CODE, code).into()
 }
 
+/// Returns the error for a request beyond this `limit`.
+pub fn too_large(limit: &str) -> ApiError {
+    error(INVALID, &format!("request is too large: {limit}"))
+}
+
 /// Returns the error for a refusal of the state machine.
 pub fn refusal(rejection: Rejection) -> ApiError {
     match rejection {
@@ -58,7 +63,8 @@ pub fn refusal(rejection: Rejection) -> ApiError {
         Rejection::LeaseExists => error(PRECONDITION, "lease already exists"),
         Rejection::KeyNotFound => error(INVALID, "key not found"),
         Rejection::DuplicateKey => error(INVALID, "duplicate key given in txn request"),
-        Rejection::TxnTooLarge => error(INVALID, "request is too large"),
+        Rejection::TxnTooLarge => too_large(&describe_refusal(&rejection)),
+        Rejection::TooManyLeases => error(EXHAUSTED, &describe_refusal(&rejection)),
         other => Problem::from(other).into(),
     }
 }
@@ -129,7 +135,8 @@ pub fn body(call: &ClientRequest) -> Result<Value> {
         call.expect_json()?;
     }
     if call.body.len() > BODY_LEN_MAX {
-        return Err(refusal(Rejection::TxnTooLarge));
+        // Clients of etcd recognize exactly this text.
+        return Err(error(INVALID, "request is too large"));
     }
     // Each value but the first follows one of these bytes. Strings can contain them too, so the counts are upper bounds.
     let count = |wanted: fn(&&u8) -> bool| call.body.iter().filter(wanted).count();

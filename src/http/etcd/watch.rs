@@ -62,6 +62,10 @@ pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
         0 => counter.revision + 1,
         start => u64::try_from(start).unwrap_or(0),
     };
+    if start == counter.compacted {
+        // The node may have to read the whole range.
+        app.take_turn(call).await?;
+    }
     let (view, keys) = (app.raft.view(), range.clone());
     let (after, compacted, puts) = blocking(move || {
         let ((after, is_complete), counter) = view.revision_start(start)?;

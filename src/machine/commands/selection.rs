@@ -50,15 +50,10 @@ pub enum SortBy {
 
 impl Selection {
     /// The filter that accepts every revision.
-    pub const ANY_REVISION: RangeInclusive<i64> = 0..=i64::MAX;
+    const ANY_REVISION: RangeInclusive<i64> = 0..=i64::MAX;
 
     fn is_filtered(&self) -> bool {
         self.created != Selection::ANY_REVISION || self.modified != Selection::ANY_REVISION
-    }
-
-    /// Returns true unless all keys of the range are returned.
-    pub fn can_omit(&self) -> bool {
-        self.limit != u64::MAX || self.is_filtered()
     }
 
     /// Returns whether the next key of the range, which has these revisions, is a candidate for the result. `found` is the number of
@@ -85,6 +80,7 @@ impl Selection {
         let limit = usize::try_from(self.limit).unwrap_or(usize::MAX);
         let more = rows.len() > limit;
         rows.truncate(limit);
+        rows.shrink_to_fit();
         more
     }
 

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use self::plan::{Plan, Stop};
+use self::plan::{Stop, TxnPlan};
 use super::leases::{self, Purpose, TTL_MAX};
 use super::revisions::Reviser;
 use super::work::Allowance;
@@ -181,7 +181,7 @@ pub enum Done {
     /// The result of [`Op::Select`].
     Selected {
         /// Number of all keys in the range.
-        count: u64,
+        count: usize,
         /// The selected keys.
         rows: Vec<KvRow>,
         /// Set if the limit has left keys out.
@@ -218,6 +218,16 @@ impl Op {
             written.get(first).is_some_and(|key| range.contains(key))
         };
         written.windows(2).any(|pair| pair[0] == pair[1]) || removed.into_iter().any(has_written)
+    }
+
+    /// Does the same as [`Op::collide`] for two operations, without sorting.
+    pub(crate) fn collides_with(&self, other: &Op) -> bool {
+        match (self, other) {
+            (Op::Put { key, .. }, Op::Put { key: other, .. }) => key == other,
+            (Op::Put { key, .. }, Op::Delete { range, .. })
+            | (Op::Delete { range, .. }, Op::Put { key, .. }) => range.contains(key),
+            _ => false,
+        }
     }
 
     pub(super) fn needs_level_4(&self) -> bool {
@@ -346,7 +356,7 @@ impl KeyCommand {
                 } else {
                     Allowance::UNLIMITED
                 };
-                let mut plan = Plan::new(store, at, time_ns, counter, sender, allowance);
+                let mut plan = TxnPlan::new(store, at, time_ns, counter, sender, allowance);
                 let planned = plan.make(ops);
                 reviser.work.add(effort, plan.allowance);
                 match planned {

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
+use super::{Attach, Compare, Done, Op, Relation, TXN_BYTES_MAX, TXN_KEYS_MAX, Target};
 use crate::machine::commands::leases::{self, Lease, Purpose};
 use crate::machine::commands::revisions::{Counter, RECORDS_MAX, Reviser};
 use crate::machine::commands::work::{self, Allowance};
-use crate::machine::{
-    ACCESS_KEY, Attach, Compare, Done, Fault, KeyRange, KvMeta, KvRow, ModIndex, Op, Rejection,
-    Relation, Selection, Sender, SortBy, Store, TXN_BYTES_MAX, TXN_KEYS_MAX, Target,
+use crate::machine::commands::{
+    ACCESS_KEY, KeyRange, KvMeta, KvRow, ModIndex, Selection, Sender, SortBy,
 };
+use crate::machine::{Fault, Rejection, Store};
 
 /// Size that each returned key counts in addition, in bytes.
 const ROW_BYTES: usize = 32;
@@ -35,7 +36,7 @@ impl From<Rejection> for Stop {
 }
 
 /// The changes of a transaction, before they are made.
-pub(super) struct Plan<'s, S> {
+pub(super) struct TxnPlan<'s, S> {
     store: &'s mut S,
     at: ModIndex,
     time_ns: u64,
@@ -59,7 +60,7 @@ fn spend(left: &mut usize, used: usize) -> Result<(), Rejection> {
     Ok(())
 }
 
-impl<'s, S: Store> Plan<'s, S> {
+impl<'s, S: Store> TxnPlan<'s, S> {
     pub(super) fn new(
         store: &'s mut S,
         at: ModIndex,
@@ -67,8 +68,8 @@ impl<'s, S: Store> Plan<'s, S> {
         counter: Counter,
         sender: Option<&'s Sender>,
         allowance: Allowance,
-    ) -> Plan<'s, S> {
-        Plan {
+    ) -> TxnPlan<'s, S> {
+        TxnPlan {
             keys_left: if store.mark() < RECORDS_MAX {
                 TXN_KEYS_MAX
             } else {
@@ -200,7 +201,7 @@ impl<'s, S: Store> Plan<'s, S> {
         has_values: bool,
     ) -> Result<Done, Stop> {
         let keys = self.keys(range)?;
-        let (count, mut rows) = (keys.len() as u64, Vec::new());
+        let (count, mut rows) = (keys.len(), Vec::new());
         for (key, meta) in keys {
             if selection.admits(rows.len(), meta.revisions) {
                 let value = if selection.by == SortBy::Value {
@@ -213,7 +214,6 @@ impl<'s, S: Store> Plan<'s, S> {
         }
         let more = selection.finish(&mut rows);
         // Only the keys that are left count towards the size of the reply.
-        rows.shrink_to_fit();
         for row in &mut rows {
             row.value = self.returned(&row.key, has_values)?;
         }
