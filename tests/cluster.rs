@@ -22,6 +22,8 @@ mod hostile;
 mod identity;
 #[path = "cluster/join.rs"]
 mod join;
+#[path = "cluster/keys.rs"]
+mod keys;
 #[path = "cluster/laboratory.rs"]
 mod laboratory;
 #[path = "cluster/overload.rs"]
