@@ -13,6 +13,7 @@ import unittest
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
+from disturbances import Disturbances, Forks
 from support import BIN, BUSY, CLUSTER, FULL, HERE, PORT, PYTHON, ROOT, SPARE_PORTS, WORK, Case, Cluster, Failure
 from support import forward, hang, lose_answer, problem, run, send, wait_until
 
@@ -446,15 +447,15 @@ class Kills:
         print(f"\n{type(self).__name__}: {total} transfers, {kills} leaders killed, {dict(sum(counts, Counter()))}", file=sys.stderr)
 
 
-class Blocking(Requests, Retries, Locks, Kills, Case):
+class Blocking(Requests, Retries, Locks, Disturbances, Forks, Kills, Case):
     command = [PYTHON, HERE / "driver.py", "blocking"]
 
 
-class Async(Requests, Retries, Locks, Kills, Case):
+class Async(Requests, Retries, Locks, Disturbances, Kills, Case):
     command = [PYTHON, HERE / "driver.py", "async"]
 
 
-class Node(Requests, Retries, Locks, Kills, Case):
+class Node(Requests, Retries, Locks, Disturbances, Kills, Case):
     command = ["node", "driver.mjs"]
 
     def test_a_signal_ends_a_watch(self):

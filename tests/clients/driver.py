@@ -15,7 +15,7 @@ from decimal import Decimal
 import quorate
 
 IS_ASYNC = sys.argv[1] == "async"
-THREADS = ThreadPoolExecutor(32)
+THREADS = ThreadPoolExecutor(128)
 objects = {}
 
 

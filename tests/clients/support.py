@@ -97,6 +97,8 @@ class Proxy(ThreadingHTTPServer):
     A step is an answer as from `send`, None to close the connection, or a function of the request that returns one of both.
     """
 
+    request_queue_size = 256
+
     def __init__(self, script, picks):
         super().__init__(("127.0.0.1", next(SPARE_PORTS)), Request)
         self.url, self.script, self.picks, self.picked = f"http://127.0.0.1:{self.server_port}", list(script), picks, []

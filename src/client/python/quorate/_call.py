@@ -15,6 +15,7 @@ from urllib.parse import quote, urlencode
 
 import httpx
 
+from ._events import EventParser
 from ._io import Io
 
 File = Union[str, "os.PathLike[str]"]
@@ -60,11 +61,12 @@ class Unknown(Error):
 
 
 class Answer(NamedTuple):
-    """The success of a request. `data` is empty for a stream."""
+    """The success of a request. `data` is empty for a stream. `sent` is the time at which the successful attempt began."""
 
     data: Json
     response: httpx.Response
     node: int
+    sent: float
 
 
 def describe(problem: Json) -> str:
@@ -130,7 +132,17 @@ class Caller:
         self._guard = threading.Lock()
         self.level = level
         self.session = session
-        self.io = io(ssl.create_default_context(cafile=ca))
+        tls = ssl.create_default_context(cafile=ca)
+        self._new_io: Callable[[], Io] = lambda: io(tls)
+        self._io, self._process = self._new_io(), os.getpid()
+
+    @property
+    def io(self) -> Io:
+        """The connections of this process. On inherited ones, a forked process would get the answers for another."""
+        if self._process != os.getpid():
+            # A thread of the parent may have held the lock during the fork.
+            self._io, self._guard, self._process = self._new_io(), threading.Lock(), os.getpid()
+        return self._io
 
     @property
     def history(self) -> str:
@@ -177,22 +189,24 @@ class Caller:
             # The node gets less time, so that its answer arrives before the client gives up.
             sent["quorate-timeout"] = f"{max(1, int(min(limit, 60) * 900))}ms"
             sent.pop("quorate-session", None)
-            if self.session:
-                sent["quorate-session"] = self.session
+            if session := headers.get("quorate-session", self.session):
+                sent["quorate-session"] = session
             limits = httpx.Timeout(limit).as_dict()
             request = httpx.Request(method, url + target, content=body, headers=sent, extensions={"timeout": limits})
-            began = time.monotonic()
+            io, began = self.io, time.monotonic()
             try:
-                response = await self.io.send(request)
+                # Only another node is a reason to give up an answer that is still arriving.
+                response = await io.send(request, began + limit if len(self._urls) > 1 else deadline)
                 is_success = response.is_success and "quorate-served-by" in response.headers
                 if is_success and is_stream:
                     limits["read"] = SILENCE_MAX
+                    io.pool.lift_deadline(request)
                     self._saw(response.headers.get("quorate-session", ""), False)
-                    return Answer({}, response, node)
+                    return Answer({}, response, node, began)
                 try:
-                    data = document(b"".join([chunk async for chunk in self.io.chunks(response)]))
+                    data = document(b"".join([chunk async for chunk in io.chunks(response)]))
                 finally:
-                    await self.io.drop(response)
+                    await io.drop(response)
             except BROKEN as error:
                 failure = f"{url}: {str(error) or type(error).__name__}"
                 may_be_applied = not isinstance(error, (httpx.ConnectError, httpx.ConnectTimeout))
@@ -202,7 +216,7 @@ class Caller:
                 status = response.status_code
                 self._saw(response.headers.get("quorate-session", ""), data.get("code") == "history_changed")
                 if is_success and data:
-                    return Answer(data, response, node)
+                    return Answer(data, response, node, began)
                 if status >= 400 and "code" in data and "outcome" in data:
                     failure, may_be_applied = describe(data), data["outcome"] != "not_applied"
                     is_passing = data.get("retryable") or status >= 500 or (status == 421 and data["code"] != "wrong_host")
@@ -246,19 +260,24 @@ class Caller:
 
     async def events(self, path: str, query: Mapping[str, object], since: str | None) -> AsyncGenerator[tuple[str, str, Json], None]:
         """Yields the id, the name and the data of each event. If a node fails, the next one continues after the last event."""
+        headers = {"accept": "text/event-stream"}
         while True:
-            _, response, node = await self.call("GET", path, {**query, "since": since}, headers={"accept": "text/event-stream"})
-            unread = b""
+            _, response, node, _ = await self.call("GET", path, {**query, "since": since}, headers=headers)
+            # `since` belongs to this history, even if another call takes the client into that of a restored cluster.
+            if session := response.headers.get("quorate-session"):
+                headers["quorate-session"] = session
+            io, parser = self.io, EventParser()
             try:
-                async for chunk in self.io.chunks(response):
-                    *whole, unread = (unread + chunk).split(b"\n\n")
-                    for event in whole:
-                        fields = dict(line.partition(": ")[::2] for line in event.decode().split("\n"))
-                        since = fields["id"]
-                        yield since, fields["event"], json.loads(fields["data"])
+                async for chunk in io.chunks(response):
+                    for since, kind, data in parser.read(chunk):
+                        yield since, kind, json.loads(data)
+                    # After a fork, the stream stays with the parent.
+                    if io is not self.io:
+                        break
             except BROKEN:
                 pass
             finally:
-                await self.io.drop(response)
+                if io is self.io:
+                    await io.drop(response)
             self._failed(node)
             await self.io.sleep(random.uniform(0.02, 0.1))

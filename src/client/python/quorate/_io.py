@@ -8,14 +8,15 @@ from __future__ import annotations
 import ssl
 import threading
 import time
-from typing import Any, AsyncIterator, Callable, Coroutine, TypeVar, Union
+from typing import Any, AsyncIterator, Callable, Coroutine, Iterator, TypeVar, Union
 
 import httpx
 
+from ._pool import Pool
+
 T = TypeVar("T")
 
-# Each watch keeps a connection, so a limit would let watches block other requests.
-LIMITS = httpx.Limits(max_connections=None, max_keepalive_connections=32)
+PIECE_BYTES = 16 * 1024
 
 
 def finish(work: Coroutine[Any, Any, T]) -> T:
@@ -28,21 +29,47 @@ def finish(work: Coroutine[Any, Any, T]) -> T:
     raise RuntimeError("a blocking call has suspended")
 
 
+class Pieces(httpx.SyncByteStream):
+    """A body in small pieces. One large blocking write could outlast its deadline if the peer reads slowly."""
+
+    def __init__(self, body: bytes) -> None:
+        self._body = body
+
+    def __iter__(self) -> Iterator[bytes]:
+        return (self._body[start : start + PIECE_BYTES] for start in range(0, len(self._body), PIECE_BYTES))
+
+
 class BlockingIo:
     """Waits in the calling thread."""
 
     def __init__(self, tls: ssl.SSLContext) -> None:
-        self._http = httpx.HTTPTransport(verify=tls, limits=LIMITS)
+        self.pool = Pool(lambda: httpx.HTTPTransport(verify=tls))
 
-    async def send(self, request: httpx.Request) -> httpx.Response:
-        return self._http.handle_request(request)
+    async def send(self, request: httpx.Request, deadline: float) -> httpx.Response:
+        channel = self.pool.lend(request, deadline)
+        request.extensions = {**request.extensions, "trace": channel.trace}
+        request.stream = Pieces(request.content)
+        try:
+            response = channel.transport.handle_request(request)
+        except BaseException:
+            self._end(request)
+            raise
+        response.request = request
+        return response
 
     async def chunks(self, response: httpx.Response) -> AsyncIterator[bytes]:
         for chunk in response.iter_bytes():
             yield chunk
 
     async def drop(self, response: httpx.Response) -> None:
-        response.close()
+        try:
+            response.close()
+        finally:
+            self._end(response.request)
+
+    def _end(self, request: httpx.Request) -> None:
+        if surplus := self.pool.take_back(request):
+            surplus.close()
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
@@ -53,23 +80,39 @@ class BlockingIo:
         return lambda: None
 
     async def close(self) -> None:
-        self._http.close()
+        for transport in self.pool.transports():
+            transport.close()
 
 
 class AsyncIo:
     """Waits in the event loop. It imports asyncio late, because that takes a third of the time of all imports."""
 
     def __init__(self, tls: ssl.SSLContext) -> None:
-        self._http = httpx.AsyncHTTPTransport(verify=tls, limits=LIMITS)
+        self.pool = Pool(lambda: httpx.AsyncHTTPTransport(verify=tls))
 
-    async def send(self, request: httpx.Request) -> httpx.Response:
-        return await self._http.handle_async_request(request)
+    async def send(self, request: httpx.Request, deadline: float) -> httpx.Response:
+        channel = self.pool.lend(request, deadline)
+        request.extensions = {**request.extensions, "trace": channel.trace_async}
+        try:
+            response = await channel.transport.handle_async_request(request)
+        except BaseException:
+            await self._end(request)
+            raise
+        response.request = request
+        return response
 
     def chunks(self, response: httpx.Response) -> AsyncIterator[bytes]:
         return response.aiter_bytes()
 
     async def drop(self, response: httpx.Response) -> None:
-        await response.aclose()
+        try:
+            await response.aclose()
+        finally:
+            await self._end(response.request)
+
+    async def _end(self, request: httpx.Request) -> None:
+        if surplus := self.pool.take_back(request):
+            await surplus.aclose()
 
     async def sleep(self, seconds: float) -> None:
         import asyncio
@@ -82,7 +125,8 @@ class AsyncIo:
         return asyncio.ensure_future(work).cancel
 
     async def close(self) -> None:
-        await self._http.aclose()
+        for transport in self.pool.transports():
+            await transport.aclose()
 
 
 Io = Union[BlockingIo, AsyncIo]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import logging
+import os
 import time
 from contextlib import asynccontextmanager
 from typing import AsyncIterator
@@ -10,6 +12,8 @@ from ._call import Caller, Error, Refused, keyed, segment
 from ._records import to_duration
 
 LEADER = {"consistency": "leader"}
+# Seconds for which a read of the key can delay a release.
+KEY_CHECK_MAX = 2
 
 
 class LockLost(Error):
@@ -25,62 +29,99 @@ class Lock:
         self._caller, self._name, self._lease, self._ttl = caller, name, lease, ttl
         # The time counts from the sending, because the answer may have been delayed.
         self._until = sent + ttl
-        self._is_lost = self._is_released = False
+        self._key = f"{name}/{int(lease):x}"
+        # The tag of the write that created the key.
+        self._created: str | None = None
+        self._is_held = self._is_lost = self._is_released = False
 
     @property
     def lost(self) -> bool:
-        """True if no renewal was confirmed within the TTL, or if the lease has ended. It then stays true."""
-        if not self._is_released and time.monotonic() >= self._until:
+        """True if no renewal was confirmed within the TTL, or if the lease or the key is gone. It then stays true."""
+        if self._is_held and time.monotonic() >= self._until:
             self._is_lost = True
         return self._is_lost
 
     def check(self) -> None:
         """Raises `LockLost` if the lock is lost."""
         if self.lost:
-            raise LockLost(f"the lock {self._name} is lost: its lease has ended or was not renewed in time")
+            raise LockLost(f"the lock {self._name} is lost: its key was deleted, or its lease has ended or was not renewed in time")
 
-    async def _renew(self) -> None:
+    def _time_to_renewal(self) -> float:
+        return self._until - self._ttl * 2 / 3 - time.monotonic()
+
+    async def _keep(self) -> None:
         while True:
-            await self._caller.io.sleep(max(0.05, self._until - self._ttl * 2 / 3 - time.monotonic()))
+            await self._caller.io.sleep(max(0.05, self._time_to_renewal()))
             if self._is_released or self.lost:
                 return
-            sent = time.monotonic()
             try:
-                await self._caller.call("POST", f"/v1/leases/{self._lease}/renew", timeout=self._until - sent)
-            except Refused:
-                if not self._is_released:
-                    self._is_lost = True
+                await self._renew(self._until - time.monotonic() if self._is_held else self._ttl * 2 / 3)
             except Error:
                 continue
+            if self._created and await self._lacks_key() and not self._is_released:
+                self._is_lost = True
+
+    async def _renew(self, timeout: float | None = None) -> None:
+        try:
+            answer = await self._caller.call("POST", f"/v1/leases/{self._lease}/renew", timeout=timeout)
+        except Refused:
+            if not self._is_released:
+                self._is_lost = True
+        else:
             if not self.lost:
-                self._until = sent + self._ttl
+                self._until = max(self._until, answer.sent + self._ttl)
+
+    async def _lacks_key(self) -> bool:
+        """True if the key is known to have been deleted, which gives the lock to the next contender."""
+        try:
+            answer = await self._caller.call("GET", f"/v1/kv/{segment(self._key)}", LEADER, timeout=min(self._ttl / 3, KEY_CHECK_MAX))
+        except Error as error:
+            return isinstance(error, Refused) and error.code == "key_not_found"
+        return answer.data.get("create_index") != self._created
 
     async def _acquire(self) -> None:
-        key, query = f"{self._name}/{int(self._lease):x}", {"prefix": f"{self._name}/", **LEADER}
-        await self._caller.call("PUT", f"/v1/kv/{segment(key)}", {"lease": self._lease}, b"", {**keyed(), "if-none-match": "*"})
+        key, query = self._key, {"prefix": f"{self._name}/", **LEADER}
+        put = await self._caller.call("PUT", f"/v1/kv/{segment(key)}", {"lease": self._lease}, b"", {**keyed(), "if-none-match": "*"})
+        self._created = put.data["mod_index"]
         while True:
             pages = [page async for page in self._caller.pages("/v1/kv", query)]
-            revisions = {row["key"]: int(row["create_revision"]) for page in pages for row in page["data"]}
-            if key not in revisions:
+            queue = sorted((row for page in pages for row in page["data"]), key=lambda row: int(row.get("create_revision", 1)))
+            place = next((place for place, row in enumerate(queue) if row["key"] == key), None)
+            if place is None:
                 raise LockLost(f"the lock {self._name} is lost: its key {key} was deleted")
             self.check()
-            if min(revisions, key=revisions.__getitem__) == key:
-                self.revision = revisions[key]
-                return
-            events = self._caller.events("/v1/kv-watch", query, pages[0]["index"])
-            try:
-                async for _, kind, _ in events:
-                    if kind == "delete" or self.lost:
-                        break
-            except Refused as refusal:
-                if refusal.code != "history_compacted":
-                    raise
-            finally:
-                await events.aclose()
+            if place == 0:
+                break
+            if permanent := next((row["key"] for row in queue[:place] if "lease" not in row), None):
+                logging.getLogger("quorate").warning("the key %r has no lease, and blocks the lock until it is deleted", permanent)
+            # Each contender waits only for the one before it. Only the next holder also watches its own key; for the others, the
+            # renewal checks it. So a release reaches only one of them.
+            ahead = queue[place - 1]["key"]
+            await self._await_removal({ahead, key}, query if place == 1 else {**query, "prefix": ahead}, pages[0]["index"])
+        # A silent node may have used up the TTL. That is no loss, because the work has not begun.
+        if self._time_to_renewal() < 0:
+            await self._renew()
+        self.revision, self._is_held = int(queue[0]["create_revision"]), True
+        self.check()
+
+    async def _await_removal(self, keys: set[str], query: dict[str, str], since: str) -> None:
+        events = self._caller.events("/v1/kv-watch", query, since)
+        try:
+            async for _, kind, data in events:
+                if (kind == "delete" and data["key"] in keys) or self.lost:
+                    break
+        except Refused as refusal:
+            if refusal.code != "history_compacted":
+                raise
+        finally:
+            await events.aclose()
 
     async def _release(self) -> None:
         # The time of the release itself does not count, because the work is done.
-        self._is_lost, self._is_released = self.lost, True
+        seems_held = self._is_held and not self.lost
+        self._is_held, self._is_released = False, True
+        if seems_held and await self._lacks_key():
+            self._is_lost = True
         try:
             await self._caller.call("DELETE", f"/v1/leases/{self._lease}", headers=keyed())
         except Error as error:
@@ -95,11 +136,13 @@ async def locked(caller: Caller, name: str, ttl: int) -> AsyncIterator[Lock]:
     sent = time.monotonic()
     granted = await caller.call("POST", "/v1/leases", body={"ttl": to_duration(ttl)}, headers=keyed())
     lock = Lock(caller, name, granted.data["id"], ttl, sent)
-    cancel = caller.io.spawn(lock._renew())
+    cancel, process = caller.io.spawn(lock._keep()), os.getpid()
     try:
         await lock._acquire()
         yield lock
     finally:
-        cancel()
-        await lock._release()
+        # A forked process that leaves the block must not release the lock of its parent.
+        if os.getpid() == process:
+            cancel()
+            await lock._release()
     lock.check()

@@ -1,5 +1,7 @@
 // Sends a request, and repeats it until its outcome is certain or its time has passed.
 
+import { EventParser } from "./events.js";
+
 /** An object of the HTTP API. */
 export type Json = Record<string, any>;
 
@@ -220,6 +222,11 @@ export class Caller {
     return (await this.#attempts(method, path, ask)).data;
   }
 
+  /** Sends a request as `call` does, and returns the time at which its successful attempt began. */
+  async confirm(method: string, path: string, ask: Ask): Promise<number> {
+    return (await this.#attempts(method, path, ask)).began;
+  }
+
   async #attempts(method: string, path: string, { query, body, headers = {}, timeout = this.#timeout, signal }: Ask) {
     for (const [name, value] of Object.entries(headers)) {
       if (!/^[!-~]+$/.test(value)) throw new TypeError(`${name} must consist of visible ASCII characters, not ${JSON.stringify(value)}`);
@@ -244,7 +251,8 @@ export class Caller {
       // The node gets less time, so that its answer arrives before the client gives up.
       sent["quorate-timeout"] = `${Math.max(1, Math.floor(Math.min(time, 60_000) * 0.9))}ms`;
       delete sent["quorate-session"];
-      if (this.session) sent["quorate-session"] = this.session;
+      const session = headers["quorate-session"] ?? this.session;
+      if (session) sent["quorate-session"] = session;
       let reply: Reply | undefined, data: Json | undefined;
       let [failure, mayBeApplied] = ["", true];
       limit.set(time);
@@ -255,7 +263,7 @@ export class Caller {
         data = isStream ? {} : await document(reply.body);
         this.#saw(reply.header("quorate-session"), data?.code === "history_changed");
         if (!isStream) limit.clear();
-        if (isSuccess && data) return { data, reply, node, limit };
+        if (isSuccess && data) return { data, reply, node, limit, began };
       } catch (error) {
         limit.clear();
         signal?.throwIfAborted();
@@ -317,23 +325,24 @@ export class Caller {
 
   /** Yields each event. If a node fails, the next one continues after the last event. */
   async *events(path: string, query: Query, since?: string, signal?: AbortSignal): AsyncGenerator<{ id: string; kind: string; data: Json }, void> {
+    const headers: Record<string, string> = { accept: "text/event-stream" };
     for (;;) {
-      const ask = { query: { ...query, since }, headers: { accept: "text/event-stream" }, signal };
+      const ask = { query: { ...query, since }, headers, signal };
       const { reply, node, limit } = await this.#attempts("GET", path, ask);
-      const [chunks, decoder] = [reply.body[Symbol.asyncIterator](), new TextDecoder()];
+      // `since` belongs to this history, even if another call takes the client into that of a restored cluster.
+      const session = reply.header("quorate-session");
+      if (session) headers["quorate-session"] = session;
+      const [chunks, parser] = [reply.body[Symbol.asyncIterator](), new EventParser()];
       try {
-        for (let unread = ""; ; ) {
+        for (;;) {
           limit.set(SILENCE_MAX);
           const chunk = await chunks.next().catch(() => undefined);
           // The time that the caller needs for an event is not silence of the node.
           limit.set();
           if (!chunk || chunk.done) break;
-          const whole = (unread + decoder.decode(chunk.value, { stream: true })).split("\n\n");
-          unread = whole.pop()!;
-          for (const event of whole) {
-            const field = (name: string) => event.split("\n").find((line) => line.startsWith(name))!.slice(name.length);
-            since = field("id: ");
-            yield { id: since, kind: field("event: "), data: JSON.parse(field("data: ")) };
+          for (const { id, kind, data } of parser.read(chunk.value)) {
+            since = id;
+            yield { id, kind, data: JSON.parse(data) };
             signal?.throwIfAborted();
           }
         }
