@@ -112,6 +112,11 @@ impl Record {
             .map_or(1, |revision| revision.0)
     }
 
+    /// Returns true if the key ends with a lease.
+    pub(crate) fn has_lease(&self) -> bool {
+        self.lease.is_some()
+    }
+
     /// Returns the bytes of the value, or `None` if the record contains invalid base64.
     pub fn bytes(&self) -> Option<Bytes> {
         match self.encoding {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bytes::BytesMut;
+use bytes::{Buf as _, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use serde::Serialize;
@@ -10,9 +10,10 @@ use serde_json::Value;
 use tokio::time::timeout;
 
 use super::Client;
-use super::answer::Error;
+use super::answer::{Error, parsed};
 use super::pool::Content;
 use super::request::{Ask, LEVEL};
+use super::session::{SESSION_HEADER, Session};
 
 /// A node sends an event at least every five seconds. After this time without data, the client asks another one.
 const SILENCE_MAX: Duration = Duration::from_secs(12);
@@ -36,15 +37,66 @@ impl Event {
     pub fn is_progress(&self) -> bool {
         self.name == "progress"
     }
+}
 
-    fn parse(bytes: &[u8]) -> Option<Event> {
-        let text = std::str::from_utf8(bytes).ok()?;
-        let field = |name| text.split('\n').find_map(|line| line.strip_prefix(name));
-        Some(Event {
-            id: field("id: ")?.to_owned(),
-            name: field("event: ")?.to_owned(),
-            data: serde_json::from_str(field("data: ")?).ok()?,
-        })
+/// Reads server-sent events, in every form that the HTML standard permits. A proxy can add comments or change the line ends.
+#[derive(Debug, Default)]
+struct Parser {
+    unread: BytesMut,
+    /// The number of unread bytes that are known not to end a line.
+    searched: usize,
+    /// Set if the last line ended with a carriage return, to which a line feed may still belong.
+    follows_return: bool,
+    id: Option<String>,
+    name: Option<String>,
+    data: Option<String>,
+}
+
+impl Parser {
+    /// Takes the next event, if all of it has arrived. Every event of a node has an id, a name and data.
+    fn event(&mut self) -> Result<Option<Event>, Error> {
+        let unreadable = || Error::Protocol("it is not an event".to_owned());
+        while let Some(line) = self.line() {
+            let line = std::str::from_utf8(&line).map_err(|_| unreadable())?;
+            let line = line.trim_start_matches('\u{feff}');
+            if !line.is_empty() {
+                self.read_field(line);
+            } else if let (Some(id), Some(name), Some(data)) =
+                (self.id.take(), self.name.take(), self.data.take())
+            {
+                let data = serde_json::from_str(&data).map_err(|_| unreadable())?;
+                return Ok(Some(Event { id, name, data }));
+            }
+        }
+        Ok(None)
+    }
+
+    fn read_field(&mut self, line: &str) {
+        let (field, value) = line.split_once(':').unwrap_or((line, ""));
+        let value = value.strip_prefix(' ').unwrap_or(value);
+        match field {
+            "id" => self.id = Some(value.to_owned()),
+            "event" => self.name = Some(value.to_owned()),
+            "data" => self.data.get_or_insert_default().extend([value, "\n"]),
+            _ => {}
+        }
+    }
+
+    fn line(&mut self) -> Option<BytesMut> {
+        let first = *self.unread.first()?;
+        if std::mem::take(&mut self.follows_return) && first == b'\n' {
+            self.unread.advance(1);
+        }
+        let mut rest = self.unread[self.searched..].iter();
+        let Some(end) = rest.position(|byte| matches!(byte, b'\r' | b'\n')) else {
+            self.searched = self.unread.len();
+            return None;
+        };
+        let line = self
+            .unread
+            .split_to(std::mem::take(&mut self.searched) + end);
+        self.follows_return = self.unread.get_u8() == b'\r';
+        Some(line)
     }
 }
 
@@ -56,8 +108,9 @@ pub struct Events {
     since: Option<String>,
     /// The address of the node that sends the events, and its answer.
     stream: Option<(String, Incoming)>,
-    /// Bytes that do not form a whole event yet, and how many of them are known not to end one.
-    unread: (BytesMut, usize),
+    parser: Parser,
+    /// Names the history that `since` belongs to. Another call can take the client into that of a restored cluster.
+    session: Option<Session>,
 }
 
 impl Client {
@@ -82,22 +135,27 @@ impl Client {
             ask: ask.header("accept", "text/event-stream"),
             since: since.map(str::to_owned),
             stream: None,
-            unread: Default::default(),
+            parser: Parser::default(),
+            session: None,
         }
     }
 }
 
 impl Events {
+    /// Accepts only the history of `session`. By default, the first answer decides.
+    pub(crate) fn within(mut self, session: Session) -> Events {
+        self.session = Some(session);
+        self
+    }
+
     /// Waits for the next event. If a node fails, another one continues after the last event.
     ///
     /// # Errors
     /// [`Error::Unavailable`] if no node answers in time. The next call then tries again. A rejection with the code `history_compacted`
-    /// or `history_archived` means that the node no longer has the next change.
+    /// or `history_archived` means that the node no longer has the next change, and `history_changed` that the cluster was restored.
     pub async fn next(&mut self) -> Result<Event, Error> {
         loop {
-            if let Some(bytes) = self.split() {
-                let unreadable = || Error::Protocol("it is not an event".to_owned());
-                let event = Event::parse(&bytes).ok_or_else(unreadable)?;
+            if let Some(event) = self.parser.event()? {
                 self.since = Some(event.id.clone());
                 return Ok(event);
             }
@@ -107,35 +165,28 @@ impl Events {
             };
             match timeout(SILENCE_MAX, body.frame()).await {
                 Ok(Some(Ok(frame))) => {
-                    self.unread
-                        .0
+                    self.parser
+                        .unread
                         .extend_from_slice(&frame.into_data().unwrap_or_default());
                 }
                 _ => {
                     self.client.whom.failed(address, None);
-                    (self.stream, self.unread) = Default::default();
+                    (self.stream, self.parser) = Default::default();
                 }
             }
         }
     }
 
-    async fn connect(&self) -> Result<(String, Incoming), Error> {
-        let ask = self.ask.clone().param("since", self.since.as_deref());
+    async fn connect(&mut self) -> Result<(String, Incoming), Error> {
+        let mut ask = self.ask.clone().param("since", self.since.as_deref());
+        if let Some(session) = self.session {
+            ask = ask.header(SESSION_HEADER, session.to_string());
+        }
         let (response, address, _) = self.client.call(&ask, true).await?;
+        self.session = parsed(response.headers(), SESSION_HEADER).or(self.session);
         match response.into_body() {
             Content::Stream(body) => Ok((address, body)),
             Content::Whole(_) => Err(Error::Protocol("it has no events".to_owned())),
         }
-    }
-
-    /// Takes the bytes of the next event, if all of them have arrived.
-    fn split(&mut self) -> Option<BytesMut> {
-        let (bytes, searched) = &mut self.unread;
-        let mut pairs = bytes[*searched..].windows(2);
-        let Some(end) = pairs.position(|pair| pair == b"\n\n") else {
-            *searched = bytes.len().saturating_sub(1);
-            return None;
-        };
-        Some(bytes.split_to(std::mem::take(searched) + end + 2))
     }
 }

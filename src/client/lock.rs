@@ -12,8 +12,8 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::answer::{Error, Page, Read, Written};
-use super::kv::{Condition, Put, Record, Stored};
+use super::answer::{Error, Page, Read};
+use super::kv::{Condition, Put, Record, Stored, Tag, path};
 use super::ledgers::Range;
 use super::request::{Ask, Key, Repeat};
 use super::{Client, Level};
@@ -34,6 +34,8 @@ pub struct Lock {
     client: Client,
     prefix: String,
     lease: u64,
+    /// The tag of the write that created the key.
+    created: Tag,
     revision: u64,
     ttl: Duration,
     /// The lease is certain to live until this time. The channel closes when the key is known to be gone.
@@ -62,17 +64,25 @@ impl Client {
             json!({ "ttl": format!("{}ms", ttl.as_millis()) }),
         );
         let grant = Ask::post("/v1/leases", &body, Repeat::ByKey(Key::make()));
-        let lease = self.write::<Granted>(&grant).await?.value.id;
+        let lease = self.for_lease(ttl).write::<Granted>(&grant).await?.value.id;
         let prefix = format!("{name}/");
         let put = Put::new(format!("{prefix}{lease:x}"), value).only_if(Condition::Absent);
         let ask = put.ask()?.param("lease", Some(&lease.to_string()));
-        let _: Written<Stored> = self.write(&ask).await?;
+        let created = self.for_lease(ttl).write::<Stored>(&ask).await?.value.tag;
         let (confirmed, valid) = watch::channel(sent + ttl);
-        let renewing = tokio::spawn(renew(self.clone(), lease, put.key, ttl, confirmed));
+        let renewing = tokio::spawn(renew(
+            self.for_lease(ttl),
+            lease,
+            put.key,
+            created.clone(),
+            ttl,
+            confirmed,
+        ));
         Ok(Lock {
-            client: self.clone(),
+            client: self.for_lease(ttl),
             prefix,
             lease,
+            created,
             revision: 0,
             ttl,
             valid,
@@ -87,6 +97,27 @@ impl Client {
     pub async fn holder(&self, name: &str) -> Result<Option<Record>, Error> {
         let (queue, _) = self.queue(&format!("{name}/")).await?;
         Ok(queue.into_iter().next())
+    }
+
+    /// Returns a client that leaves a silent node early enough to renew a lease with this `ttl` at another one.
+    fn for_lease(&self, ttl: Duration) -> Client {
+        let mut client = self.clone();
+        if self.endpoints().len() > 1 {
+            client.options.attempt = self.options.attempt.min(PAUSE.max(ttl / 6));
+        }
+        client
+    }
+
+    /// Returns true if the leader says within `time` that the key of a candidate was deleted. The next candidate then has the lock.
+    async fn lacks(&self, key: &str, created: &Tag, time: Duration) -> bool {
+        let read = async {
+            let ask = Ask::read(path(key)?, Level::Leader).header("accept", "application/json");
+            self.find::<Record>(&ask, "key_not_found").await
+        };
+        match timeout(time, read).await {
+            Ok(Ok(found)) => found.is_none_or(|record| record.value.create_index != *created),
+            _ => false,
+        }
     }
 
     /// Returns the candidates in their order, and a log index after which a watch misses no change of them.
@@ -106,11 +137,24 @@ impl Client {
     }
 }
 
+/// Describes a key without a lease in the queue of a lock. Such a key is mostly data with an unlucky name.
+pub(crate) fn blocked_by(record: &Record) -> String {
+    format!(
+        "the key {:?} has no lease, and blocks the lock until it is deleted",
+        record.key
+    )
+}
+
+fn gone(key: &str) -> Error {
+    Error::Invalid(format!("the key {key:?} has left the queue of the lock"))
+}
+
 /// Renews a lease three times within its time to live. Returns when the lease or its key is gone.
 async fn renew(
     client: Client,
     lease: u64,
     key: String,
+    created: Tag,
     ttl: Duration,
     confirmed: watch::Sender<Instant>,
 ) {
@@ -135,7 +179,7 @@ async fn renew(
             }
         }
         // An operator can break a lock by deleting its key.
-        if matches!(timeout(ttl / 6, client.get(&key)).await, Ok(Ok(None))) {
+        if client.lacks(&key, &created, ttl / 6).await {
             return;
         }
     }
@@ -171,11 +215,10 @@ impl Lock {
     /// Returns true if this candidate holds the lock. Otherwise, waits until that may have changed.
     async fn advance(&mut self) -> Result<bool, Error> {
         let (key, (queue, index)) = (self.key(), self.client.queue(&self.prefix).await?);
-        let gone = || Error::Invalid(format!("the key {key:?} has left the queue of the lock"));
         let place = queue
             .iter()
             .position(|record| record.key == key)
-            .ok_or_else(gone)?;
+            .ok_or_else(|| gone(&key))?;
         self.revision = queue[place].create_revision();
         let Some(ahead) = place.checked_sub(1).map(|ahead| &queue[ahead].key) else {
             // After an outage, the holder waits for a renewal. Otherwise, it would have to stop its work at once.
@@ -184,12 +227,20 @@ impl Lock {
                 .valid
                 .wait_for(|until| *until > Instant::now() + margin)
                 .await;
-            return is_valid.map(|_| true).map_err(|_| gone());
+            return is_valid.map(|_| true).map_err(|_| gone(&key));
         };
-        // Each candidate waits only for the one before it, so a release wakes only one.
-        let mut events = self.client.watch(&self.prefix, Some(&index.to_string()));
+        if let Some(permanent) = queue[..place].iter().find(|record| !record.has_lease()) {
+            tracing::warn!("{}", blocked_by(permanent));
+        }
+        // Each candidate waits only for the one before it. Only the next holder also watches its own key; for the others, the
+        // renewal checks it. So a release reaches only one of them.
+        let watched = if place == 1 { &self.prefix } else { ahead };
+        let mut events = self.client.watch(watched, Some(&index.to_string()));
         loop {
             let event = events.next().await?;
+            if self.valid.has_changed().is_err() {
+                return Err(gone(&key));
+            }
             if event.name == "delete" && [ahead, &key].iter().any(|key| event.data["key"] == **key)
             {
                 return Ok(false);
@@ -213,12 +264,17 @@ impl Lock {
     /// Releases the lock, or leaves the queue.
     ///
     /// # Errors
-    /// See [`Error`]. A rejection with the code `lease_not_found` means that the lock was lost before.
+    /// See [`Error`]. A rejection with the code `lease_not_found` means that the lock was lost before. So does
+    /// [`Error::Invalid`], if only the key was deleted.
     pub async fn release(self) -> Result<(), Error> {
         let ask = Ask::delete(
             format!("/v1/leases/{}", self.lease),
             Repeat::ByKey(Key::make()),
         );
-        self.client.ask(&ask).await.map(drop)
+        let key = self.key();
+        let time = self.client.options.attempt.min(self.ttl / 12);
+        let was_deleted = self.client.lacks(&key, &self.created, time).await;
+        self.client.ask(&ask).await?;
+        if was_deleted { Err(gone(&key)) } else { Ok(()) }
     }
 }

@@ -86,11 +86,11 @@ impl Current {
         }
     }
 
-    /// Adds the token to a request.
+    /// Adds the token to a request, unless the request has its own.
     pub(super) fn add_to(&self, headers: &mut HeaderMap) {
         if let Some(session) = self.get() {
             let token = HeaderValue::from_str(&session.to_string()).expect("a token is ASCII");
-            headers.insert(SESSION_HEADER, token);
+            headers.entry(SESSION_HEADER).or_insert(token);
         }
     }
 
