@@ -1,22 +1,23 @@
 //! The commands `quorate lock` and `quorate elect`, which run a program on one machine at a time.
 
 use std::ffi::OsString;
-use std::io::IsTerminal as _;
 use std::os::unix::process::ExitStatusExt as _;
-use std::process::{ExitStatus, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use clap::Args;
-use rustix::process::{Pid, Signal, kill_process, kill_process_group};
-use tokio::io::AsyncWriteExt as _;
-use tokio::process::Command;
-use tokio::signal::unix::{self, SignalKind, signal};
+use rustix::process::Signal;
 use tokio::time::timeout;
 
 use super::Global;
 use super::output::{Exit, Failure, Result, note, print, print_bytes};
+use super::program::{Occurrence, Supervisor};
+use crate::client::lock::blocked_by;
 use crate::client::{self, Error};
 use crate::http::parse_duration;
+
+/// Maximum time for which the processes that a program has left behind may go on, before SIGTERM and again before SIGKILL.
+const LINGER_MAX: Duration = Duration::from_secs(2);
 
 /// Run a program while this machine holds a lock.
 #[derive(Debug, Args)]
@@ -26,7 +27,10 @@ use crate::http::parse_duration;
 
 The program gets QUORATE_LOCK_KEY and QUORATE_LOCK_REVISION, a number that is higher for each later holder. If no renewal succeeds,
 it gets SIGTERM after two thirds of the time to live, and SIGKILL at its end. The exit code is that of the program, 75 if the lock
-was not acquired, or 76 if it was lost.")]
+was not acquired, or 76 if it was lost.
+
+The signals TERM, INT, HUP, QUIT, USR1, USR2 and ALRM are passed on to the program. Processes that it leaves behind are ended before
+the lock is released, unless they have a session of their own (setsid).")]
 pub struct Lock {
     /// The name of the lock.
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
@@ -100,27 +104,24 @@ impl Elect {
             .await
             .map_err(|error| Failure::of(error, &client))?;
         let absent = || Failure::new(Exit::NotFound, format!("{:?} has no candidate", self.name));
-        print_bytes(&holder.ok_or_else(absent)?.bytes().unwrap_or_default());
+        let holder = holder.ok_or_else(absent)?;
+        if !holder.has_lease() {
+            return Err(Failure::new(
+                Exit::NotFound,
+                format!("no candidate is elected: {}", blocked_by(&holder)),
+            ));
+        }
+        print_bytes(&holder.bytes().unwrap_or_default());
         print("\n");
         Ok(())
     }
 }
 
-/// The signals that ask this process to end.
-struct Signals([unix::Signal; 2]);
-
-impl Signals {
-    async fn next(&mut self) -> Signal {
-        let [term, interrupt] = &mut self.0;
-        tokio::select! {
-            _ = term.recv() => Signal::TERM,
-            _ = interrupt.recv() => Signal::INT,
-        }
-    }
-}
-
-fn failed(what: &str) -> impl Fn(std::io::Error) -> Failure {
-    move |error| Failure::refused(format!("cannot {what}: {error}"))
+fn lost() -> Failure {
+    Failure::new(
+        Exit::Lost,
+        "the lock is lost, or could not be renewed in time",
+    )
 }
 
 async fn hold(
@@ -130,27 +131,28 @@ async fn hold(
     times: &Times,
     program: &[OsString],
 ) -> Result {
-    let listen = |kind| signal(kind).map_err(failed("listen for signals"));
-    let mut signals = Signals([
-        listen(SignalKind::terminate())?,
-        listen(SignalKind::interrupt())?,
-    ]);
+    let mut supervisor = Supervisor::new()?;
     let client = global.client()?;
     let lock = client.campaign(name, value.into(), times.ttl).await;
     let mut lock = lock.map_err(|error| Failure::of(error, &client))?;
     let ended = async {
         tokio::select! {
             acquired = acquire(&client, name, &mut lock, times.wait) => acquired?,
-            _ = signals.next() => return Err(Failure::new(Exit::NotAcquired, "a signal has ended the wait for the lock")),
+            _ = supervisor.signal() => return Err(Failure::new(Exit::NotAcquired, "a signal has ended the wait for the lock")),
         }
-        run(&lock, times.ttl, program, &mut signals).await
+        run(&lock, times.ttl, program, &mut supervisor).await
     };
     let ended = ended.await;
     // After the time to live, the lock is free anyway.
-    if !matches!(timeout(times.ttl / 3, lock.release()).await, Ok(Ok(()))) && ended.is_ok() {
-        note("the lock could not be released, so it stays for its time to live");
+    let released = timeout(times.ttl / 3, lock.release()).await;
+    let code = ended?;
+    match released {
+        Ok(Ok(())) => {}
+        Ok(Err(Error::Invalid(_))) => return Err(lost()),
+        Ok(Err(error)) if error.code() == Some("lease_not_found") => return Err(lost()),
+        _ => note("the lock could not be released, so it stays for its time to live"),
     }
-    match ended? {
+    match code {
         0 => Ok(()),
         code => {
             global.save_session();
@@ -175,6 +177,9 @@ async fn acquire(
     // A short wait can end before the first look at the queue.
     match client.holder(name).await.map_err(refused)? {
         Some(holder) if holder.key == lock.key() => lock.acquire().await.map_err(refused),
+        Some(holder) if !holder.has_lease() => {
+            Err(Failure::new(Exit::NotAcquired, blocked_by(&holder)))
+        }
         _ => Err(Failure::new(
             Exit::NotAcquired,
             format!("another candidate holds {name:?}"),
@@ -187,89 +192,41 @@ async fn run(
     lock: &client::lock::Lock,
     ttl: Duration,
     program: &[OsString],
-    signals: &mut Signals,
+    supervisor: &mut Supervisor,
 ) -> Result<i32> {
-    let lost = || {
-        Failure::new(
-            Exit::Lost,
-            "the lock is lost, or could not be renewed in time",
-        )
-    };
+    let margin = ttl / 3;
     let Some((program, arguments)) = program.split_first() else {
         print(&format!("{}\n", lock.key()));
         return tokio::select! {
-            _ = signals.next() => Ok(0),
-            () = lock.lost(ttl / 3) => Err(lost()),
+            _ = supervisor.signal() => Ok(0),
+            () = lock.lost(margin) => Err(lost()),
         };
     };
-    // A group lets signals reach the children of the program. But only the group in the foreground can read a terminal.
-    let has_group = !std::io::stdin().is_terminal();
     let mut command = Command::new(program);
     command.args(arguments).env("QUORATE_LOCK_KEY", lock.key());
     command.env("QUORATE_LOCK_REVISION", lock.revision().to_string());
-    if has_group {
-        command.process_group(0);
-    }
-    // If this process is killed, the pipe closes and the guard ends the program. The guard starts first, so that a missing shell is
-    // noticed in time.
-    let mut guard = Command::new("/bin/sh");
-    guard.args([
-        "-c",
-        "read -r target && ! read -r _ && kill -s KILL -- \"$target\"",
-    ]);
-    guard
-        .process_group(0)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null());
-    let mut guard = guard.spawn().map_err(failed("start /bin/sh"))?;
-    let mut pipe = guard.stdin.take().expect("it is piped");
-    let mut child = command
-        .spawn()
-        .map_err(failed(&format!("start {}", program.display())))?;
-    let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
-    let pid = pid.expect("nothing has waited for the program");
-    let target = format!(
-        "{}{}\n",
-        if has_group { "-" } else { "" },
-        pid.as_raw_nonzero()
-    );
-    // A signal fails only if the program has ended, and a write only if the guard was killed.
-    let _ = pipe.write_all(target.as_bytes()).await;
-    let send = |signal| {
-        let _ = if has_group {
-            kill_process_group(pid, signal)
-        } else {
-            kill_process(pid, signal)
-        };
-    };
-    let mut warned = None;
+    supervisor.start(&mut command).map_err(|error| {
+        Failure::refused(format!("cannot start {}: {error}", program.display()))
+    })?;
     let status = loop {
         tokio::select! {
-            status = child.wait() => break status,
-            signal = signals.next() => send(signal),
-            () = lock.lost(ttl / 3), if warned.is_none() => {
-                send(Signal::TERM);
-                warned = Some(tokio::time::Instant::now());
-            }
-            () = tokio::time::sleep_until(warned.unwrap_or_else(tokio::time::Instant::now) + ttl / 3), if warned.is_some() => {
-                send(Signal::KILL);
-                break child.wait().await;
+            occurrence = supervisor.next() => match occurrence {
+                Occurrence::Ended(status) => break status,
+                Occurrence::Signal(signal) => supervisor.pass(signal),
+            },
+            () = lock.lost(margin) => {
+                supervisor.end(Signal::TERM, margin).await;
+                return Err(lost());
             }
         }
     };
-    if warned.is_some() && has_group {
-        send(Signal::KILL);
+    // A process such as `tee` ends by itself. The lock is safe for the margin, so both waits must fit into it.
+    let linger = LINGER_MAX.min(margin / 2);
+    if !supervisor.settle(linger).await {
+        note("ending the processes that the program has left behind");
+        supervisor.end(Signal::TERM, linger).await;
     }
-    let _ = pipe.write_all(b"\n").await;
-    let _ = guard.wait().await;
-    let code = |status: ExitStatus| {
-        status
-            .code()
-            .unwrap_or_else(|| 128 + status.signal().unwrap_or(0))
-    };
-    match warned {
-        Some(_) => Err(lost()),
-        None => status.map(code).map_err(failed("wait for the program")),
-    }
+    Ok(status
+        .code()
+        .unwrap_or_else(|| 128 + status.signal().unwrap_or(0)))
 }

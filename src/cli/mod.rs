@@ -20,6 +20,7 @@ mod kv;
 mod ledger;
 mod lock;
 mod output;
+mod program;
 mod serve;
 mod statement;
 mod status;

@@ -1,5 +1,10 @@
 //! Transactions of keys, leases, the past of keys, and locks.
 
+#[path = "locks/disturbances.rs"]
+mod disturbances;
+#[path = "locks/programs.rs"]
+mod programs;
+
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
@@ -47,12 +52,13 @@ struct Running {
 impl Running {
     fn new(urls: &str, args: &[&str]) -> Running {
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
-        command
-            .env("QUORATE_ENDPOINTS", urls)
-            .args(args)
-            .kill_on_drop(true);
+        Running::of(urls, command.args(args).stdin(Stdio::null()))
+    }
+
+    fn of(urls: &str, command: &mut Command) -> Running {
         let mut child = command
-            .stdin(Stdio::null())
+            .env("QUORATE_ENDPOINTS", urls)
+            .kill_on_drop(true)
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
