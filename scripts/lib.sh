@@ -202,6 +202,15 @@ install_protoc() {
     die "protoc cannot be installed (Debian: protobuf-compiler and libprotobuf-dev)"
 }
 
+# postgres_folder: the folder with the programs of PostgreSQL, which it installs if necessary.
+postgres_folder() {
+  local server pattern='/usr/lib/postgresql/*/bin/postgres'
+  compgen -G "$pattern" >/dev/null || install_packages postgresql >&2 || true
+  server=$(compgen -G "$pattern" | sort --version-sort | tail -1) ||
+    die "PostgreSQL is not here and could not be installed (Debian: postgresql)"
+  dirname "$server"
+}
+
 # build_crowds: builds the clients of benches/etcd. crowds: the path of their program.
 crowds() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/crowds/release/crowds"; }
 build_crowds() {

@@ -144,9 +144,7 @@ fill_zookeeper() { fill_peer zookeeper "${1%%,*}"; }
 PG_PORT=$((PEER_PORT + 61))
 
 install_postgres() {
-  compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || install_packages postgresql
-  PG_BIN=$(compgen -G '/usr/lib/postgresql/*/bin' | sort --version-sort | tail -1) ||
-    die "PostgreSQL is not here and could not be installed (Debian: postgresql)"
+  PG_BIN=$(postgres_folder)
   VERSIONS[postgres]="PostgreSQL $("$PG_BIN/postgres" --version | grep --only-matching '[0-9.]*' | head -1)"
 }
 

@@ -1,39 +1,36 @@
 //! The commands that follow changes: `quorate feed`, `quorate kv watch` and `quorate kv log`.
 
-use std::io::Write as _;
+mod sql;
+
+use std::io;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use clap::Args;
 use serde_json::{Value, json};
+use tokio::io::AsyncWriteExt as _;
+use tokio::process::ChildStdin;
 
 use super::Global;
 use super::format::{Format, show};
 use super::output::{Failure, Result, is_lost, note, print, remark};
+use super::program::{Occurrence, Supervisor, die_of};
 use crate::client::events::{Event, Events};
 use crate::client::kv::Record;
 use crate::client::{Ask, Error};
 
-/// Makes psql stop at the first error, because a later transaction would store its position and so hide the gap.
-const PREAMBLE: &str = "\\set ON_ERROR_STOP on\nset client_encoding = 'UTF8';\nset standard_conforming_strings = on;\n";
-
-const SCHEMA: &str = "\
-create table if not exists quorate_events (
-  log_index bigint, seq bigint, event text not null, data jsonb not null, primary key (log_index, seq));
-create table if not exists quorate_feed (position bigint not null);
-insert into quorate_feed select 0 where not exists (select from quorate_feed);
-create or replace view quorate_transfers as
-  select log_index, seq, event, data->>'id' as id, data->>'ledger' as ledger, data->>'debit_account' as debit_account,
-    data->>'credit_account' as credit_account, (data->>'amount')::numeric as amount, (data->>'code')::bigint as code,
-    (data->>'created_at')::timestamptz as created_at, data->'metadata' as metadata
-  from quorate_events where event in ('transfer', 'capture', 'refund');
-";
+/// Time that the command of a watch gets to end after a signal.
+const GRACE: Duration = Duration::from_secs(5);
 
 /// Print the changes of the ledger as they happen, or copy them into PostgreSQL.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   quorate feed --since 0 -o jsonl
-  quorate feed --schema | psql
-  quorate feed --sql --since \"$(psql -Atc 'select position from quorate_feed')\" | psql --quiet")]
+  set -o pipefail
+  quorate feed --schema | psql -X --quiet --set ON_ERROR_STOP=1
+  quorate feed --sql --since \"$(psql -XAtc 'select position from quorate_feed')\" | psql -X --quiet
+
+The statements of --sql fail if the tables were filled from another cluster, before a restore, or with another --ledger.")]
 pub struct Feed {
     /// Only changes of this ledger.
     #[arg(long)]
@@ -44,7 +41,7 @@ pub struct Feed {
     /// Print statements for psql that store each change once, together with the position of the feed.
     #[arg(long, requires = "since")]
     sql: bool,
-    /// Print the statements that create the tables for --sql, and end.
+    /// Print the statements that create or update the tables for --sql, and end.
     #[arg(long, conflicts_with_all = ["sql", "since", "ledger"])]
     schema: bool,
 }
@@ -53,33 +50,52 @@ impl Feed {
     /// Runs the command.
     pub async fn run(self, global: &Global) -> Result {
         if self.schema {
-            print(SCHEMA);
+            print(&sql::schema());
             return Ok(());
+        }
+        if self.sql {
+            print(sql::PREAMBLE);
+            return self.copy(global).await.inspect_err(|_| print(sql::FAILURE));
         }
         let events = global
             .client()?
             .feed(self.ledger.as_deref(), self.since.as_deref());
-        if !self.sql {
-            return list(global, events).await;
-        }
-        print(PREAMBLE);
+        list(global, events).await
+    }
+
+    async fn copy(&self, global: &Global) -> Result {
+        let (client, ledger, since) = (
+            global.client()?,
+            self.ledger.as_deref(),
+            self.since.as_deref(),
+        );
+        let source = sql::Source::read(&client, ledger, since).await;
+        let source = source.map_err(|error| Failure::of(error, &client))?;
+        print(&source.check());
+        let mut changes = Following::new(global, client.feed(ledger, since).within(source.session));
+        // A feed that the node refuses must not claim the tables.
+        let mut claim = Some(source.claim());
         let mut is_open = false;
-        follow(global, events, |event| {
-            print(&statements(event, &mut is_open))
-        })
-        .await
+        while let Some(event) = changes.next().await? {
+            if let Some(claim) = claim.take() {
+                print(&claim);
+            }
+            print(&sql::statements(event, &mut is_open));
+        }
+        Ok(())
     }
 }
 
 /// Prints one line for each change.
 pub async fn list(global: &Global, events: Events) -> Result {
     refuse_csv(global)?;
-    let each = |event: Event| {
+    let mut changes = Following::new(global, events);
+    while let Some(event) = changes.next().await? {
         if !event.is_progress() {
             line(global, &json!(event));
         }
-    };
-    follow(global, events, each).await
+    }
+    Ok(())
 }
 
 /// Prints one line for each change in the answer to `ask`.
@@ -113,38 +129,58 @@ fn line(global: &Global, event: &Value) {
     }
 }
 
-/// Runs the shell `command` for each change of a key, one at a time. A failure of the command does not end the watch.
+/// Runs the shell `command` for each change of a key, one at a time. A failure of the command does not end the watch. A signal
+/// ends both.
 pub async fn exec(global: &Global, events: Events, command: &str) -> Result {
-    let run = |event: &Event| {
-        let record = serde_json::from_value::<Record>(event.data.clone()).ok();
-        let mut shell = Command::new("/bin/sh");
-        shell
-            .args(["-c", command])
-            .stdin(Stdio::piped())
-            .env("QUORATE_EVENT", &event.name);
-        let mut child = shell
-            .env(
-                "QUORATE_KEY",
-                event.data["key"].as_str().unwrap_or_default(),
-            )
-            .spawn()?;
-        if let (Some(mut input), Some(value)) =
-            (child.stdin.take(), record.and_then(|record| record.bytes()))
-        {
-            // The command need not read the value.
-            let _ = input.write_all(&value);
+    let mut supervisor = Supervisor::new()?;
+    let mut changes = Following::new(global, events);
+    let signal = loop {
+        let event = tokio::select! {
+            biased;
+            signal = supervisor.signal() => break signal,
+            event = changes.next() => event?,
+        };
+        let Some(event) = event else {
+            return Ok(());
+        };
+        if event.is_progress() {
+            continue;
         }
-        child.wait()
+        match run_for(&event, command, &mut supervisor).await {
+            Ok(Occurrence::Signal(signal)) => break signal,
+            Ok(Occurrence::Ended(status)) if status.success() => {}
+            Ok(Occurrence::Ended(status)) => note(&format!(
+                "the command for {} has ended with {status}",
+                event.id
+            )),
+            Err(error) => note(&format!("cannot run the command for {}: {error}", event.id)),
+        }
     };
-    let each = |event: Event| match (!event.is_progress()).then(|| run(&event)) {
-        Some(Ok(status)) if !status.success() => note(&format!(
-            "the command for {} has ended with {status}",
-            event.id
-        )),
-        Some(Err(error)) => note(&format!("cannot run the command for {}: {error}", event.id)),
-        _ => {}
-    };
-    follow(global, events, each).await
+    supervisor.end(signal, GRACE).await;
+    die_of(signal)
+}
+
+/// Runs the shell `command` for one event. Returns when it has ended, or when a signal arrives.
+async fn run_for(
+    event: &Event,
+    command: &str,
+    supervisor: &mut Supervisor,
+) -> io::Result<Occurrence> {
+    let record = serde_json::from_value::<Record>(event.data.clone()).ok();
+    let value = record.and_then(|record| record.bytes()).unwrap_or_default();
+    let mut shell = Command::new("/bin/sh");
+    shell
+        .args(["-c", command])
+        .stdin(Stdio::piped())
+        .env("QUORATE_EVENT", &event.name)
+        .env(
+            "QUORATE_KEY",
+            event.data["key"].as_str().unwrap_or_default(),
+        );
+    let input = supervisor.start(&mut shell)?.expect("it is piped");
+    // The command need not read the value. The task outlives this call, so that a signal does not cut the value short.
+    tokio::spawn(async move { ChildStdin::from_std(input)?.write_all(&value).await });
+    Ok(supervisor.next().await)
 }
 
 /// Returns the fields of an object that people look for first. They are in JSON, because keys and values can contain line ends.
@@ -161,62 +197,36 @@ fn summary(data: &Value) -> String {
     fields.map(Value::to_string).collect::<Vec<_>>().join("  ")
 }
 
-/// Calls `each` for every event until the output is closed. Once a node has answered, an outage of the cluster is no reason to end.
-async fn follow(global: &Global, mut events: Events, mut each: impl FnMut(Event)) -> Result {
-    let mut has_begun = false;
-    while !is_lost() {
-        match events.next().await {
-            Ok(event) => each(event),
-            Err(error @ Error::Unavailable(_)) if has_begun => {
-                note(&format!("trying again: {error}"))
-            }
-            Err(error) => return Err(Failure::of(error, &global.client()?)),
+/// The events of a command. Once a node has answered, an outage of the cluster is no reason to end.
+struct Following<'a> {
+    global: &'a Global,
+    events: Events,
+    has_begun: bool,
+}
+
+impl<'a> Following<'a> {
+    fn new(global: &'a Global, events: Events) -> Following<'a> {
+        Following {
+            global,
+            events,
+            has_begun: false,
         }
-        has_begun = true;
     }
-    Ok(())
-}
 
-/// Returns the SQL for an event. `is_open` says whether a transaction is in progress. A transaction has the changes of whole log entries.
-fn statements(event: Event, is_open: &mut bool) -> String {
-    let was_open = std::mem::replace(is_open, !event.is_progress());
-    let begin = if was_open { "" } else { "begin;\n" };
-    let Some((index, seq)) = event.id.split_once('.') else {
-        return format!(
-            "{begin}update quorate_feed set position = {};\ncommit;\n",
-            literal(&event.id)
-        );
-    };
-    let values = [
-        index,
-        seq,
-        &event.name,
-        &without_nul(event.data).to_string(),
-    ]
-    .map(literal);
-    format!(
-        "{begin}insert into quorate_events values ({}) on conflict do nothing;\n",
-        values.join(", ")
-    )
-}
-
-fn literal(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
-}
-
-/// Replaces the character U+0000, which metadata can contain and PostgreSQL cannot store.
-fn without_nul(value: Value) -> Value {
-    let clean = |text: String| text.replace('\0', "\u{fffd}");
-    match value {
-        Value::String(text) => clean(text).into(),
-        Value::Object(fields) => {
-            let fields = fields.into_iter();
-            Value::Object(
-                fields
-                    .map(|(name, value)| (clean(name), without_nul(value)))
-                    .collect(),
-            )
+    /// Waits for the next event. Returns `None` if the output is closed.
+    async fn next(&mut self) -> Result<Option<Event>> {
+        while !is_lost() {
+            match self.events.next().await {
+                Ok(event) => {
+                    self.has_begun = true;
+                    return Ok(Some(event));
+                }
+                Err(error @ Error::Unavailable(_)) if self.has_begun => {
+                    note(&format!("trying again: {error}"))
+                }
+                Err(error) => return Err(Failure::of(error, &self.global.client()?)),
+            }
         }
-        other => other,
+        Ok(None)
     }
 }

@@ -1,0 +1,272 @@
+"""Tests of the copy in PostgreSQL: `check.py BINARY PORT POSTGRES-FOLDER`. scripts/postgres.sh runs them."""
+
+import http.client
+import itertools
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from contextlib import closing, contextmanager, suppress
+from pathlib import Path
+
+BINARY, PORT, POSTGRES = sys.argv[1], int(sys.argv[2]), sys.argv[3]
+HERE = Path(__file__).parent
+MANUAL = (HERE.parent.parent / "docs/changes.md").read_text()
+OPTIONS, SCHEMA, LINE = re.search(r"## Into PostgreSQL\n\n```sh\n(.*?)```", MANUAL, re.DOTALL)[1].splitlines()
+RECIPE = f"{OPTIONS}; {LINE}"
+RELEASED_RECIPE = """quorate feed --sql --since "$(psql -Atc 'select position from quorate_feed')" | psql --quiet"""
+URL, PEER = f"http://127.0.0.1:{PORT}", f"127.0.0.1:{PORT + 100}"
+NUMBERS = itertools.count()
+WORK = Path(unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="quorate-postgres.")))
+ENV = {
+    "PATH": f"{WORK}:{POSTGRES}:{os.environ['PATH']}", "QUORATE_ENDPOINTS": URL,
+    "PGHOST": str(WORK / "postgres"), "PGUSER": "postgres", "PGDATABASE": "postgres", "PSQLRC": "/dev/null",
+}
+
+
+def run(*command, env=ENV, **options):
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120, cwd=WORK, env=env, **options)
+    assert done.returncode == 0, f"{command} failed:\n{done.stdout}{done.stderr}"
+    return done.stdout.strip()
+
+
+def wait_until(condition):
+    deadline = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < deadline, "the condition did not come true"
+        time.sleep(0.05)
+
+
+def ask(method, target, **body):
+    with closing(http.client.HTTPConnection("127.0.0.1", PORT, timeout=60)) as node:
+        node.request(method, target, json.dumps(body) if body else None, {"content-type": "application/json"})
+        answer = node.getresponse()
+        text = answer.read()
+    assert answer.status < 300, text
+    return json.loads(text) if target.startswith("/v1/") else True
+
+
+def answers(target):
+    with suppress(OSError, AssertionError):
+        return ask("GET", target)
+
+
+def post(ledger="usd", **metadata):
+    accounts = {"debit_account": f"{ledger}:a", "credit_account": f"{ledger}:b"}
+    return ask("POST", "/v1/transfers", id=f"t{next(NUMBERS)}", amount="5", metadata=metadata, **accounts)["id"]
+
+
+def log_index():
+    return int(ask("GET", "/v1/ledgers")["index"])
+
+
+class Node:
+    def start(self, folder):
+        flags = ["--node-id", "1", "--data-dir", folder, "--listen", f"127.0.0.1:{PORT}", "--peer-listen", PEER, "--log", "error"]
+        self.process = subprocess.Popen([BINARY, "serve", *flags], cwd=WORK)
+        wait_until(lambda: answers("/livez"))
+
+    def stop(self):
+        self.process.kill()
+        self.process.wait()
+
+
+NODE = Node()
+
+
+def setUpModule():
+    (WORK / "quorate").symlink_to(BINARY)
+    data = WORK / "postgres"
+    data.mkdir()
+    # The server refuses to run as root. It listens only on a socket in its own folder.
+    user = "postgres" if os.getuid() == 0 else None
+    if user:
+        WORK.chmod(0o755)
+        shutil.chown(data, user)
+    run("initdb", "--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", data, user=user)
+    run("pg_ctl", "start", "-D", data, "-l", data / "log", "-o", f"-F -h '' -k '{data}'", user=user)
+    unittest.addModuleCleanup(run, "pg_ctl", "stop", "-D", data, "--mode=immediate", user=user)
+    unittest.addModuleCleanup(NODE.stop)
+    NODE.start("first")
+    run("quorate", "init", "--member", f"1={PEER},{URL}")
+    wait_until(lambda: answers("/readyz"))
+    for ledger in ("usd", "eur"):
+        ask("POST", "/v1/ledgers", id=ledger, asset=ledger.upper(), scale=2)
+        for side in "ab":
+            ask("POST", "/v1/accounts", id=f"{ledger}:{side}", ledger=ledger)
+        post(ledger)
+
+
+class Copy:
+    """The tables in a schema of their own."""
+
+    def __init__(self, recipe):
+        self.name, self.recipe = f"copy{next(NUMBERS)}", recipe
+        self.env = {**ENV, "PGOPTIONS": f"-c search_path={self.name}"}
+        self.sql(f"create schema {self.name}")
+
+    def sql(self, text):
+        return run("psql", "-XAtq", "--set", "ON_ERROR_STOP=1", input=text, env=self.env)
+
+    def create(self):
+        run("bash", "-c", f"{OPTIONS}; {SCHEMA}", env=self.env)
+        return self
+
+    @contextmanager
+    def feeding(self, flags=""):
+        with tempfile.NamedTemporaryFile() as errors:
+            line = self.recipe.replace("--sql", f"--sql {flags}")
+            with subprocess.Popen(["bash", "-c", line], env=self.env, stderr=errors, start_new_session=True) as pipe:
+                pipe.errors = Path(errors.name).read_text
+                try:
+                    yield pipe
+                finally:
+                    if pipe.poll() is None:
+                        os.killpg(pipe.pid, signal.SIGKILL)
+
+    def reaches(self, index):
+        return int(self.sql("select position from quorate_feed")) >= index
+
+    def feed(self, flags=""):
+        """Runs the recipe until it has copied a new transfer of each ledger, or reports an error. Returns its messages."""
+        post("eur")
+        post("usd")
+        goal = log_index()
+        with self.feeding(flags) as pipe:
+            wait_until(lambda: "ERROR" in pipe.errors() or pipe.poll() is not None or self.reaches(goal))
+            return pipe.errors()
+
+    def content(self):
+        return self.sql("table quorate_feed; select count(*) from quorate_events")
+
+
+def new_copy():
+    return Copy(RECIPE).create()
+
+
+def released_copy(query=""):
+    """Returns tables as the released program leaves them. Their position is some entries after their last change."""
+    for _ in range(3):
+        ask("PUT", "/v1/kv/filler", value=1)
+    copy, events, page = Copy(RELEASED_RECIPE), [], {"since": 0, "has_more": True}
+    while page["has_more"]:
+        page = ask("GET", f"/v1/feed?since={page['since']}{query}")
+        events += page["events"]
+    rows = (f"({event['id'].replace('.', ',')}, '{event['event']}', $json${json.dumps(event['data'])}$json$)" for event in events)
+    schema = (HERE / "released.sql").read_text()
+    copy.sql(f"{schema} insert into quorate_events values {','.join(rows)}; update quorate_feed set position = {page['since']}")
+    return copy
+
+
+class Feed(unittest.TestCase):
+    def assert_continues(self, copy, ledger=None):
+        self.assertEqual(copy.feed(f"--ledger {ledger}" if ledger else ""), "")
+        ledgers = [ledger] if ledger else ["usd", "eur"]
+        posted = [row for name in ledgers for row in ask("GET", f"/v1/transfers?ledger={name}&limit=1000")["data"]]
+        copied = json.loads(copy.sql("select json_agg(json_build_array(id, amount::text, metadata)) from quorate_transfers"))
+        self.assertCountEqual(copied, [[row["id"], row["amount"], row["metadata"]] for row in posted])
+
+    def assert_refuses(self, copy, reason, flags=""):
+        before = copy.content()
+        self.assertIn(reason, copy.feed(flags))
+        self.assertEqual(copy.content(), before)
+
+    def test_the_view_has_the_current_metadata(self):
+        changed, emptied = post(phone="555", text="it's $$ \\q :x\n"), post(phone="556")
+        copies = new_copy(), released_copy()
+        ask("PATCH", f"/v1/transfers/{emptied}", metadata={"phone": None})
+        for metadata in ({"invoice": "A1"}, {"phone": None, "invoice": "A2"}):
+            ask("PATCH", f"/v1/transfers/{changed}", metadata=metadata)
+            for copy in copies:
+                self.assert_continues(copy)
+
+    def test_another_filter_is_refused(self):
+        one, whole = new_copy(), new_copy()
+        self.assert_continues(one, "usd")
+        self.assert_continues(whole)
+        for copy, ledger, others in [
+            (one, "usd", ["--ledger eur", ""]), (released_copy("&ledger=usd"), "usd", ["--ledger eur", ""]),
+            (whole, None, ["--ledger usd"]), (released_copy(), None, ["--ledger usd"]),
+        ]:
+            with self.subTest(copy.recipe, ledger=ledger):
+                for flags in others:
+                    self.assert_refuses(copy, "another filter", flags)
+                self.assert_continues(copy, ledger)
+
+    def test_one_of_two_filters_that_begin_together_is_refused(self):
+        copy = new_copy()
+        with copy.feeding("--ledger usd") as usd, copy.feeding("--ledger eur") as eur:
+            wait_until(lambda: "another filter" in usd.errors() + eur.errors() and copy.reaches(1))
+        self.assertEqual(copy.sql("select distinct ledger from quorate_transfers"), copy.sql("select ledger from quorate_feed"))
+
+    def test_a_gap_is_refused(self):
+        copy = new_copy()
+        self.assert_continues(copy)
+        post()
+        copy.recipe = f"quorate feed --sql --since {log_index()} | psql -Xq"
+        self.assert_refuses(copy, "gap")
+
+    def test_a_wrong_ledger_fails_the_pipe_and_claims_nothing(self):
+        copy = new_copy()
+        for copy.recipe, ledger in [(RECIPE, "nope"), (RELEASED_RECIPE, '"\\$\\$\'"')]:
+            with copy.feeding(f"--ledger {ledger}") as pipe:
+                self.assertNotEqual(pipe.wait(60), 0)
+                self.assertNotIn("syntax", pipe.errors())
+        self.assert_continues(copy)
+
+    def test_the_recipe_ignores_the_settings_of_psql(self):
+        copy = new_copy()
+        (WORK / "psqlrc").write_text("\\timing on\n")
+        copy.env["PSQLRC"] = str(WORK / "psqlrc")
+        self.assert_continues(copy)
+
+    def test_a_role_that_cannot_alter_the_tables_goes_on_with_a_warning(self):
+        copy = released_copy()
+        copy.sql(f"create user feeder; grant usage on schema {copy.name} to feeder")
+        copy.sql(f"grant select, insert, update on all tables in schema {copy.name} to feeder")
+        copy.recipe = f"export PGUSER=feeder; {RELEASED_RECIPE}"
+        self.assertRegex(copy.feed(), r"\AWARNING: .*--schema.*\n\Z")
+        self.assert_continues(copy.create())
+
+    def test_the_copy_is_refused_after_a_restore(self):
+        before_backup = released_copy()
+        run("quorate", "backup", "save", "backup.tar")
+        for _ in range(6):
+            post()
+        current, upgraded, released = new_copy(), released_copy(), released_copy()
+        self.assert_continues(current)
+        end = log_index()
+        with upgraded.feeding() as running:
+            wait_until(lambda: upgraded.reaches(end))
+            NODE.stop()
+            run("quorate", "restore", "backup.tar", "--data-dir", "restored", "--member", f"1={PEER},{URL}")
+            NODE.start("restored")
+            wait_until(lambda: answers("/readyz"))
+            with self.subTest("a running feed"):
+                self.assertNotEqual(running.wait(60), 0)
+                self.assertIn("another history", running.errors())
+        with self.subTest("the position is ahead of the log"), current.feeding() as pipe:
+            wait_until(pipe.errors)
+            self.assertIn("another history", pipe.errors())
+        while log_index() <= end:
+            post()
+        for copy in (current, upgraded, released):
+            with self.subTest(copy.name):
+                self.assert_refuses(copy, "another history")
+        self.assert_continues(before_backup)
+        current.sql("truncate quorate_events, quorate_feed")
+        self.assert_continues(current.create())
+
+
+if __name__ == "__main__":
+    try:
+        unittest.main(argv=[sys.argv[0], "--verbose"])
+    finally:
+        # After Ctrl-C, unittest would leave PostgreSQL running.
+        unittest.doModuleCleanups()
