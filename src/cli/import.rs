@@ -4,11 +4,14 @@
 //! A command reads the whole file first, and reports each problem with its line number. It then reads the existing accounts that the
 //! file refers to. Only then does it send anything.
 
+mod edits;
 mod history;
 mod journal;
+mod known;
 mod post;
 mod preview;
 mod selection;
+mod units;
 mod whole;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +19,6 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use super::Global;
@@ -28,10 +30,11 @@ use crate::client::{Ask, Client, Level, Page};
 use crate::interchange::journal::{DATE, is_day};
 use crate::interchange::{self, Format, Options, Problem, Remedy, Transfer, Unreadable};
 use crate::machine::{BATCH_LEN_MAX, SCALE_MAX};
-pub use history::{Gap, History, Posted, Sources};
+pub use history::{Gap, Posted, Sources, Transactions};
 pub use journal::{ImportJournal, name_of};
 pub use post::CreateAll;
 pub use selection::Selection;
+use whole::{AT_ONCE, GROUP_LEN_MAX, find};
 pub use whole::{each, list as whole_list};
 
 /// Post the transfers in a file, in batches.
@@ -342,10 +345,6 @@ fn message(name: &str, why: &Unreadable) -> String {
     listed(&lines, why.count)
 }
 
-/// Maximum number of concurrent reads.
-const AT_ONCE: usize = 32;
-/// Maximum number of accounts that are read in one request. A page of a list cannot have more rows.
-const GROUP_LEN_MAX: usize = 1000;
 /// Maximum length of the ids in one request. Nodes and proxies accept URLs of 8 KiB.
 const GROUP_BYTES_MAX: usize = 6000;
 
@@ -466,48 +465,6 @@ async fn together(
         }
         Err(error) => Err(Failure::of(error, client).within("nothing was sent")),
     }
-}
-
-/// Reads the objects with these `ids` from `/v1/KIND/`. Objects that do not exist are left out of the result.
-///
-/// The consistency level is `leader`, because another node may not know a new object yet.
-async fn find<'a, T: DeserializeOwned>(
-    global: &Global,
-    client: &Client,
-    kind: &'static str,
-    ids: impl Iterator<Item = &'a str>,
-) -> Result<BTreeMap<String, T>> {
-    let ids: BTreeSet<&str> = ids.collect();
-    let read = |id: &'a str| async move {
-        let ask = Ask::read(format!("/v1/{kind}/{id}"), Level::Leader);
-        global.explain(&client.endpoints()[0], &ask);
-        match client.ask(&ask).await {
-            Ok(answer) => {
-                let value = serde_json::from_slice(&answer.body);
-                let wrong = |error| Failure::refused(format!("the answer on {id}: {error}"));
-                Ok(Some((id.to_owned(), value.map_err(wrong)?)))
-            }
-            Err(error)
-                if error
-                    .code()
-                    .is_some_and(|code| code.ends_with("_not_found")) =>
-            {
-                Ok(None)
-            }
-            Err(error) => Err(Failure::of(error, client).within("nothing was sent")),
-        }
-    };
-    let (mut progress, mut done) = (Progress::new(kind, ids.len() as u64), 0);
-    stream::iter(ids)
-        .map(read)
-        .buffer_unordered(AT_ONCE)
-        .inspect(|_| {
-            done += 1;
-            progress.at(done);
-        })
-        .try_filter_map(|found| async move { Ok(found) })
-        .try_collect()
-        .await
 }
 
 #[cfg(test)]

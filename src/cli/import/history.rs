@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BinaryHeap, HashSet, VecDeque};
 use std::fmt;
 
-use super::GROUP_LEN_MAX;
+use super::whole::GROUP_LEN_MAX;
 use crate::cli::Global;
 use crate::cli::output::{Failure, Result};
 use crate::client::ledgers::{Account, Transfer, path};
@@ -171,8 +171,8 @@ struct List {
     is_last_page: bool,
 }
 
-/// The transactions of some accounts, the newest first. Those that were posted after [`History::open`] began can be incomplete.
-pub struct History<'a> {
+/// The transactions of some accounts, the newest first. Those that were posted after [`Transactions::open`] began can be incomplete.
+pub struct Transactions<'a> {
     global: &'a Global,
     client: &'a Client,
     lists: Vec<List>,
@@ -184,18 +184,18 @@ pub struct History<'a> {
     pub gap: Option<Gap>,
 }
 
-impl<'a> History<'a> {
+impl<'a> Transactions<'a> {
     /// Reads the first page of each list.
     pub async fn open(
         global: &'a Global,
         client: &'a Client,
         sources: &Sources,
-    ) -> Result<History<'a>> {
+    ) -> Result<Transactions<'a>> {
         let list = |target| List {
             target,
             ..List::default()
         };
-        let mut history = History {
+        let mut history = Transactions {
             global,
             client,
             lists: sources.targets().into_iter().map(list).collect(),

@@ -4,21 +4,20 @@
 //! transaction, it gets another id, and the old one stays in the ledger. The command therefore compares the new transactions with the
 //! posted ones that the file lacks.
 
-mod edits;
-mod known;
-mod units;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
-use super::history::{History, REVERSED, Sources};
+use super::edits::{Edits, Versions};
+use super::history::{REVERSED, Sources, Transactions};
+use super::known::Known;
 use super::post::{self, Results, create_account};
 use super::selection::Selection;
-use super::whole::{each, list};
-use super::{Accounts, File, LISTED_MAX, Source, find, message, preview, sent};
+use super::units::Units;
+use super::whole::{each, find, list};
+use super::{Accounts, File, LISTED_MAX, Source, message, preview, sent};
 use crate::cli::Global;
 use crate::cli::format::{Csv, signed, table_of};
 use crate::cli::output::{Exit, Failure, Result, note, print};
@@ -33,9 +32,6 @@ use crate::interchange::journal::{
 };
 use crate::interchange::{self, Transfer};
 use crate::machine::{BATCH_LEN_MAX, id};
-use edits::{Edits, Versions};
-use known::Known;
-use units::Units;
 
 /// Post the transactions of a journal.
 #[derive(Debug, Args)]
@@ -93,7 +89,7 @@ impl ImportJournal {
         let (ledgers, _) = list::<Ledger>(global, &client, "/v1/ledgers").await?;
         let units = self
             .units
-            .apply(&mut file, &ledgers)
+            .apply(&file.name, &mut file.rows, &ledgers)
             .map_err(|why| unusable(&why))?;
         let journal = Journal::new(&file.rows, &units);
         let Journal {
@@ -282,7 +278,7 @@ impl ImportJournal {
         let mut edited = Vec::new();
         if known.has_others() {
             edits.look_for(&new);
-            let mut history = History::open(global, client, &sources).await?;
+            let mut history = Transactions::open(global, client, &sources).await?;
             while let Some(posted) = history.next().await? {
                 if posted.index() <= index && known.is_other(&posted) {
                     edits.compare(posted.chain());

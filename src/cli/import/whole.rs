@@ -1,11 +1,18 @@
-//! Reads whole lists from the cluster.
+//! Reads whole lists from the cluster, and many objects by their ids.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde::de::DeserializeOwned;
 
-use super::GROUP_LEN_MAX;
 use crate::cli::Global;
-use crate::cli::output::{Failure, Result};
+use crate::cli::output::{Failure, Progress, Result};
 use crate::client::{Ask, Client, Level, Page};
+
+/// Maximum number of concurrent reads.
+pub const AT_ONCE: usize = 32;
+/// Maximum number of accounts that are read in one request. A page of a list cannot have more rows.
+pub const GROUP_LEN_MAX: usize = 1000;
 
 /// Reads all rows of the list at `target`. Returns them with the log index of the first page. Later pages can be newer.
 pub async fn list<T: DeserializeOwned>(
@@ -41,4 +48,46 @@ pub async fn each<T: DeserializeOwned>(
             return Ok(index);
         }
     }
+}
+
+/// Reads the objects with these `ids` from `/v1/KIND/`. Objects that do not exist are left out of the result.
+///
+/// The consistency level is `leader`, because another node may not know a new object yet.
+pub async fn find<'a, T: DeserializeOwned>(
+    global: &Global,
+    client: &Client,
+    kind: &'static str,
+    ids: impl Iterator<Item = &'a str>,
+) -> Result<BTreeMap<String, T>> {
+    let ids: BTreeSet<&str> = ids.collect();
+    let read = |id: &'a str| async move {
+        let ask = Ask::read(format!("/v1/{kind}/{id}"), Level::Leader);
+        global.explain(&client.endpoints()[0], &ask);
+        match client.ask(&ask).await {
+            Ok(answer) => {
+                let value = serde_json::from_slice(&answer.body);
+                let wrong = |error| Failure::refused(format!("the answer on {id}: {error}"));
+                Ok(Some((id.to_owned(), value.map_err(wrong)?)))
+            }
+            Err(error)
+                if error
+                    .code()
+                    .is_some_and(|code| code.ends_with("_not_found")) =>
+            {
+                Ok(None)
+            }
+            Err(error) => Err(Failure::of(error, client).within("nothing was sent")),
+        }
+    };
+    let (mut progress, mut done) = (Progress::new(kind, ids.len() as u64), 0);
+    stream::iter(ids)
+        .map(read)
+        .buffer_unordered(AT_ONCE)
+        .inspect(|_| {
+            done += 1;
+            progress.at(done);
+        })
+        .try_filter_map(|found| async move { Ok(found) })
+        .try_collect()
+        .await
 }

@@ -7,7 +7,7 @@ use clap::Args;
 use super::spool::Spool;
 use super::writer::{Form, Writer};
 use crate::cli::Global;
-use crate::cli::import::{Gap, History, Posted, Selection, Sources, each, whole_list};
+use crate::cli::import::{Gap, Posted, Selection, Sources, Transactions, each, whole_list};
 use crate::cli::output::{Failure, Result, at, note, print};
 use crate::client::ledgers::{DescribedAccount, Ledger, Sums};
 use crate::interchange::journal::{DATE, changes};
@@ -65,7 +65,7 @@ impl Export {
         let index = each(global, &client, "/v1/accounts", add).await?;
         writer.name_accounts();
         let (mut spool, temporary) = (Spool::default(), std::env::temp_dir());
-        let mut history = History::open(global, &client, &sources).await?;
+        let mut history = Transactions::open(global, &client, &sources).await?;
         while let Some(mut posted) = history.next().await? {
             if posted.is_cancelled {
                 continue;

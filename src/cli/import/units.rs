@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
 
-use crate::cli::import::File;
 use crate::cli::output::note;
 use crate::client::ledgers::Ledger;
 use crate::interchange::journal::{Posting, Unit, by_transaction};
@@ -58,15 +57,16 @@ fn code_option(name: &str) -> String {
 }
 
 impl Units {
-    /// Returns the ledger of each commodity in `file`, and rounds its amounts if the user allows that. The error names every commodity
-    /// that needs an option.
-    pub(super) fn apply(
+    /// Returns the ledger of each commodity in the `postings` of `file`, and rounds their amounts if the user allows that. The error names
+    /// every commodity that needs an option.
+    pub fn apply(
         &self,
-        file: &mut File<Posting>,
+        file: &str,
+        postings: &mut [Posting],
         ledgers: &[Ledger],
     ) -> Result<BTreeMap<String, Unit>, String> {
-        let mut units = self.assets(file, ledgers)?;
-        let mut scales = guess_scales(&file.rows, &units);
+        let mut units = self.assets(file, postings, ledgers)?;
+        let mut scales = guess_scales(postings, &units);
         let existing: BTreeMap<_, _> = ledgers
             .iter()
             .map(|ledger| (ledger.id.clone(), ledger.scale))
@@ -75,8 +75,7 @@ impl Units {
         for (ledger, wanted) in &self.scales {
             if !existing.contains_key(ledger) && !scales.contains_key(ledger) {
                 return Err(format!(
-                    "--scale: no commodity of {} belongs to the ledger {ledger}",
-                    file.name
+                    "--scale: no commodity of {file} belongs to the ledger {ledger}"
                 ));
             }
             let scale = *fixed.entry(ledger.clone()).or_insert(*wanted);
@@ -93,7 +92,7 @@ impl Units {
         let is_too_precise = |posting: &&mut Posting| {
             posting.amount.needed_places() > units[&posting.commodity].scale
         };
-        let mut precise: Vec<&mut Posting> = file.rows.iter_mut().filter(is_too_precise).collect();
+        let mut precise: Vec<&mut Posting> = postings.iter_mut().filter(is_too_precise).collect();
         let Some(first) = precise.first() else {
             return Ok(units);
         };
@@ -124,7 +123,7 @@ impl Units {
             } else {
                 format!("the new ledger {ledger} would have {scale}: use --round, or --scale {asset}={places}")
             };
-            format!("{}, line {line}: \"{amount}\" has {places} decimal places, {remedy}", file.name)
+            format!("{file}, line {line}: \"{amount}\" has {places} decimal places, {remedy}")
         });
         Err(problems.collect::<Vec<_>>().join("\n"))
     }
@@ -132,7 +131,8 @@ impl Units {
     /// Returns the ledger and the asset of each commodity, still without a scale.
     fn assets(
         &self,
-        file: &File<Posting>,
+        file: &str,
+        postings: &[Posting],
         ledgers: &[Ledger],
     ) -> Result<BTreeMap<String, Unit>, String> {
         let codes: BTreeMap<_, _> = self.commodities.iter().cloned().collect();
@@ -145,7 +145,7 @@ impl Units {
             line,
             commodity: name,
             ..
-        } in &file.rows
+        } in postings
         {
             if !seen.insert(name) {
                 continue;
@@ -170,11 +170,7 @@ impl Units {
                 );
                 continue;
             };
-            problems.push(format!(
-                "{}, line {line}: {why} {}",
-                file.name,
-                code_option(name)
-            ));
+            problems.push(format!("{file}, line {line}: {why} {}", code_option(name)));
         }
         if problems.is_empty() {
             Ok(units)

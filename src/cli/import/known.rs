@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::edits::Versions;
+use super::history::{Gap, Posted, REVERSED, Sources, Transactions, transaction_of};
+use super::whole::find;
 use crate::cli::Global;
-use crate::cli::import::find;
-use crate::cli::import::history::{Gap, History, Posted, REVERSED, Sources, transaction_of};
 use crate::cli::output::Result;
 use crate::client::{Client, ledgers};
 use crate::interchange::Transfer;
@@ -50,7 +50,7 @@ impl Known {
             .filter_map(|chain| named_id(chain))
             .collect();
         let mut known = Known::default();
-        let mut history = History::open(global, client, sources).await?;
+        let mut history = Transactions::open(global, client, sources).await?;
         while let Some(posted) = history.next().await? {
             let id = posted.reverses().unwrap_or(posted.id());
             let hash = id.split_once('.').map_or(id, |(hash, _)| hash);

@@ -7,11 +7,13 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::rc::Rc;
 
-use crate::cli::import::LISTED_MAX;
-use crate::cli::import::selection::Selection;
+use super::selection::Selection;
 use crate::cli::output::note;
 use crate::interchange::Transfer;
 use crate::interchange::journal::{DATE, DESCRIPTION, OPENING, changes, field};
+
+/// Maximum number of transactions that a note lists.
+const LISTED_MAX: usize = 10;
 
 /// A transaction of the journal, and the posted one that it stands for.
 pub struct Versions {
