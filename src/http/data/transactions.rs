@@ -41,6 +41,8 @@ use crate::raft::{At, TransferRow, Written};
 pub const TRANSACTIONS: &str = "/v1/transactions/";
 /// Maximum number of postings whose answer needs no turn.
 const LIGHT_POSTINGS_MAX: usize = 32;
+/// Maximum number of postings for which a step does not count as a large write.
+const QUICK_STEPS_MAX: usize = 256;
 /// Description of the refusal of a transaction whose id stands for more or fewer postings.
 pub const OTHER_POSTINGS: &str =
     "the id belongs to a transaction or a transfer with other postings";
@@ -225,7 +227,12 @@ async fn create_transfer(app: &Shared, call: &ClientRequest) -> Result {
     let mut chain = steps(app, call, draft, terms.deadline).await?;
     match chain.len() {
         1 => transfers::post(app, call, &terms, chain.remove(0)).await,
-        _ => post(app, call, &terms, chain, "of").await,
+        2..=QUICK_STEPS_MAX => post(app, call, &terms, chain, "of").await,
+        _ => {
+            // Admission control has judged this write by its short body.
+            let _turn = app.turn_for_large_write(terms.deadline).await?;
+            post(app, call, &terms, chain, "of").await
+        }
     }
 }
 
