@@ -7,4 +7,4 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 help_if_asked "$@"
 
-exec "$ROOT/scripts/test.sh" --only format,scripts,lints,fault-lints,bench-lints,documentation,rules
+exec "$ROOT/scripts/test.sh" --only format,scripts,lints,other-lints,fault-lints,bench-lints,documentation,rules

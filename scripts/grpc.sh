@@ -11,10 +11,7 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 case ${1:-} in help | --help | -h) usage && exit ;; esac
 
-GRPCIO_VERSION=1.86.1
-ENVIRONMENT=${CARGO_TARGET_DIR:-$ROOT/target}/grpcio-$GRPCIO_VERSION
-python3 -c 'import ensurepip' 2>/dev/null || install_packages python3-venv
-"$ENVIRONMENT/bin/python" -c 'import grpc' 2>/dev/null || install_python "$ENVIRONMENT" "grpcio==$GRPCIO_VERSION"
+install_grpcio
 build_binary
 QUORATE_BIN=$(realpath "$(binary)")
 QUORATE_DIR=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-grpc.XXXXXX")
@@ -25,4 +22,4 @@ clean_up() {
   rm --recursive --force "$QUORATE_DIR"
 }
 trap clean_up EXIT
-GRPC_VERBOSITY=error "$ENVIRONMENT/bin/python" -B "$ROOT/tests/clients/grpc_calls.py" "$@"
+GRPC_VERBOSITY=error "$(grpcio)/bin/python" -B "$ROOT/tests/clients/grpc_calls.py" "$@"

@@ -43,6 +43,14 @@ playwright() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/playwright-$PLAYWR
 MYPY_VERSION=2.5.0
 mypy_folder() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/mypy-$MYPY_VERSION"; }
 
+# And the library for gRPC. install_grpcio provides it.
+GRPCIO_VERSION=1.86.1
+grpcio() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/grpcio-$GRPCIO_VERSION"; }
+install_grpcio() {
+  "$(grpcio)/bin/python" -c 'import grpc' 2>/dev/null || install_python "$(grpcio)" "grpcio==$GRPCIO_VERSION" ||
+    die "grpcio cannot be installed from PyPI"
+}
+
 # find_chromium: the path of the browser for the tests, or nothing.
 find_chromium() { printf '%s' "${QUORATE_CHROMIUM:-$(command -v chromium || command -v chromium-browser || command -v google-chrome || true)}"; }
 

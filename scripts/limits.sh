@@ -17,11 +17,6 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 case ${1:-} in help | --help | -h) usage && exit ;; esac
 
-python=python3
-if ! "$python" -c 'import grpc' 2>/dev/null; then
-  tools=${CARGO_TARGET_DIR:-$ROOT/target}/limits-python
-  python=$tools/bin/python
-  [[ -x $python ]] || install_python "$tools" grpcio==1.86.1 || die "grpcio cannot be installed"
-fi
+install_grpcio
 build_binary
-exec "$python" -B -u "$ROOT/tests/limits/check.py" --binary "$(binary)" --port "${QUORATE_PORT:-7850}" "$@"
+exec "$(grpcio)/bin/python" -B -u "$ROOT/tests/limits/check.py" --binary "$(binary)" --port "${QUORATE_PORT:-7850}" "$@"

@@ -19,7 +19,7 @@ QUICK=format,scripts,lints,rules,units,demo
 step setup 60 '' "the tools for the build and the checks, and RocksDB, which is compiled once per machine" \
   'scripts/setup.sh checks'
 step format 5 setup "the format of the Rust code" \
-  "$(printf 'cargo fmt --check --manifest-path %s/Cargo.toml; ' . benches/peers benches/etcd)"
+  "$(printf 'cargo fmt --check --manifest-path %q; ' "$ROOT"/{.,benches/*}/Cargo.toml)"
 step scripts 15 setup "mistakes in shell scripts" \
   'shellcheck --external-sources scripts/*.sh .ci/run'
 step lints 240 setup "the lints of the compiler and of Clippy" \
@@ -30,24 +30,26 @@ step demo 240 setup "the first command of the README, built as on its first run"
   'scripts/demo-check.sh'
 step unit-build 180 setup "the build of the unit tests, with debug assertions" \
   'cargo test --locked --no-run --lib --test tidy'
-# Only the optimizer removes the crash points of the fault tests from the program. The step `build` looks for them.
-CRASH_POINTS=nothing_of_the_crash_points_is_in_the_program
 step rules 10 unit-build "layers, names and wording of the source, and the links of the manual" \
-  "cargo test --locked --quiet --test tidy -- --skip $CRASH_POINTS"
+  "cargo test --locked --quiet --test tidy"
 step units 60 unit-build "the unit tests" \
   "cargo test --locked --quiet --lib"
 
 step test-tools 60 setup "the tools that only the following steps need, such as a browser" \
   'scripts/setup.sh tests'
+step other-lints 45 '' "the lints and the types of Python, JavaScript and TypeScript" \
+  'scripts/lint.sh'
 step fault-lints 120 setup "the lints of the code that only the fault tests build" \
   'scripts/faults.sh lint'
 step bench-lints 60 setup "the lints of the load generators, which are packages of their own" \
   "source scripts/lib.sh; install_protoc; export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-target}/bench-lints
-   $(printf 'cargo clippy --all-targets --locked --manifest-path benches/%s/Cargo.toml -- --deny warnings; ' peers etcd)"
+   $(printf 'cargo clippy --all-targets --locked --manifest-path %q -- --deny warnings; ' "$ROOT"/benches/*/Cargo.toml)"
 step documentation 60 setup "the documentation of the source" \
   'RUSTDOCFLAGS="--deny warnings" cargo doc --document-private-items --release --no-deps --locked'
 step api 180 unit-build "every request to the API" \
   "cargo test --locked --quiet --test api"
+# Only the optimizer removes the crash points of the fault tests from the program.
+CRASH_POINTS=nothing_of_the_crash_points_is_in_the_program
 step build 240 setup "the optimized program" \
   "source scripts/lib.sh; build_binary; cargo test --release --locked --quiet --test tidy $CRASH_POINTS"
 step clusters 300 'build test-tools' "clusters of real processes" \
@@ -64,6 +66,12 @@ step journals 40 'build test-tools' "journals of hledger, ledger and beancount k
   'scripts/journals.sh'
 step etcd 90 'build test-tools' "a real etcd gives the same answers, as JSON and to etcdctl" \
   'scripts/etcd.sh; scripts/etcdctl.sh'
+step grpc 120 'build test-tools' "long calls, many calls and silent calls of gRPC, and 2,000 leases on one call" \
+  'scripts/grpc.sh'
+step limits 180 'build test-tools' "the most expensive requests neither end nor stall a node" \
+  'scripts/limits.sh'
+step postgres 30 'build test-tools' "the copy of the ledger in PostgreSQL" \
+  'scripts/postgres.sh'
 step playground 70 build "the tour of replication in the terminal" \
   'scripts/playground.sh'
 step simulation 180 build "a simulated cluster, from fixed seeds and from those that once failed; a known bug must be found there" \

@@ -9,6 +9,8 @@
 mod audit;
 #[path = "api/backup.rs"]
 mod backup;
+#[path = "api/budget.rs"]
+mod budget;
 #[path = "api/changes.rs"]
 mod changes;
 #[path = "api/cli.rs"]
@@ -23,6 +25,8 @@ mod etcd;
 mod events;
 #[path = "api/files.rs"]
 mod files;
+#[path = "api/filters.rs"]
+mod filters;
 #[path = "api/freshness.rs"]
 mod freshness;
 #[path = "api/headers.rs"]
@@ -51,11 +55,17 @@ mod openapi;
 mod past;
 #[path = "api/permissions.rs"]
 mod permissions;
+#[path = "api/postings.rs"]
+mod postings;
 #[path = "api/problems.rs"]
 mod problems;
+#[path = "api/reasons.rs"]
+mod reasons;
 #[path = "api/search.rs"]
 mod search;
 #[path = "api/transactions.rs"]
 mod transactions;
+#[path = "api/values.rs"]
+mod values;
 #[path = "api/window.rs"]
 mod window;

@@ -1,14 +1,5 @@
 //! Changes of metadata, searches for accounts, and closed accounts.
 
-#[path = "filters.rs"]
-mod filters;
-#[path = "postings.rs"]
-mod postings;
-#[path = "reasons.rs"]
-mod reasons;
-#[path = "values.rs"]
-mod values;
-
 use serde_json::{Value, json};
 
 use crate::cli::quorate;

@@ -1,8 +1,5 @@
 //! The key-value store.
 
-#[path = "budget.rs"]
-mod budget;
-
 use serde_json::json;
 
 use crate::nodes::{Nodes, run};
