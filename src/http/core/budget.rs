@@ -279,16 +279,30 @@ impl Turn {
 
     /// Runs `work`, while the other tasks of this thread continue on another one.
     pub fn enter<T>(&self, work: impl FnOnce() -> T) -> T {
-        CURRENT.sync_scope(self.clone(), || match Handle::current().runtime_flavor() {
-            RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),
-            _ => work(),
-        })
+        CURRENT.sync_scope(self.clone(), || block(work))
     }
 
     /// Runs `work` as [`Turn::enter`] does. It must not wait for a client or for memory.
     pub async fn run<T>(self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         poll_fn(|context| self.enter(|| work.as_mut().poll(context))).await
+    }
+}
+
+fn block<T>(work: impl FnOnce() -> T) -> T {
+    match Handle::current().runtime_flavor() {
+        RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),
+        _ => work(),
+    }
+}
+
+/// Runs `work`, which converts a piece of a stream with this many `bytes`, without delaying other tasks. It needs no turn, because the
+/// piece was made in one.
+pub fn convert<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
+    if bytes > SMALL_BYTES_MAX {
+        block(work)
+    } else {
+        work()
     }
 }
 

@@ -6,7 +6,6 @@
 
 use std::convert::Infallible;
 use std::fmt::Write as _;
-use std::iter::repeat;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -40,7 +39,7 @@ use crate::http::listener::{Endless, Phase};
 use crate::http::routes::Routes;
 use crate::http::streams::{Holder, Lot};
 use crate::machine::id::is_digits;
-use crate::machine::{KeyRange, KvRow, Position, Step};
+use crate::machine::{Fault, KeyRange, KvRow, Position, Step};
 use crate::raft::{self, Happened, KeyChange, ReadLevel, TransferRow, View};
 
 const EVENTS: &str = "text/event-stream";
@@ -49,8 +48,8 @@ const MADE: &[&str] = &[JSON, EVENTS];
 const PROGRESS: Duration = Duration::from_secs(5);
 /// Size of the previous values after which the other changes of a batch come without them, in bytes.
 const PREVIOUS_BYTES_MAX: usize = 16 << 20;
-/// Size of the previous values that a stream can have without drawing from the budget, in bytes.
-const PREVIOUS_BYTES_FREE: usize = 4 << 10;
+/// Maximum size of rendered events that the limit on watches already allows for, in bytes.
+const UNCOUNTED_BYTES_MAX: usize = 4 << 10;
 /// Maximum number of changes in the history of a key.
 const LOG_MAX: usize = 1000;
 /// Header that makes nginx pass each event on at once.
@@ -275,7 +274,7 @@ async fn follow(
     if batch.bytes() > SMALL_BYTES_MAX || (wants_previous && !batch.notices.is_empty()) {
         app.take_turn(call).await?;
     }
-    let events = follower.events(&batch).await?;
+    let events = follower.take(&batch, Event::all).await?;
     if choose_media(&call.headers, MADE)? == JSON {
         let page = EventPage {
             events,
@@ -284,7 +283,7 @@ async fn follow(
         };
         return Ok(Answer::json(&page).read(index, &permit));
     }
-    let first = follower.text(&events);
+    let first = event_text(&events, batch.last);
     let rest = stream::unfold(follower, |mut follower| async move {
         Some((follower.next().await.ok()?, follower))
     });
@@ -380,106 +379,131 @@ impl Follower {
         Ok(None)
     }
 
-    /// Returns the changes in `batch` that the client lacks, and moves on to the end of the batch. Each comes with the previous state of
-    /// its key, if the client wants that and this node still has it.
-    pub async fn take<'b>(&mut self, batch: &'b Batch) -> Result<Vec<(&'b Notice, Option<KvRow>)>> {
-        let is_wanted = |notice: &&Notice| {
+    /// Passes the changes in `batch` that the client lacks to `render`, and moves on to the end of the batch. Large changes are rendered
+    /// in a turn.
+    pub async fn take<T: Send + 'static>(
+        &mut self,
+        batch: &Arc<Batch>,
+        render: impl FnOnce(Changes<'_>) -> T + Send + 'static,
+    ) -> Result<T> {
+        let is_wanted = |place: &usize| {
+            let notice = &batch.notices[*place];
             let is_of_topic = match &self.topic {
                 Topic::Keys(range) => range.contains(&notice.subject),
                 Topic::Ledger(id) => id.as_deref().is_none_or(|id| id == notice.subject),
             };
             is_of_topic && notice.at > self.at
         };
-        let wanted: Vec<&Notice> = batch.notices.iter().filter(is_wanted).collect();
-        let mut previous = Vec::new();
-        if self.wants_previous && !wanted.is_empty() {
-            let changes: Vec<_> = wanted
-                .iter()
-                .filter_map(|notice| notice.change.clone())
-                .collect();
-            previous = read_previous(self.app.clone(), changes).await?;
-        }
+        let places: Vec<usize> = (0..batch.notices.len()).filter(is_wanted).collect();
+        let wanted = places.iter().map(|place| &batch.notices[*place]);
+        let bytes: usize = wanted.clone().map(|notice| notice.data.get().len()).sum();
+        let wants_previous = self.wants_previous;
         self.at = end_of(batch.last);
-        Ok(wanted
-            .into_iter()
-            .zip(previous.into_iter().chain(repeat(None)))
-            .collect())
-    }
-
-    /// Does the same as [`Follower::take`], and returns events.
-    async fn events(&mut self, batch: &Batch) -> Result<Vec<Event>> {
-        let taken = self.take(batch).await?.into_iter();
-        Ok(taken
-            .map(|(notice, previous)| Event::new(notice, previous))
-            .collect())
-    }
-
-    /// Returns `events` as text. The event `progress` follows, which tells the client that it has all changes up to a log index.
-    fn text(&self, events: &[Event]) -> Bytes {
-        let (mut text, index) = (String::new(), self.at.index);
-        for Event { id, event, data } in events {
-            let _ = write!(text, "id: {id}\nevent: {event}\ndata: {data}\n\n");
+        if places.is_empty() || (bytes <= SMALL_BYTES_MAX && !wants_previous) {
+            return Ok(render(wanted.map(|notice| (notice, None)).collect()));
         }
-        let _ = write!(
-            text,
-            "id: {index}\nevent: progress\ndata: {{\"index\":\"{index}\"}}\n\n"
-        );
-        text.into()
+        let (view, batch) = (self.app.raft.view(), batch.clone());
+        let work = move || {
+            let mut changes =
+                Vec::from_iter(places.iter().map(|place| (&batch.notices[*place], None)));
+            let previous_bytes = if wants_previous {
+                add_previous(&view, &mut changes)?
+            } else {
+                0
+            };
+            Ok((render(changes), bytes + previous_bytes))
+        };
+        // The box keeps a waiting stream small.
+        Box::pin(in_turn(self.app.clone(), work)).await
     }
 
     /// Waits for the next events.
     async fn next(&mut self) -> Result<Bytes> {
         let due = Follower::due();
         while let Some(batch) = self.wait(due).await? {
-            let events = self.events(&batch).await?;
-            if !events.is_empty() {
-                return Ok(self.text(&events));
+            let last = batch.last;
+            let render = move |changes: Changes<'_>| {
+                (!changes.is_empty()).then(|| event_text(&Event::all(changes), last))
+            };
+            if let Some(text) = self.take(&batch, render).await? {
+                return Ok(text);
             }
         }
-        Ok(self.text(&[]))
+        Ok(event_text(&[], self.at.index))
     }
 }
 
-/// Returns the keys as they were before these `changes`, up to [`PREVIOUS_BYTES_MAX`]. The read is a task of its own, because
-/// the stream of a client that does not read is not polled, and would keep its turn.
-async fn read_previous(app: Shared, changes: Vec<Arc<KeyChange>>) -> Result<Vec<Option<KvRow>>> {
-    let own_turn = Turn::current();
-    let reading = tokio::spawn(async move {
-        let _turn = match own_turn {
-            Some(turn) => turn,
-            None => app.budget.turn().await,
-        };
-        let view = app.raft.view();
-        let read = blocking(move || {
-            let (mut rows, mut bytes) = (Vec::new(), 0);
-            while let Some(change) = changes
-                .get(rows.len())
-                .filter(|_| bytes < PREVIOUS_BYTES_MAX)
-            {
-                let row = view.previous(change, 0)?.ok().flatten();
-                bytes += row.as_ref().map_or(0, |row| row.value.len());
-                rows.push(row);
-            }
-            Ok(rows)
-        });
-        let (rows, mut share) = (read.await?, app.budget.share());
-        let size = |row: &KvRow| size_of::<KvRow>() + row.key.len() + row.value.len();
-        let bytes: usize = rows.iter().flatten().map(size).sum();
+/// Changes for a client. Each comes with the previous state of its key, if the client wants that and this node still has it.
+pub type Changes<'b> = Vec<(&'b Notice, Option<KvRow>)>;
+
+/// Returns `events` as text. The event `progress` follows, which tells the client that it has all changes up to the log `index`.
+fn event_text(events: &[Event], index: u64) -> Bytes {
+    let mut text = String::new();
+    for Event { id, event, data } in events {
+        let _ = write!(text, "id: {id}\nevent: {event}\ndata: {data}\n\n");
+    }
+    let _ = write!(
+        text,
+        "id: {index}\nevent: progress\ndata: {{\"index\":\"{index}\"}}\n\n"
+    );
+    text.into()
+}
+
+/// Reads the keys as they were before these `changes`, up to [`PREVIOUS_BYTES_MAX`]. Returns their memory, in bytes.
+fn add_previous(view: &View, changes: &mut Changes<'_>) -> Result<usize, Fault> {
+    let (mut value_bytes, mut other_bytes) = (0, 0);
+    for (notice, previous) in changes {
+        if value_bytes < PREVIOUS_BYTES_MAX
+            && let Some(change) = &notice.change
+            && let Ok(Some(row)) = view.previous(change, 0)?
+        {
+            value_bytes += row.value.len();
+            other_bytes += size_of::<KvRow>() + row.key.len();
+            *previous = Some(row);
+        }
+    }
+    Ok(value_bytes + other_bytes)
+}
+
+/// Runs `work`, which returns a result and its size, in a turn. It gets a task of its own, because the stream of a client that does not
+/// read is not polled, and would keep the turn. For the same reason, the result is counted until the caller takes it.
+async fn in_turn<T: Send + 'static>(
+    app: Shared,
+    work: impl FnOnce() -> Result<(T, usize), Fault> + Send + 'static,
+) -> Result<T> {
+    if Turn::current().is_some() {
+        return Ok(work()?.0);
+    }
+    let task = tokio::spawn(async move {
+        let turn = app.budget.turn().await;
+        let (result, bytes) = blocking(move || {
+            let _turn = turn;
+            work()
+        })
+        .await?;
+        let mut share = app.budget.share();
         // Thousands of small shares would take the room of small writes, so this one counts as large.
-        if bytes > PREVIOUS_BYTES_FREE
+        if bytes > UNCOUNTED_BYTES_MAX
             && !share.cover(bytes.max(SMALL_BYTES_MAX + 1), Purpose::Stream)
         {
             return Err(ApiError::from(app.budget.exhausted()));
         }
-        Ok((rows, share))
+        Ok((result, share))
     });
-    let read = AbortOnDropHandle::new(reading).await;
-    let (rows, _share) =
-        read.map_err(|_| ApiError::new(Code::ShuttingDown, "this node stops"))??;
-    Ok(rows)
+    let finished = AbortOnDropHandle::new(task).await;
+    let (result, _share) =
+        finished.map_err(|_| ApiError::new(Code::ShuttingDown, "this node stops"))??;
+    Ok(result)
 }
 
 impl Event {
+    fn all(changes: Changes<'_>) -> Vec<Event> {
+        let events = changes
+            .into_iter()
+            .map(|(notice, previous)| Event::new(notice, previous));
+        events.collect()
+    }
+
     fn new(notice: &Notice, previous: Option<KvRow>) -> Event {
         let data = notice.change.as_ref().filter(|_| previous.is_some());
         let data = data.and_then(|change| key_data(change, previous).ok());

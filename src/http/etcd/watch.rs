@@ -1,5 +1,7 @@
 //! Watches of etcd. A request creates one watch, whose messages are lines of JSON.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use serde_json::{Value, json};
 
@@ -10,7 +12,7 @@ use super::message::{
 use crate::http::access::{Access, Scope};
 use crate::http::app::{Shared, blocking};
 use crate::http::core::{Answer, ClientRequest, JSON, Result};
-use crate::http::data::events::{Follower, Topic, end_of, endless};
+use crate::http::data::events::{Changes, Follower, Topic, end_of, endless};
 use crate::http::hub::Batch;
 use crate::http::streams::Holder;
 use crate::machine::{KEY_LEN_MAX, KvRow};
@@ -22,14 +24,20 @@ const QUIET_MAX: u32 = 6;
 /// A watch.
 struct Watch {
     follower: Follower,
+    form: Form,
+    /// The client has all changes up to this revision.
+    revision: u64,
+    wants_progress: bool,
+}
+
+/// Decides what the messages of a watch contain.
+#[derive(Clone, Copy)]
+struct Form {
     id: i64,
     /// The first wanted revision.
     start: u64,
-    /// The client has all changes up to this revision.
-    revision: u64,
     /// Whether the client leaves out writes, and removals.
     skips: [bool; 2],
-    wants_progress: bool,
 }
 
 pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
@@ -94,10 +102,12 @@ pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
             wants_previous: request.flag("prev_kv")?,
             needs_leader: true,
         },
-        id: request.number("watch_id")?,
-        start,
+        form: Form {
+            id: request.number("watch_id")?,
+            start,
+            skips: [0, 1].map(|filter| filters.contains(&filter)),
+        },
         revision: counter.revision.min(start.saturating_sub(1)).max(1),
-        skips: [0, 1].map(|filter| filters.contains(&filter)),
         wants_progress: request.flag("progress_notify")?,
     };
     let mut first = watch
@@ -107,7 +117,7 @@ pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
         first.extend(watch.cancelled(compacted));
         return Ok(Answer::bytes(JSON, first.into()));
     }
-    if !puts.is_empty() && !watch.skips[0] {
+    if !puts.is_empty() && !watch.form.skips[0] {
         let events = puts.iter().map(|row| object([("kv", key_value(row))]));
         first.extend(watch.line(start, object([("events", events.collect())])));
     }
@@ -122,12 +132,8 @@ pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
 }
 
 impl Watch {
-    fn line(&self, revision: u64, mut message: Value) -> Bytes {
-        if self.id != 0 {
-            message["watch_id"] = self.id.to_string().into();
-        }
-        let result = with_header(&self.follower.app, revision, message);
-        format!("{}\n", json!({ "result": result })).into()
+    fn line(&self, revision: u64, message: Value) -> Bytes {
+        self.form.line(&self.follower.app, revision, message)
     }
 
     fn cancelled(&self, compacted: u64) -> Bytes {
@@ -145,9 +151,8 @@ impl Watch {
         for _ in 0..if self.wants_progress { 1 } else { QUIET_MAX } {
             let due = Follower::due();
             while let Some(batch) = self.follower.wait(due).await.ok()? {
-                let events = self.take(&batch).await.ok()?;
-                if !events.is_empty() {
-                    return Some(self.line(self.revision, object([("events", events.into())])));
+                if let Some(line) = self.take(&batch).await.ok()? {
+                    return Some(line);
                 }
             }
         }
@@ -161,17 +166,35 @@ impl Watch {
         (self.revision < counter.compacted).then(|| self.cancelled(counter.compacted + 1))
     }
 
-    async fn take(&mut self, batch: &Batch) -> Result<Vec<Value>> {
-        let taken = self.follower.take(batch).await?.into_iter();
-        let events =
-            taken.filter_map(|(notice, previous)| self.event(notice.change.as_ref()?, previous));
-        let events = events.collect();
+    /// Returns the message with the wanted events of `batch`, if there are any.
+    async fn take(&mut self, batch: &Arc<Batch>) -> Result<Option<Bytes>> {
         let last = batch
             .notices
             .last()
             .and_then(|notice| notice.change.as_ref());
-        self.revision = self.revision.max(last.map_or(0, |change| change.revision));
-        Ok(events)
+        let revision = self.revision.max(last.map_or(0, |change| change.revision));
+        let (app, form) = (self.follower.app.clone(), self.form);
+        let render = move |changes: Changes<'_>| {
+            let events = changes
+                .into_iter()
+                .filter_map(|(notice, previous)| form.event(notice.change.as_ref()?, previous));
+            let events: Vec<Value> = events.collect();
+            (!events.is_empty())
+                .then(|| form.line(&app, revision, object([("events", events.into())])))
+        };
+        let line = self.follower.take(batch, render).await?;
+        self.revision = revision;
+        Ok(line)
+    }
+}
+
+impl Form {
+    fn line(&self, app: &Shared, revision: u64, mut message: Value) -> Bytes {
+        if self.id != 0 {
+            message["watch_id"] = self.id.to_string().into();
+        }
+        let result = with_header(app, revision, message);
+        format!("{{\"result\":{result}}}\n").into()
     }
 
     fn event(&self, change: &KeyChange, previous: Option<KvRow>) -> Option<Value> {

@@ -16,6 +16,7 @@ use tokio::sync::Semaphore;
 
 use crate::http::access::Caller;
 use crate::http::core::Share;
+use crate::http::core::budget::convert;
 use crate::http::etcd;
 use crate::http::listener::{Connection, InUse, Remote};
 use crate::http::service::ClientService;
@@ -254,7 +255,7 @@ fn messages(answer: Body) -> Messages {
     let parse = |mut piece: Bytes| {
         stream::iter(std::iter::from_fn(move || {
             let mut all = serde_json::Deserializer::from_slice(&piece).into_iter::<Value>();
-            let message = all.next()?.map_err(|_| Status::interrupted());
+            let message = convert(piece.len(), || all.next())?.map_err(|_| Status::interrupted());
             piece = piece.slice_ref(piece[all.byte_offset()..].trim_ascii_start());
             Some(message)
         }))

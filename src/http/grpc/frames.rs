@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::call::{Call, INVALID, Messages, Sender, Status, UNIMPLEMENTED};
 use super::wire;
-use crate::http::core::budget::SMALL_BYTES_MAX;
+use crate::http::core::budget::{SMALL_BYTES_MAX, convert};
 use crate::http::core::{Purpose, Share};
 
 /// Maximum length of a message of a client, in bytes.
@@ -147,7 +147,10 @@ fn footprint(value: &Value) -> usize {
 /// Encodes `messages`, which are of the type `message`.
 pub fn encoded(sender: Sender, message: &'static str, messages: Messages) -> Answers {
     let encode = move |answer: Result<Value, Status>| {
-        let frame = [&[0; PREFIX_LEN][..], &wire::encode(message, &answer?)].concat();
+        let answer = answer?;
+        let frame = convert(footprint(&answer), move || {
+            [&[0; PREFIX_LEN][..], &wire::encode(message, &answer)].concat()
+        });
         finish(&sender, frame, Purpose::Stream)
     };
     messages.map(encode).boxed()

@@ -3,7 +3,7 @@
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use axum::body::{Body, BodyDataStream};
 use bytes::Bytes;
@@ -22,9 +22,11 @@ use crate::http::listener::Endless;
 use crate::http::service::ClientService;
 
 /// Minimum length of a body that is parsed in a turn, in bytes. A shorter one takes a few milliseconds at most.
-const HEAVY_BODY_LEN_MIN: usize = 128 << 10;
+const HEAVY_BODY_LEN_MIN: usize = 64 << 10;
 /// Memory that a large body needs until it is answered, as a multiple of its length: itself, its parsed form, and its command.
 const BODY_FACTOR: usize = 3;
+/// Time that a read needs before its deadline to start again. With less, it would report a lost leader instead of the lack of memory.
+const RESTART_TIME: Duration = Duration::from_millis(500);
 
 impl ClientService {
     /// Waits for a turn to parse the body of `call`, if it is large.
@@ -75,17 +77,22 @@ impl ClientService {
             let share = call.drawn.lock().answer.take();
             let wanted = match (&answer, share.and_then(|share| share.wanted())) {
                 (Err(ApiError::Problem(problem)), Some(wanted))
-                    if problem.code == Code::Overloaded && Instant::now() < deadline(call) =>
+                    if problem.code == Code::Overloaded =>
                 {
                     wanted
                 }
                 _ => return answer,
             };
+            // The parsed request is gone. If the waiting reads still counted theirs, none of them might find room.
+            if let Some(share) = &mut call.drawn.lock().request {
+                share.shrink_to(call.body.len());
+            }
             // The data can grow in the meantime.
             let reserving = self.app.budget.reserve(wanted + wanted / 32);
-            match Box::pin(timeout_at(deadline(call).into(), reserving)).await {
-                Ok(share) => call.drawn.lock().answer = Some(share),
-                Err(_) => return answer,
+            let last_start = deadline(call) - RESTART_TIME;
+            match Box::pin(timeout_at(last_start.into(), reserving)).await {
+                Ok(share) if Instant::now() < last_start => call.drawn.lock().answer = Some(share),
+                _ => return answer,
             }
         }
     }
