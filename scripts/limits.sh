@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Sends the most expensive permitted request, and one just above each limit, to every route and every gRPC method of a node: first alone,
 # then from 40 clients. The node can use only its default memory budget. It must live, each refusal must name its limit, and the writes of
-# another client must succeed within a second meanwhile. The times hold for an optimized binary.
+# another client must succeed within a second meanwhile. The times hold for an optimized binary. A case whose only fault is a slow
+# write is repeated up to twice, and the output says so.
 #
 #   scripts/limits.sh [OPTION...] [PATTERN...]    runs the cases whose names match a regular expression, by default all
 #

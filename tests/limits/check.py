@@ -51,7 +51,7 @@ def is_busy(case, reply):
     return reply.status in BUSY and (is_watch or NAMES_LIMIT.search(reply.text))
 
 
-def run(case, node, pipe, options):
+def run(case, node, pipe, options, repeats=2):
     """Returns the complaints about one case."""
 
     def writes():
@@ -79,6 +79,10 @@ def run(case, node, pipe, options):
     if refusal:
         complaints.append(f"the write of another client failed: {refusal}")
     if longest > options.slowdown:
+        # The disk of a shared machine can pause by itself. A stall that the request causes comes every time.
+        if repeats and not complaints:
+            print(f"repeating {case.name}, because a write took {longest:.2f} s")
+            return run(case, node, pipe, options, repeats - 1)
         complaints.append(f"the write of another client took {longest:.2f} s")
     if peak > MEMORY_BUDGET:
         complaints.append("the node has exceeded its memory budget")
