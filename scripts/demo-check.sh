@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Runs scripts/demo.sh as a new user meets it: there is no binary yet, so the demo builds one in the debug profile.
+# Runs scripts/demo.sh as a new user meets it: there is no binary yet, so the demo builds one in the debug profile. Then checks
+# the arguments of all commands with the debug assertions of this binary.
 #
 #   scripts/demo-check.sh
 set -euo pipefail
@@ -17,3 +18,6 @@ env --unset=QUORATE_BIN XDG_CACHE_HOME="$WORK" "$ROOT/scripts/demo.sh" | tee "$W
 
 grep --quiet '/debug/quorate' "$WORK/output" || die "the demo did not use a binary of the debug profile"
 [[ $(tail --lines 1 "$WORK/output") == 'Nothing was lost, doubled or made up.' ]] || die "the demo did not reach its end"
+
+# Only this profile checks the definitions of the arguments. The completions need those of every command.
+"${CARGO_TARGET_DIR:-$ROOT/target}/debug/quorate" completions bash >/dev/null
