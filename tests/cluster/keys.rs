@@ -69,17 +69,20 @@ fn put(cluster: &Cluster, key: &str) -> u64 {
 
 /// Returns the first message after the creation of a watch of `k/` from the revision `start`.
 fn watched(cluster: &Cluster, start: u64) -> Value {
-    let body = json!({ "create_request": all(json!({ "start_revision": start })) }).to_string();
+    watch(cluster, start).next().expect("a message")
+}
+
+/// Returns all such messages.
+fn watch(cluster: &Cluster, start: u64) -> impl Iterator<Item = Value> + use<> {
+    let body = json!({ "create_request": all(json!({ "start_revision": start, "progress_notify": true })) }).to_string();
     let mut stream = TcpStream::connect(cluster.addr(ETCD)).expect("a connection");
     stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
     let head = "POST /v3/watch HTTP/1.1\r\nhost: localhost\r\ncontent-length";
     write!(stream, "{head}: {}\r\n\r\n{body}", body.len()).expect("a request");
     let lines = BufReader::new(stream).lines().map_while(Result::ok);
-    let second = lines
-        .filter(|line| line.starts_with('{'))
-        .nth(1)
-        .expect("two messages");
-    serde_json::from_str::<Value>(&second).expect("JSON")["result"].take()
+    let mut messages = lines.filter(|line| line.starts_with('{'));
+    messages.next().expect("the watch is created");
+    messages.map(|line| serde_json::from_str::<Value>(&line).expect("JSON")["result"].take())
 }
 
 #[test]
@@ -89,6 +92,7 @@ fn a_watch_that_would_miss_a_removal_is_cancelled_and_can_start_after_a_new_read
     let write = json!({ "op": "put", "key": "k/next", "value": "" });
     for ops in [json!([removal]), json!([write, removal])] {
         let seen = put(&cluster, "k/leader");
+        let open = watch(&cluster, seen + 1);
         let missed = write_until_done(
             &cluster,
             "POST",
@@ -105,7 +109,12 @@ fn a_watch_that_would_miss_a_removal_is_cancelled_and_can_start_after_a_new_read
         });
         write_until_done(&cluster, "PUT", "/v1/history", r#"{"age":"1h"}"#);
         let read = revision(&etcd(&cluster, "kv/range", &all(json!({}))));
+        assert!(
+            open.take(6).any(|message| revision(&message) == read),
+            "no progress to {read}"
+        );
         put(&cluster, "k/other");
+        write_until_done(&cluster, "DELETE", "/v1/kv/k/other", "");
         assert_eq!(watched(&cluster, seen + 1)["canceled"], true, "{ops}");
         assert_eq!(
             watched(&cluster, read)["events"][0]["kv"]["key"],

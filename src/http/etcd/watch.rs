@@ -15,8 +15,8 @@ use crate::http::core::{Answer, ClientRequest, JSON, Result};
 use crate::http::data::events::{Changes, Follower, Topic, end_of, endless};
 use crate::http::hub::Batch;
 use crate::http::streams::Holder;
-use crate::machine::{KEY_LEN_MAX, KvRow};
-use crate::raft::{KeyChange, When};
+use crate::machine::{Counter, KEY_LEN_MAX, KvRow};
+use crate::raft::{At, KeyChange, When};
 
 /// Number of quiet intervals after which a client gets a notice of progress without having asked. An idle connection would be closed.
 const QUIET_MAX: u32 = 6;
@@ -27,6 +27,8 @@ struct Watch {
     form: Form,
     /// The client has all changes up to this revision.
     revision: u64,
+    /// The revision of the node at the end of the last quiet interval.
+    noted: Option<At<u64>>,
     wants_progress: bool,
 }
 
@@ -108,6 +110,7 @@ pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
             skips: [0, 1].map(|filter| filters.contains(&filter)),
         },
         revision: counter.revision.min(start.saturating_sub(1)).max(1),
+        noted: None,
         wants_progress: request.flag("progress_notify")?,
     };
     let mut first = watch
@@ -155,14 +158,32 @@ impl Watch {
                     return Some(line);
                 }
             }
+            self.follow_counter().await?;
         }
         Some(self.line(self.revision, object([])))
     }
 
-    /// Returns the last message of a watch that has fallen out of the journal. Other watches end without one, and their clients resume.
-    async fn last(&self) -> Option<Bytes> {
+    /// Moves on to the revision of the node if no change before it is missing, because a revision can have no event. Returns the counter.
+    async fn follow_counter(&mut self) -> Option<Counter> {
         let view = self.follower.app.raft.view();
-        let counter = blocking(move || view.counter()).await.ok()?.value?;
+        let At { index, value } = blocking(move || view.counter()).await.ok()?;
+        let counter = value?;
+        // On a busy node, the watch may have reached only the state of the last call.
+        let earlier = self.noted.replace(At {
+            index,
+            value: counter.revision,
+        });
+        for noted in earlier.iter().chain(&self.noted) {
+            if noted.index <= self.follower.at.index {
+                self.revision = self.revision.max(noted.value);
+            }
+        }
+        Some(counter)
+    }
+
+    /// Returns the last message of a watch that has fallen out of the journal. Other watches end without one, and their clients resume.
+    async fn last(&mut self) -> Option<Bytes> {
+        let counter = self.follow_counter().await?;
         (self.revision < counter.compacted).then(|| self.cancelled(counter.compacted + 1))
     }
 

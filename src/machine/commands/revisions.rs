@@ -10,7 +10,7 @@
 //!
 //! | key | value |
 //! |---|---|
-//! | `r` | the [`Counter`]; from level 4 on followed by the revision of the last removal |
+//! | `r` | the [`Counter`]; from level 4 on followed by its [`Removals`] |
 //! | `R`, revision u64 (big-endian) | log index u64 of the entry with this revision; a mark |
 
 use serde::{Deserialize, Serialize};
@@ -49,9 +49,18 @@ pub struct Counter {
     mark: u64,
     /// Log time of the last mark.
     mark_ns: u64,
-    /// No revision after this one has removed a key. It is not known before level 4.
+    /// Not known before level 4.
     #[serde(skip)]
-    last_removal: Option<u64>,
+    removals: Option<Removals>,
+}
+
+/// Tells which revisions are known to have removed no key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Removals {
+    /// All revisions after this one.
+    last: u64,
+    /// This earlier one, too. Watches can thus still begin at the compacted revision after later removals.
+    none_at: u64,
 }
 
 impl Counter {
@@ -64,14 +73,14 @@ impl Counter {
     fn decode(row: &[u8]) -> postcard::Result<Counter> {
         let (mut counter, rest) = postcard::take_from_bytes::<Counter>(row)?;
         if !rest.is_empty() {
-            counter.last_removal = Some(postcard::from_bytes(rest)?);
+            counter.removals = Some(postcard::from_bytes(rest)?);
         }
         Ok(counter)
     }
 
     fn encode(&self) -> Vec<u8> {
-        let row = match self.last_removal {
-            Some(revision) => postcard::to_allocvec(&(self, revision)),
+        let row = match self.removals {
+            Some(removals) => postcard::to_allocvec(&(self, removals)),
             None => postcard::to_allocvec(self),
         };
         row.expect("a counter is plain data")
@@ -80,20 +89,35 @@ impl Counter {
     /// Returns true if `revision` is known to have removed no key. The keys at this revision then show all its changes, even after these
     /// have left the journal.
     pub(crate) fn only_wrote(&self, revision: u64) -> bool {
-        revision <= 1 || self.last_removal.is_some_and(|last| last < revision)
+        revision <= 1
+            || self
+                .removals
+                .is_some_and(|known| known.last < revision || known.none_at == revision)
     }
 
     /// Begins to record the last removal. Any earlier revision may have been one.
     pub(super) fn track_removals(&mut self) {
-        self.last_removal.get_or_insert(self.revision);
+        self.removals.get_or_insert(Removals {
+            last: self.revision,
+            none_at: 0,
+        });
         self.keep_watchable();
+    }
+
+    fn note_removal(&mut self, revision: u64) {
+        if let Some(known) = &mut self.removals {
+            if known.last < self.compacted {
+                known.none_at = self.compacted;
+            }
+            known.last = revision;
+        }
     }
 
     /// Takes a revision without changes if the removals of the newest one are gone. Clients begin a watch at the revision of their last
     /// read. On an idle cluster, they would otherwise be refused again after each new read.
     fn keep_watchable(&mut self) {
         let is_gone = self.compacted == self.revision && !self.only_wrote(self.revision);
-        if is_gone && self.last_removal.is_some() {
+        if is_gone && self.removals.is_some() {
             self.revision = self.revision.saturating_add(1);
             self.compacted = self.revision;
         }
@@ -218,10 +242,10 @@ impl Reviser {
             self.copy(store, key, meta)?;
         }
         if new.is_none()
-            && revision.is_some()
+            && let Some(revision) = revision
             && let Some(counter) = self.counter(store)?
         {
-            counter.last_removal = counter.last_removal.and(revision);
+            counter.note_removal(revision);
         }
         let was = old.map_or_else(ModIndex::default, |meta| meta.modified);
         store.append(&match new {

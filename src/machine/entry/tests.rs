@@ -243,7 +243,7 @@ fn texts_that_break_their_grammar_are_refused() {
             "metadata of the account is missing",
             b"\x04\x04\0\0\0\0\x01\x01ab",
         ),
-        ("unknown object 4", b"\x07\x04\x01a"),
+        ("unknown object 5", b"\x07\x05\x01a"),
         ("account id", b"\x04\0\0\0\0\0\x01\x01:b"),
         ("ledger id", b"\x04\0\0\0\0\0\x01\x01a:"),
     ] {
