@@ -186,9 +186,15 @@ fn finish(call: &Call, mut frame: Vec<u8>, purpose: Purpose) -> Result<Bytes, St
     let len = u32::try_from(frame.len() - PREFIX_LEN).expect("an answer is far below 4 GiB");
     frame[1..PREFIX_LEN].copy_from_slice(&len.to_be_bytes());
     frame.shrink_to_fit();
-    if frame.len() <= SMALL_BYTES_MAX {
-        return Ok(call.origin.buffer(frame.len())?.hold(frame.into()));
-    }
-    let held = call.origin.service.budget().hold(frame.into(), purpose);
-    held.ok_or_else(|| call.origin.no_memory())
+    let held = if frame.len() <= SMALL_BYTES_MAX {
+        let share = call.origin.buffer(frame.len()).ok();
+        share.map(|share| share.hold(frame.into()))
+    } else {
+        call.origin.service.budget().hold(frame.into(), purpose)
+    };
+    held.ok_or_else(|| {
+        // The request was executed, and this text tells the client that a write may have been applied.
+        let limit = call.origin.service.budget().exhausted().detail;
+        Status::unavailable(&format!("request timed out: the answer is lost: {limit}"))
+    })
 }
