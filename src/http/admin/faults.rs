@@ -8,9 +8,12 @@ use crate::http::app::Shared;
 use crate::http::core::{Answer, ApiError, ClientRequest, Code, Place, Repeat, Result, Rules};
 use crate::http::doc::Operation;
 use crate::http::input::fields::{Fields, describe};
-use crate::http::input::json::read_object;
+use crate::http::input::json::read_long_object;
 use crate::http::routes::Routes;
 use crate::laboratory::{DELAY_MS_MAX, Faults, LinkState, Order, Plan, Preset, Refusal};
+
+/// Maximum number of JSON values in a plan. A generated plan with thousands of links still gets an error that names the first wrong one.
+const PLAN_VALUES_MAX: usize = 100_000;
 
 pub fn routes() -> Routes {
     let about = |id, summary, description| {
@@ -154,7 +157,7 @@ async fn kill(app: &Shared, call: &ClientRequest) -> Result {
 fn read<T>(call: &ClientRequest, fields: impl Fn(&mut Fields<'_, '_>) -> T) -> Result<T> {
     call.expect_json()?;
     call.no_params()?;
-    read_object(&call.body, fields)
+    read_long_object(&call.body, PLAN_VALUES_MAX, fields)
 }
 
 /// Passes `order` on to the laboratory.

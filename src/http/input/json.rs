@@ -62,8 +62,8 @@ impl Value<'_> {
 }
 
 /// Counts the values that the parser keeps.
-#[derive(Default)]
 struct Tally {
+    max: usize,
     values: Cell<usize>,
     /// The outermost field in which the parser has stopped.
     field: RefCell<String>,
@@ -72,8 +72,17 @@ struct Tally {
 }
 
 impl Tally {
+    fn new(max: usize) -> Tally {
+        Tally {
+            max,
+            values: Cell::default(),
+            field: RefCell::default(),
+            elements: Cell::default(),
+        }
+    }
+
     fn is_exceeded(&self) -> bool {
-        self.values.get() > VALUES_MAX
+        self.values.get() > self.max
     }
 }
 
@@ -222,7 +231,7 @@ pub fn read_list<'a>(
     list: &'static str,
     each: impl FnMut(&mut Value<'a>),
 ) -> Result<Pairs<'a>> {
-    let tally = &Tally::default();
+    let tally = &Tally::new(VALUES_MAX);
     parse(body, WithList { list, each, tally }, tally)
 }
 
@@ -271,10 +280,11 @@ fn parse<'a, S: DeserializeSeed<'a>>(body: &'a [u8], seed: S, tally: &Tally) -> 
     let value = seed.deserialize(&mut deserializer).map_err(|error| {
         if tally.is_exceeded() {
             let detail = format!(
-                "the body, or one element of a batch, has more than {VALUES_MAX} JSON values"
+                "the body, or one element of a batch, has more than {} JSON values",
+                tally.max
             );
             Problem::new(Code::TooManyItems, detail)
-                .with("limit", VALUES_MAX)
+                .with("limit", tally.max)
                 .into()
         } else if error.is_data() {
             // The error can quote a string of any length.
@@ -301,7 +311,7 @@ pub fn too_deep(error: &serde_json::Error) -> Option<String> {
 
 /// Checks that `body` is JSON within the limits of this parser.
 pub fn check_limits(body: &[u8]) -> Result<()> {
-    let tally = Tally::default();
+    let tally = Tally::new(VALUES_MAX);
     parse(body, Parser((), &tally), &tally).map(drop)
 }
 
@@ -322,7 +332,16 @@ fn long_array<'a, T>(tally: &Tally, read: impl Fn(&mut Fields<'_, 'a>) -> T) -> 
 /// Parses a body that must be a JSON object, and reads its fields with `read`. Returns the result of `read`, unless there were
 /// errors.
 pub fn read_object<'a, T>(body: &'a [u8], read: impl Fn(&mut Fields<'_, 'a>) -> T) -> Result<T> {
-    let tally = Tally::default();
+    read_long_object(body, VALUES_MAX, read)
+}
+
+/// Does the same as [`read_object`] for a body with up to `values_max` values.
+pub fn read_long_object<'a, T>(
+    body: &'a [u8],
+    values_max: usize,
+    read: impl Fn(&mut Fields<'_, 'a>) -> T,
+) -> Result<T> {
+    let tally = Tally::new(values_max);
     let parsed = parse(body, Parser((), &tally), &tally);
     let mut pairs = match parsed.map_err(|error| long_array(&tally, &read).unwrap_or(error))? {
         Value::Object(pairs) => pairs,
