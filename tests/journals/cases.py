@@ -110,6 +110,23 @@ class Cases(unittest.TestCase):
             assert node.poll() is None and time.monotonic() < end, "the node does not start"
             time.sleep(0.05)
 
+    def test_a_payment_before_the_period_does_not_hide_an_edit(self):
+        journal = "".join(paid(f"2025-0{month}-01", "rent", "rent", "500.00 EUR") for month in (1, 2, 3))
+        post(hledger(journal), "--from", "2025-03-01")
+        post(hledger(journal.replace("03-01", "03-02")), "--from", "2025-03-01", code=4)
+        self.assertEqual(balances()["rent@EUR"], 500)
+
+    def test_an_older_year_reverses_no_recurring_payment(self):
+        for year in (2025, 2023):
+            post(hledger("".join(paid(f"{year}-0{month}-01", "rent", "rent", "500.00 EUR") for month in (1, 2, 3))), "--edited", "replace")
+        self.assertEqual(balances()["rent@EUR"], 3000)
+
+    def test_an_export_warns_of_a_partial_reversal(self):
+        post(hledger(paid("2025-01-01", "rent", "rent", "500.00 EUR")))
+        name = json.loads(run(QUORATE, "transfer", "list", "--ledger", "eur", "-o", "jsonl").stdout)["id"]
+        run(QUORATE, "transfer", "refund", name, "--id", f"{name}.reversed", "--amount", "1.00")
+        self.assertIn("its reversal has another amount", export().stderr)
+
     def test_an_edit_is_not_posted_twice(self):
         rest = paid("2025-06-01", "power", "home", "60 EUR") + paid("2025-06-28", "water", "home", "20 EUR")
         post(hledger(rest + paid("2052-06-09", "vet", "dog", "75 EUR")))

@@ -277,9 +277,10 @@ impl<'a> Edits<'a> {
                 note(&format!("  {}", describe(old)));
             }
         }
-        open.retain(|chain| self.selection.has(chain));
-        let mut selected = new.iter().filter(|chain| self.selection.has(chain));
-        if selected.any(|chain| field(chain, DATE) < self.opened.as_str()) {
+        if new
+            .iter()
+            .any(|chain| field(chain, DATE) < self.opened.as_str())
+        {
             note(&format!(
                 "warning: opening balances of {} are posted. If they include the earlier transactions of this file, these count twice",
                 self.opened
@@ -317,8 +318,7 @@ impl<'a> Edits<'a> {
                     // A month with further transactions belongs to another journal, and so does a payment that recurs.
                     let is_alone = self.far.get(month(field(old, DATE))) == Some(&0);
                     let years_later = year(old) - year(new);
-                    let is_typo =
-                        years_later > 1 || *count == 1 && (self.is_repeated || years_later < -1);
+                    let is_typo = *count == 1 && (self.is_repeated || years_later.abs() > 1);
                     is_alone && is_typo && self.selection.has(old)
                 });
         let others: usize = self.far.values().sum();

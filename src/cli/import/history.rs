@@ -3,12 +3,12 @@
 //! The API lists transfers by account or by ledger, and a transaction can span both. Several lists are therefore merged by the position in
 //! the log. The newest transaction comes first, so a reversal is known before the transaction that it reverses.
 
-use std::collections::{BTreeMap, BinaryHeap, HashSet, VecDeque};
+use std::collections::{BTreeMap, BinaryHeap, HashMap, VecDeque};
 use std::fmt;
 
 use super::whole::GROUP_LEN_MAX;
 use crate::cli::Global;
-use crate::cli::output::{Failure, Result};
+use crate::cli::output::{Failure, Result, note};
 use crate::client::ledgers::{Account, Transfer, path};
 use crate::client::{Ask, Client, Error, Level, Page};
 use crate::interchange::journal::{DATE, PREFIX, add_pair, date};
@@ -178,8 +178,8 @@ pub struct Transactions<'a> {
     lists: Vec<List>,
     /// The position of the next transfer of each list, and the number of the list.
     heads: BinaryHeap<((u64, u32), usize)>,
-    /// Ids of reversed transactions that have not come yet.
-    reversed: HashSet<String>,
+    /// Ids of reversed transactions that have not come yet, each with the amount of its reversal.
+    reversed: HashMap<String, u128>,
     /// The part that was skipped so far.
     pub gap: Option<Gap>,
 }
@@ -200,7 +200,7 @@ impl<'a> Transactions<'a> {
             client,
             lists: sources.targets().into_iter().map(list).collect(),
             heads: BinaryHeap::new(),
-            reversed: HashSet::new(),
+            reversed: HashMap::new(),
             gap: None,
         };
         for number in 0..history.lists.len() {
@@ -233,10 +233,19 @@ impl<'a> Transactions<'a> {
             transfers,
             is_cancelled: true,
         };
+        let amounts = posted.transfers.iter().map(|transfer| transfer.amount);
+        let amount = amounts.fold(0, u128::saturating_add);
         if let Some(id) = posted.reverses() {
-            self.reversed.insert(id.to_owned());
+            self.reversed.insert(id.to_owned(), amount);
         } else {
-            posted.is_cancelled = self.reversed.remove(posted.id());
+            let reversed = self.reversed.remove(posted.id());
+            posted.is_cancelled = reversed.is_some();
+            if reversed.is_some_and(|reversed| reversed != amount) {
+                note(&format!(
+                    "warning: {} counts as undone, but its reversal has another amount. An export lacks the difference",
+                    posted.id()
+                ));
+            }
         }
         Ok(Some(posted))
     }

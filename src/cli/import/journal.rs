@@ -287,10 +287,11 @@ impl ImportJournal {
             if self.edited != Some(Edited::Add) {
                 edits.remove_regrouped(&mut new);
             }
+            // A transaction that is not imported must not take the old version of one that is.
+            new.retain(|chain| self.selection.has(chain));
             edited = edits.finish(&new);
         }
         new.retain(|chain| self.selection.has(chain));
-        edited.retain(|versions| self.selection.has(&versions.new));
         if let Some(gap) = known.gap.filter(|_| !new.is_empty()) {
             note(&format!(
                 "warning: {gap}. An edited version of such a transaction counts as a new one"
