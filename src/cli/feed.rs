@@ -132,7 +132,7 @@ fn line(global: &Global, event: &Value) {
 /// Runs the shell `command` for each change of a key, one at a time. A failure of the command does not end the watch. A signal
 /// ends both.
 pub async fn exec(global: &Global, events: Events, command: &str) -> Result {
-    let mut supervisor = Supervisor::new()?;
+    let mut supervisor = Supervisor::new()?.in_foreground();
     let mut changes = Following::new(global, events);
     let signal = loop {
         let event = tokio::select! {

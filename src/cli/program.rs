@@ -84,6 +84,12 @@ impl Supervisor {
         })
     }
 
+    /// Keeps programs in the foreground whenever there is a terminal, so that they can ask for a password although their input is a pipe.
+    pub fn in_foreground(mut self) -> Supervisor {
+        self.uses_group &= fs::File::open("/dev/tty").is_err();
+        self
+    }
+
     /// Starts a program, and returns its input if that is a pipe.
     pub fn start(&mut self, command: &mut Command) -> io::Result<Option<ChildStdin>> {
         if self.guard.is_none() {
@@ -228,7 +234,13 @@ impl Supervisor {
         if self.guard.is_none() {
             return Vec::new();
         }
-        descendants(&self.unrelated)
+        let mut found = descendants(&self.unrelated);
+        if self.uses_group {
+            // No program has started a process in this group. It is an adopted orphan of an unrelated child.
+            let own = Process::read("self").and_then(|own| own.group);
+            found.retain(|process| process.group != own);
+        }
+        found
     }
 }
 
