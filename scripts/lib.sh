@@ -158,6 +158,7 @@ has_venv() { python3 -c 'import ensurepip, venv' 2>/dev/null; }
 
 # install_python FOLDER PACKAGE...: installs packages with their dependencies in a Python environment of their own.
 install_python() {
+  has_venv || install_packages python3-venv || return
   rm --recursive --force "$1"
   mkdir --parents "$(dirname "$1")"
   python3 -m venv "$1"

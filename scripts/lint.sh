@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks Python files with ruff, those outside tests/ also with mypy, and JavaScript and TypeScript files with eslint. It leaves out
-# the files in scripts/lint/exempt.txt. It installs the three tools; eslint needs Node.js 20.19 or newer.
+# the files in scripts/lint/exempt.txt. It installs the three tools; eslint needs Node.js 18.18 or newer.
 #
 #   scripts/lint.sh
 set -euo pipefail
