@@ -42,6 +42,9 @@ const FLAGS: &[&str] = &[
     "1MiB",
 ];
 
+/// Each test here takes all processors. Without optimization, two at once would overload the machine instead of the node.
+static ONE_SIEGE: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
+
 #[derive(Default)]
 struct Count {
     done: AtomicU64,
@@ -82,6 +85,7 @@ fn term(cluster: &Cluster, id: u64) -> String {
 
 #[test]
 fn too_much_is_refused_at_once_and_nothing_else_suffers() {
+    let _alone = ONE_SIEGE.lock();
     let mut cluster = Cluster::formed_with(3, FLAGS);
     let leader = cluster.wait_leader(&[1, 2, 3]);
     let term_before = term(&cluster, leader);
@@ -180,6 +184,7 @@ async fn besiege(to: SocketAddr) -> usize {
 
 #[test]
 fn ten_thousand_slow_connections_keep_nobody_else_from_being_served() {
+    let _alone = ONE_SIEGE.lock();
     quorate::node::raise_open_files(12_000).expect("so many files may be open");
     // A machine that runs many tests may be late by itself.
     let flags = [
