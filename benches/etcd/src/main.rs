@@ -29,7 +29,7 @@ async fn main() -> Result<()> {
     match command.as_str() {
         "watches" => watches::run(&endpoints, seconds(first)?, seconds(second)?).await,
         "leases" => leases::run(&endpoints, first.parse()?, seconds(second)?).await,
-        "lock" => lock::run(&endpoints, first, seconds(second)?).await,
+        "lock" => Box::pin(lock::run(&endpoints, first, seconds(second)?)).await,
         _ => bail!(USAGE),
     }
 }
