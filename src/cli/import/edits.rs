@@ -299,9 +299,12 @@ impl<'a> Edits<'a> {
                 .candidates
                 .get_mut(&Likeness::DescriptionAndPostings.key(chain));
             if let Some((old, count)) = found.and_then(|found| found.far.take()) {
-                self.far
-                    .entry(month(field(&old, DATE)).to_owned())
-                    .and_modify(|others| *others -= 1);
+                // A recurring payment stays in its month. Which of its months is found here depends on the order of posting.
+                if count == 1 {
+                    self.far
+                        .entry(month(field(&old, DATE)).to_owned())
+                        .and_modify(|others| *others -= 1);
+                }
                 twins.push((
                     Versions {
                         new: chain.to_vec(),
