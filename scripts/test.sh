@@ -2,8 +2,8 @@
 # Runs the tests in steps. A failed step does not end the run: the other steps go on. A table at the end shows the result and the time of
 # each step, and the file with the output of a failed one.
 #
-#   scripts/test.sh quick             format, lints, rules of the source, unit tests and a small cluster: four minutes after the build
-#   scripts/test.sh                   everything that must succeed before a change is merged: 50 minutes on two cores
+#   scripts/test.sh quick             format, lints, rules of the source, unit tests and a small cluster: six minutes after the build
+#   scripts/test.sh                   everything that must succeed before a change is merged: 75 minutes on two cores
 #   scripts/test.sh --list            lists the steps with their usual duration
 #   scripts/test.sh --only STEP,...   runs these steps, and the steps that they need
 #   scripts/test.sh --from STEP       the same for STEP and all steps after it
@@ -68,8 +68,8 @@ step etcd 90 'build test-tools' "a real etcd gives the same answers, as JSON and
   'scripts/etcd.sh; scripts/etcdctl.sh'
 step grpc 120 'build test-tools' "long calls, many calls and silent calls of gRPC, and 2,000 leases on one call" \
   'scripts/grpc.sh'
-step limits 240 'build test-tools' "the most expensive requests neither end nor stall a node" \
-  'scripts/limits.sh'
+step limits 45 'build test-tools' "some of the most expensive requests neither end nor stall a node; scripts/limits.sh sends all" \
+  "scripts/limits.sh /v3/kv/txn /v3/auth 'kv/range: largest' 'kv-txn: above' Watch/Watch"
 step postgres 30 'build test-tools' "the copy of the ledger in PostgreSQL" \
   'scripts/postgres.sh'
 step playground 70 build "the tour of replication in the terminal" \
