@@ -122,6 +122,10 @@ pub(crate) struct FinalState {
     /// The first index in its log: everything before is purged.
     #[serde(default)]
     pub(crate) first: u64,
+    /// The log index from which its applied log was collected without a gap. The node may have archived earlier entries before the
+    /// harness read them.
+    #[serde(default)]
+    pub(crate) resumed_at: u64,
     /// How often its state was sealed.
     #[serde(default)]
     pub(crate) seals: u64,

@@ -18,6 +18,7 @@ pub(crate) const ALL: &[Claim] = &[
     claim!(every_node_ends_with_one_digest),
     claim!(a_snapshot_has_the_digest_of_its_index),
     claim!(entries_of_a_snapshot_are_in_no_log),
+    claim!(entries_that_the_harness_skipped_are_not_lost),
     claim!(a_crash_is_seen_unless_it_was_planned),
     claim!(each_rule_of_coverage_can_fail),
     claim!(a_promise_with_nothing_to_check_is_unknown),
@@ -107,6 +108,7 @@ pub(super) fn ended(applied: [u64; 2], digests: [&str; 2]) -> Evidence {
         applied,
         digest: digest.to_owned(),
         first: 0,
+        resumed_at: 0,
         seals: 0,
         marks: Vec::new(),
     };
@@ -186,6 +188,18 @@ fn entries_of_a_snapshot_are_in_no_log() {
     assert_green("witness", &pieces);
     pieces.logs[2].entries[0].value = 9.into();
     assert_red("witness", &pieces, "log index 1");
+}
+
+fn entries_that_the_harness_skipped_are_not_lost() {
+    let mut skipped = ended([2, 2], ["d", "d"]);
+    skipped.logs[1].entries.pop();
+    skipped.finals[1].resumed_at = 2;
+    assert_red("durable", &skipped, "node 2 ended at index 1");
+    skipped.finals[1].resumed_at = 3;
+    assert_green("durable", &skipped);
+    // The state of the node must still include the write.
+    skipped.finals[1].applied = 1;
+    assert_red("durable", &skipped, "node 2 ended at index 1");
 }
 
 fn a_crash_is_seen_unless_it_was_planned() {

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::harness::api::{self, Told};
 use crate::harness::client::Client;
-use crate::harness::follow::{Piece, holes};
+use crate::harness::follow::{Collected, Piece, holes};
 use crate::harness::nodes::Nodes;
 use crate::harness::operator::membership;
 use crate::harness::watch::wait_for;
@@ -210,12 +210,12 @@ pub(crate) fn collect(
     nodes: &mut Nodes,
     dir: &Path,
     binary: &Path,
-    pieces: Vec<Piece>,
+    earlier: Collected,
     has_cuts: bool,
 ) -> anyhow::Result<()> {
     nodes.stop_all(STOPPED)?;
     let mut damage = different_periods(nodes)?;
-    let collected = collect_sound(nodes, dir, binary, pieces, has_cuts, &mut damage);
+    let collected = collect_sound(nodes, dir, binary, earlier, has_cuts, &mut damage);
     leave(dir, &damage)?;
     collected
 }
@@ -225,7 +225,7 @@ fn collect_sound(
     nodes: &Nodes,
     dir: &Path,
     binary: &Path,
-    mut pieces: Vec<Piece>,
+    mut earlier: Collected,
     has_cuts: bool,
     damage: &mut Vec<String>,
 ) -> anyhow::Result<()> {
@@ -264,6 +264,7 @@ fn collect_sound(
             applied: until,
             digest,
             first: end.first,
+            resumed_at: earlier.resumed_at.get(id).copied().unwrap_or(0),
             seals: end.seals,
             marks: Vec::new(),
         });
@@ -272,7 +273,7 @@ fn collect_sound(
     mark_snapshots(nodes, binary, floors().max().unwrap_or(0), &mut finals)?;
     let finals = serde_json::to_string_pretty(&finals)? + "\n";
     fs::write(dir.join("final.json"), finals)?;
-    last_pieces.append(&mut pieces);
+    last_pieces.append(&mut earlier.pieces);
     leave_logs(dir, &last_pieces)?;
     anyhow::ensure!(
         !has_cuts || floors().all(|floor| floor > 0),

@@ -45,13 +45,22 @@ pub(crate) struct Piece {
     pub(crate) lines: String,
 }
 
+/// The applied logs that were collected during a run.
+#[derive(Debug, Default)]
+pub(crate) struct Collected {
+    /// The pieces of all nodes.
+    pub(crate) pieces: Vec<Piece>,
+    /// For each node, the log index at which its thread last went on with the export of another node.
+    pub(crate) resumed_at: BTreeMap<u64, u64>,
+}
+
 /// The export of each node. It is absent while the node has left it behind.
 type Exports = Arc<Mutex<BTreeMap<u64, ExportPages>>>;
 
 /// Threads that ask.
 pub(crate) struct Followers {
     stop: Arc<AtomicBool>,
-    starting: JoinHandle<Vec<JoinHandle<Vec<Piece>>>>,
+    starting: JoinHandle<Vec<JoinHandle<Collected>>>,
 }
 
 impl Followers {
@@ -80,20 +89,23 @@ impl Followers {
     }
 
     /// Asks every node a last time. Returns everything that was collected.
-    pub(crate) fn end(self, world: &World) -> Vec<Piece> {
+    pub(crate) fn end(self, world: &World) -> Collected {
         self.stop.store(true, Ordering::Relaxed);
-        let mut pieces = Vec::new();
+        let mut all = Collected::default();
         let threads = self.starting.join().unwrap_or_else(|_| {
             world.fail("the thread that has applied logs collected panicked");
             Vec::new()
         });
         for thread in threads {
             match thread.join() {
-                Ok(found) => pieces.extend(found),
+                Ok(found) => {
+                    all.pieces.extend(found.pieces);
+                    all.resumed_at.extend(found.resumed_at);
+                }
                 Err(_) => world.fail("a thread that collects an applied log panicked"),
             }
         }
-        pieces
+        all
     }
 }
 
@@ -107,7 +119,7 @@ struct Follower {
     piece: Piece,
     /// Lines of the export under way.
     fresh: String,
-    pieces: Vec<Piece>,
+    collected: Collected,
 }
 
 impl Follower {
@@ -122,11 +134,11 @@ impl Follower {
                 ..Piece::default()
             },
             fresh: String::new(),
-            pieces: Vec::new(),
+            collected: Collected::default(),
         }
     }
 
-    fn run(mut self, world: &World, stop: &AtomicBool) -> Vec<Piece> {
+    fn run(mut self, world: &World, stop: &AtomicBool) -> Collected {
         let mut last_looks = 0;
         loop {
             // A removed node ends soon and does not come back.
@@ -147,7 +159,7 @@ impl Follower {
             thread::sleep(PACE);
         }
         self.begin_piece();
-        self.pieces
+        self.collected
     }
 
     /// Takes what the node applied since the last look; whether it answered to the end. `Err` says what is wrong with it.
@@ -209,6 +221,8 @@ impl Follower {
             let furthest = finished.max_by_key(|pages| pages.wanted().0).cloned();
             let pages = furthest.unwrap_or_else(|| ExportPages::new(None));
             self.piece.from = pages.wanted().0;
+            let resumed_at = &mut self.collected.resumed_at;
+            resumed_at.insert(self.piece.node, self.piece.from);
             exports.insert(self.piece.node, pages);
         }
         exports[&self.piece.node].wanted()
@@ -234,7 +248,7 @@ impl Follower {
         };
         let piece = std::mem::replace(&mut self.piece, next);
         if piece.upto > 0 {
-            self.pieces.push(piece);
+            self.collected.pieces.push(piece);
         }
     }
 }

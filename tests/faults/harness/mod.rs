@@ -151,8 +151,10 @@ pub(crate) fn run(options: &Options, say: impl Fn(&str)) -> anyhow::Result<PathB
         Ok(()) => work(options, seed, &world, &mut nodes, &workloads, &faults),
         Err(error) => world.fail(format!("the cluster does not form: {error:#}")),
     }
-    let pieces = followers.map_or(Vec::new(), |followers| followers.end(&world));
-    if let Err(error) = finish::collect(&mut nodes, &dir, &binary, pieces, options.cuts) {
+    let collected = followers
+        .map(|followers| followers.end(&world))
+        .unwrap_or_default();
+    if let Err(error) = finish::collect(&mut nodes, &dir, &binary, collected, options.cuts) {
         world.fail(format!("{error:#}"));
     }
     for failure in world.failures() {

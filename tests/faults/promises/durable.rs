@@ -38,8 +38,8 @@ fn check(evidence: &Evidence, _: &Limits) -> Verdict {
         let mut logs = (evidence.logs.iter())
             .filter(|log| log.node == end.node)
             .peekable();
-        // Entries of a snapshot are in no log of the node.
-        let is_logged = logs.peek().is_some() && end.first <= *index;
+        // Entries of a snapshot are in no log of the node, nor are those that the harness had to skip.
+        let is_logged = logs.peek().is_some() && end.first.max(end.resumed_at) <= *index;
         let entries = logs.flat_map(|log| log.entries.last());
         let last = is_logged.then(|| entries.map(|entry| entry.index).max().unwrap_or(0));
         let short = [Some(end.applied), last]

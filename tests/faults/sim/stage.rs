@@ -315,6 +315,7 @@ impl Stage {
                 applied,
                 digest: hex::encode(digest),
                 first: 0,
+                resumed_at: 0,
                 seals: 0,
                 marks: Vec::new(),
             });
