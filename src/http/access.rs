@@ -304,8 +304,6 @@ impl Caller {
             // The endpoint of the window has checked the client, and no endpoint creates the other two.
             Command::Window(_) | Command::Cut { .. } | Command::SkipRevisions { .. } => Ok(()),
             Command::Keyed(once) => self.check_command(&once.command),
-            #[cfg(test)]
-            Command::Note(_) => ledger(""),
         }
     }
 

@@ -26,8 +26,6 @@ pub const RULES: u8 = 2;
 /// commands adds one to this number. An entry that names a higher level than the state has raises the level of the state
 /// ([`switch`]). A node that does not know this level cannot apply the entry, and must be upgraded first.
 pub const LEVEL: u8 = 4;
-/// Highest level that this program can apply. Tests have one more, which the command of the tests needs.
-pub(crate) const LEVEL_KNOWN: u8 = if cfg!(test) { LEVEL + 1 } else { LEVEL };
 /// Maximum size of an entry in bytes (4 MiB). The leader checks this limit before it proposes an entry. Decoding does
 /// not check it, because a committed entry must be applied even if it is larger.
 pub const ENTRY_LEN_MAX: usize = 4 << 20;
@@ -113,13 +111,13 @@ impl<'a> Entry<'a> {
             ));
         }
         let level = reader.u8("rules version")?;
-        if !(RULES..=LEVEL_KNOWN).contains(&level) {
+        if !(RULES..=LEVEL).contains(&level) {
             let remedy = match level > RULES {
                 true => "run a newer version of Quorate",
                 false => "no release wrote such an entry",
             };
             return Err(format!(
-                "entry needs rules version {level}, but this node supports version {LEVEL_KNOWN}: {remedy}"
+                "entry needs rules version {level}, but this node supports version {LEVEL}: {remedy}"
             ));
         }
         if reader.u16("reserved")? != 0 {

@@ -210,8 +210,6 @@ impl Memory {
             Record::Ended(_) | Record::Changed(_) => true,
             Record::Answered(new) => !self.answers.contains_key(new.key),
             Record::StoodStill { .. } | Record::Window(_) | Record::Cut { .. } => true,
-            #[cfg(test)]
-            Record::Noted(_) => true,
             Record::AnswerForgotten(old) => self
                 .answer_order
                 .first_key_value()
@@ -287,8 +285,6 @@ impl Memory {
             | Record::Changed(_)
             | Record::Window(_)
             | Record::Cut { .. } => {}
-            #[cfg(test)]
-            Record::Noted(_) => {}
             Record::KvPut(put) => {
                 let row = (put.meta, Bytes::copy_from_slice(put.value));
                 self.kv.insert(put.key.to_owned(), row);

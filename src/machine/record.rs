@@ -38,8 +38,6 @@ use super::commands::{
     AccountRecord, ChangeRecord, EndedRecord, KvPutRecord, LedgerRecord, ModIndex, StepRecord,
     TransferRecord, Window, cut_key,
 };
-#[cfg(test)]
-use super::commands::{NOTE, NoteRecord};
 use super::idempotency::{AnswerRecord, ForgottenRecord};
 use super::store::{self, RowChange, Side};
 
@@ -104,9 +102,6 @@ pub enum Record<'a> {
         /// Log index of the last closed entry.
         last: u64,
     },
-    /// A note was written or removed.
-    #[cfg(test)]
-    Noted(NoteRecord<'a>),
 }
 
 const PUT: u8 = 1;
@@ -170,8 +165,6 @@ impl<'a> Record<'a> {
             }
             Record::Window(window) => window.encode(push(WINDOW, out)),
             Record::Cut { last } => push(CUT, out).extend_from_slice(&last.to_le_bytes()),
-            #[cfg(test)]
-            Record::Noted(note) => note.encode(push(NOTE, out)),
         }
     }
 
@@ -223,8 +216,6 @@ impl<'a> Record<'a> {
             Record::StoodStill { total_ns } => vec![agenda::standstill_row(*total_ns)],
             Record::Window(window) => vec![window.row()],
             Record::Cut { last } => vec![(cut_key(*last), Some(Vec::new()))],
-            #[cfg(test)]
-            Record::Noted(note) => note.rows(),
         }
     }
 
@@ -274,8 +265,6 @@ impl<'a> Record<'a> {
                 reader.end("the record")?;
                 Record::Cut { last }
             }
-            #[cfg(test)]
-            NOTE => Record::Noted(NoteRecord::decode(&mut reader)?),
             kind => return Err(format!("unknown record kind {kind}")),
         })
     }

@@ -263,10 +263,6 @@ fn end<S: Store>(
     item: &Item<'_>,
     now_ns: u64,
 ) -> Result<(), Fault> {
-    #[cfg(test)]
-    if item.kind == super::NOTE {
-        return super::end_note(store, item, now_ns);
-    }
     match item.kind {
         steps::HOLD => steps::expire(store, item),
         leases::LEASE => leases::expire(store, reviser, item, now_ns),

@@ -34,8 +34,6 @@ mod keys;
 mod leases;
 mod ledgers;
 pub(super) mod level;
-#[cfg(test)]
-mod notes;
 mod owners;
 mod revisions;
 mod selection;
@@ -50,8 +48,6 @@ pub use history::*;
 pub use keys::*;
 pub use leases::*;
 pub use ledgers::*;
-#[cfg(test)]
-pub use notes::*;
 pub use owners::*;
 pub use revisions::*;
 pub use selection::*;
@@ -103,9 +99,6 @@ pub enum Command<'a> {
     },
     /// Execute a command unless its idempotency key was used before. A repeated command gets the first reply again.
     Keyed(KeyedCommand<'a>),
-    /// Write or remove a note. Only tests use this command, to test what a command can do without code in the stores.
-    #[cfg(test)]
-    Note(Note<'a>),
 }
 
 const PUT: u8 = 1;
@@ -147,8 +140,6 @@ impl<'a> Command<'a> {
                 push(SKIP_REVISIONS, out).extend_from_slice(&to.to_le_bytes());
             }
             Command::Keyed(once) => once.encode(push(ONCE, out)),
-            #[cfg(test)]
-            Command::Note(note) => note.encode(push(NOTE, out)),
         }
     }
 
@@ -178,8 +169,6 @@ impl<'a> Command<'a> {
             CUT => Command::Cut {
                 last: reader.u64("last closed index")?,
             },
-            #[cfg(test)]
-            NOTE => Command::Note(Note::decode(reader)?),
             kind => return Err(format!("unknown kind {kind}")),
         };
         reader.end("the command")?;
@@ -219,8 +208,6 @@ impl<'a> Command<'a> {
             Command::Change(change) => return change.execute(store),
             Command::Window(window) => (Some(Record::Window(*window)), Reply::Changed),
             Command::Cut { last } => return cut(store, reviser, *last),
-            #[cfg(test)]
-            Command::Note(note) => return note.execute(store, at, time_ns),
             Command::Keyed(_) => {
                 return Err(Fault::new(
                     "an entry cannot have an idempotency key within another one",
@@ -249,8 +236,6 @@ impl<'a> Command<'a> {
             | Command::CreateLedger(_)
             | Command::CreateAccount(_)
             | Command::Transfers(_) => entry::RULES,
-            #[cfg(test)]
-            Command::Note(_) => entry::LEVEL_KNOWN,
         }
     }
 
@@ -270,8 +255,6 @@ impl<'a> Command<'a> {
             | Command::CreateAccount(_)
             | Command::Transfers(_)
             | Command::Change(_) => false,
-            #[cfg(test)]
-            Command::Note(_) => false,
         }
     }
 

@@ -2,8 +2,7 @@ use super::*;
 use crate::machine::entry::assemble;
 use crate::machine::testing;
 use crate::machine::{
-    AccountRef, Balance, Command, Limits, NewTransfer, NoteRecord, Reply, Step, Times,
-    TransferRecord, TransferResult,
+    AccountRef, Balance, Command, Limits, NewTransfer, Reply, Step, TransferRecord, TransferResult,
 };
 
 fn two_accounts() -> Memory {
@@ -42,17 +41,9 @@ fn a_record_that_is_taken_back_leaves_no_trace() {
     store.append(&record("t1", 5, 5)).unwrap();
     let (mark, kept) = (store.mark(), store.clone());
     store.append(&record("t2", 10, 10)).unwrap();
-    for (ends_ns, text) in [(1, "one"), (2, "two"), (3, "")] {
-        let note = NoteRecord {
-            id: "n",
-            text,
-            times: Times {
-                ends_ns,
-                filed_ns: ends_ns,
-            },
-            unfiled_ns: ends_ns - 1,
-        };
-        store.append(&Record::Noted(note)).unwrap();
+    for value in [Some("one"), None, Some("two")] {
+        let row = Record::Row(b"n", value.map(str::as_bytes));
+        store.append(&row).unwrap();
     }
     store.append(&record("t3", 15, 15)).unwrap();
     assert_ne!(store, kept);

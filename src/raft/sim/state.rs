@@ -126,7 +126,7 @@ impl StateStore for MemoryState {
 
     /// Upgrades are not simulated.
     fn level(&self) -> u8 {
-        entry::LEVEL_KNOWN
+        entry::LEVEL
     }
 
     fn apply(&self, entries: &[LogEntry]) -> Result<Vec<Vec<Reply>>, Fault> {

@@ -2,23 +2,18 @@
 
 use std::time::Duration;
 
-use crate::machine::{Command, Note, entry};
+use crate::machine::{Command, KeyCommand, entry};
 use crate::raft::core::{Initialized, MemberChange, MemberError, Options, WriteError};
 use crate::raft::start::Guards;
 use crate::raft::tests::cluster::{Cluster, eventually, fast, soon};
 use crate::raft::tests::members::change;
 use crate::raft::tests::net;
 
-const NOTE: Command<'_> = Command::Note(Note {
-    id: "nn",
-    text: "text",
-    lasts_ns: 1_000_000_000,
-    fails: false,
-});
+const GRANT: Command<'_> = Command::Keys(KeyCommand::Grant { id: 0, ttl: 1 });
 
 fn newer() -> Options {
     Options {
-        level: entry::LEVEL_KNOWN,
+        level: entry::LEVEL,
         tick: Duration::from_millis(20),
         ..fast()
     }
@@ -26,11 +21,7 @@ fn newer() -> Options {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_journal_is_not_cut_while_a_node_is_old() {
-    let options = Options {
-        level: entry::LEVEL,
-        ..newer()
-    };
-    let cluster = Cluster::started(3, options, Guards::ALL).await;
+    let cluster = Cluster::started(3, newer(), Guards::ALL).await;
     cluster.net.make_old(3);
     cluster
         .client(1)
@@ -55,7 +46,7 @@ async fn new_commands_wait_until_every_node_knows_them() {
     cluster.put(leader, "a", "1").await;
     // Every node refuses the command, so that it never reaches an old leader.
     for id in [1, 2] {
-        let refused = cluster.client(id).write(&NOTE, soon()).await.unwrap_err();
+        let refused = cluster.client(id).write(&GRANT, soon()).await.unwrap_err();
         assert!(
             matches!(&refused, WriteError::UpgradePending(why) if why.contains("node 3")),
             "{refused:?}"
@@ -80,15 +71,15 @@ async fn new_commands_wait_until_every_node_knows_them() {
     assert_eq!(cluster.nodes[&leader].state().level(), entry::RULES);
     for _ in 0..2 {
         let level = cluster.client(leader).finish_upgrade(soon()).await;
-        assert_eq!(level.unwrap(), entry::LEVEL_KNOWN);
+        assert_eq!(level.unwrap(), entry::LEVEL);
     }
-    cluster.client(leader).write(&NOTE, soon()).await.unwrap();
+    cluster.client(leader).write(&GRANT, soon()).await.unwrap();
     eventually("nothing is pending", || told().is_none()).await;
     cluster.converge().await;
     cluster.restart_all().await;
     let leader = cluster.leader().await;
     cluster.put(leader, "a", "2").await;
-    cluster.client(leader).write(&NOTE, soon()).await.unwrap();
+    cluster.client(leader).write(&GRANT, soon()).await.unwrap();
     // An old node could not apply the log.
     cluster.start(4).await;
     cluster.net.make_old(4);
@@ -111,7 +102,7 @@ async fn a_new_cluster_is_not_ready_for_new_commands_for_a_moment() {
     assert_eq!(formed.unwrap(), Initialized::Formed);
     cluster.net.make_new(3);
     let leader = cluster.leader().await;
-    let refused = cluster.client(leader).write(&NOTE, soon()).await;
+    let refused = cluster.client(leader).write(&GRANT, soon()).await;
     assert!(
         matches!(&refused, Err(WriteError::NotReady(why)) if why.contains("the cluster is new")),
         "{refused:?}"
@@ -125,15 +116,15 @@ async fn a_new_cluster_uses_what_all_its_nodes_know() {
     assert_eq!(formed.unwrap(), Initialized::Formed);
     let leader = cluster.leader().await;
     eventually("the level is raised", || {
-        cluster.nodes[&leader].state().level() == entry::LEVEL_KNOWN
+        cluster.nodes[&leader].state().level() == entry::LEVEL
     })
     .await;
-    cluster.client(leader).write(&NOTE, soon()).await.unwrap();
+    cluster.client(leader).write(&GRANT, soon()).await.unwrap();
     cluster.converge().await;
     let rows = || {
         let dump = cluster.nodes[&leader].state().dump().unwrap();
         dump.lines()
-            .filter(|line| line.starts_with("row n"))
+            .filter(|line| line.starts_with("row e"))
             .count()
     };
     assert_eq!(rows(), 1);
@@ -141,7 +132,7 @@ async fn a_new_cluster_uses_what_all_its_nodes_know() {
     member.client_url = "http://127.0.0.1:1".to_owned();
     let moved = MemberChange::Move { id: leader, member };
     change(&cluster.clients(), moved).await.unwrap();
-    // Nobody writes any more, so the leader must end the note.
-    eventually("the note ends", || rows() == 0).await;
+    // Nobody writes any more, so the leader must end the lease.
+    eventually("the lease ends", || rows() == 0).await;
     cluster.converge().await;
 }

@@ -3,8 +3,8 @@
 use crate::machine::idempotency::fingerprint;
 use crate::machine::testing::{account, delete, ledger};
 use crate::machine::{
-    AccountRef, Change, ChangeOf, Command, Expect, KeyedCommand, KvPut, Limits, Memory,
-    NewTransfer, Note, Position, Record, Step, Store as _, entry,
+    AccountRef, Change, ChangeOf, Command, Expect, KeyCommand, KeyedCommand, KvPut, Limits, Memory,
+    NewTransfer, Position, Record, Step, Store as _, entry,
 };
 use crate::storage::{Kind, LogEntry, LogId};
 
@@ -94,7 +94,7 @@ impl Workload {
     fn entry(&mut self, index: u64) -> LogEntry {
         let (kind, body) = match (index, self.below(20)) {
             (2, _) => (Kind::Commands, self.setup(index)),
-            (9, _) => (Kind::Commands, entry::switch(entry::LEVEL_KNOWN)),
+            (9, _) => (Kind::Commands, entry::switch(entry::LEVEL)),
             (1, _) | (3.., 0) => (Kind::Blank, Vec::new()),
             (0, _) | (_, 1) => (
                 Kind::Membership,
@@ -177,18 +177,22 @@ impl Workload {
             2 => self.put(),
             4 => delete_key(self.below(30)),
             5 => self.change(),
-            3 => Command::Note(Note {
-                text: ["", "text", "texttext"][self.place(3)],
-                id: text(self.below(12).to_string()),
-                lasts_ns: [0, 2_000_000_000, 5 * HOUR_NS][self.place(3)],
-                fails: self.below(4) == 0,
-            }),
+            3 => self.lease(),
             _ => {
                 let most = self.batch_max * if self.below(6) == 0 { 10 } else { 1 };
                 let count = 1 + self.below(most);
                 Command::Transfers((0..count).map(|_| self.transfer()).collect())
             }
         }
+    }
+
+    fn lease(&mut self) -> Command<'static> {
+        let (id, ttl) = (1 + self.below(12), [1, 2, 3600][self.place(3)]);
+        Command::Keys(match self.below(6) {
+            0 => KeyCommand::Renew(id),
+            1 => KeyCommand::Revoke(id),
+            _ => KeyCommand::Grant { id, ttl },
+        })
     }
 
     /// A place in a list of `len` items.
