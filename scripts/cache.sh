@@ -27,7 +27,7 @@ sum() {
     env | grep --extended-regexp '^(CARGO_(BUILD|PROFILE|TARGET_[A-Z0-9_]*_)|RUSTFLAGS|ROCKSDB_)' | sort || true
     cat "${CARGO_HOME:-$HOME/.cargo}"/config.toml .cargo/config.toml 2>/dev/null || true
     # The clients in other languages are not part of the binary.
-    find src scripts/build.rs Cargo.toml Cargo.lock '(' -path src/client/python -o -path src/client/typescript ')' -prune -o -type f -print0 |
+    find src Cargo.toml Cargo.lock '(' -path src/client/python -o -path src/client/typescript ')' -prune -o -type f -print0 |
       sort --zero-terminated | xargs --null sha256sum
   } | sha256sum | cut --delimiter=' ' --fields=1
 }

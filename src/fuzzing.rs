@@ -8,42 +8,22 @@
 //! To add a reader, add a function to the file `fuzzing.rs` of its layer, and a file with example inputs to
 //! `tests/fuzz/corpus`.
 
-pub(crate) mod reader;
+pub use quorate_machine::fuzzing::Reader;
 
-pub use reader::Reader;
+use quorate_net::tls;
 
-use crate::{config, http, interchange, machine, raft, storage, tls};
+use crate::config;
 
 /// Returns all readers.
 pub fn readers() -> Vec<Reader> {
     let layers = [
         config::fuzzing::READERS,
-        http::fuzzing::READERS,
-        interchange::fuzzing::READERS,
-        machine::fuzzing::READERS,
-        raft::fuzzing::READERS,
-        storage::fuzzing::READERS,
+        quorate_server::fuzzing::READERS,
+        quorate_interchange::fuzzing::READERS,
+        quorate_machine::fuzzing::READERS,
+        quorate_raft::fuzzing::READERS,
+        quorate_storage::fuzzing::READERS,
         tls::fuzzing::READERS,
     ];
     layers.concat()
-}
-
-#[cfg(test)]
-mod tests {
-    use std::fs;
-    use std::path::Path;
-
-    use super::*;
-
-    #[test]
-    fn every_reader_accepts_its_example_inputs() {
-        let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fuzz/corpus");
-        for Reader { name, read } in readers() {
-            let inputs = fs::read_to_string(corpus.join(name)).expect(name);
-            assert!(!inputs.is_empty(), "{name} has no example inputs");
-            for input in inputs.lines() {
-                read(&hex::decode(input).unwrap());
-            }
-        }
-    }
 }

@@ -212,18 +212,14 @@
 //! - A node that cannot trust its disk or its log stops, and its error message explains how the operator can recover
 //!   the node. A state that cannot be trusted is never read again.
 
-pub mod api;
 pub mod cli;
-pub mod client;
 pub mod config;
-#[cfg(any(test, feature = "fuzzing"))]
+#[cfg(feature = "fuzzing")]
 pub mod fuzzing;
-pub mod http;
-pub mod interchange;
-pub mod laboratory;
-pub mod machine;
-pub mod mutants;
 pub mod node;
-pub mod raft;
-pub mod storage;
-pub mod tls;
+mod released;
+
+pub use quorate_client as client;
+pub use released::{api, tls};
+#[doc(hidden)]
+pub use released::{http, interchange, laboratory, machine, mutants, raft, storage};

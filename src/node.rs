@@ -22,6 +22,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
+use quorate_net::tls::node::Side;
+use quorate_server::listener::{self, Encryption, Phase};
+use quorate_server::{App, ClientService, Starting, answer_etcd, peer};
+use quorate_storage::identity::DataDir;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sd_notify::NotifyState;
 use tokio::net::TcpListener;
@@ -34,11 +38,6 @@ use tower::Service;
 
 use crate::config::join::HostList;
 use crate::config::{Config, Layout, Stop};
-use crate::http::listener::{self, Encryption, Phase};
-use crate::http::{App, ClientService, Starting, answer_etcd, peer};
-use crate::raft;
-use crate::storage::identity::DataDir;
-use crate::tls::node::Side;
 use join::Join;
 use process::Signals;
 
@@ -182,7 +181,7 @@ pub struct Node {
     pub etcd_addr: Option<SocketAddr>,
     /// Address of the peer listener.
     pub peer_addr: SocketAddr,
-    raft: raft::Client,
+    raft: quorate_raft::Client,
     client_phase: watch::Sender<Phase>,
     peer_phase: watch::Sender<Phase>,
     client_task: JoinHandle<()>,
@@ -244,10 +243,10 @@ impl Node {
             client_follow.clone(),
         ));
         let dir = Arc::new(DataDir::open(&config.data_dir, config.node_id)?);
-        let silence_max = raft::silence_max(&config.raft);
+        let silence_max = quorate_raft::silence_max(&config.raft);
         let options = config.raft.clone();
         let laboratory = options.laboratory.clone();
-        let (client, peer) = raft::start(
+        let (client, peer) = quorate_raft::start(
             dir.clone(),
             config.log,
             config.state,
@@ -484,7 +483,7 @@ async fn serve_etcd(
 
 async fn serve_peers(
     listener: TcpListener,
-    peer: raft::Peer,
+    peer: quorate_raft::Peer,
     (limits, encryption): (listener::ConnectionLimits, Option<Encryption>),
     phase: watch::Receiver<Phase>,
 ) {

@@ -1,6 +1,6 @@
 //! Writes to keys, in the place of transfers.
 
-use quorate::machine::{Command, Expect, KvPut, entry};
+use quorate_machine::{Command, Expect, KvPut, entry};
 
 use super::Generator;
 

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use quorate::storage::snapshot::{self, SnapshotManifest};
-use quorate::storage::state::State;
+use quorate_storage::snapshot::{self, SnapshotManifest};
+use quorate_storage::state::State;
 
 /// Makes snapshots beside apply, each in the place of the one before.
 pub(super) struct Snapshots {

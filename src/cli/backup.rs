@@ -8,6 +8,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use clap::{Args, Subcommand};
+use quorate_client::Client;
+use quorate_client::cluster::NewMember;
+use quorate_client::request::Ask;
+use quorate_client::save::{Download, backup_ask};
+use quorate_server::rfc3339_now;
+use quorate_storage::backup::{self, BackupManifest, Summary};
+use quorate_storage::directory::{holder, keep_private, sync};
 use serde_json::{Value, json};
 use tempfile::{NamedTempFile, TempPath};
 use tokio::sync::mpsc;
@@ -18,14 +25,7 @@ use super::format::{Format, show, tell, text_of};
 use super::global::asking;
 use super::output::{Exit, Failure, Progress, Result, at, audited, note};
 use super::{Global, arguments};
-use crate::client::Client;
-use crate::client::cluster::NewMember;
-use crate::client::request::Ask;
-use crate::client::save::{Download, backup_ask};
-use crate::http::rfc3339_now;
 use crate::node::{Restored, restore};
-use crate::storage::backup::{self, BackupManifest, Summary};
-use crate::storage::directory::{holder, keep_private, sync};
 
 /// Size of the buffer for reading a backup, in bytes.
 const READ_LEN: usize = 256 << 10;

@@ -14,7 +14,10 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use hdrhistogram::Histogram;
-use requests::{Endpoint, Maker, Shape, Wire, Workload};
+use quorate_client::ledgers::NewLedger;
+use quorate_client::request::new_key;
+use quorate_client::{Ask, Client, Error, Problem, Rejection, Unavailable, Unknown, authority};
+use quorate_storage::nanos;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
@@ -23,10 +26,7 @@ use super::format::{Format, show};
 use super::global::asking;
 use super::output::{Failure, Progress, Result};
 use super::status::wait_leader;
-use crate::client::ledgers::NewLedger;
-use crate::client::request::new_key;
-use crate::client::{Ask, Client, Error, Problem, Rejection, Unavailable, Unknown, authority};
-use crate::storage::nanos;
+use requests::{Endpoint, Maker, Shape, Wire, Workload};
 
 /// Pause of a client after a failed request.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -82,7 +82,7 @@ pub struct Bench {
 }
 
 fn age(text: &str) -> Result<Duration, String> {
-    crate::http::parse_duration(text)
+    quorate_server::parse_duration(text)
         .ok_or_else(|| format!("{text:?} is not a duration such as 100ms or 1s"))
 }
 
@@ -606,7 +606,7 @@ impl Report {
 
 #[cfg(test)]
 mod tests {
-    use crate::client::{Problem, Rejection};
+    use quorate_client::{Problem, Rejection};
 
     use super::*;
 

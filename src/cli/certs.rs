@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use quorate_net::tls::issue::Authority;
 use serde_json::json;
 
 use super::arguments::{check_once, new_path};
 use super::format::show;
 use super::output::{Failure, Result, note};
 use crate::cli::Global;
-use crate::tls::issue::Authority;
 
 /// Longest validity of a server certificate that Apple's systems accept, in days. It also applies to private authorities.
 const APPLE_DAYS_MAX: u32 = 825;

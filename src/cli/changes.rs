@@ -1,12 +1,12 @@
 //! Changes of accounts and transfers, for the commands `quorate account`, `quorate transfer` and `quorate transaction`.
 
 use clap::Args;
+use quorate_client::ledgers::Change;
 
 use super::Global;
 use super::arguments::check_once;
 use super::format::{ACCOUNT, Lines};
 use super::output::Result;
-use crate::client::ledgers::Change;
 
 /// Metadata to change.
 #[derive(Debug, Args)]

@@ -10,6 +10,14 @@ use std::time::Duration;
 use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use clap::{Arg, Args, Command, Subcommand};
+use quorate_client::cluster::{
+    NewMember, Terms, add_ask, add_replica_ask, demote_ask, init_ask, move_ask, move_member_ask,
+    promote_ask, remove_ask, replace_ask, upgrade_ask,
+};
+use quorate_client::request::Repeat;
+use quorate_client::{Answer, Ask, Client, Error, Level, authority, refuse_password};
+use quorate_server::rfc3339_now;
+use quorate_storage::directory::keep_private;
 use serde_json::{Value, json};
 
 use super::Global;
@@ -17,14 +25,6 @@ use super::arguments::check_once;
 use super::format::{Csv, Format, show, table_of};
 use super::output::{Failure, Result, audited, note, print};
 use super::status::{View, best_view, wait_leader};
-use crate::client::cluster::{
-    NewMember, Terms, add_ask, add_replica_ask, demote_ask, init_ask, move_ask, move_member_ask,
-    promote_ask, remove_ask, replace_ask, upgrade_ask,
-};
-use crate::client::request::Repeat;
-use crate::client::{Answer, Ask, Client, Error, Level, authority, refuse_password};
-use crate::http::rfc3339_now;
-use crate::storage::directory::keep_private;
 
 /// Form a cluster of running nodes.
 #[derive(Debug, Args)]

@@ -6,6 +6,16 @@ use std::io::{self, BufWriter, ErrorKind, StdoutLock, Write as _};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use quorate_machine::Memory;
+use quorate_server::rfc3339_now;
+use quorate_storage::audit::AuditReport;
+use quorate_storage::directory::keep_private;
+use quorate_storage::export::{ExportPages, Exported, Line, Replica};
+use quorate_storage::identity::{DataDir, Identity, OpenError};
+use quorate_storage::log::Report;
+use quorate_storage::snapshot::SnapshotReport;
+use quorate_storage::state::{Scratch, State, VerifyReport};
+use quorate_storage::{LogId, audit, export, log, snapshot};
 use serde_json::{Value, json};
 
 use super::Global;
@@ -13,17 +23,7 @@ use super::arguments::temporary_dir;
 use super::format::{show, tell};
 use super::global::asking;
 use super::output::{Exit, Failure, Result, audited, note};
-use crate::http::rfc3339_now;
-use crate::machine::Memory;
 use crate::node::{Remains, on_signals, raise_open_files, remains};
-use crate::storage::audit::AuditReport;
-use crate::storage::directory::keep_private;
-use crate::storage::export::{ExportPages, Exported, Line, Replica};
-use crate::storage::identity::{DataDir, Identity, OpenError};
-use crate::storage::log::Report;
-use crate::storage::snapshot::SnapshotReport;
-use crate::storage::state::{Scratch, State, VerifyReport};
-use crate::storage::{LogId, audit, export, log, snapshot};
 
 /// Check the data directory of a stopped node: every record of its log, its state (by deriving it again from the period files and the journal), its
 /// snapshots, and its audit file.
@@ -459,7 +459,7 @@ impl Lines {
 
 #[cfg(test)]
 mod tests {
-    use crate::storage::log::LogState;
+    use quorate_storage::log::LogState;
 
     use super::*;
 

@@ -7,6 +7,9 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use clap::Args;
+use quorate_client::events::{Event, Events};
+use quorate_client::kv::Record;
+use quorate_client::{Ask, Error};
 use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::ChildStdin;
@@ -15,9 +18,6 @@ use super::Global;
 use super::format::{Format, show};
 use super::output::{Failure, Result, is_lost, note, print, remark};
 use super::program::{Occurrence, Supervisor, die_of};
-use crate::client::events::{Event, Events};
-use crate::client::kv::Record;
-use crate::client::{Ask, Error};
 
 /// Time that the command of a watch gets to end after a signal.
 const GRACE: Duration = Duration::from_secs(5);

@@ -5,13 +5,13 @@ use std::fmt::Write as _;
 use std::io::IsTerminal as _;
 
 use clap::{Args, ValueEnum};
+use quorate_client::{Answer, Ask};
+use quorate_interchange::record;
+use quorate_server::decimal;
 use serde_json::Value;
 
 use super::Global;
 use super::output::{Failure, Result, is_lost, note, print, remark};
-use crate::client::{Answer, Ask};
-use crate::http::decimal;
-use crate::interchange::record;
 
 /// An output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

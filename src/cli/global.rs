@@ -10,17 +10,17 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use parking_lot::Mutex;
+use quorate_client::ask::quoted;
+use quorate_client::{Answer, Ask, Client, Error, Level, Options, Session};
+use quorate_net::tls::Connector;
+use quorate_storage::directory::found;
 use serde_json::Value;
 use tokio::runtime::Builder;
 
 use super::arguments::PIPE;
 use super::format::{Format, Lines, Unit, footer, show, text};
 use super::output::{Failure, Result, hint, note, print};
-use crate::client::ask::quoted;
-use crate::client::{Answer, Ask, Client, Error, Level, Options, Session};
 use crate::config::settings::check_visible;
-use crate::storage::directory::found;
-use crate::tls::Connector;
 
 /// The endpoint that a command uses if the user names none.
 const ENDPOINT_DEFAULT: &str = "http://127.0.0.1:7001";
@@ -129,7 +129,7 @@ fn set(path: Option<&PathBuf>) -> Option<&Path> {
 }
 
 fn duration(text: &str) -> Result<Duration, String> {
-    crate::http::parse_duration(text)
+    quorate_server::parse_duration(text)
         .filter(|duration| !duration.is_zero())
         .ok_or_else(|| format!("{text:?} is not a duration such as 500ms, 5s or 1m"))
 }

@@ -19,17 +19,17 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use quorate_client::ledgers::{Account, Ledger, NewTransfer};
+use quorate_client::{Ask, Client, Level, Page};
+use quorate_interchange::journal::{DATE, is_day};
+use quorate_interchange::{Format, Options, Problem, Remedy, Transfer, Unreadable};
+use quorate_machine::{BATCH_LEN_MAX, SCALE_MAX};
 use serde_json::json;
 
 use super::Global;
 use super::arguments::read as read_file;
 use super::format::Unit;
 use super::output::{Exit, Failure, Progress, Result, note};
-use crate::client::ledgers::{Account, Ledger, NewTransfer};
-use crate::client::{Ask, Client, Level, Page};
-use crate::interchange::journal::{DATE, is_day};
-use crate::interchange::{self, Format, Options, Problem, Remedy, Transfer, Unreadable};
-use crate::machine::{BATCH_LEN_MAX, SCALE_MAX};
 pub use history::{Gap, Posted, Sources, Transactions};
 pub use journal::{ImportJournal, name_of};
 pub use post::CreateAll;
@@ -102,7 +102,7 @@ impl Import {
     pub async fn run(self, global: &Global) -> Result {
         let file = self
             .source
-            .read(self.decimal.is_some(), interchange::read)?;
+            .read(self.decimal.is_some(), quorate_interchange::read)?;
         file.warn_of_repeated_ids();
         file.warn_of_dates();
         let client = global.client()?;
@@ -220,7 +220,7 @@ struct File<T> {
 }
 
 impl Source {
-    /// Reads the file with `read`, a function of [`crate::interchange`]. `major_units` tells whether amounts are in major units.
+    /// Reads the file with `read`, a function of [`quorate_interchange`]. `major_units` tells whether amounts are in major units.
     fn read<T>(
         &self,
         major_units: bool,
@@ -254,7 +254,7 @@ impl Source {
         })?;
         if rows.is_empty() {
             // A program that fails at the beginning of a pipe leaves such input.
-            if interchange::is_blank(&bytes, &options) {
+            if quorate_interchange::is_blank(&bytes, &options) {
                 return Err(Failure::usage(format!(
                     "nothing was sent\n{name} is empty: it has neither a row nor a heading"
                 )));
@@ -469,7 +469,6 @@ async fn together(
 
 #[cfg(test)]
 mod tests {
-    use crate::interchange;
 
     use super::*;
 
@@ -483,14 +482,14 @@ mod tests {
     #[test]
     fn a_message_names_file_line_value_and_option() {
         let text = b"id,debit_account,credit_account,amount\nt,a,b,12.50\n";
-        let why = interchange::read(text, &Options::default()).unwrap_err();
+        let why = quorate_interchange::read(text, &Options::default()).unwrap_err();
         assert_eq!(
             message("t.csv", &why),
             "t.csv, line 2: amount \"12.50\" is not a whole number of minor units: write 1250 for 12.50, or use --decimal"
         );
         let many = "t,a,b,-1\n".repeat(30);
         let text = format!("id,debit_account,credit_account,amount\n{many}");
-        let why = interchange::read(text.as_bytes(), &Options::default()).unwrap_err();
+        let why = quorate_interchange::read(text.as_bytes(), &Options::default()).unwrap_err();
         assert!(message("t.csv", &why).ends_with("\nand 10 more"));
     }
 

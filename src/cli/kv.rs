@@ -3,16 +3,15 @@
 use std::io::IsTerminal as _;
 
 use clap::{Args, Subcommand};
+use quorate_client::kv::{Condition, Delete, Put, Tag, path};
+use quorate_client::request::{Ask, Key, Repeat};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::Global;
 use super::arguments::content;
-use super::feed;
 use super::format::{Format, Length, STORED, footer, list, show};
 use super::output::{Exit, Failure, Result, print, print_bytes, remark};
-use crate::client::kv::{Condition, Delete, Put, Tag, path};
-use crate::client::request::{Ask, Key, Repeat};
+use super::{Global, feed};
 
 /// The key-value store.
 #[derive(Debug, Subcommand)]

@@ -1,6 +1,13 @@
 //! The commands `quorate ledger`, `quorate account`, `quorate transfer` and `quorate transaction`.
 
 use clap::{Args, Subcommand};
+use quorate_client::ledgers::{
+    Limits, Moment, NewAccount, NewDescribedAccount, NewLedger, NewStep, NewTransfer, Order,
+    StepKind, TransferFilter, path,
+};
+use quorate_client::request::new_key;
+use quorate_client::{Answer, Ask, Error, Level, Problem, Repeat};
+use quorate_machine::id;
 use serde::Serialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -15,13 +22,6 @@ use super::format::{
 use super::import::{CreateAll, Import};
 use super::output::{Failure, Result, print};
 use super::statement::Statement;
-use crate::client::ledgers::{
-    Limits, Moment, NewAccount, NewDescribedAccount, NewLedger, NewStep, NewTransfer, Order,
-    StepKind, TransferFilter, path,
-};
-use crate::client::request::new_key;
-use crate::client::{Answer, Ask, Error, Level, Problem, Repeat};
-use crate::machine::id;
 
 /// Create and show ledgers.
 #[derive(Debug, Subcommand)]

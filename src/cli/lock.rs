@@ -6,15 +6,15 @@ use std::process::Command;
 use std::time::Duration;
 
 use clap::Args;
+use quorate_client::Error;
+use quorate_client::lock::blocked_by;
+use quorate_server::parse_duration;
 use rustix::process::Signal;
 use tokio::time::timeout;
 
 use super::Global;
 use super::output::{Exit, Failure, Result, note, print, print_bytes};
 use super::program::{Occurrence, Supervisor};
-use crate::client::lock::blocked_by;
-use crate::client::{self, Error};
-use crate::http::parse_duration;
 
 /// Maximum time for which the processes that a program has left behind may go on, before SIGTERM and again before SIGKILL.
 const LINGER_MAX: Duration = Duration::from_secs(2);
@@ -162,9 +162,9 @@ async fn hold(
 }
 
 async fn acquire(
-    client: &client::Client,
+    client: &quorate_client::Client,
     name: &str,
-    lock: &mut client::lock::Lock,
+    lock: &mut quorate_client::lock::Lock,
     wait: Option<Duration>,
 ) -> Result {
     let refused = |error| match error {
@@ -189,7 +189,7 @@ async fn acquire(
 
 /// Runs `program` while `lock` is held, and returns its exit code. Without a program, waits for a signal.
 async fn run(
-    lock: &client::lock::Lock,
+    lock: &quorate_client::lock::Lock,
     ttl: Duration,
     program: &[OsString],
     supervisor: &mut Supervisor,

@@ -33,11 +33,11 @@ use std::process::ExitCode;
 
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
+use quorate_machine::mutants;
 use tokio::signal::unix::SignalKind;
 use tracing_subscriber::EnvFilter;
 
 use crate::config::LogFormat;
-use crate::mutants;
 use crate::node::on_signals;
 use global::{Global, asking};
 use output::{Failure, Result, at, print};

@@ -7,10 +7,9 @@ use std::process::ExitCode;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
+use quorate_client::{Client, Contact, Error, Problem, url};
+use quorate_storage::audit::Audit;
 use serde_json::Value;
-
-use crate::client::{Client, Contact, Error, Problem, url};
-use crate::storage::audit::Audit;
 
 /// The exit code of a command, for scripts. [`EXIT_CODES`] explains all exit codes to users.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,6 +4,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::{Arg, ArgMatches, Args, Command, CommandFactory, Error, FromArgMatches, Subcommand};
+use quorate_net::laboratory::Laboratory;
+use quorate_storage::directory::keep_private;
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 use serde_json::{Value, json};
 
@@ -14,9 +16,7 @@ use super::output::{Failure, Result, print};
 use crate::config::settings::{Kind, Place, SETTINGS, example, find, spelling};
 use crate::config::sources::{FILE_ENV, Given, Origin};
 use crate::config::{BESIDE_BYTES, LogFormat};
-use crate::laboratory::Laboratory;
 use crate::node;
-use crate::storage::directory::keep_private;
 
 /// Run a node.
 #[derive(Debug, Args)]

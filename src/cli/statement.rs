@@ -1,13 +1,13 @@
 //! The command `quorate account statement`.
 
 use clap::{Args, ValueEnum};
+use quorate_client::ledgers::StatementLine;
+use quorate_interchange::journal::{DATE, is_day, short_id};
 use serde_json::Value;
 
 use super::Global;
 use super::format::{Csv, Length, list_with, signed};
 use super::output::{Failure, Result, note};
-use crate::client::ledgers::StatementLine;
-use crate::interchange::journal::{DATE, is_day, short_id};
 
 /// The period and the order of a statement.
 #[derive(Debug, Args)]

@@ -8,14 +8,13 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use quorate_client::cluster::view_ask;
+use quorate_client::{Ask, Client, Error, Options, SendError, Unavailable, authority, url};
 use serde_json::Value;
 
 use super::format::{Csv, Format, table, table_of};
 use super::output::{Exit, Failure, Result, note, print};
 use super::{Global, output};
-use crate::client::cluster::view_ask;
-use crate::client::{Ask, Client, Error, Options, SendError, Unavailable, authority, url};
-use crate::storage;
 
 /// Help text of the command.
 pub const HELP: &str = "Example:
@@ -207,7 +206,7 @@ async fn find_silent(view: &mut View, client: &Client) {
     let asked = Instant::now();
     while !suspects.is_empty() {
         let silence = view.silence_max_ms() / 4;
-        let age = storage::millis(asked.elapsed());
+        let age = quorate_storage::millis(asked.elapsed());
         let ack = |id: &u64| view.last_ack_ms(*id).unwrap_or(u64::MAX);
         let (silent, others): (BTreeSet<u64>, BTreeSet<u64>) =
             suspects.iter().partition(|id| ack(id) > silence);

@@ -1,14 +1,14 @@
 //! The command `quorate trial-balance`.
 
 use clap::Args;
+use quorate_client::ledgers::Moment;
+use quorate_interchange::journal::short_id;
 use serde_json::{Value, json};
 
 use super::Global;
 use super::format::{Csv, Length, TRIAL_BALANCE, Unit, list_with};
 use super::ledger::{accounts, checked_id};
 use super::output::{Failure, Result, is_lost, note};
-use crate::client::ledgers::Moment;
-use crate::interchange::journal::short_id;
 
 /// Show the sums over all accounts of a ledger, and whether they balance.
 #[derive(Debug, Args)]

@@ -1,12 +1,12 @@
 //! The commands for the old part of the journal: `quorate history` and `quorate period`.
 
 use clap::Subcommand;
+use quorate_client::request::{Ask, Repeat};
 use serde_json::{Value, json};
 
 use super::Global;
 use super::format::{Csv, Format, Lines, show, table_of};
 use super::output::{Result, print};
-use crate::client::request::{Ask, Repeat};
 
 const PATH: &str = "/v1/history";
 

@@ -15,7 +15,7 @@ pub use crate::api::answer::{Created, Existence, Page, SearchPage};
 use crate::api::text;
 
 /// Returns the value of the header `name`, or `None` if it is absent or invalid.
-pub(crate) fn parsed<T: FromStr>(headers: &HeaderMap, name: impl AsHeaderName) -> Option<T> {
+pub fn parsed<T: FromStr>(headers: &HeaderMap, name: impl AsHeaderName) -> Option<T> {
     headers.get(name)?.to_str().ok()?.parse().ok()
 }
 

@@ -143,7 +143,7 @@ impl Client {
 
 impl Events {
     /// Accepts only the history of `session`. By default, the first answer decides.
-    pub(crate) fn within(mut self, session: Session) -> Events {
+    pub fn within(mut self, session: Session) -> Events {
         self.session = Some(session);
         self
     }

@@ -10,8 +10,8 @@ use super::request::{Ask, Key, Repeat, escaped};
 pub use crate::api::ledgers::{Account, Balance, Ledger, Limits, Sums, TrialBalance};
 use crate::api::text;
 pub use crate::api::transfers::{BalancesAfter, BatchFate, StatementLine, Summary};
-use crate::machine::BATCH_LEN_MAX;
-pub use crate::machine::id::POSTINGS_MAX;
+use quorate_machine::BATCH_LEN_MAX;
+pub use quorate_machine::id::POSTINGS_MAX;
 
 /// A ledger to be created.
 #[derive(Clone, Debug, Serialize)]
@@ -171,7 +171,7 @@ impl Moment {
 }
 
 /// Returns the API path of the object `id` in the collection `resource`, followed by `rest`.
-pub(crate) fn path(resource: &str, id: &str, rest: &str) -> String {
+pub fn path(resource: &str, id: &str, rest: &str) -> String {
     format!("/v1/{resource}/{}{rest}", escaped(id, ":@"))
 }
 

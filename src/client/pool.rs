@@ -17,13 +17,12 @@ use hyper::header::HeaderValue;
 use hyper::{Request, Response, Uri, header};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
+use quorate_net::laboratory::{self, Laboratory};
+use quorate_net::tls::connector::{is_plain, refusal};
+use quorate_net::tls::{Connector, MaybeTls};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{timeout, timeout_at};
 use tokio_util::either::Either;
-
-use crate::laboratory::{self, Laboratory};
-use crate::tls::connector::{is_plain, refusal};
-use crate::tls::{Connector, MaybeTls};
 
 /// Maximum time to establish a connection. An encrypted connection may take twice as long, because it needs two round trips.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -117,7 +116,7 @@ impl Pool {
 
     /// Creates a pool for the requests that a node sends to other nodes. They can contain the tokens of clients, so the pool refuses
     /// addresses without encryption if `needs_encryption` is set. The connections go through `laboratory`, if it is set.
-    pub(crate) fn between_nodes(
+    pub fn between_nodes(
         connector: Option<Connector>,
         needs_encryption: bool,
         laboratory: Option<Laboratory>,
@@ -346,7 +345,7 @@ const ANSWER_LEN_MAX: usize = 32 << 20;
 
 /// Opens a connection to `address`, and encrypts it with `connector` if the address requires it. The connection goes through
 /// `laboratory`, if it is set.
-pub(crate) async fn open(
+pub async fn open(
     connector: Option<&Connector>,
     laboratory: Option<&Laboratory>,
     address: &str,

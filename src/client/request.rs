@@ -262,7 +262,7 @@ impl Ask {
 }
 
 /// Quotes a text for use in a shell command.
-pub(crate) fn quoted(text: &str) -> String {
+pub fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 

@@ -37,7 +37,7 @@ impl Client {
     }
 
     /// Sends a request for a backup.
-    pub(crate) async fn download(&self, ask: &Ask) -> Result<Download, Error> {
+    pub async fn download(&self, ask: &Ask) -> Result<Download, Error> {
         let (response, asked, _) = self.call(ask, true).await?;
         let index = parsed(response.headers(), "quorate-index");
         let Content::Stream(body) = response.into_body() else {

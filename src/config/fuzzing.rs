@@ -1,7 +1,8 @@
 //! The reader of configuration files, for the fuzzer.
 
+use quorate_machine::fuzzing::Reader;
+
 use crate::config::sources::Given;
-use crate::fuzzing::reader::Reader;
 
 pub(crate) const READERS: &[Reader] = &[Reader::new("config", settings)];
 

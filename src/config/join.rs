@@ -7,10 +7,10 @@ use std::fmt;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
 
 use anyhow::Context;
+use quorate_client::refuse_password;
 use rustix::system::uname;
 
 use super::Config;
-use crate::client::refuse_password;
 
 /// An entry of the list.
 #[derive(Clone, Debug, PartialEq, Eq)]

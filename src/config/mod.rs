@@ -2,7 +2,7 @@
 //!
 //! [`settings`] is the table of all settings. [`sources`] reads their values from files, the environment and flags.
 
-#[cfg(any(test, feature = "fuzzing"))]
+#[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 pub mod join;
 pub mod settings;
@@ -15,11 +15,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-
-use crate::client::{authority, refuse_password};
-use crate::http::{AccessRules, listener};
-use crate::tls::{NodeTls, TlsFiles};
-use crate::{raft, storage};
+use quorate_client::{authority, refuse_password};
+use quorate_net::tls::{NodeTls, TlsFiles};
+use quorate_server::{AccessRules, listener};
 
 /// The settings of a node.
 #[derive(Clone, Debug)]
@@ -52,17 +50,17 @@ pub struct Config {
     /// Format of the log output.
     pub log_format: LogFormat,
     /// Options for consensus.
-    pub raft: raft::Options,
+    pub raft: quorate_raft::Options,
     /// Options for the write-ahead log.
-    pub log: storage::log::LogOptions,
+    pub log: quorate_storage::log::LogOptions,
     /// Options for the database that contains the ledgers and the key-value store.
-    pub state: storage::state::StateOptions,
+    pub state: quorate_storage::state::StateOptions,
     /// Limits on client connections.
     pub clients: listener::ConnectionLimits,
     /// Limits on peer connections.
     pub peers: listener::ConnectionLimits,
     /// Limits on client requests.
-    pub requests: crate::http::Limits,
+    pub requests: quorate_server::Limits,
     /// If set, the node writes a log line for each client request.
     pub request_log: bool,
     /// Number of worker threads in each runtime.
@@ -147,12 +145,12 @@ impl Config {
             insecure_no_auth: false,
             require_tokens: false,
             log_format: LogFormat::Text,
-            raft: raft::Options::default(),
-            log: storage::log::LogOptions::default(),
-            state: storage::state::StateOptions::default(),
+            raft: quorate_raft::Options::default(),
+            log: quorate_storage::log::LogOptions::default(),
+            state: quorate_storage::state::StateOptions::default(),
             clients: listener::ConnectionLimits::default(),
             peers: listener::ConnectionLimits::peers(),
-            requests: crate::http::Limits::default(),
+            requests: quorate_server::Limits::default(),
             request_log: false,
             threads: Threads {
                 layout: Layout::Shared,
@@ -320,7 +318,11 @@ impl Config {
     /// # Errors
     /// If a listener is bound to all addresses of the machine and the settings do not specify an address to announce,
     /// or if the client URL is invalid.
-    pub fn member(&self, client: SocketAddr, peer: SocketAddr) -> anyhow::Result<raft::Member> {
+    pub fn member(
+        &self,
+        client: SocketAddr,
+        peer: SocketAddr,
+    ) -> anyhow::Result<quorate_raft::Member> {
         let named = |flag: &str, address: SocketAddr| match address.ip().is_unspecified() {
             true => bail!(
                 "this node listens on all addresses: set {flag} to the address that other machines use"
@@ -357,10 +359,10 @@ impl Config {
             Some(address) => bail!("--advertise-peer {address} has no port: write HOST:PORT"),
             None => named("--advertise-peer", peer)?,
         };
-        Ok(raft::Member {
+        Ok(quorate_raft::Member {
             peer_addr,
             client_url,
-            ..raft::Member::default()
+            ..quorate_raft::Member::default()
         })
     }
 }

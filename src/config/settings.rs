@@ -12,11 +12,12 @@ use std::sync::LazyLock;
 use std::time::Duration;
 use std::{io, vec};
 
+use quorate_client::refuse_password;
+use quorate_machine::entry::ENTRY_LEN_MAX;
+use quorate_machine::{BATCH_LEN_MAX, VALUE_LEN_MAX};
+use quorate_storage::millis;
+
 use super::{Config, Layout, LogFormat};
-use crate::client::refuse_password;
-use crate::machine::entry::ENTRY_LEN_MAX;
-use crate::machine::{BATCH_LEN_MAX, VALUE_LEN_MAX};
-use crate::storage::millis;
 
 /// A setting of a node.
 #[derive(Debug)]

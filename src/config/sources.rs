@@ -10,7 +10,6 @@ use toml::de::{DeTable, DeValue};
 
 use super::settings::{ENV_PREFIX, Place, SETTINGS, find, spelling};
 use super::{Config, LogFormat};
-use crate::interchange;
 
 /// The source of a setting's value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,7 +68,7 @@ impl Given {
             Ok(bytes) => bytes,
             Err(error) => return self.problems.push(format!("{name}: {error}")),
         };
-        match interchange::decode(&bytes, None) {
+        match quorate_interchange::decode(&bytes, None) {
             Ok(text) => self.text(&name, &text),
             Err(why) => self
                 .problems
@@ -258,7 +257,7 @@ impl Given {
 
     /// If the heartbeat interval or one of the election timeouts is set, sets the others to the defaults of the first
     /// release.
-    fn complete_election_times(&self, raft: &mut crate::raft::Options) {
+    fn complete_election_times(&self, raft: &mut quorate_raft::Options) {
         let times = [
             ("heartbeat", &mut raft.heartbeat, 200),
             ("election_min", &mut raft.election_min, 1000),

@@ -1,17 +1,16 @@
 //! Permissions: the scopes that a token can have, the permission that an endpoint needs, the sender of a request, and the access list,
 //! which is part of the replicated state.
 //!
-//! The access list is stored as JSON under [`ACCESS_KEY`](crate::machine::commands::ACCESS_KEY). It contains only hashes of the tokens.
+//! The access list is stored as JSON under [`ACCESS_KEY`](quorate_machine::commands::ACCESS_KEY). It contains only hashes of the tokens.
 //! A release ignores fields and scopes that it does not know, so such a scope permits nothing.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
-use crate::machine::{
+use quorate_machine::{
     AccountRef, ChangeOf, Command, KeyCommand, KeyRequest, KvDelete, KvPut, NewTransfer, Op,
 };
+use serde::{Deserialize, Serialize};
 
 /// The permission that an endpoint needs. The manual has a table of all endpoints, which is generated from the routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

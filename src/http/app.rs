@@ -8,28 +8,28 @@ use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
 use bytes::Bytes;
+use quorate_client::api::cluster::Joining;
+use quorate_net::laboratory::Laboratory;
+use quorate_net::tls::NodeTls;
+use quorate_raft::{Metrics, rows};
+use quorate_storage::histogram::Histogram;
 use tokio::sync::watch;
 use tokio::time::timeout_at;
 
-use crate::api::cluster::Joining;
-use crate::http::access::AccessRules;
-use crate::http::core::error::no_turn;
-use crate::http::core::{
+use crate::access::AccessRules;
+use crate::core::error::no_turn;
+use crate::core::{
     Budget, ClientRequest, Limits, Permitted, ReadTerms, Result, Share, Turn, deadline,
 };
-use crate::http::hub::Hub;
-use crate::http::listener::Phase;
-use crate::http::streams::Quota;
-use crate::laboratory::Laboratory;
-use crate::raft;
-use crate::raft::{Histogram, Metrics, rows};
-use crate::tls::NodeTls;
+use crate::hub::Hub;
+use crate::listener::Phase;
+use crate::streams::Quota;
 
 /// State that all handlers share.
 #[derive(Clone)]
 pub struct App {
     /// Access to consensus and to the replicated state.
-    pub raft: raft::Client,
+    pub raft: quorate_raft::Client,
     /// Progress of this node's shutdown.
     pub phase: watch::Receiver<Phase>,
     /// Maximum time without contact with the leader. On the leader, maximum time without an acknowledgement by a majority. After
@@ -74,7 +74,7 @@ pub struct Served {
     /// The memory and the turns that all requests share.
     pub budget: Arc<Budget>,
     /// Connections to the client listeners of other nodes, for forwarded requests, and for handlers that need data from these nodes.
-    pub peers: crate::client::Pool,
+    pub peers: quorate_client::Pool,
     /// Held while this node changes the access list, so that concurrent changes do not have to be repeated.
     pub access_changes: tokio::sync::Mutex<()>,
     /// See [`Served::turn_for_large_write`].
@@ -106,7 +106,7 @@ impl Served {
         turn.map_err(|_| {
             let waited = patience.as_millis();
             let limit = format!("at most 1 large transaction is applied at a time, and this one has waited {waited} ms");
-            raft::WriteError::Overloaded { limit }.into()
+            quorate_raft::WriteError::Overloaded { limit }.into()
         })
     }
 
@@ -135,7 +135,7 @@ impl Served {
     /// Waits until this node can serve a read that meets `terms` from its own state.
     ///
     /// # Errors
-    /// If this node cannot serve the read. If the error is [`NotLeader`](crate::http::core::ApiError::NotLeader), the caller returns it,
+    /// If this node cannot serve the read. If the error is [`NotLeader`](crate::core::ApiError::NotLeader), the caller returns it,
     /// and the read is forwarded to the leader.
     pub async fn permit(&self, terms: ReadTerms) -> Result<Permitted> {
         let asked = Instant::now();
@@ -164,7 +164,7 @@ pub type Shared = Arc<Served>;
 
 /// Runs `read` on a thread for blocking work, because `read` may wait for the disk.
 pub async fn blocking<T: Send + 'static>(
-    read: impl FnOnce() -> Result<T, crate::machine::Fault> + Send + 'static,
+    read: impl FnOnce() -> Result<T, quorate_machine::Fault> + Send + 'static,
 ) -> Result<T> {
     // The read continues if its client disconnects, so it must keep the turn.
     let turn = Turn::current();
@@ -172,7 +172,7 @@ pub async fn blocking<T: Send + 'static>(
         let _turn = turn;
         read()
     };
-    Ok(raft::run_blocking(read)
+    Ok(quorate_raft::run_blocking(read)
         .await
         .expect("a read does not panic")?)
 }

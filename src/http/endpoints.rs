@@ -1,13 +1,13 @@
 //! The list of all endpoints for clients.
 
-use crate::http::admin::{backup, cluster, faults, pages, replication, tokens, window};
-use crate::http::console;
-use crate::http::core::Limits;
-use crate::http::data::{
+use crate::admin::{backup, cluster, faults, pages, replication, tokens, window};
+use crate::console;
+use crate::core::Limits;
+use crate::data::{
     batch, changes, events, history, idempotency, kv, ledgers, statement, transactions, transfers,
     txn,
 };
-use crate::http::routes::Routes;
+use crate::routes::Routes;
 
 /// Returns all endpoints for clients. Their descriptions contain values from `limits`.
 pub fn routes(limits: &Limits) -> Routes {

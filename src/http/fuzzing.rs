@@ -1,34 +1,33 @@
 //! The readers of requests, for the fuzzer.
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, Version};
-
-use crate::fuzzing::reader::Reader;
-use crate::http::Limits;
-use crate::http::access::{AccessList, Grant, Tokens};
-use crate::http::admin::cluster::{read_addition, read_replacement};
-use crate::http::admin::{cluster, faults, tokens};
-use crate::http::core::time::parse_time;
-use crate::http::core::{
-    BYTES, ClientRequest, JSON, LIMIT_MAX, READ_PARAMS, Range, choose_media, list_params,
-    parse_duration, rfc3339, session_index_of,
-};
-use crate::http::data::kv::{etag, read_condition, write_condition};
-use crate::http::data::ledgers::new_account;
-use crate::http::data::{batch, changes, history, ledgers, transactions, transfers, txn};
-use crate::http::input::check_content;
-use crate::http::input::json::read_object;
-use crate::http::service::request_id;
-use crate::http::service::site::check_host;
-use crate::http::{etcd, grpc};
-use crate::machine::entry::{Entry, assemble};
-use crate::machine::{
+use quorate_machine::entry::{Entry, assemble};
+use quorate_machine::fuzzing::Reader;
+use quorate_machine::{
     BATCH_LEN_MAX, Change, ChangeOf, Command, KEY_LEN_MAX, KeyCommand, KvPut, ModIndex, NewAccount,
     NewLedger, Op, metadata,
 };
-use crate::raft::History;
-use crate::tls::names::Owner;
+use quorate_net::tls::names::Owner;
+use quorate_raft::History;
 
-pub(crate) const READERS: &[Reader] = &[
+use crate::access::{AccessList, Grant, Tokens};
+use crate::admin::cluster::{read_addition, read_replacement};
+use crate::admin::{cluster, faults, tokens};
+use crate::core::time::parse_time;
+use crate::core::{
+    BYTES, ClientRequest, JSON, LIMIT_MAX, READ_PARAMS, Range, choose_media, list_params,
+    parse_duration, rfc3339, session_index_of,
+};
+use crate::data::kv::{etag, read_condition, write_condition};
+use crate::data::ledgers::new_account;
+use crate::data::{batch, changes, history, ledgers, transactions, transfers, txn};
+use crate::input::check_content;
+use crate::input::json::read_object;
+use crate::service::request_id;
+use crate::service::site::check_host;
+use crate::{Limits, etcd, grpc};
+
+pub const READERS: &[Reader] = &[
     Reader::new("access", access),
     Reader::new("batch", batch),
     Reader::new("cursor", cursor),
@@ -242,7 +241,7 @@ fn read(call: &ClientRequest) {
     let range = Range::read(&mut params, "transfers", &[&format!("{filter:?}")]);
     assert!((1..=LIMIT_MAX).contains(&range.limit));
     let page = range.page_to(1, vec![1], Some("1".to_owned()));
-    page.answer(call);
+    Answer::page(call, &page);
     let at = ModIndex {
         index: 1,
         command: 0,

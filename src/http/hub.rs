@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use quorate_machine::Position;
+use quorate_storage::state::KeyChange;
 use serde_json::value::RawValue;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-use crate::http::core::Result;
-use crate::machine::Position;
-use crate::raft::KeyChange;
+use crate::core::Result;
 
 /// Minimum time between two reads of new changes. Each batch wakes all clients, so their work does not grow with the number of entries.
 const PAUSE: Duration = Duration::from_millis(10);

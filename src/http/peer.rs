@@ -12,12 +12,12 @@ use axum::routing::{get, post};
 use axum::{Extension, Router};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
-
-use crate::http::listener::ConnectionPlace;
-use crate::raft::{
+use quorate_net::tls::names::Owner;
+use quorate_raft::{
     CALL_LEN_MAX, Call, Peer, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, STREAM_PATH, STREAM_PROTOCOL,
 };
-use crate::tls::names::Owner;
+
+use crate::listener::ConnectionPlace;
 
 /// Returns the router for requests from other nodes.
 pub fn router(peer: Peer) -> Router {

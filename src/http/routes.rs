@@ -6,16 +6,16 @@ use std::pin::Pin;
 use std::sync::atomic::Ordering;
 
 use axum::http::{HeaderValue, Method, header};
+use quorate_machine::id::is_key;
+use quorate_raft::{ReadError, ReadLevel};
 
-use crate::http::app::{Endpoint, Meter, Shared, blocking};
-use crate::http::core::request::{IDEMPOTENCY_KEY, without_quotes};
-use crate::http::core::{
+use crate::app::{Endpoint, Meter, Shared, blocking};
+use crate::core::request::{IDEMPOTENCY_KEY, without_quotes};
+use crate::core::{
     ApiError, ClientRequest, Code, Matched, Repeat, Result, Rules, choose_media, deadline,
 };
-use crate::http::doc::Operation;
-use crate::http::input::check_content;
-use crate::machine::id::is_key;
-use crate::raft::{ReadError, ReadLevel};
+use crate::doc::Operation;
+use crate::input::check_content;
 
 /// Endpoints with their descriptions.
 #[derive(Default)]
@@ -227,9 +227,10 @@ async fn find_quoted_key(app: &Shared, call: &ClientRequest) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_machine::id::is_valid;
+
     use super::*;
-    use crate::http::{Limits, endpoints};
-    use crate::machine::id::is_valid;
+    use crate::{Limits, endpoints};
 
     #[test]
     fn a_path_names_its_methods() {

@@ -30,30 +30,31 @@ use futures_util::future::Either;
 use futures_util::{FutureExt, StreamExt};
 use http_body_util::BodyExt;
 use hyper::body::Body as HttpBody;
+use quorate_client::Pool;
+use quorate_client::request::new_key;
+use quorate_net::tls::names::Owner;
+use quorate_raft::Standing;
+use quorate_storage::millis;
 use serde_json::{Value, json};
 use tokio::sync::{SetOnce, watch};
 use tokio::time::timeout_at;
 
-use crate::client::Pool;
-use crate::client::request::new_key;
-use crate::http::admin::pages::{lines, render};
-use crate::http::app::{App, Served, Shared};
-use crate::http::core::{
+use crate::admin::pages::{lines, render};
+use crate::app::{App, Served, Shared};
+use crate::core::{
     ACKNOWLEDGED_BY, APPLIED, Answer, ApiError, Bound, Budget, ClientRequest, Code, Headers,
     LENGTH_HEADER, Limits, NODE, Problem, REQUEST_ID, Repeat, Result, SERVED_BY, SERVER_TIMING,
     SESSION, Share, Turn, http_date, session_index_of, session_token, values,
 };
-use crate::http::hub::Hub;
-use crate::http::input::{discard_body, read_body};
-use crate::http::listener::{Endless, Phase, Refused, Remote};
-use crate::http::routes::Router;
-use crate::http::service::admission::Admission;
-use crate::http::service::calls::Calls;
-use crate::http::service::gate::Gate;
-use crate::http::streams::Quota;
-use crate::http::{console, endpoints, etcd};
-use crate::raft::{Standing, millis};
-use crate::tls::names::Owner;
+use crate::hub::Hub;
+use crate::input::{discard_body, read_body};
+use crate::listener::{Endless, Phase, Refused, Remote};
+use crate::routes::Router;
+use crate::service::admission::Admission;
+use crate::service::calls::Calls;
+use crate::service::gate::Gate;
+use crate::streams::Quota;
+use crate::{console, endpoints, etcd};
 
 const ROLE: HeaderName = HeaderName::from_static("quorate-role");
 const LEADER: HeaderName = HeaderName::from_static("quorate-leader");
@@ -120,19 +121,19 @@ impl ClientService {
     }
 
     /// Returns an empty share of the memory for bodies.
-    pub(in crate::http) fn share(&self) -> Share {
+    pub(crate) fn share(&self) -> Share {
         self.budget().share()
     }
 
-    pub(in crate::http) fn budget(&self) -> &Arc<Budget> {
+    pub(crate) fn budget(&self) -> &Arc<Budget> {
         &self.app.budget
     }
 
-    pub(in crate::http) fn limits(&self) -> &Limits {
+    pub(crate) fn limits(&self) -> &Limits {
         &self.app.limits
     }
 
-    pub(in crate::http) fn phase(&self) -> watch::Receiver<Phase> {
+    pub(crate) fn phase(&self) -> watch::Receiver<Phase> {
         self.app.phase.clone()
     }
 

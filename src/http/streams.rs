@@ -10,9 +10,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::http::access::Caller;
-use crate::http::core::{Code, Limits, Problem};
-use crate::http::listener::CALLS_MAX;
+use crate::access::Caller;
+use crate::core::{Code, Limits, Problem};
+use crate::listener::CALLS_MAX;
 
 /// A node takes one watch and one call for each this many bytes of `bodies_bytes_max`.
 const BYTES_EACH: usize = 8 << 10;

@@ -3,8 +3,9 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use quorate_machine::id::is_digits;
+
 use super::api::Remedy;
-use crate::machine::id::is_digits;
 
 /// The amount of a transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,7 +73,7 @@ impl Amount {
     }
 
     /// Returns the number of decimal places without trailing zeros.
-    pub(crate) fn needed_places(&self) -> u8 {
+    pub fn needed_places(&self) -> u8 {
         let Amount::Major(decimal) = self else {
             return 0;
         };
@@ -84,7 +85,7 @@ impl Amount {
     }
 
     /// Rounds the amount to at most `scale` decimal places. A half goes to the even neighbour, as in hledger and beancount.
-    pub(crate) fn round(&mut self, scale: u8) {
+    pub fn round(&mut self, scale: u8) {
         if let Amount::Major(decimal) = self
             && decimal.places > scale
         {

@@ -1,9 +1,10 @@
 //! The reader of files with transfers, for the fuzzer.
 
-use super::{Format, Options, Transfer, metadata_json, read, record};
-use crate::fuzzing::reader::Reader;
+use quorate_machine::fuzzing::Reader;
 
-pub(crate) const READERS: &[Reader] = &[
+use super::{Format, Options, Transfer, metadata_json, read, record};
+
+pub const READERS: &[Reader] = &[
     Reader::new("csv", csv),
     Reader::new("json-lines", json_lines),
 ];

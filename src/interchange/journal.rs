@@ -9,11 +9,12 @@ pub(super) mod ledger;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
+use quorate_machine::id::{self, ID_LEN_MAX};
+use quorate_machine::{METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX};
+
 use super::amount::Amount;
 use super::api::{Problem, Transfer, Unreadable, metadata_json};
 use super::row::{Draft, Row, shown};
-use crate::machine::id::{self, ID_LEN_MAX};
-use crate::machine::{METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX};
 
 /// Name of the account that takes what does not balance in one commodity.
 pub const CONVERSION: &str = "equity:conversion";
@@ -29,7 +30,7 @@ pub const COMMENT: &str = "comment";
 /// Metadata name for the id of a transaction. An export adds it if an import could not derive the id from the content.
 pub const ID: &str = "quorate-id";
 /// Metadata name that marks the opening balances of an export. The value is the id of their ledger.
-pub(crate) const OPENING: &str = "quorate-opening";
+pub const OPENING: &str = "quorate-opening";
 
 /// Metadata name for the full name of an account.
 pub const NAME: &str = "name";
@@ -46,7 +47,7 @@ pub struct Posting {
     is_negative: bool,
     account: String,
     /// Set if the comment of the posting gives it a date of its own.
-    pub(crate) has_date: bool,
+    pub has_date: bool,
     /// Number of the transaction in its file.
     transaction: u64,
     head: Head,
@@ -54,10 +55,14 @@ pub struct Posting {
 
 /// What all postings of a transaction share.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Head {
+pub struct Head {
+    /// Day of the transaction.
     pub date: String,
+    /// Payee or purpose.
     pub description: String,
+    /// Reference, such as the number of a check.
     pub code: String,
+    /// Comment of the transaction.
     pub comment: String,
     /// Metadata that stands outside the comment, as in beancount.
     pub pairs: BTreeMap<String, String>,
@@ -83,13 +88,13 @@ impl Posting {
     }
 
     /// Returns true if the comment of the transaction does not fit into its metadata as it is.
-    pub(crate) fn has_long_comment(&self) -> bool {
+    pub fn has_long_comment(&self) -> bool {
         self.head.has_prose() && !self.head.comment_fits()
     }
 }
 
 /// Groups `postings` by transaction, in the order of the journal. The number alone is not enough, because hledger begins with 1 in each file.
-pub(crate) fn by_transaction(postings: &[Posting]) -> Vec<Vec<&Posting>> {
+pub fn by_transaction(postings: &[Posting]) -> Vec<Vec<&Posting>> {
     let mut groups: HashMap<(u64, &Head), Vec<&Posting>> = HashMap::new();
     for posting in postings {
         let key = (posting.transaction, &posting.head);
@@ -186,7 +191,7 @@ pub fn date(text: &str) -> Option<String> {
 }
 
 /// Returns true if `text` is a day in the form `2026-01-31`. Such texts have the order of their days.
-pub(crate) fn is_day(text: &str) -> bool {
+pub fn is_day(text: &str) -> bool {
     date(text).is_some_and(|date| date == text)
 }
 
@@ -380,7 +385,7 @@ pub fn is_conversion(id: &str) -> bool {
 
 /// Returns the id of the account `name` for `asset`, such as `assets:bank@EUR`. Characters that no id can have become `_`. If a letter is
 /// lost in this way, or the end of a long name, a hash of the name follows.
-pub(crate) fn account_id(name: &str, asset: &str) -> String {
+pub fn account_id(name: &str, asset: &str) -> String {
     let is_kept = |c: char| c.is_ascii_alphanumeric() || ":_.-".contains(c);
     let mut id: String = name
         .chars()
@@ -450,7 +455,7 @@ impl Head {
 }
 
 /// Adds a pair to `metadata`. If its name is taken, the pair gets one such as `original-date`.
-pub(crate) fn add_pair(metadata: &mut BTreeMap<String, String>, name: &str, value: String) {
+pub fn add_pair(metadata: &mut BTreeMap<String, String>, name: &str, value: String) {
     let mut name = name.to_owned();
     while metadata.contains_key(&name) {
         name.insert_str(0, "original-");
@@ -474,7 +479,7 @@ fn metadata(posting: &Posting, wrong: &mut Unreadable) -> BTreeMap<String, Strin
 
 /// Returns the tags in `comment`, such as `order:77`, and the rest of its text. A tag ends at a comma or at the end of the line. The values
 /// of a repeated tag are joined.
-pub(crate) fn tags(comment: &str) -> (BTreeMap<String, String>, String) {
+pub fn tags(comment: &str) -> (BTreeMap<String, String>, String) {
     let (mut tags, mut texts) = (BTreeMap::<String, String>::new(), Vec::new());
     for part in comment.lines().flat_map(|line| line.split(',')) {
         let (text, tag) = match part.split_once(':') {

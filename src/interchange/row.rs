@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use quorate_machine::{
+    METADATA_KEY_LEN_MAX, METADATA_LEN_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX, id,
+};
+
 use super::amount::Amount;
 use super::api::{Account, Problem, Remedy, Transfer, Unreadable, metadata_json};
 use super::json::Object;
-use crate::machine::{
-    METADATA_KEY_LEN_MAX, METADATA_LEN_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX, id,
-};
 
 /// Maximum length of a wrong value in an error message, in characters. A longer value is shortened.
 const SHOWN_MAX: usize = 80;

@@ -1,9 +1,9 @@
 //! Applies a log entry to the state.
 
-use crate::machine::commands::{Command, ModIndex, Reviser, Touched, agenda, level};
-use crate::machine::reply::{Rejection, Reply};
-use crate::machine::store::{Fault, Store};
-use crate::machine::{entry, idempotency};
+use crate::commands::{Command, ModIndex, Reviser, Touched, agenda, level};
+use crate::reply::{Rejection, Reply};
+use crate::store::{Fault, Store};
+use crate::{entry, idempotency};
 
 /// The result of applying a log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]

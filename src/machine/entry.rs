@@ -64,7 +64,7 @@ pub fn switch(level: u8) -> Vec<u8> {
 
 /// Builds the first entry of a cluster that continues a backup or a single remaining node. It lets the revisions continue above those of the
 /// old cluster, and raises the level as far as this needs. `now_ns` is the time in nanoseconds since 1970.
-pub(crate) fn new_epoch(now_ns: u64) -> Vec<u8> {
+pub fn new_epoch(now_ns: u64) -> Vec<u8> {
     // The same backup can be restored twice, so a fixed step would repeat revisions. No cluster takes a revision each microsecond, and
     // clients with floating-point numbers can represent this count exactly.
     let command = Command::SkipRevisions { to: now_ns / 1000 };

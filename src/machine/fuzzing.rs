@@ -5,9 +5,24 @@ use super::entry::{Entry, HEADER_LEN, RULES, assemble, write_header};
 use super::memory::Memory;
 use super::record::Record;
 use super::reply::Reply;
-use crate::fuzzing::reader::Reader;
 
-pub(crate) const READERS: &[Reader] = &[
+/// A function that reads untrusted bytes.
+#[derive(Clone, Copy, Debug)]
+pub struct Reader {
+    /// Name of the reader, and of the file with its example inputs.
+    pub name: &'static str,
+    /// Reads any bytes.
+    pub read: fn(&[u8]),
+}
+
+impl Reader {
+    /// Creates a reader.
+    pub const fn new(name: &'static str, read: fn(&[u8])) -> Reader {
+        Reader { name, read }
+    }
+}
+
+pub const READERS: &[Reader] = &[
     Reader::new("apply", apply),
     Reader::new("entry", entry),
     Reader::new("record", record),

@@ -33,10 +33,9 @@ mod tests;
 use serde::{Deserialize, Serialize};
 
 use super::bytes::{Reader, push, utf8};
-use super::commands::agenda;
 use super::commands::{
     AccountRecord, ChangeRecord, EndedRecord, KvPutRecord, LedgerRecord, ModIndex, StepRecord,
-    TransferRecord, Window, cut_key,
+    TransferRecord, Window, agenda, cut_key,
 };
 use super::idempotency::{AnswerRecord, ForgottenRecord};
 use super::store::{self, RowChange, Side};

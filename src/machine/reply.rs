@@ -270,7 +270,7 @@ pub mod fields {
     pub const METADATA: u16 = 1 << 8;
     /// The flag that links a transfer to the next one.
     pub const LINKED: u16 = 1 << 9;
-    /// The kind of a transfer: see [`crate::machine::Step`].
+    /// The kind of a transfer: see [`crate::Step`].
     pub const KIND: u16 = 1 << 10;
     /// The earlier transfer that a step refers to.
     pub const OF: u16 = 1 << 11;

@@ -141,7 +141,7 @@ pub struct Answer {
     /// Log time of the entry with the answer, in nanoseconds since 1970.
     pub time_ns: u64,
     /// Fingerprint of the request that got the answer.
-    pub fingerprint: [u8; crate::machine::id::FINGERPRINT_LEN],
+    pub fingerprint: [u8; crate::id::FINGERPRINT_LEN],
 }
 
 /// Metadata of a stored answer, with its idempotency key. [`Store::oldest_answers`] returns this type.

@@ -4,22 +4,26 @@ use super::commands::{
     AccountRef, Command, Expect, KvDelete, KvPut, Limits, NewAccount, NewLedger, NewTransfer, Step,
 };
 
-pub(crate) fn put<'a>(key: &'a str, value: &'a [u8]) -> Command<'a> {
+/// Returns a put without a condition.
+pub fn put<'a>(key: &'a str, value: &'a [u8]) -> Command<'a> {
     let expect = Expect::Any;
     Command::KvPut(KvPut { key, value, expect })
 }
 
-pub(crate) fn delete(key: &str) -> Command<'_> {
+/// Returns a removal without a condition.
+pub fn delete(key: &str) -> Command<'_> {
     let expect = Expect::Any;
     Command::KvDelete(KvDelete { key, expect })
 }
 
-pub(crate) fn ledger(id: &str) -> Command<'_> {
+/// Returns the creation of a ledger in dollars and cents.
+pub fn ledger(id: &str) -> Command<'_> {
     let (asset, scale) = ("USD", 2);
     Command::CreateLedger(NewLedger { id, asset, scale })
 }
 
-pub(crate) fn account<'a>(id: &'a str, ledger: &'a str, limits: Limits) -> Command<'a> {
+/// Returns the creation of an account without metadata.
+pub fn account<'a>(id: &'a str, ledger: &'a str, limits: Limits) -> Command<'a> {
     let code = 0;
     Command::CreateAccount(NewAccount {
         id,
@@ -30,7 +34,8 @@ pub(crate) fn account<'a>(id: &'a str, ledger: &'a str, limits: Limits) -> Comma
     })
 }
 
-pub(crate) fn transfer<'a>(
+/// Returns a plain transfer.
+pub fn transfer<'a>(
     id: &'a str,
     debit: AccountRef<'a>,
     credit: AccountRef<'a>,

@@ -13,18 +13,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_client::api::cluster::Joining;
+use quorate_client::cluster::{NewMember, Terms, view_ask};
+use quorate_client::{Client, Error, Options, authority};
+use quorate_net::tls::Connector;
+use quorate_raft::{Member, MemberError};
+use quorate_storage::identity::DataDir;
 use sd_notify::NotifyState;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use tokio::sync::watch;
 
-use crate::api::cluster::Joining;
-use crate::client::cluster::{NewMember, Terms, view_ask};
-use crate::client::{Client, Error, Options, authority};
 use crate::config::join::{HostList, ListedHost};
-use crate::raft::{self, Member, MemberError};
-use crate::storage::identity::DataDir;
-use crate::tls::Connector;
 
 /// Pause between two rounds of questions to the other hosts.
 const PAUSE: Duration = Duration::from_millis(300);
@@ -37,7 +37,7 @@ const CHANGE_MAX: Duration = Duration::from_secs(10);
 
 /// A node that forms or joins a cluster.
 pub(super) struct Join {
-    pub(super) raft: raft::Client,
+    pub(super) raft: quorate_raft::Client,
     pub(super) dir: Arc<DataDir>,
     pub(super) id: u64,
     pub(super) hosts: HostList,
@@ -77,7 +77,11 @@ fn wait(what: impl Into<String>) -> Round {
 
 impl Join {
     /// Returns the progress at the start. It is `None` if the node belongs to a cluster.
-    pub(super) fn begin(raft: &raft::Client, hosts: &HostList, me: &Member) -> Option<Joining> {
+    pub(super) fn begin(
+        raft: &quorate_raft::Client,
+        hosts: &HostList,
+        me: &Member,
+    ) -> Option<Joining> {
         (!raft.has_entries()).then(|| Joining {
             hosts: hosts.hosts().iter().map(ToString::to_string).collect(),
             peer_addr: me.peer_addr.clone(),

@@ -3,11 +3,11 @@
 use std::fs::File;
 use std::path::Path;
 
-use crate::client::cluster::NewMember;
-use crate::raft::{self, Member};
-pub use crate::raft::{Remains, Restored};
-use crate::storage::identity::DataDir;
-use crate::storage::{log, state};
+use quorate_client::cluster::NewMember;
+use quorate_raft::Member;
+pub use quorate_raft::{Remains, Restored};
+use quorate_storage::identity::DataDir;
+use quorate_storage::{log, state};
 
 /// Opens the data directory at `path`. The function reads the id of the node from the directory.
 ///
@@ -39,12 +39,12 @@ pub async fn relocate(path: &Path, places: &[NewMember]) -> anyhow::Result<u64> 
     relocated.map(|()| node)
 }
 
-/// Restores the backup `input` into the directory `dir`, as the data directory of the node `me`. See [`raft::restore()`].
+/// Restores the backup `input` into the directory `dir`, as the data directory of the node `me`. See [`quorate_raft::restore()`].
 ///
 /// # Errors
 /// If the backup is invalid, the directory is not empty, or the disk fails.
 pub async fn restore(input: File, dir: &Path, me: &NewMember) -> anyhow::Result<Restored> {
-    raft::restore(input, dir, me.id, member(me)).await
+    quorate_raft::restore(input, dir, me.id, member(me)).await
 }
 
 fn member(new: &NewMember) -> Member {

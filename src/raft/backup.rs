@@ -8,14 +8,14 @@
 use std::io;
 use std::io::Write;
 
+use quorate_storage::backup;
+use quorate_storage::state::PeriodFiles;
 use tokio::sync::OwnedMutexGuard;
 
-use crate::raft::client::Client;
-use crate::raft::core::{DiskLevel, blocking, epoch};
-use crate::raft::health::Space;
-use crate::raft::store::{SnapshotData, meta_of};
-use crate::storage::backup;
-use crate::storage::state::PeriodFiles;
+use crate::client::Client;
+use crate::core::{DiskLevel, blocking, epoch};
+use crate::health::Space;
+use crate::store::{SnapshotData, meta_of};
 
 /// A backup that is ready to be written out. When it is dropped, its disk space is released.
 pub struct Backup {

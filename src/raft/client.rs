@@ -9,31 +9,29 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
+use quorate_machine::{AccountRef, Command, Fault, NewTransfer, entry};
+use quorate_storage::identity::DataDir;
+use quorate_storage::log::Log;
+use quorate_storage::state::State;
+use quorate_storage::{export, now, state, watch};
 use tokio::time::timeout_at;
 
-use crate::machine::{AccountRef, Command, Fault, NewTransfer, entry};
-use crate::raft::core::{
+use crate::core::{
     Changed, Consistency, Faults, History, Initialized, Member, MemberChange, MemberError,
     MemberStatus, Permit, RaftMetrics, ReadError, ReadLevel, ReadTerms, Role, Standing, Status,
     Transferred, Types, WriteError, Written, blocking, epoch, next_id,
 };
-use crate::raft::health::contact;
-use crate::raft::health::{LastContact, PeerHealth, leader, quorum_ack_age, role};
-use crate::raft::maintenance::consistency_check::Compared;
-use crate::raft::maintenance::scrub::ScrubCounters;
-use crate::raft::members::Members;
-
-use crate::raft::members::leadership_transfer::HandOver;
-use crate::raft::read::Barriers;
-use crate::raft::store::{Raft, Snapshots, StateStore};
-use crate::raft::wire;
-use crate::raft::write::batcher;
-use crate::raft::write::queue::Queue;
-use crate::raft::write::ticks::Ticker;
-use crate::storage::identity::DataDir;
-use crate::storage::log::Log;
-use crate::storage::state::State;
-use crate::storage::{export, now, state, watch};
+use crate::health::{LastContact, PeerHealth, contact, leader, quorum_ack_age, role};
+use crate::maintenance::consistency_check::Compared;
+use crate::maintenance::scrub::ScrubCounters;
+use crate::members::Members;
+use crate::members::leadership_transfer::HandOver;
+use crate::read::Barriers;
+use crate::store::{Raft, Snapshots, StateStore};
+use crate::wire;
+use crate::write::batcher;
+use crate::write::queue::Queue;
+use crate::write::ticks::Ticker;
 
 /// Interval at which a stopping node checks whether all callers have received their answers.
 const DRAIN_POLL: Duration = Duration::from_millis(5);
@@ -45,7 +43,7 @@ const PASS_MAX: Duration = Duration::from_secs(1);
 
 /// Handle to the consensus layer of this node. All clones refer to the same node.
 pub struct Client<S = State> {
-    pub(in crate::raft) node: Arc<Node<S>>,
+    pub(crate) node: Arc<Node<S>>,
 }
 
 impl<S> Clone for Client<S> {
@@ -173,7 +171,7 @@ impl<S: StateStore + Clone> Client<S> {
     }
 
     /// Returns the level of the cluster as of the last entry that this node has applied: see [`entry::LEVEL`].
-    pub(crate) fn level(&self) -> u8 {
+    pub fn level(&self) -> u8 {
         self.node.state.level()
     }
 
@@ -407,7 +405,7 @@ impl Client {
         self.node.state.view()
     }
 
-    /// Records an administrative request to this node and its outcome in the audit file. See [`crate::storage::audit`]. `object`
+    /// Records an administrative request to this node and its outcome in the audit file. See [`quorate_storage::audit`]. `object`
     /// is the record, as the text of a JSON object. If the disk fails, the error is only logged, because the request has already
     /// been executed.
     pub async fn audit(&self, object: String) {

@@ -1,20 +1,20 @@
 //! The readers of messages between nodes, for the fuzzer.
 
 use bytes::{Bytes, BytesMut};
+use quorate_machine::fuzzing::Reader;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio_util::codec::Decoder;
 
-use crate::fuzzing::reader::Reader;
-use crate::raft::core::{RaftStoredMembership, convert};
-use crate::raft::wire::{
+use crate::core::{RaftStoredMembership, convert};
+use crate::wire::{
     AdoptRequest, AdoptResponse, Answer, Append, Call, Cursor, FetchReply, FetchRequest, Header,
     HelloRequest, HelloResponse, ReadIndexAsked, ReadIndexGiven, Readiness, Segments,
     SnapshotMessage, SnapshotReply, TransferAsked, TransferGiven, VoteAsked, VoteGiven, codec,
     rare, translate,
 };
 
-pub(crate) const READERS: &[Reader] = &[
+pub const READERS: &[Reader] = &[
     Reader::new("handshake", handshake),
     Reader::new("membership", membership),
     Reader::new("peer-answer", answer),

@@ -35,25 +35,25 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::raft::{ClientWriteResponse, Precondition};
 use openraft::{ChangeMembers, ServerState};
+use quorate_machine::mutants;
+use quorate_machine::mutants::Mutant;
+use quorate_storage::identity::{DataDir, Moved};
+use quorate_storage::now;
 use tokio::sync::Mutex;
 use tokio::time::timeout_at;
 
-use crate::mutants;
-use crate::mutants::Mutant;
-use crate::raft::core::{
+use crate::core::{
     Changed, Faults, Member, MemberChange, MemberError, RaftLogId, RaftMetrics,
     RaftStoredMembership, Types, blocking, is_removed, times,
 };
-use crate::raft::health::{LastContact, PeerContext, contact, quorum_ack_age};
-use crate::raft::members::bootstrap::{adopt, check_free, identify};
-use crate::raft::members::leadership_transfer::HandOver;
-use crate::raft::members::plan::{Plan, Proposal};
-use crate::raft::network::ask;
-use crate::raft::network::unary::UnaryCall;
-use crate::raft::store::{Raft, StateStore};
-use crate::raft::wire::{AboutYou, Call, HelloRequest, HelloResponse};
-use crate::storage::identity::{DataDir, Moved};
-use crate::storage::now;
+use crate::health::{LastContact, PeerContext, contact, quorum_ack_age};
+use crate::members::bootstrap::{adopt, check_free, identify};
+use crate::members::leadership_transfer::HandOver;
+use crate::members::plan::{Plan, Proposal};
+use crate::network::ask;
+use crate::network::unary::UnaryCall;
+use crate::store::{Raft, StateStore};
+use crate::wire::{AboutYou, Call, HelloRequest, HelloResponse};
 
 /// Changes the members of the cluster. Clones share their state.
 #[derive(Clone)]
@@ -97,7 +97,7 @@ impl Members {
         }
     }
 
-    /// See [`crate::raft::client::Client::change_members`].
+    /// See [`crate::client::Client::change_members`].
     pub async fn change(
         &self,
         mut change: MemberChange,

@@ -5,15 +5,16 @@
 
 use std::time::Duration;
 
-use crate::machine::Fault;
-use crate::raft::client::Client;
-use crate::raft::core::{
+use quorate_machine::Fault;
+use quorate_net::tls::names::RENEWAL;
+use quorate_storage::state;
+use quorate_storage::state::State;
+
+use crate::client::Client;
+use crate::core::{
     Agreement, Consistency, DiskLevel, MemberStatus, Metrics, PeerStats, Progress, Role,
     SnapshotStats, Status,
 };
-use crate::storage::state;
-use crate::storage::state::State;
-use crate::tls::names::RENEWAL;
 
 /// States of the replication from the leader to another member.
 const PEER_STATES: [&str; 3] = ["replicating", "snapshot", "unreachable"];

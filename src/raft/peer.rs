@@ -1,8 +1,8 @@
 //! Answers requests of peers. Requests and answers are passed as encoded bytes, because the network listener is in the module
 //! `http`.
 //!
-//! Each request is decoded ([`crate::raft::wire`]) and checked against this node's identity (`fence`). Requests for votes and
-//! leadership transfers are also refused for a while after a restart ([`crate::raft::health::vote_gate`]). Only then is the
+//! Each request is decoded ([`crate::wire`]) and checked against this node's identity (`fence`). Requests for votes and
+//! leadership transfers are also refused for a while after a restart ([`crate::health::vote_gate`]). Only then is the
 //! request passed to the consensus core. A refusal contains its reason. The sender logs that reason, and this node logs it once
 //! per peer and kind of problem.
 
@@ -22,25 +22,25 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
+use quorate_machine::mutants;
+use quorate_machine::mutants::Mutant;
+use quorate_storage::identity::{Boot, Identity};
+use quorate_storage::snapshot::state_dir;
+use quorate_storage::{Moment, now};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use crate::mutants;
-use crate::mutants::Mutant;
-use crate::raft::core::{Noise, Types, Waiter, blocking, convert, is_removed, reads, times};
-use crate::raft::health::{PeerContext, Report, is_late_transfer, is_promised};
-use crate::raft::peer::fence::{Fence, Refusal, check_candidate, check_member, check_room};
-use crate::raft::store::{Raft, SnapshotDir};
-use crate::raft::wire;
-use crate::raft::wire::{
+use crate::core::{Noise, Types, Waiter, blocking, convert, is_removed, reads, times};
+use crate::health::{PeerContext, Report, is_late_transfer, is_promised};
+use crate::peer::fence::{Fence, Refusal, check_candidate, check_member, check_room};
+use crate::store::{Raft, SnapshotDir};
+use crate::wire;
+use crate::wire::{
     AboutYou, AdoptRequest, AdoptResponse, Answer, Append, CHUNK_LEN_MAX, Call, Cursor, FetchReply,
     FetchRequest, Header, HelloRequest, HelloResponse, PROTOCOL, ReadIndexGiven, SNAPSHOT_PROTOCOL,
     Segments, WireError, rare, translate,
 };
-use crate::storage::identity::{Boot, Identity};
-use crate::storage::snapshot::state_dir;
-use crate::storage::{Moment, now};
 
 /// Reason why a request of a peer failed. The peer includes this text in its log messages.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -62,9 +62,9 @@ impl From<Refusal> for PeerError {
 /// Answers the requests of peers. Clones share its state.
 #[derive(Clone)]
 pub struct Peer {
-    pub(in crate::raft) context: Arc<PeerContext>,
-    pub(in crate::raft) fence: Arc<Fence>,
-    pub(in crate::raft) noise: Arc<Noise>,
+    pub(crate) context: Arc<PeerContext>,
+    pub(crate) fence: Arc<Fence>,
+    pub(crate) noise: Arc<Noise>,
     /// The only node that may send requests, according to its certificate. `None` if the connection is not encrypted.
     sender: Option<u64>,
 }
@@ -136,7 +136,7 @@ impl Peer {
     }
 
     /// Checks a request against this node's identity, the membership, and the latest known process start of the sender.
-    pub(in crate::raft) fn admit(&self, header: &Header) -> Result<(), Refusal> {
+    pub(crate) fn admit(&self, header: &Header) -> Result<(), Refusal> {
         if mutants::on(Mutant::OldIdAfterWipe) && self.context.dir.identity().cluster_id.is_none() {
             let cluster = wire::id_text(header.cluster);
             let adopted = self.context.dir.set_cluster_id(&cluster, false);
@@ -150,22 +150,17 @@ impl Peer {
         newest.map_err(|reason| Refusal::new("start", reason))
     }
 
-    pub(in crate::raft) fn raft(&self) -> Result<&Raft, Refusal> {
+    pub(crate) fn raft(&self) -> Result<&Raft, Refusal> {
         let raft = self.context.raft();
         raft.map_err(|reason| Refusal::new("starting", reason))
     }
 
-    pub(in crate::raft) fn metrics(&self) -> Result<RaftServerMetrics<Types>, Refusal> {
+    pub(crate) fn metrics(&self) -> Result<RaftServerMetrics<Types>, Refusal> {
         Ok(self.raft()?.server_metrics().borrow_watched().clone())
     }
 
     /// Logs a refusal, but only once per peer and problem. Returns the error to send to the peer.
-    pub(in crate::raft) fn refuse(
-        &self,
-        from: u64,
-        lane: &'static str,
-        refusal: Refusal,
-    ) -> PeerError {
+    pub(crate) fn refuse(&self, from: u64, lane: &'static str, refusal: Refusal) -> PeerError {
         let Refusal { problem, reason } = refusal;
         match problem {
             // These refusals are normal. The first two occur after a start of this node, and the last two after the peer has
@@ -429,11 +424,7 @@ pub fn answer_adopt(context: &PeerContext, request: &AdoptRequest) -> AdoptRespo
 
 impl Peer {
     /// Returns the requested manifest of a snapshot, or the requested chunk of one of its files.
-    pub(in crate::raft) async fn fetch(
-        &self,
-        header: &Header,
-        cursor: Cursor,
-    ) -> Result<Answer, Refusal> {
+    pub(crate) async fn fetch(&self, header: &Header, cursor: Cursor) -> Result<Answer, Refusal> {
         let asked: FetchRequest = asked(cursor)?;
         let snapshots = &self.context.snapshots;
         let given = match asked {

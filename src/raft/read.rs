@@ -27,21 +27,21 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::type_config::alias::SerdeInstantOf;
 use openraft::{Instant as _, LinearizerOption};
+use quorate_machine::mutants;
+use quorate_machine::mutants::Mutant;
+use quorate_storage::clock::Wakes;
+use quorate_storage::{LogId, now, watch};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::mutants;
-use crate::mutants::Mutant;
-use crate::raft::core::{
+use crate::core::{
     Member, Permit, Proofs, ReadError, ReadLevel, ReadQueue, ReadTerms, Request, Types, Waiter,
     blocking, reads, times,
 };
-use crate::raft::health::{PeerContext, QuorumAcks, contact};
-use crate::raft::network::unary::UnaryCall;
-use crate::raft::read::freshness::{Freshness, Prober};
-use crate::raft::store::Raft;
-use crate::raft::write::batcher;
-use crate::storage::clock::Wakes;
-use crate::storage::{LogId, now, watch};
+use crate::health::{PeerContext, QuorumAcks, contact};
+use crate::network::unary::UnaryCall;
+use crate::read::freshness::{Freshness, Prober};
+use crate::store::Raft;
+use crate::write::batcher;
 
 type ViewAnswer = oneshot::Sender<Result<Permit, ReadError>>;
 
@@ -129,7 +129,7 @@ pub fn new(
 }
 
 impl Barriers {
-    /// See [`crate::raft::client::Client::read`].
+    /// See [`crate::client::Client::read`].
     pub async fn read(&self, level: ReadLevel, deadline: Instant) -> Result<Permit, ReadError> {
         self.recovered(deadline).await?;
         let queue = match level {
@@ -140,7 +140,7 @@ impl Barriers {
         reads::ask(queue, deadline, Waiter::View).await
     }
 
-    /// See [`crate::raft::client::Client::read_with`].
+    /// See [`crate::client::Client::read_with`].
     pub async fn read_with(&self, terms: &ReadTerms) -> Result<Permit, ReadError> {
         let &ReadTerms {
             level,
@@ -168,7 +168,7 @@ impl Barriers {
         Ok(permit)
     }
 
-    /// See [`crate::raft::client::Client::permit_any`].
+    /// See [`crate::client::Client::permit_any`].
     pub fn permit_any(&self) -> Permit {
         Permit::replica(self.freshness.proofs())
     }
@@ -197,7 +197,7 @@ impl Barriers {
         contact::leader(&self.raft.metrics().borrow_watched())
     }
 
-    /// See [`crate::raft::client::Client::wait_applied`].
+    /// See [`crate::client::Client::wait_applied`].
     pub async fn wait_applied(&self, index: u64, deadline: Instant) -> bool {
         if self.applied_index() >= index {
             return true;
@@ -288,7 +288,7 @@ impl Checker {
     }
 
     /// Returns whether to serve a lease read although the core refuses it, for example during a leadership transfer. This happens
-    /// only with a deliberate bug for tests ([`crate::mutants`]).
+    /// only with a deliberate bug for tests ([`quorate_machine::mutants`]).
     fn keeps_lease(&self) -> bool {
         mutants::on(Mutant::LeaseKeptInTransfer) && {
             let metrics = self.raft.metrics();
@@ -299,7 +299,7 @@ impl Checker {
     }
 
     /// Returns whether to serve a lease read because a quorum has answered recently, even if its requests were sent long ago.
-    /// This happens only with a deliberate bug for tests ([`crate::mutants`]). `heard` holds the last answered request, and the
+    /// This happens only with a deliberate bug for tests ([`quorate_machine::mutants`]). `heard` holds the last answered request, and the
     /// time when the answer was noticed.
     fn heard_lately(&self, heard: &mut (Option<SerdeInstantOf<Types>>, Instant)) -> bool {
         mutants::on(Mutant::LeaseFromReceiveTime) && {
@@ -357,7 +357,7 @@ impl Checker {
         self.confirmed.by_majority(leader, configs, counts)
     }
 
-    /// Answers `requests` although no quorum has confirmed this leader. Only a deliberate bug ([`crate::mutants`]) does so.
+    /// Answers `requests` although no quorum has confirmed this leader. Only a deliberate bug ([`quorate_machine::mutants`]) does so.
     fn release_now(&self, requests: Vec<Request>, effective: ReadLevel) {
         let index = self.applied.borrow().map_or(0, |applied| applied.index);
         self.release_at(index, requests, effective);

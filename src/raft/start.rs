@@ -12,43 +12,41 @@ use anyhow::Context;
 use openraft::metrics::WaitError;
 use openraft::network::{NetSnapshot, RaftNetworkFactory};
 use openraft::{Config, StorageHelper};
+use quorate_machine::mutants;
+use quorate_machine::mutants::Mutant;
+use quorate_net::tls::NodeTls;
+use quorate_storage::identity::DataDir;
+use quorate_storage::log::{Log, LogOptions};
+use quorate_storage::state::{State, StateOptions};
+use quorate_storage::watch;
 use tokio::time::Instant;
 
-use crate::mutants;
-use crate::mutants::Mutant;
-use crate::raft::client::{Client, Node};
-use crate::raft::core::{FaultAction, Faults, Member, Options, RaftMetrics, Types, faults, times};
-use crate::raft::health::disk_space::wait_for_start;
-use crate::raft::health::{
+use crate::client::{Client, Node};
+use crate::core::{FaultAction, Faults, Member, Options, RaftMetrics, Types, faults, times};
+use crate::health::disk_space::wait_for_start;
+use crate::health::{
     BootHistory, Clocks, Gate, LastContact, LogClock, PeerContext, PeerHealth, Space, contact,
     vote_gate,
 };
-use crate::raft::maintenance::consistency_check::{Compared, Comparer};
-use crate::raft::maintenance::history::Closer;
-use crate::raft::maintenance::log_compactor::LogCompactor;
-use crate::raft::maintenance::scrub::{ScrubCounters, Scrubber};
-use crate::raft::maintenance::watchdog;
-
-use crate::raft::members::Members;
-use crate::raft::members::leadership_transfer::HandOver;
-use crate::raft::network::connect::Tcp;
-use crate::raft::network::unary::UnaryCall;
-use crate::raft::network::{Network, call_limit, unary_calls};
-use crate::raft::peer::Peer;
-use crate::raft::read;
-use crate::raft::recovery::recover;
-use crate::raft::recovery::repair::{Opening, forget_what_the_state_is_past, open_log};
-use crate::raft::store::{
+use crate::maintenance::consistency_check::{Compared, Comparer};
+use crate::maintenance::history::Closer;
+use crate::maintenance::log_compactor::LogCompactor;
+use crate::maintenance::scrub::{ScrubCounters, Scrubber};
+use crate::maintenance::watchdog;
+use crate::members::Members;
+use crate::members::leadership_transfer::HandOver;
+use crate::network::connect::Tcp;
+use crate::network::unary::UnaryCall;
+use crate::network::{Network, call_limit, unary_calls};
+use crate::peer::Peer;
+use crate::read;
+use crate::recovery::recover;
+use crate::recovery::repair::{Opening, forget_what_the_state_is_past, open_log};
+use crate::store::{
     FlushGate, LogStore, Marks, Raft, SnapshotData, Snapshots, StateMachine, StateStore,
 };
-use crate::raft::write::batcher;
-
-use crate::raft::write::ticks::Ticker;
-use crate::storage::identity::DataDir;
-use crate::storage::log::{Log, LogOptions};
-use crate::storage::state::{State, StateOptions};
-use crate::storage::watch;
-use crate::tls::NodeTls;
+use crate::write::batcher;
+use crate::write::ticks::Ticker;
 
 /// Starts consensus on an open data directory. Opens the log and the state, repairs the state if necessary, and starts the tasks
 /// of the node. `me` holds the addresses of this node, which it gives to other nodes when a cluster is formed. The start may have
@@ -145,9 +143,9 @@ pub struct Parts<S = State> {
 pub struct Guards {
     /// A restarted leader must win an election before it can lead again.
     pub no_leader_restore: bool,
-    /// A restarted voter grants no votes for some time. See [`crate::raft::health::vote_gate`].
+    /// A restarted voter grants no votes for some time. See [`crate::health::vote_gate`].
     pub vote_gate: bool,
-    /// An entry is applied only once it is on the local disk. See [`crate::raft::store::flush_gate`].
+    /// An entry is applied only once it is on the local disk. See [`crate::store::flush_gate`].
     pub flush_gate: bool,
 }
 
@@ -467,7 +465,7 @@ fn is_covered(before: Option<u64>, now: Option<u64>, committed: Option<u64>) -> 
 
 #[cfg(test)]
 mod tests {
-    use crate::raft::start::is_covered;
+    use crate::start::is_covered;
 
     #[test]
     fn what_is_written_after_the_start_holds_back_no_read() {

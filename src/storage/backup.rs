@@ -33,8 +33,8 @@
 //! `last` is the id of the last log entry: term, node and index. `time` is the timestamp of the last entry with commands, in
 //! nanoseconds since 1970.
 
-#[cfg(any(test, feature = "fuzzing"))]
-pub(in crate::storage) mod fuzzing;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 #[cfg(test)]
 mod tests;
 

@@ -28,7 +28,7 @@ pub fn millis(duration: Duration) -> u64 {
 
 /// A point in time whose age must never be underestimated. The age includes the time while the machine was suspended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Moment {
+pub struct Moment {
     monotonic: Instant,
     /// Time since the machine booted, including suspensions. Zero in a simulation, which has its own clocks.
     uptime: Duration,
@@ -36,7 +36,7 @@ pub(crate) struct Moment {
 
 impl Moment {
     /// Returns the current time.
-    pub(crate) fn now() -> Moment {
+    pub fn now() -> Moment {
         Moment {
             monotonic: now(),
             uptime: match cfg!(feature = "simulation") {
@@ -47,7 +47,7 @@ impl Moment {
     }
 
     /// Returns the time that has passed since this moment.
-    pub(crate) fn age(self) -> Duration {
+    pub fn age(self) -> Duration {
         let now = Moment::now();
         let monotonic = now.monotonic.saturating_duration_since(self.monotonic);
         monotonic.max(now.uptime.saturating_sub(self.uptime))

@@ -4,7 +4,7 @@
 use std::thread;
 use std::time::Duration;
 
-use crate::mutants::{self, Strike};
+use quorate_machine::mutants::{self, Strike};
 
 /// Marks a place in the code as the crash point `point`, which must be one of [`mutants::CRASH_POINTS`]. A test can request that
 /// the process ends when it passes this place for the n-th time. Nothing is flushed and no caller is notified, as with `kill -9`.

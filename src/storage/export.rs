@@ -14,25 +14,25 @@
 //!
 //! [`export`] and [`ExportPages::take`] keep the derived state in memory. The command line keeps it on the disk instead: see [`Replica`].
 
-#[cfg(any(test, feature = "fuzzing"))]
-pub(in crate::storage) mod fuzzing;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 pub(super) mod line;
 mod replica;
 
 pub use line::Line;
-pub(crate) use replica::Replica;
+pub use replica::Replica;
 
 use std::collections::{BTreeMap, btree_map};
 use std::io;
 use std::path::Path;
 
+use quorate_machine::{Fault, Memory};
 use serde::{Deserialize, Serialize};
 
 use super::identity::DataDir;
 use super::log::{Entries, Log, LogState};
 use super::state::{Floor, Journal, JournalReader, JournalRow, Journaled, State, journal_index};
 use super::{Applied, Kind, LogEntry, LogId, OpenError};
-use crate::machine::{Fault, Memory};
 
 /// The last log entry of an export, and the chain digest of the state after this entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,7 +61,7 @@ pub fn export(
 
 /// Exports as [`export`] does. `log` and `state` are the directories of the log and of the state. The entries are applied to
 /// `replica`.
-pub(crate) fn export_of(
+pub fn export_of(
     log: &Path,
     state: &Path,
     replica: &mut dyn Replica,
@@ -282,7 +282,7 @@ pub fn page(log: &Log, state: &State, from: u64, to: Option<u64>) -> Result<Vec<
 }
 
 /// Returns a page as [`page`] does, but with `bytes_max` instead of [`PAGE_BYTES`].
-pub(in crate::storage) fn page_of(
+pub(crate) fn page_of(
     bytes_max: usize,
     log: &Log,
     state: &State,
@@ -415,7 +415,7 @@ impl ExportPages {
     }
 
     /// Processes a page as [`ExportPages::take`] does, but applies its entries to `replica`, which must be the same for all pages.
-    pub(crate) fn take_into(
+    pub fn take_into(
         &mut self,
         replica: &mut dyn Replica,
         page: &[u8],

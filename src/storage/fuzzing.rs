@@ -1,12 +1,13 @@
 //! The readers of files, for the fuzzer.
 
-use crate::fuzzing::reader::Reader;
-use crate::storage::backup::BackupManifest;
-use crate::storage::snapshot::SnapshotManifest;
-use crate::storage::state::Summary;
-use crate::storage::{backup, export, identity, log, state};
+use quorate_machine::fuzzing::Reader;
 
-pub(crate) const READERS: &[Reader] = &[
+use crate::backup::BackupManifest;
+use crate::snapshot::SnapshotManifest;
+use crate::state::Summary;
+use crate::{backup, export, identity, log, state};
+
+pub const READERS: &[Reader] = &[
     Reader::new("backup", backup::fuzzing::backup),
     Reader::new("database-manifest", state::fuzzing::database_manifest),
     Reader::new("export", export::fuzzing::export),

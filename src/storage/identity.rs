@@ -5,8 +5,8 @@
 //! new identity. A node that has lost its identity could otherwise vote twice in the same term.
 
 mod boot;
-#[cfg(any(test, feature = "fuzzing"))]
-pub(in crate::storage) mod fuzzing;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 mod moved;
 mod restoring;
 #[cfg(test)]

@@ -296,14 +296,14 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::storage::backup::{self, BackupManifest};
-    use crate::storage::identity::DataDir;
-    use crate::storage::snapshot::SnapshotManifest;
+    use crate::backup::{self, BackupManifest};
+    use crate::identity::DataDir;
+    use crate::snapshot::SnapshotManifest;
 
     /// Files that released versions have written. The next release writes the same bytes.
     #[test]
     fn files_of_released_versions_are_read_and_written_with_the_same_bytes() {
-        let kept = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/formats");
+        let kept = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/formats");
         let versions = fs::read_dir(kept).unwrap();
         let versions: Vec<_> = versions.map(|entry| entry.unwrap().path()).collect();
         assert!(!versions.is_empty());

@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
+use quorate_machine::Memory;
 use tokio::sync::Notify;
 use tokio::sync::watch::{self, Ref, error::RecvError};
 
 use super::export::line;
 use super::{Kind, LogEntry};
-use crate::machine::Memory;
 
 /// The sending half of a watch channel.
 #[derive(Debug)]

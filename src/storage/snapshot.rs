@@ -38,16 +38,17 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-pub(in crate::storage) use super::file_check::damaged;
+pub(crate) use super::file_check::damaged;
+
+use quorate_machine::Fault;
+use quorate_machine::mutants::{self, Mutant};
 
 use super::directory::sync as sync_dir;
 use super::file_check::{check_file, check_size};
 use super::log::disk::{Disk as _, RealDisk};
 use super::sealed_text::{self, ABSENT, TextFormat, applied_lines, file_lines, log_id_text};
 use super::{Applied, LogId, crash, directory};
-use crate::machine::Fault;
-use crate::mutants::{self, Mutant};
-use crate::storage::state::State;
+use crate::state::State;
 
 const MANIFEST: &str = "manifest";
 const MANIFEST_TEXT: TextFormat = TextFormat::of_manifest("quorate-snapshot", 1);
@@ -108,13 +109,13 @@ impl SnapshotManifest {
     }
 
     /// Returns the file with the index `file`, if it has `offset` bytes or more.
-    pub(crate) fn file_from(&self, file: u32, offset: u64) -> Option<&FileEntry> {
+    pub fn file_from(&self, file: u32, offset: u64) -> Option<&FileEntry> {
         let entry = self.files.get(usize::try_from(file).ok()?)?;
         (offset <= entry.size).then_some(entry)
     }
 
     /// Returns the number of bytes that a node with the missing files `missing` lacks.
-    pub(crate) fn lacks(&self, missing: &[Missing]) -> u64 {
+    pub fn lacks(&self, missing: &[Missing]) -> u64 {
         let lacks = |missing: &Missing| self.files[missing.file].size - missing.offset;
         missing.iter().map(lacks).sum()
     }

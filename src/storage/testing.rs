@@ -1,16 +1,17 @@
 //! Short forms of log entries, for tests.
 
-use crate::machine::{Command, entry};
-use crate::storage::{Kind, LogEntry, LogId};
+use quorate_machine::{Command, entry};
+
+use crate::{Kind, LogEntry, LogId};
 
 /// Returns the id of an entry that node 1 wrote.
-pub(crate) fn log_id(term: u64, index: u64) -> LogId {
+pub fn log_id(term: u64, index: u64) -> LogId {
     let node = 1;
     LogId { term, node, index }
 }
 
 /// Returns an entry without a command.
-pub(crate) fn blank(term: u64, index: u64) -> LogEntry {
+pub fn blank(term: u64, index: u64) -> LogEntry {
     LogEntry {
         id: log_id(term, index),
         kind: Kind::Blank,
@@ -19,7 +20,7 @@ pub(crate) fn blank(term: u64, index: u64) -> LogEntry {
 }
 
 /// Returns an entry of term 1 with `commands`. Its time is its index, in nanoseconds.
-pub(crate) fn commands(index: u64, commands: &[Command<'_>]) -> LogEntry {
+pub fn commands(index: u64, commands: &[Command<'_>]) -> LogEntry {
     LogEntry {
         id: log_id(1, index),
         kind: Kind::Commands,

@@ -1,6 +1,6 @@
 //! The backup of a node: what it says of itself over HTTP, and of which moment it is.
 
-use quorate::storage::backup;
+use quorate_storage::backup;
 
 use crate::nodes::{Answer, Nodes, run};
 

@@ -1,12 +1,8 @@
 //! The command line against running nodes: its output in each format, its messages and its exit codes.
 
-#[path = "cli/arguments.rs"]
 mod arguments;
-#[path = "cli/messages.rs"]
 mod messages;
-#[path = "cli/pipes.rs"]
 mod pipes;
-#[path = "cli/refusals.rs"]
 mod refusals;
 
 use std::process::{Command, Stdio};

@@ -8,12 +8,12 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::header::HeaderMap;
 use hyper::{Request, Response, StatusCode};
-use quorate::client::error::Error as InModule;
-use quorate::client::{
-    Answer, Ask, Client, Content, Error, Key, Level, Options, Page, Pool, Problem, Read,
+use quorate_client::error::Error as InModule;
+use quorate_client::{
+    Answer, Ask, Client, Content, Error, Key, Level, Options, Page, Pool, Problem, Read, Rejection,
+    Repeat, SendError, Unavailable, Unknown, Written, answer, ask, authority, cluster, kv, ledgers,
+    members, save, transfers,
 };
-use quorate::client::{Rejection, Repeat, SendError, Unavailable, Unknown, Written, authority};
-use quorate::client::{answer, ask, cluster, kv, ledgers, members, save, transfers};
 use serde_json::{Map, Value, json};
 
 /// Compiles only if each type has exactly these public fields. A further field would break programs that build a value.

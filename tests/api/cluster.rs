@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use quorate::client::{Client, Options, SendError};
+use quorate_client::{Client, Options, SendError};
 use serde_json::json;
 
 use crate::nodes::{Nodes, certify, run};
@@ -239,7 +239,7 @@ fn a_longer_deadline_than_the_longest_one_is_reduced() {
         })
         .await;
         let client = Client::new(&nodes.addresses, Options::default()).unwrap();
-        let put = quorate::client::kv::Put::new("a", "1");
+        let put = quorate_client::kv::Put::new("a", "1");
         client.put(&put).await.expect("it is written");
         let read = nodes.get(1, "/v1/kv/a?timeout=1h").await;
         assert_eq!(read.body, "1");

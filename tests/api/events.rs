@@ -3,9 +3,9 @@
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use quorate::client::events::{Event, Events};
-use quorate::client::{Client, Options};
 use quorate::config::Config;
+use quorate_client::events::{Event, Events};
+use quorate_client::{Client, Options};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
@@ -85,7 +85,7 @@ fn a_watch_gets_each_change_once_while_the_nodes_restart() {
         let mut nodes = Nodes::formed(3).await;
         let client = client(&nodes.addresses);
         let put = async |key: &str, value: String| {
-            let put = quorate::client::kv::Put::new(key, value);
+            let put = quorate_client::kv::Put::new(key, value);
             client.put(&put).await.unwrap();
         };
         put("app/before", String::new()).await;
@@ -111,7 +111,7 @@ fn a_watch_gets_each_change_once_while_the_nodes_restart() {
             }
         }
         client
-            .delete(&quorate::client::kv::Delete::new("app/k"))
+            .delete(&quorate_client::kv::Delete::new("app/k"))
             .await
             .unwrap();
         let event = change(&mut events).await;

@@ -1,8 +1,6 @@
 //! Transactions of keys, leases, the past of keys, and locks.
 
-#[path = "locks/disturbances.rs"]
 mod disturbances;
-#[path = "locks/programs.rs"]
 mod programs;
 
 use std::process::Stdio;
@@ -159,11 +157,11 @@ fn a_key_ends_after_its_time_to_live_or_with_its_lease() {
             .wait_for(|| async { nodes.get(1, "/v1/kv/own").await.status == 404 })
             .await;
         assert!(sent.elapsed() > Duration::from_secs(1));
-        let client = quorate::client::Client::new(
+        let client = quorate_client::Client::new(
             &[format!("http://{}", nodes.addresses[0])],
             Default::default(),
         );
-        let put = quorate::client::kv::Put::new("session", "");
+        let put = quorate_client::kv::Put::new("session", "");
         client
             .unwrap()
             .put_for(&put, Duration::from_secs(600))

@@ -1,7 +1,7 @@
 //! Requests that name a whole transaction, or one of its postings.
 
-use quorate::client::ledgers::Change;
-use quorate::client::{Client, Options};
+use quorate_client::ledgers::Change;
+use quorate_client::{Client, Options};
 use serde_json::{Value, json};
 
 use crate::cli::quorate;

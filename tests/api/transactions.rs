@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate::client::ledgers::{NewStep, NewTransaction, Posting, StepKind, Taken};
-use quorate::client::{Client, Options};
+use quorate_client::ledgers::{NewStep, NewTransaction, Posting, StepKind, Taken};
+use quorate_client::{Client, Options};
 use serde_json::{Value, json};
 
 use crate::cli::{file, quorate};

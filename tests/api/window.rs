@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use quorate::storage::backup;
+use quorate_storage::backup;
 use serde_json::{Value, json};
 
 use crate::cli::quorate;

@@ -2,11 +2,12 @@
 
 #![expect(clippy::print_stdout, reason = "the recipes show their results")]
 
-use quorate::client::kv::{Condition, Put};
-use quorate::client::ledgers::*;
-use quorate::client::{Client, Error, Options};
 use std::collections::BTreeMap;
 use std::time::Duration;
+
+use quorate_client::kv::{Condition, Put};
+use quorate_client::ledgers::*;
+use quorate_client::{Client, Error, Options};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {

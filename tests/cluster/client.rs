@@ -9,10 +9,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use quorate::client::answer::Created;
-use quorate::client::kv::{Condition, Put, Stored};
-use quorate::client::transfers::{NewTransfer, Transfer};
-use quorate::client::{Client, Error, Options, Written};
+use quorate_client::answer::Created;
+use quorate_client::kv::{Condition, Put, Stored};
+use quorate_client::transfers::{NewTransfer, Transfer};
+use quorate_client::{Client, Error, Options, Written};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};

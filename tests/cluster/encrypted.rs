@@ -6,10 +6,10 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 
-use quorate::client::kv::Put;
-use quorate::client::{Ask, Client, Options};
-use quorate::tls::Connector;
-use quorate::tls::issue::Authority;
+use quorate_client::kv::Put;
+use quorate_client::{Ask, Client, Options};
+use quorate_net::tls::Connector;
+use quorate_net::tls::issue::Authority;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::support::cluster::{Cluster, PATIENCE};

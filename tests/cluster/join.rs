@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::process::{Command, Output};
 
-use quorate::client::kv::Put;
-use quorate::client::{Client, Level, Options, Session};
+use quorate_client::kv::Put;
+use quorate_client::{Client, Level, Options, Session};
 use tokio::runtime::Runtime;
 
 use crate::support::cluster::{Cluster, PATIENCE, SMALL, VALUE, metric};
@@ -314,7 +314,7 @@ fn library_calls(cluster: &Cluster) {
         .expect("a thread");
     let demoted = runtime.block_on(client.demote_member(6, false));
     assert_eq!(demoted.expect("done").value.result, "changed");
-    let terms = quorate::client::members::Terms::default();
+    let terms = quorate_client::members::Terms::default();
     let promoted = runtime.block_on(client.promote_member(6, terms));
     assert_eq!(promoted.expect("done").value.result, "changed");
     let again = runtime.block_on(client.promote_member(6, terms));

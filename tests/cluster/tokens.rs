@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
-use quorate::client::request::Repeat;
-use quorate::client::{Ask, Client, Options};
+use quorate_client::request::Repeat;
+use quorate_client::{Ask, Client, Options};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;

@@ -2,13 +2,13 @@
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-
-use quorate::machine::entry::{self, Entry};
-use quorate::machine::{
+use quorate_machine::entry::{self, Entry};
+use quorate_machine::idempotency::fingerprint;
+use quorate_machine::{
     AccountRecord, AccountRef, AnswerRecord, Balance, Change, ChangeOf, ChangeRecord, Changed,
     Command, EndedRecord, Expect, ForgottenRecord, KEY_LEN_MAX, KeyedCommand, KvDelete, KvMeta,
     KvPut, KvPutRecord, LedgerRecord, Limits, Memory, ModIndex, NewAccount, NewLedger, NewTransfer,
-    Position, Record, Step, StepRecord, TransferRecord, idempotency::fingerprint,
+    Position, Record, Step, StepRecord, TransferRecord,
 };
 
 use crate::draw::for_all;

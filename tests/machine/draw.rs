@@ -4,9 +4,8 @@
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner};
-
-use quorate::machine::metadata::SEARCHED_LEN_MAX;
-use quorate::machine::{Expect, Limits, ModIndex};
+use quorate_machine::metadata::SEARCHED_LEN_MAX;
+use quorate_machine::{Expect, Limits, ModIndex};
 
 use crate::model::{Ask, Does, Object, Transfer};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate::machine::{Memory, Record};
+use quorate_machine::{Memory, Record};
 
 /// That the journal of `store` rolled forward, as a node does after a restart, gives all that `store` derived live.
 pub(crate) fn assert_rebuilds(store: &Memory) {

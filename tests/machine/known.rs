@@ -1,7 +1,7 @@
 //! What the model answers when an id is taken.
 
-use quorate::machine::reply::fields;
-use quorate::machine::{Balance, Rejection, TransferResult, refusal};
+use quorate_machine::reply::fields;
+use quorate_machine::{Balance, Rejection, TransferResult, refusal};
 
 use crate::model::{Does, Taken, Transfer};
 

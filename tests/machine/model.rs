@@ -6,13 +6,12 @@
 
 use std::collections::BTreeMap;
 
-use serde::de::DeserializeOwned;
-
-use quorate::machine::reply::{Existence, fields};
-use quorate::machine::{
+use quorate_machine::reply::{Existence, fields};
+use quorate_machine::{
     Balance, Ending, Expect, KvMeta, Limits, ModIndex, Position, Rejection, Replayed, Reply,
     TransferResult, refusal,
 };
+use serde::de::DeserializeOwned;
 
 use crate::known::{again, existing, number, too_much};
 

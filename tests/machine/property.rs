@@ -4,14 +4,14 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
-
-use quorate::machine::metadata::pairs;
-use quorate::machine::store::{CLOSED, HAS_METADATA, HELD, mark_key};
-use quorate::machine::{
+use quorate_machine::idempotency::fingerprint;
+use quorate_machine::metadata::pairs;
+use quorate_machine::store::{CLOSED, HAS_METADATA, HELD, mark_key};
+use quorate_machine::{
     AccountRef, Change, ChangeOf, Command, Expect, KeyedCommand, KvDelete, KvMeta, KvPut, Memory,
     NewAccount, NewLedger, NewTransfer, Position, Record, Rejection, Reply, Step, Store,
-    TransferResult, account_pair_key, changed_pair_key, entry, idempotency::fingerprint,
-    metadata_key, parse_metadata, parse_pending,
+    TransferResult, account_pair_key, changed_pair_key, entry, metadata_key, parse_metadata,
+    parse_pending,
 };
 
 use crate::draw::{CASES, IDEMPOTENCY_KEYS, KEYS, for_all, history};

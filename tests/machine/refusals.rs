@@ -1,6 +1,6 @@
 //! The order in which a transfer's refusals are looked for: each alone, and every two that can hold at once.
 
-use quorate::machine::{
+use quorate_machine::{
     AccountRef, Change, ChangeOf, Command, Limits, Memory, NewAccount, NewLedger, NewTransfer,
     Reply, Step, TransferResult, entry,
 };

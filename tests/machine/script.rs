@@ -1,4 +1,4 @@
-//! Golden scripts: what goes in, and after `---` what came out, in `tests/scripts/<domain>/`. Their names are claims.
+//! Golden scripts: what goes in, and after `---` what came out, in `tests/machine/scripts/<domain>/`. Their names are claims.
 //!
 //! A script is blocks divided by empty lines; a block is one log entry, whose lines are commands (a line that begins with `#`
 //! is a comment). Consecutive transfers are one batch.
@@ -21,12 +21,13 @@
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use quorate::machine::reply::{Existence, fields};
-use quorate::machine::{
+use quorate_machine::idempotency::fingerprint;
+use quorate_machine::reply::{Existence, fields};
+use quorate_machine::{
     AccountRecord, AccountRef, AnswerRecord, Balance, ChangeOf, Command, Expect, ForgottenRecord,
     KeyedCommand, KvDelete, KvMeta, KvPut, KvPutRecord, LedgerRecord, Limits, METADATA_LEN_MAX,
     Memory, ModIndex, NewAccount, NewLedger, NewTransfer, Record, Rejection, Reply, Step, Store,
-    TransferRecord, TransferResult, entry, idempotency::fingerprint,
+    TransferRecord, TransferResult, entry,
 };
 
 use crate::history::assert_rebuilds;
@@ -48,7 +49,7 @@ fn ledger_scripts_give_what_they_say() {
 
 fn check_all(domain: &str) {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/scripts")
+        .join("../../tests/machine/scripts")
         .join(domain);
     let listing = std::fs::read_dir(&dir).expect("the scripts' directory is there");
     let mut scripts: Vec<PathBuf> = listing
@@ -441,7 +442,7 @@ fn show_record(record: &Record<'_>) -> String {
             let reply = Reply::from_bytes(reply).expect("the journal holds replies");
             let hex = hex::encode(&fingerprint[..4]);
             // A stored reply has no revisions.
-            let unset = format!(", revisions: {:?}", quorate::machine::Revisions::default());
+            let unset = format!(", revisions: {:?}", quorate_machine::Revisions::default());
             format!("answered {key} ({hex}...) at {time_ns}: {reply:?}").replace(&unset, "")
         }
         Record::AnswerForgotten(ForgottenRecord { key, at }) => {

@@ -1,10 +1,10 @@
 //! The numbers of the model: the product's settings, the clocks and the bounds of the search.
 
 /// Part of the lease in which a lease read is served, in thousandths. Mirrors `LEASE_READ_FRACTION = 0.6` of
-/// `quorate::raft`; the test `the_model_has_the_products_settings` keeps the two equal.
+/// `quorate_raft`; the test `the_model_has_the_products_settings` keeps the two equal.
 pub(crate) const LEASE_READ_PERMILLE: u32 = 600;
 /// Multiple of the lease for which a restarted voter grants no vote, in thousandths. Mirrors
-/// `VOTE_GATE_FACTOR = 1.3` of `quorate::raft`; the same test keeps the two equal.
+/// `VOTE_GATE_FACTOR = 1.3` of `quorate_raft`; the same test keeps the two equal.
 pub(crate) const VOTE_GATE_PERMILLE: u32 = 1300;
 /// How far a clock may run fast or slow against true time, in thousandths. The product has no setting for it: it is
 /// the bound for which `LEASE_READ_FRACTION` was chosen, (1 - 0.2) / (1 + 0.2) = 0.667 > 0.6.

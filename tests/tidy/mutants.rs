@@ -93,7 +93,7 @@ fn crash_points(listed: &[&str], sources: &[Source]) -> Vec<String> {
 
 #[test]
 fn every_crash_point_is_passed_and_every_one_passed_is_listed() {
-    let listed = quorate::mutants::CRASH_POINTS.iter();
+    let listed = quorate_machine::mutants::CRASH_POINTS.iter();
     let listed: Vec<&str> = listed.map(|(name, _)| *name).collect();
     assert_clean(&crash_points(&listed, &project()));
     let at = |name: &str| Source::new("src/node.rs", &format!("crash::at(\"{name}\");"));
@@ -109,7 +109,7 @@ fn nothing_of_the_crash_points_is_in_the_program() {
     let has = |text: &str| program.windows(text.len()).any(|at| at == text.as_bytes());
     assert!(has("QUORATE_MUTANT"), "what is looked for is not found");
     // No build can activate a crash point. Their texts are unused, but only the optimizer removes them.
-    let mut traces = vec![quorate::mutants::CRASH_VARIABLE];
+    let mut traces = vec![quorate_machine::mutants::CRASH_VARIABLE];
     if !cfg!(debug_assertions) {
         traces.extend(["crash point", "awake again", "log:synced", "purge:removed"]);
     }

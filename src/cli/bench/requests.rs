@@ -5,12 +5,11 @@ use std::io::{self, Write as _};
 use std::ops::Range;
 
 use clap::{Args, ValueEnum};
+use quorate_client::open;
+use quorate_machine::BATCH_LEN_MAX;
+use quorate_net::tls::{Connector, MaybeTls};
 use serde::Serialize;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-
-use crate::client::open;
-use crate::machine::BATCH_LEN_MAX;
-use crate::tls::{Connector, MaybeTls};
 
 const JSON: &str = "application/json";
 

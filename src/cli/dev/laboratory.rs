@@ -8,6 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use quorate_net::laboratory::{
+    Faults, LinkState, Message, NodeProcess, Order, Plan, Preset, ProcessState, Refusal, Reply,
+};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};
@@ -16,9 +19,6 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::POLL;
 use super::node::{Demand, DevNode};
-use crate::laboratory::{
-    Faults, LinkState, Message, NodeProcess, Order, Plan, Preset, ProcessState, Refusal, Reply,
-};
 use crate::node::raise_open_files;
 
 /// Maximum length of the first line of a connection, in bytes. The order from the largest body that a node accepts is shorter.

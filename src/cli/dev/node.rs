@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
+use quorate_net::laboratory::ProcessState;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
 use crate::cli::output::{Failure, Result, note};
-use crate::laboratory::ProcessState;
 
 /// Pause before a killed node is restarted. It is long enough for the user to see the other nodes elect a leader.
 const AWAY: Duration = Duration::from_secs(5);

@@ -2,13 +2,12 @@
 //!
 //! This process cannot read the database. It therefore describes its feed as a [`Source`], and PostgreSQL compares that with the copy.
 
+use quorate_client::events::Event;
+use quorate_client::ledgers::Range;
+use quorate_client::session::Session;
+use quorate_client::{Ask, Client, Error};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-
-use crate::client::events::Event;
-use crate::client::ledgers::Range;
-use crate::client::session::Session;
-use crate::client::{Ask, Client, Error};
 
 /// Makes psql stop at the first error, because a later transaction would store its position and so hide the gap.
 pub const PREAMBLE: &str = "\\set ON_ERROR_STOP on\nset client_encoding = 'UTF8';\nset standard_conforming_strings = on;\n";

@@ -7,10 +7,11 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::rc::Rc;
 
+use quorate_interchange::Transfer;
+use quorate_interchange::journal::{DATE, DESCRIPTION, OPENING, changes, field};
+
 use super::selection::Selection;
 use crate::cli::output::note;
-use crate::interchange::Transfer;
-use crate::interchange::journal::{DATE, DESCRIPTION, OPENING, changes, field};
 
 /// Maximum number of transactions that a note lists.
 const LISTED_MAX: usize = 10;

@@ -6,13 +6,14 @@
 use std::collections::{BTreeMap, BinaryHeap, HashMap, VecDeque};
 use std::fmt;
 
+use quorate_client::ledgers::{Account, Transfer, path};
+use quorate_client::{Ask, Client, Error, Level, Page};
+use quorate_interchange::Amount;
+use quorate_interchange::journal::{DATE, PREFIX, add_pair, date};
+
 use super::whole::GROUP_LEN_MAX;
 use crate::cli::Global;
 use crate::cli::output::{Failure, Result, note};
-use crate::client::ledgers::{Account, Transfer, path};
-use crate::client::{Ask, Client, Error, Level, Page};
-use crate::interchange::journal::{DATE, PREFIX, add_pair, date};
-use crate::interchange::{self, Amount};
 
 /// The end of the id of a transaction that reverses an imported one.
 pub const REVERSED: &str = ".reversed";
@@ -135,10 +136,10 @@ impl Posted {
     }
 
     /// Converts the transaction to the form that it has in a file.
-    pub fn chain(mut self) -> Vec<interchange::Transfer> {
+    pub fn chain(mut self) -> Vec<quorate_interchange::Transfer> {
         self.settle_date("");
         self.transfers[0].id = self.id().to_owned();
-        let row = |transfer: Transfer| interchange::Transfer {
+        let row = |transfer: Transfer| quorate_interchange::Transfer {
             line: 0,
             id: transfer.id,
             debit_account: transfer.debit_account,

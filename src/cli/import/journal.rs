@@ -8,6 +8,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 
 use clap::{Args, ValueEnum};
+use quorate_client::ledgers::{
+    DescribedAccount, Ledger, Limits, NewAccount, NewDescribedAccount, NewLedger, NewTransaction,
+    NewTransfer, Posting,
+};
+use quorate_client::{Ask, Client};
+use quorate_interchange::Transfer;
+use quorate_interchange::journal::{
+    self, CONVERSION, DATE, ID, Journal, NAME, OPENING, Unit, changes, field, full_name, short_id,
+};
+use quorate_machine::{BATCH_LEN_MAX, id};
+use quorate_server::decimal;
 use serde_json::{Value, json};
 
 use super::edits::{Edits, Versions};
@@ -21,17 +32,6 @@ use super::{Accounts, File, LISTED_MAX, Source, message, preview, sent};
 use crate::cli::Global;
 use crate::cli::format::{Csv, signed, table_of};
 use crate::cli::output::{Exit, Failure, Result, note, print};
-use crate::client::ledgers::{
-    DescribedAccount, Ledger, Limits, NewAccount, NewDescribedAccount, NewLedger, NewTransaction,
-    NewTransfer, Posting,
-};
-use crate::client::{Ask, Client};
-use crate::http::decimal;
-use crate::interchange::journal::{
-    self, CONVERSION, DATE, ID, Journal, NAME, OPENING, Unit, changes, field, full_name, short_id,
-};
-use crate::interchange::{self, Transfer};
-use crate::machine::{BATCH_LEN_MAX, id};
 
 /// Post the transactions of a journal.
 #[derive(Debug, Args)]
@@ -84,7 +84,7 @@ fn unusable(why: &str) -> Failure {
 impl ImportJournal {
     /// Reads the journal, posts its new transactions, and prints the results.
     pub async fn run(self, global: &Global) -> Result {
-        let mut file = self.source.read(true, interchange::read_postings)?;
+        let mut file = self.source.read(true, quorate_interchange::read_postings)?;
         let client = global.client()?;
         let (ledgers, _) = list::<Ledger>(global, &client, "/v1/ledgers").await?;
         let units = self

@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use quorate_client::{Client, ledgers};
+use quorate_interchange::Transfer;
+use quorate_interchange::journal::{self, ID, PREFIX, field};
+use quorate_machine::id;
+
 use super::edits::Versions;
 use super::history::{Gap, Posted, REVERSED, Sources, Transactions, transaction_of};
 use super::whole::find;
 use crate::cli::Global;
 use crate::cli::output::Result;
-use crate::client::{Client, ledgers};
-use crate::interchange::Transfer;
-use crate::interchange::journal::{self, ID, PREFIX, field};
-use crate::machine::id;
 
 /// What the cluster has of one journal.
 #[derive(Default)]

@@ -8,6 +8,10 @@ use std::slice;
 
 use clap::Args;
 use futures_util::{StreamExt as _, stream};
+use quorate_client::ledgers::{
+    Batch, BatchFate, Limits, NewAccount, NewDescribedAccount, NewTransfer,
+};
+use quorate_client::{Ask, Client, Error, Repeat};
 use serde::{Deserialize as _, Serialize};
 use serde_json::{Value, json};
 
@@ -15,11 +19,6 @@ use super::Source;
 use crate::cli::Global;
 use crate::cli::format::{Csv, Format, fields, table_of};
 use crate::cli::output::{Exit, Failure, Progress, Result, print};
-use crate::client::ledgers::{
-    Batch, BatchFate, Limits, NewAccount, NewDescribedAccount, NewTransfer,
-};
-use crate::client::{Ask, Client, Error, Repeat};
-use crate::interchange;
 
 /// Maximum size of a batch as JSON, in bytes. It is below the limit that a node has by default, which is 8 MiB.
 const BATCH_BYTES_MAX: usize = 7 << 20;
@@ -292,7 +291,9 @@ pub struct CreateAll {
 impl CreateAll {
     /// Reads the file, creates its accounts, and prints the results.
     pub async fn run(self, global: &Global) -> Result {
-        let file = self.source.read(false, interchange::read_accounts)?;
+        let file = self
+            .source
+            .read(false, quorate_interchange::read_accounts)?;
         let client = global.client()?;
         let mut results = Results::default();
         let accounts = file.rows.into_iter().map(|account| NewDescribedAccount {

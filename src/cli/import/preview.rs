@@ -3,25 +3,25 @@
 
 use std::collections::BTreeMap;
 
+use quorate_client::ledgers::{Account, NewTransfer, Transfer};
+use quorate_interchange::metadata_json;
+use quorate_machine::id::{self, AccountNumber};
+use quorate_machine::{
+    AccountRecord, AccountRef, Balance, Command, Fault, LedgerRecord, Limits, Memory, Record,
+    Rejection, Reply, Step, Store as _, TransferRecord, TransferResult, entry, refusal,
+};
 use serde_json::{Value, json};
 
 use super::post::{lines, refusals};
 use super::{Accounts, File};
 use crate::cli::format::{Csv, Format, Unit, fields, table_of};
 use crate::cli::output::{Exit, Failure, Result, note, print};
-use crate::client::ledgers::{Account, NewTransfer, Transfer};
-use crate::interchange::{self, metadata_json};
-use crate::machine::id::{self, AccountNumber};
-use crate::machine::{
-    AccountRecord, AccountRef, Balance, Command, Fault, LedgerRecord, Limits, Memory, Record,
-    Rejection, Reply, Step, Store as _, TransferRecord, TransferResult, entry, refusal,
-};
 
 /// Posts `transfers` to an in-memory copy of the accounts, and prints the effects. `ends` contains the end of each
 /// batch, as an index into `transfers`. `known` contains those of them that already exist, by their ids.
 /// `exist` is the number of rows that `transfers` lacks, because they are known to exist.
 pub fn run(
-    file: &File<interchange::Transfer>,
+    file: &File<quorate_interchange::Transfer>,
     transfers: &[NewTransfer],
     ends: &[usize],
     accounts: &Accounts,
@@ -251,7 +251,7 @@ impl Books {
     fn post(&mut self, batch: &[NewTransfer]) -> Result<Vec<TransferResult>, Fault> {
         let metadata: Vec<String> = batch.iter().map(|t| metadata_json(&t.metadata)).collect();
         let transfers = batch.iter().zip(&metadata);
-        let transfers = transfers.map(|(transfer, metadata)| crate::machine::NewTransfer {
+        let transfers = transfers.map(|(transfer, metadata)| quorate_machine::NewTransfer {
             id: &transfer.id,
             debit: AccountRef::Id(&transfer.debit_account),
             credit: AccountRef::Id(&transfer.credit_account),

@@ -1,10 +1,10 @@
 //! The options that limit the import or the export of a journal to a period and to some ledgers.
 
 use clap::Args;
+use quorate_interchange::Transfer;
+use quorate_interchange::journal::{DATE, field, is_day};
 
 use crate::cli::output::{Exit, Failure, Result};
-use crate::interchange::Transfer;
-use crate::interchange::journal::{DATE, field, is_day};
 
 /// A period and ledgers.
 #[derive(Debug, Args)]

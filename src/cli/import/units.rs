@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
+use quorate_client::ledgers::Ledger;
+use quorate_interchange::journal::{Posting, Unit, by_transaction};
+use quorate_machine::{ASSET_LEN_MAX, SCALE_MAX, id};
 
 use crate::cli::output::note;
-use crate::client::ledgers::Ledger;
-use crate::interchange::journal::{Posting, Unit, by_transaction};
-use crate::machine::{ASSET_LEN_MAX, SCALE_MAX, id};
 
 /// Common currencies with at most two decimal places. Their form does not tell them from shares or coins, which can have many.
 const CURRENCIES: &str = "AED ARS AUD BDT BGN BRL CAD CHF CLP CNY COP CZK DKK EGP EUR GBP HKD HUF IDR ILS INR ISK JPY KES KRW KZT MAD \

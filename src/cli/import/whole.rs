@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use quorate_client::{Ask, Client, Level, Page};
 use serde::de::DeserializeOwned;
 
 use crate::cli::Global;
 use crate::cli::output::{Failure, Progress, Result};
-use crate::client::{Ask, Client, Level, Page};
 
 /// Maximum number of concurrent reads.
 pub const AT_ONCE: usize = 32;

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
+use quorate_client::ledgers::{DescribedAccount, Ledger, Sums};
+use quorate_interchange::journal::{DATE, changes};
 
 use super::spool::Spool;
 use super::writer::{Form, Writer};
 use crate::cli::Global;
 use crate::cli::import::{Gap, Posted, Selection, Sources, Transactions, each, whole_list};
 use crate::cli::output::{Failure, Result, at, note, print};
-use crate::client::ledgers::{DescribedAccount, Ledger, Sums};
-use crate::interchange::journal::{DATE, changes};
 
 /// The first day that ledger accepts.
 const FIRST_DAY: &str = "1400-01-01";

@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use clap::Args;
+use quorate_client::ledgers::DescribedAccount;
+use quorate_interchange::journal::{
+    CODE, COMMENT, DATE, DESCRIPTION, Head, ID, OPENING, PREFIX, account_id, add_pair, short_id,
+    tags,
+};
 
 use super::names::{self, Names};
 use crate::cli::format::signed;
 use crate::cli::import::name_of;
 use crate::cli::output::{Failure, Result, note};
-use crate::client::ledgers::DescribedAccount;
-use crate::interchange::journal::{
-    CODE, COMMENT, DATE, DESCRIPTION, Head, ID, OPENING, PREFIX, account_id, add_pair, short_id,
-    tags,
-};
 
 /// Number of digits with which beancount calculates.
 const BEANCOUNT_DIGITS: u32 = 28;

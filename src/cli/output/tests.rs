@@ -1,4 +1,4 @@
-use crate::client::{Rejection, Unavailable, Unknown};
+use quorate_client::{Rejection, Unavailable, Unknown};
 
 use super::*;
 

@@ -1,7 +1,7 @@
 use Event::{Busy, Done, Forbidden, Full, Lost, No, NotSent, TimedOut, Unreadable};
 use bytes::Bytes;
 
-use crate::client::pool::SendError;
+use crate::pool::SendError;
 
 use super::*;
 

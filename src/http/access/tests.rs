@@ -1,5 +1,6 @@
+use quorate_machine::testing;
+
 use super::*;
-use crate::machine::testing;
 
 #[test]
 fn a_scope_includes_weaker_access() {
@@ -70,7 +71,7 @@ fn a_transfer_needs_both_accounts() {
 fn a_command_with_an_idempotency_key_is_checked_like_any_other() {
     let put = |key| testing::put(key, b"");
     let keyed = |key| {
-        Command::Keyed(crate::machine::KeyedCommand {
+        Command::Keyed(quorate_machine::KeyedCommand {
             key: "k",
             fingerprint: [0; 32],
             command: Box::new(put(key)),

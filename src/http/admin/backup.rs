@@ -13,20 +13,21 @@ use axum::http::{Request, header};
 use bytes::{Bytes, BytesMut};
 use futures_util::stream;
 use http_body_util::Full;
+use quorate_client::answer::parsed;
+use quorate_client::api::schema;
+use quorate_client::authority;
+use quorate_raft::{Backup, BackupError, Member, ReadLevel};
+use quorate_storage::state::PeriodFiles;
 use tokio::sync::mpsc;
 
-use crate::api::schema;
-use crate::client::answer::parsed;
-use crate::client::authority;
-use crate::http::access::BACKUP;
-use crate::http::app::{Served, Shared, blocking};
-use crate::http::core::{
+use crate::access::BACKUP;
+use crate::app::{Served, Shared, blocking};
+use crate::core::{
     Answer, ApiError, BYTES, ClientRequest, Code, INDEX, Permitted, Problem, READ_PARAMS,
     ReadTerms, Result, Rules,
 };
-use crate::http::doc::Operation;
-use crate::http::routes::Routes;
-use crate::raft::{Backup, BackupError, Member, PeriodFiles, ReadLevel};
+use crate::doc::Operation;
+use crate::routes::Routes;
 
 const TAR: &str = "application/x-tar";
 /// Valid values of the parameter `periods`.

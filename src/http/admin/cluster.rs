@@ -4,28 +4,27 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
+use quorate_client::api::cluster::{Formed, Joining, Leader};
+use quorate_client::api::text::Text;
+use quorate_client::api::{cluster, schema};
+use quorate_client::{authority, refuse_password};
+use quorate_net::tls::NodeTls;
+use quorate_raft::{
+    Changed, Initialized, Member, MemberChange, MemberStatus, Progress, Status, Transferred,
+};
+use quorate_storage::millis;
 use serde::Serialize;
 use serde_json::json;
 use utoipa::ToSchema;
 use utoipa::openapi::Object;
 
-use crate::api::cluster::{Formed, Joining, Leader};
-use crate::api::text::Text;
-use crate::api::{cluster, schema};
-use crate::client::{authority, refuse_password};
-use crate::http::access::{CHANGE_CLUSTER, Need};
-use crate::http::app::Shared;
-use crate::http::core::{
-    Answer, ApiError, ClientRequest, Code, Place, Problem, Repeat, Result, Rules,
-};
-use crate::http::doc::Operation;
-use crate::http::input::fields::{Fields, describe};
-use crate::http::input::json::read_object;
-use crate::http::routes::Routes;
-use crate::raft::{
-    Changed, Initialized, Member, MemberChange, MemberStatus, Progress, Status, Transferred, millis,
-};
-use crate::tls::NodeTls;
+use crate::access::{CHANGE_CLUSTER, Need};
+use crate::app::Shared;
+use crate::core::{Answer, ApiError, ClientRequest, Code, Place, Problem, Repeat, Result, Rules};
+use crate::doc::Operation;
+use crate::input::fields::{Fields, describe};
+use crate::input::json::read_object;
+use crate::routes::Routes;
 
 pub fn routes() -> Routes {
     let about = |id, summary, description| Operation::new(id, "cluster", summary, description);

@@ -1,16 +1,16 @@
 //! The endpoints that create and heal faults in a local cluster. Only nodes of `quorate dev` have them. Each node passes the
-//! requests on to the laboratory ([`crate::laboratory`]), which knows all nodes.
+//! requests on to the laboratory ([`quorate_net::laboratory`]), which knows all nodes.
 
+use quorate_net::laboratory::{DELAY_MS_MAX, Faults, LinkState, Order, Plan, Preset, Refusal};
 use serde_json::json;
 
-use crate::http::access::{ADMIN, READ_CLUSTER};
-use crate::http::app::Shared;
-use crate::http::core::{Answer, ApiError, ClientRequest, Code, Place, Repeat, Result, Rules};
-use crate::http::doc::Operation;
-use crate::http::input::fields::{Fields, describe};
-use crate::http::input::json::read_long_object;
-use crate::http::routes::Routes;
-use crate::laboratory::{DELAY_MS_MAX, Faults, LinkState, Order, Plan, Preset, Refusal};
+use crate::access::{ADMIN, READ_CLUSTER};
+use crate::app::Shared;
+use crate::core::{Answer, ApiError, ClientRequest, Code, Place, Repeat, Result, Rules};
+use crate::doc::Operation;
+use crate::input::fields::{Fields, describe};
+use crate::input::json::read_long_object;
+use crate::routes::Routes;
 
 /// Maximum number of JSON values in a plan. A generated plan with thousands of links still gets an error that names the first wrong one.
 const PLAN_VALUES_MAX: usize = 100_000;

@@ -2,19 +2,20 @@
 
 use std::time::{Duration, Instant};
 
+use quorate_client::api::schema;
+use quorate_client::api::text::Text;
+use quorate_raft::{Agreement, Consistency, MemberStatus, NodeDigest, Role, Status};
+use quorate_storage::millis;
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa::openapi::Object;
 
-use crate::api::schema;
-use crate::api::text::Text;
-use crate::http::access::READ_CLUSTER;
-use crate::http::admin::cluster::percent;
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{Answer, ApiError, ClientRequest, Result, Rules};
-use crate::http::doc::Operation;
-use crate::http::routes::Routes;
-use crate::raft::{Agreement, Consistency, MemberStatus, NodeDigest, Role, Status, millis};
+use crate::access::READ_CLUSTER;
+use crate::admin::cluster::percent;
+use crate::app::{Shared, blocking};
+use crate::core::{Answer, ApiError, ClientRequest, Result, Rules};
+use crate::doc::Operation;
+use crate::routes::Routes;
 
 /// Maximum number of log entries that a member with the state `replicating` may lack. Under load, a few entries are always in
 /// transit.

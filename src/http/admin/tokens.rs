@@ -7,23 +7,24 @@ use std::borrow::Cow;
 use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
+use quorate_client::api::answer::Indexed;
+use quorate_client::api::schema;
+use quorate_client::api::tokens::{NewToken, Token, Tokens};
+use quorate_machine::{ACCESS_KEY, Command, Expect, KvPut, Rejection, Reply, VALUE_LEN_MAX};
+use quorate_raft::ReadLevel;
+use quorate_storage::{nanos, now_ns};
 use serde_json::json;
 
-use crate::api::schema;
-use crate::api::tokens::{NewToken, Token, Tokens};
-use crate::http::access;
-use crate::http::access::{AccessList, AccessToken, Grant, Need, new_secret, scope_names};
-use crate::http::app::{Served, Shared};
-use crate::http::core::{
-    Answer, ApiError, ClientRequest, Code, Indexed, Problem, Repeat, Result, Rules, location,
-    rfc3339,
+use crate::access;
+use crate::access::{AccessList, AccessToken, Grant, Need, new_secret, scope_names};
+use crate::app::{Served, Shared};
+use crate::core::{
+    Answer, ApiError, ClientRequest, Code, Problem, Repeat, Result, Rules, location, rfc3339,
 };
-use crate::http::doc::Operation;
-use crate::http::input::fields::{Fields, describe};
-use crate::http::input::json::read_object;
-use crate::http::routes::Routes;
-use crate::machine::{ACCESS_KEY, Command, Expect, KvPut, Rejection, Reply, VALUE_LEN_MAX};
-use crate::raft::{ReadLevel, nanos, now_ns};
+use crate::doc::Operation;
+use crate::input::fields::{Fields, describe};
+use crate::input::json::read_object;
+use crate::routes::Routes;
 
 const TOKENS: &str = "/v1/tokens/";
 

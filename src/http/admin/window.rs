@@ -8,24 +8,22 @@ use axum::body::Body;
 use axum::http::header;
 use bytes::Bytes;
 use futures_util::stream;
+use quorate_client::api::schema;
+use quorate_client::api::text::Text;
+use quorate_machine::{Command, Fault, Window};
+use quorate_storage::state::{History as JournalHistory, Period};
 use serde::Serialize;
 use serde_json::json;
 use utoipa::ToSchema;
 use utoipa::openapi::Object;
 
-use crate::api::schema;
-use crate::api::text::Text;
-use crate::http::access::{BACKUP, CHANGE_CLUSTER, READ_CLUSTER};
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{
-    Answer, ApiError, BYTES, ClientRequest, Code, Repeat, Result, Rules, rfc3339,
-};
-use crate::http::doc::Operation;
-use crate::http::input::fields::{Fields, describe};
-use crate::http::input::json::read_object;
-use crate::http::routes::Routes;
-use crate::machine::{Command, Fault, Window};
-use crate::raft::{JournalHistory, Period};
+use crate::access::{BACKUP, CHANGE_CLUSTER, READ_CLUSTER};
+use crate::app::{Shared, blocking};
+use crate::core::{Answer, ApiError, BYTES, ClientRequest, Code, Repeat, Result, Rules, rfc3339};
+use crate::doc::Operation;
+use crate::input::fields::{Fields, describe};
+use crate::input::json::read_object;
+use crate::routes::Routes;
 
 /// Length of one piece of a file in an answer, in bytes.
 const PIECE_LEN: u64 = 256 << 10;

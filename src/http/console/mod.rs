@@ -15,12 +15,12 @@
 //! | the others | one page each |
 
 use axum::http::{HeaderValue, header};
+use quorate_client::api::schema;
 
-use crate::api::schema;
-use crate::http::app::Shared;
-use crate::http::core::{Answer, ApiError, ClientRequest, Code, Result, Rules};
-use crate::http::doc::Operation;
-use crate::http::routes::Routes;
+use crate::app::Shared;
+use crate::core::{Answer, ApiError, ClientRequest, Code, Result, Rules};
+use crate::doc::Operation;
+use crate::routes::Routes;
 
 const HTML: &str = "text/html";
 const SCRIPT: &str = "text/javascript";

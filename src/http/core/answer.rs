@@ -1,6 +1,5 @@
 //! The answers that request handlers return: a body, and headers such as the log index and the consistency level of the data.
 
-use std::borrow::Cow;
 use std::time::{Duration, Instant};
 
 use axum::body::Body;
@@ -8,24 +7,18 @@ use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use hyper::body::Body as _;
+use quorate_client::answer::parsed;
+use quorate_client::api::answer::{Created, Existence, Indexed};
+use quorate_machine::mutants::Mutant;
+use quorate_machine::{mutants, reply};
+use quorate_raft::{Permit, ReadLevel, Written};
+use quorate_storage::state::At;
 use serde::Serialize;
-use utoipa::openapi::schema::{AllOfBuilder, Object, ObjectBuilder, Schema};
-use utoipa::openapi::{Ref, RefOr};
-use utoipa::{PartialSchema, ToSchema};
 
-use crate::api::answer::{Created, Existence};
-use crate::api::ledgers::Sums;
-use crate::api::schema;
-use crate::api::text::Text;
-use crate::client::answer::parsed;
-use crate::http::core::error::{ApiError, Code, Result};
-use crate::http::core::headers::{
+use crate::core::error::{ApiError, Code, Result};
+use crate::core::headers::{
     EFFECTIVE, Headers, INDEX, Piece, REPLAYED, REQUESTED, STALENESS, Timing, join_pieces,
 };
-use crate::machine::{Balance, reply};
-use crate::mutants;
-use crate::mutants::Mutant;
-use crate::raft::{At, Permit, ReadLevel, Written};
 
 /// An answer without the headers that every answer has.
 #[derive(Debug)]
@@ -165,67 +158,23 @@ pub fn read_headers(index: u64, permit: &Permitted) -> (u64, [(HeaderName, Heade
     (index, headers)
 }
 
-/// A JSON body with the additional field `index`: the log index of the state that the body shows.
-#[derive(Serialize)]
-pub struct Indexed<T> {
-    #[serde(flatten)]
-    row: T,
-    index: Text<u64>,
-}
-
-impl<T: ToSchema> PartialSchema for Indexed<T> {
-    fn schema() -> RefOr<Schema> {
-        let index = described(
-            schema::digits(),
-            "The log index of the state that the answer shows.",
-        );
-        beside::<T>([("index", index)])
-    }
-}
-
-impl<T: ToSchema> ToSchema for Indexed<T> {
-    fn name() -> Cow<'static, str> {
-        format!("Indexed{}", T::name()).into()
-    }
-
-    fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
-        schemas.push((T::name().into_owned(), T::schema()));
-        T::schemas(schemas);
-    }
-}
-
-/// Returns a schema with the properties of `T` and the additional properties `members`.
-fn beside<T: ToSchema>(members: impl IntoIterator<Item = (&'static str, Object)>) -> RefOr<Schema> {
-    let more = schema::with_fields(members);
-    let all = AllOfBuilder::new()
-        .item(Ref::from_schema_name(T::name()))
-        .item(more);
-    Schema::AllOf(all.build()).into()
-}
-
-fn described(schema: Object, about: &str) -> Object {
-    ObjectBuilder::from(schema).description(Some(about)).build()
-}
-
 impl Answer {
     /// Creates an answer whose JSON body has the fields of `row` and the log index of the state that it shows.
     pub fn at(index: u64, row: impl Serialize) -> Answer {
-        Answer::json(&Indexed {
-            row,
-            index: Text(index),
-        })
+        Answer::json(&Indexed { row, index })
     }
 
     /// Creates the answer to a read of the object `id`. If there is none, the error has the code `absent`.
-    pub fn found<R, T: From<R> + Serialize>(
+    pub fn found<R, T: Serialize>(
         found: At<Option<R>>,
+        body: impl FnOnce(R) -> T,
         absent: Code,
         id: &str,
         permit: &Permitted,
     ) -> Result {
         let row = found.value;
         let row = row.ok_or_else(|| ApiError::absent(absent, id, found.index, permit))?;
-        Ok(Answer::at(found.index, T::from(row)).read(found.index, permit))
+        Ok(Answer::at(found.index, body(row)).read(found.index, permit))
     }
 
     /// Creates the answer to a request to create an object. `existence` tells whether the object already existed, and `url` is the
@@ -240,31 +189,6 @@ impl Answer {
         let answer = Answer::at(written.index, Created { existence, row });
         location(answer.status(status).written(written), url)
     }
-}
-
-/// The schema contains the log index, because [`Answer::created`] adds it to the body.
-impl<T: ToSchema> PartialSchema for Created<T> {
-    fn schema() -> RefOr<Schema> {
-        let about = "`created` by this request, or `exists` if it was created earlier with the same fields.";
-        let result = described(created_or_exists(), about);
-        let index = described(schema::digits(), "The log index of this write.");
-        beside::<T>([("result", result), ("index", index)])
-    }
-}
-
-impl<T: ToSchema> ToSchema for Created<T> {
-    fn name() -> Cow<'static, str> {
-        format!("Created{}", T::name()).into()
-    }
-
-    fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
-        Indexed::<T>::schemas(schemas);
-    }
-}
-
-/// Returns the schema of the field `result` in the answer to a request that creates an object.
-pub fn created_or_exists() -> Object {
-    schema::one_of(&["created", "exists"])
 }
 
 /// Returns the HTTP status and the value of `result` for the answer to a request that creates an object.
@@ -285,15 +209,6 @@ impl IntoResponse for Answer {
     fn into_response(mut self) -> Response {
         self.headers.add_to(self.response.headers_mut());
         self.response
-    }
-}
-
-impl From<Balance> for Sums {
-    fn from(balance: Balance) -> Sums {
-        Sums {
-            debits_posted: balance.debits,
-            credits_posted: balance.credits,
-        }
     }
 }
 

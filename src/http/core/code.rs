@@ -1,8 +1,7 @@
 //! The table of error codes. Each row contains the name, HTTP status, retryability, title, cause and remedy of a code.
 
 use axum::http::StatusCode;
-
-use crate::machine::Rejection;
+use quorate_machine::Rejection;
 
 /// Tells whether the requested change may have been made, although the request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -4,23 +4,23 @@
 //! the cluster. Clients can rely on two fields of every error: `code` is stable, and `outcome` tells whether the requested change
 //! may have been made. All validation errors of a request are collected in [`Problems`], so that a client sees more than the first one.
 
-pub use crate::http::core::code::{Code, Outcome};
+pub use crate::core::code::{Code, Outcome};
 
 use axum::http::{HeaderName, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
-use serde_json::{Map, Value, json};
-
-use crate::http::core::answer::{Answer, Permitted, read_headers};
-use crate::http::core::budget::Budget;
-use crate::http::core::headers::{INDEX, REPLAYED, SERVER_TIMING, Timing, mod_index_value};
-use crate::http::core::request::ClientRequest;
-use crate::http::core::time::rfc3339;
-use crate::machine::reply::fields;
-use crate::machine::{
+use quorate_machine::reply::fields;
+use quorate_machine::{
     Archived, Exceeded, Fault, Rejection, Reply, TXN_BYTES_MAX, TXN_KEYS_MAX, TXN_WORK_MAX,
     TransferResult, idempotency,
 };
-use crate::raft::{Member, MemberError, ReadError, WriteError, Written};
+use quorate_raft::{Member, MemberError, ReadError, WriteError, Written};
+use serde_json::{Map, Value, json};
+
+use crate::core::answer::{Answer, Permitted, read_headers};
+use crate::core::budget::Budget;
+use crate::core::headers::{INDEX, REPLAYED, SERVER_TIMING, Timing, mod_index_value};
+use crate::core::request::ClientRequest;
+use crate::core::time::rfc3339;
 
 /// The content of an error response.
 #[derive(Clone, Debug)]

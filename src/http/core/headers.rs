@@ -9,8 +9,7 @@ use std::time::Duration;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use bytes::Bytes;
-
-use crate::machine::ModIndex;
+use quorate_machine::ModIndex;
 
 /// Header with the log index of a write, or of the state that was read.
 pub const INDEX: HeaderName = HeaderName::from_static("quorate-index");

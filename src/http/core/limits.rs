@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use crate::http::access::Need;
-use crate::machine::{BATCH_LEN_MAX, VALUE_LEN_MAX};
+use quorate_machine::{BATCH_LEN_MAX, VALUE_LEN_MAX};
+
+use crate::access::Need;
 
 /// Maximum length of a body that is parsed for a sender without a token, in bytes.
 pub const PUBLIC_BODY_LEN_MAX: usize = 4 << 10;

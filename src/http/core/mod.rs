@@ -11,9 +11,7 @@ pub mod read_terms;
 pub mod request;
 pub mod time;
 
-pub use answer::{
-    Answer, Indexed, Permitted, created_or_exists, created_status, display, location,
-};
+pub use answer::{Answer, Permitted, created_status, display, location};
 pub use budget::{Budget, Purpose, Share, Turn};
 pub use code::{Code, Outcome};
 pub use error::{

@@ -7,13 +7,13 @@
 
 use axum::http::{HeaderValue, Uri, header};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use quorate_client::api::answer::Page;
 use serde::Serialize;
 
-use crate::api::answer::Page;
-use crate::http::core::answer::Answer;
-use crate::http::core::error::{Code, Place};
-use crate::http::core::read_terms::READ_PARAMS;
-use crate::http::core::request::{ClientRequest, Params};
+use crate::core::answer::Answer;
+use crate::core::error::{Code, Place};
+use crate::core::read_terms::READ_PARAMS;
+use crate::core::request::{ClientRequest, Params};
 
 /// Maximum number of rows in a page if the request does not set `limit`.
 pub const LIMIT_DEFAULT: usize = 100;
@@ -25,18 +25,17 @@ pub fn list_params(filters: &[&'static str]) -> Vec<&'static str> {
     [&["limit", "cursor"], READ_PARAMS, filters].concat()
 }
 
-impl<T: Serialize> Page<T> {
+impl Answer {
     /// Creates the answer to the request `call`. If there is a next page, the `Link` header contains its URL.
-    pub(crate) fn answer(&self, call: &ClientRequest) -> Answer {
-        self.answer_with(call, self)
+    pub fn page<T: Serialize>(call: &ClientRequest, page: &Page<T>) -> Answer {
+        Answer::json(page).link_next(call, page)
     }
 
-    /// Creates the answer as [`Page::answer`] does, but with `body`, which contains this page and more.
-    pub(crate) fn answer_with(&self, call: &ClientRequest, body: &impl Serialize) -> Answer {
-        let answer = Answer::json(body);
-        match &self.next_cursor {
-            Some(cursor) => answer.header(header::LINK, next_link(&call.uri, cursor)),
-            None => answer,
+    /// Adds the `Link` header with the URL of the page after `page`, if there is one.
+    pub fn link_next<T>(self, call: &ClientRequest, page: &Page<T>) -> Answer {
+        match &page.next_cursor {
+            Some(cursor) => self.header(header::LINK, next_link(&call.uri, cursor)),
+            None => self,
         }
     }
 }

@@ -8,15 +8,14 @@ use std::time::{Duration, Instant};
 use axum::http::uri::PathAndQuery;
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use percent_encoding::percent_decode_str;
+use quorate_client::Session;
+use quorate_client::answer::parsed;
+use quorate_client::session::SESSION_HEADER;
+use quorate_raft::{History, ReadError, ReadLevel};
 
-use crate::client::Session;
-use crate::client::answer::parsed;
-use crate::client::session::SESSION_HEADER;
-use crate::http::core::error::{ApiError, Code, Place, Problem, Problems, Result};
-use crate::http::core::headers::{APPLIED, INDEX, Piece, REQUESTED, STALENESS, join_pieces};
-use crate::http::core::request::{ClientRequest, DURATION_UNITS, Params, parse_duration};
-use crate::raft;
-use crate::raft::{History, ReadError, ReadLevel};
+use crate::core::error::{ApiError, Code, Place, Problem, Problems, Result};
+use crate::core::headers::{APPLIED, INDEX, Piece, REQUESTED, STALENESS, join_pieces};
+use crate::core::request::{ClientRequest, DURATION_UNITS, Params, parse_duration};
 
 /// Query parameters that every read accepts.
 pub const READ_PARAMS: &[&str] = &[
@@ -157,13 +156,13 @@ impl ReadTerms {
     }
 
     /// Converts the conditions to the type that the consensus layer uses.
-    pub fn of_raft(&self) -> raft::ReadTerms {
+    pub fn of_raft(&self) -> quorate_raft::ReadTerms {
         let patience = match self.on_stale {
             OnStale::Auto if !self.is_local => Instant::now() + PATIENCE,
             OnStale::Auto | OnStale::Wait => self.deadline,
             OnStale::Forward | OnStale::Error => Instant::now(),
         };
-        raft::ReadTerms {
+        quorate_raft::ReadTerms {
             level: self.level,
             local: self.is_local,
             // The answer states the age of the data at the end of the read. The data must therefore be slightly younger when the

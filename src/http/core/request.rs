@@ -14,20 +14,20 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, header};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
+use quorate_interchange::metadata_json;
+use quorate_machine::metadata::SEARCHED_LEN_MAX;
+use quorate_machine::{METADATA_KEY_LEN_MAX, ModIndex, id};
+use quorate_net::tls::names::Owner;
+use quorate_raft::{ReadLevel, WriteStages};
 
-use crate::http::access::{Access, Caller, Need, Scope};
-use crate::http::core::budget::Drawn;
-use crate::http::core::error::{ApiError, Code, Place, Problem, Problems, Result};
-use crate::http::core::headers::{
+use crate::access::{Access, Caller, Need, Scope};
+use crate::core::budget::Drawn;
+use crate::core::error::{ApiError, Code, Place, Problem, Problems, Result};
+use crate::core::headers::{
     CONSISTENCY_HEADER, FORWARDED_HEADER, LEVELS, REQUEST_ID, SENDER_HEADER, TIMEOUT_HEADER, Timing,
 };
-use crate::http::core::limits::{Limits, Repeat, Rules};
-use crate::http::core::time::parse_time;
-use crate::interchange::metadata_json;
-use crate::machine::metadata::SEARCHED_LEN_MAX;
-use crate::machine::{METADATA_KEY_LEN_MAX, ModIndex, id};
-use crate::raft::{ReadLevel, WriteStages};
-use crate::tls::names::Owner;
+use crate::core::limits::{Limits, Repeat, Rules};
+use crate::core::time::parse_time;
 
 /// Part of the remaining time that the leader must not use, so that its answer reaches this node before the deadline.
 const RESERVE: Duration = Duration::from_millis(20);

@@ -6,34 +6,34 @@ use std::ops::Range;
 use std::time::Instant;
 
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use quorate_client::api::schema;
+use quorate_client::api::text::Text;
+use quorate_client::api::transfers::{BatchFate, Summary};
+use quorate_interchange::{Format, Options, Transfer, Unreadable};
+use quorate_machine::{Command, Fault, NewTransfer, Rejection, Reply, TransferResult, reply};
+use quorate_raft::{ReadLevel, Written};
+use quorate_storage::state::View;
 use serde::Serialize;
 use serde_json::json;
 use utoipa::ToSchema;
 use utoipa::openapi::schema::{AdditionalProperties, ArrayBuilder, Object, ObjectBuilder};
 
-use crate::api::schema;
-use crate::api::text::Text;
-use crate::api::transfers::{BatchFate, Summary};
-use crate::http::access::{Access, Scope, WRITE_LEDGER};
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{
+use crate::access::{Access, Scope, WRITE_LEDGER};
+use crate::app::{Shared, blocking};
+use crate::core::{
     Answer, ApiError, BodyLimit, ClientRequest, Code, Limits, Place, Problem, Problems, Repeat,
     Result, Rules, ValidationErrors, too_many,
 };
-use crate::http::data::idempotency::{Terms, WRITE_PARAMS, write};
-use crate::http::data::steps::find_earlier_transfers;
-use crate::http::data::transactions::{self, OTHER_POSTINGS};
-use crate::http::data::transfers::{
+use crate::data::idempotency::{Terms, WRITE_PARAMS, write};
+use crate::data::steps::find_earlier_transfers;
+use crate::data::transactions::{self, OTHER_POSTINGS};
+use crate::data::transfers::{
     Draft, Earlier, REFUSALS, REFUSED_EARLIER, TAKEN, example, find_earlier, find_units,
 };
-use crate::http::doc::Operation;
-use crate::http::input::fields::{self, Fields};
-use crate::http::input::json::{Pairs, Value, read_list};
-use crate::http::routes::Routes;
-use crate::interchange;
-use crate::interchange::{Format, Options, Transfer, Unreadable};
-use crate::machine::{Command, Fault, NewTransfer, Rejection, Reply, TransferResult, reply};
-use crate::raft::{ReadLevel, View, Written};
+use crate::doc::Operation;
+use crate::input::fields::{self, Fields};
+use crate::input::json::{Pairs, Value, read_list};
+use crate::routes::Routes;
 
 const TRANSFERS: &str = "POST /v1/transfers/batch";
 const TRANSACTIONS: &str = "POST /v1/transactions/batch";
@@ -542,7 +542,7 @@ pub async fn read_file(
     deadline: Instant,
 ) -> Result<Vec<Draft<'static>>> {
     check_file_size(&call.body, options)?;
-    let transfers = interchange::read(&call.body, options).map_err(|why| {
+    let transfers = quorate_interchange::read(&call.body, options).map_err(|why| {
         let has_lines = call.body.iter().any(|byte| b"\r\n".contains(byte));
         match has_lines {
             true => refused_file(&why),
@@ -585,7 +585,7 @@ async fn in_their_ledgers(
         let mut wrong = Unreadable::default();
         for transfer in &transfers {
             if let Some(detail) = other_ledger(&view, transfer)? {
-                wrong.add(interchange::Problem::new(transfer.line, detail));
+                wrong.add(quorate_interchange::Problem::new(transfer.line, detail));
             }
         }
         Ok((transfers, wrong))

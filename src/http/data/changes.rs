@@ -2,27 +2,29 @@
 
 use std::borrow::Cow;
 
-use serde_json::json;
-
-use crate::api::schema;
-use crate::api::text::Text;
-use crate::http::access::WRITE_LEDGER;
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{Answer, ApiError, ClientRequest, Code, Indexed, Repeat, Result, Rules};
-use crate::http::data::idempotency::{Terms, write};
-use crate::http::data::ledgers::{ACCOUNTS, Account};
-use crate::http::data::steps::{postings, read_named};
-use crate::http::data::transactions::{TRANSACTIONS, Transaction};
-use crate::http::data::transfers::{TRANSFERS, Transfer, check_writable};
-use crate::http::doc::Operation;
-use crate::http::input::fields::{Fields, describe};
-use crate::http::input::json::read_object;
-use crate::http::routes::Routes;
-use crate::machine::{
+use quorate_client::api::answer::Indexed;
+use quorate_client::api::schema;
+use quorate_client::api::text::Text;
+use quorate_machine::{
     ALL_POSTINGS, Change, ChangeOf, Command, Fault, METADATA_LEN_MAX, METADATA_PAIRS_MAX,
     Rejection, Reply, TRANSACTION_METADATA_MAX, id,
 };
-use crate::raft::{TransferRow, Written};
+use quorate_raft::Written;
+use quorate_storage::state::TransferRow;
+use serde_json::json;
+
+use crate::access::WRITE_LEDGER;
+use crate::app::{Shared, blocking};
+use crate::core::{Answer, ApiError, ClientRequest, Code, Repeat, Result, Rules};
+use crate::data::idempotency::{Terms, write};
+use crate::data::ledgers::{ACCOUNTS, Account};
+use crate::data::steps::{postings, read_named};
+use crate::data::transactions::{TRANSACTIONS, Transaction};
+use crate::data::transfers::{TRANSFERS, Transfer, check_writable};
+use crate::doc::Operation;
+use crate::input::fields::{Fields, describe};
+use crate::input::json::read_object;
+use crate::routes::Routes;
 
 /// A change of more postings than this counts as a large write.
 const SHORT_MAX: usize = 16;

@@ -13,34 +13,34 @@ use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
+use quorate_client::api::kv::Record;
+use quorate_client::api::schema;
+use quorate_machine::id::is_digits;
+use quorate_machine::{Fault, KeyRange, KvRow, Position, Step};
+use quorate_raft::ReadLevel;
+use quorate_storage::state::{Happened, KeyChange, TransferRow, View};
 use serde::Serialize;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 use tokio_util::task::AbortOnDropHandle;
 use utoipa::ToSchema;
 
-use crate::api::kv::Record;
-use crate::api::ledgers::Ledger;
-use crate::api::schema;
-use crate::http::access::{Access, READ_ALL_LEDGERS, READ_KEYS, Scope};
-use crate::http::app::{Shared, blocking};
-use crate::http::core::budget::SMALL_BYTES_MAX;
-use crate::http::core::time::parse_time;
-use crate::http::core::{
+use crate::access::{Access, READ_ALL_LEDGERS, READ_KEYS, Scope};
+use crate::app::{Shared, blocking};
+use crate::core::budget::SMALL_BYTES_MAX;
+use crate::core::time::parse_time;
+use crate::core::{
     Answer, ApiError, ClientRequest, Code, JSON, Params, Place, Problem, Purpose, READ_PARAMS,
     Result, Rules, Turn, choose_media,
 };
-use crate::http::data::kv;
-use crate::http::data::ledgers::Account;
-use crate::http::data::transfers::Transfer;
-use crate::http::doc::Operation;
-use crate::http::hub::{Batch, Interest, Notice, Subjects};
-use crate::http::listener::{Endless, Phase};
-use crate::http::routes::Routes;
-use crate::http::streams::{Holder, Lot};
-use crate::machine::id::is_digits;
-use crate::machine::{Fault, KeyRange, KvRow, Position, Step};
-use crate::raft::{self, Happened, KeyChange, ReadLevel, TransferRow, View};
+use crate::data::kv;
+use crate::data::ledgers::{Account, ledger_body};
+use crate::data::transfers::Transfer;
+use crate::doc::Operation;
+use crate::hub::{Batch, Interest, Notice, Subjects};
+use crate::listener::{Endless, Phase};
+use crate::routes::Routes;
+use crate::streams::{Holder, Lot};
 
 const EVENTS: &str = "text/event-stream";
 const MADE: &[&str] = &[JSON, EVENTS];
@@ -367,7 +367,7 @@ impl Follower {
         }
         // On a node that is cut off, silence would look as if nothing had changed.
         let deadline = Instant::now() + self.app.silence_max;
-        let terms = raft::ReadTerms {
+        let terms = quorate_raft::ReadTerms {
             level: ReadLevel::Follower,
             local: true,
             age_max: self.needs_leader.then_some(PROGRESS),
@@ -601,7 +601,7 @@ fn notice((at, happened): (Position, Happened)) -> Notice {
             let of_key = change.insert(Arc::new(of_key));
             (name, of_key.key.clone(), key_data(of_key, None))
         }
-        Happened::Ledger(row) => ("ledger", row.id.clone(), to_raw_value(&Ledger::from(row))),
+        Happened::Ledger(row) => ("ledger", row.id.clone(), to_raw_value(&ledger_body(row))),
         Happened::Account(row) => (
             "account",
             row.ledger.clone(),

@@ -12,22 +12,22 @@ use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, header};
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use quorate_client::api::answer::SearchPage;
+use quorate_client::api::schema;
+use quorate_interchange::record;
+use quorate_machine::{Balance, Fault, Position, metadata};
+use quorate_storage::state::{At, Order, Part, Query, TransferRow, View};
 
-use crate::api::answer::SearchPage;
-use crate::api::schema;
-use crate::http::access::{Access, Caller, READ_LEDGER, Scope};
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{
+use crate::access::{Access, Caller, READ_LEDGER, Scope};
+use crate::app::{Shared, blocking};
+use crate::core::{
     Answer, ApiError, ClientRequest, Code, JSON, METADATA, Params, Permitted, Place, READ_PARAMS,
     Range, ReadTerms, Result, Rules, choose_media, list_params, rfc3339,
 };
-use crate::http::data::ledgers::{ACCOUNTS, check_ledger};
-use crate::http::data::transfers::{Transfer, is_seen, position, position_text};
-use crate::http::doc::Operation;
-use crate::http::routes::Routes;
-use crate::interchange::record;
-use crate::machine::{Balance, Fault, Position, metadata};
-use crate::raft::{At, Order, Part, Query, TransferRow, View};
+use crate::data::ledgers::{ACCOUNTS, check_ledger};
+use crate::data::transfers::{Transfer, is_seen, position, position_text};
+use crate::doc::Operation;
+use crate::routes::Routes;
 
 pub const CSV: &str = "text/csv";
 pub const NDJSON: &str = "application/x-ndjson";
@@ -248,7 +248,9 @@ async fn answer_page(
         page: range.page_to(pin, rows, next),
         complete_from: scan.complete_from(),
     };
-    let answer = page.page.answer_with(call, &page).read(pin, permit);
+    let answer = Answer::json(&page)
+        .link_next(call, &page.page)
+        .read(pin, permit);
     Ok(with_start(answer, page.complete_from))
 }
 

@@ -11,7 +11,7 @@
 //! transfer that existed before, show the present state.
 //!
 //! The state machine stores its replies to successful and to refused writes. If a request fails before it is proposed, no reply
-//! is stored, and the client can send the request again with the same key. [`crate::machine::idempotency`] describes how long
+//! is stored, and the client can send the request again with the same key. [`quorate_machine::idempotency`] describes how long
 //! replies are stored.
 //!
 //! Writes a command to the replicated log, and waits until as many voters have the command on disk as the request demands.
@@ -22,28 +22,29 @@ use std::time::Instant;
 
 use futures_util::FutureExt;
 use futures_util::future::Either;
+use quorate_client::api::answer::Indexed;
+use quorate_client::api::schema;
+use quorate_client::api::schema::key_schema;
+use quorate_client::api::text::Text;
+use quorate_machine::id::{KEY_LEN_MAX, is_key};
+use quorate_machine::idempotency::{RETENTION_NS, fingerprint};
+use quorate_machine::{Command, KeyedCommand, Rejection, Reply, TransferResult};
+use quorate_raft::Written;
+use quorate_storage::state::StoredAnswer;
 use serde::Serialize;
 use serde_json::{Value, json};
 use utoipa::ToSchema;
 use utoipa::openapi::Object;
 
-use crate::api::schema;
-use crate::api::schema::key_schema;
-use crate::api::text::Text;
-use crate::http::access::{Access, Need, Scope};
-use crate::http::app::{Served, Shared, blocking};
-use crate::http::core::request::{IDEMPOTENCY_KEY, without_quotes};
-use crate::http::core::{
-    ACKS, Answer, ApiError, ClientRequest, Code, Indexed, Params, Place, Problems, READ_PARAMS,
-    Result, Rules, created_status, describe_refusal, rfc3339,
+use crate::access::{Access, Need, Scope};
+use crate::app::{Served, Shared, blocking};
+use crate::core::request::{IDEMPOTENCY_KEY, without_quotes};
+use crate::core::{
+    ACKS, Answer, ApiError, ClientRequest, Code, Params, Place, Problems, READ_PARAMS, Result,
+    Rules, created_status, describe_refusal, rfc3339,
 };
-use crate::http::doc::Operation;
-use crate::http::routes::Routes;
-use crate::machine::id::{KEY_LEN_MAX, is_key};
-use crate::machine::idempotency::{RETENTION_NS, fingerprint};
-use crate::machine::{Command, KeyedCommand, Rejection, Reply, TransferResult};
-use crate::raft;
-use crate::raft::{StoredAnswer, Written};
+use crate::doc::Operation;
+use crate::routes::Routes;
 
 /// Name of the header with the idempotency key, for texts.
 const HEADER: &str = "Idempotency-Key";
@@ -300,7 +301,7 @@ pub fn write<'c>(
 
 /// Waits until all voters have the write `written` on disk, but not longer than until `deadline`. Records the result in `call`.
 async fn wait_for_all(
-    raft: raft::Client,
+    raft: quorate_raft::Client,
     call: &ClientRequest,
     written: Written,
     deadline: Instant,
@@ -318,7 +319,7 @@ mod tests {
     use super::*;
     use axum::http::Method;
 
-    use crate::http::core::request::tests::call;
+    use crate::core::request::tests::call;
 
     #[test]
     fn a_key_is_one_header_of_1_to_255_printable_bytes() {

@@ -2,12 +2,13 @@
 
 use std::time::Instant;
 
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{ApiError, ClientRequest, Code, Result};
-use crate::http::data::idempotency::{Terms, write};
-use crate::http::data::leases;
-use crate::machine::{Command, Done, Effort, KeyCommand, KeyRequest, Rejection, Reply};
-use crate::raft::{WriteError, Written};
+use quorate_machine::{Command, Done, Effort, KeyCommand, KeyRequest, Rejection, Reply};
+use quorate_raft::{WriteError, Written};
+
+use crate::app::{Shared, blocking};
+use crate::core::{ApiError, ClientRequest, Code, Result};
+use crate::data::idempotency::{Terms, write};
+use crate::data::leases;
 
 /// Writes `command` as [`write()`] does.
 pub async fn execute(

@@ -8,34 +8,33 @@
 use std::sync::LazyLock;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use quorate_client::api::answer::{Indexed, Page};
+use quorate_client::api::kv::Record;
+use quorate_client::api::schema;
+use quorate_client::api::text::Text;
+use quorate_machine::{
+    ACCESS_KEY, Attach, Command, Compare, Done, Expect, KEY_LEN_MAX, KeyCommand, KeyRange,
+    KvDelete, KvPut, ModIndex, Op, Rejection, Relation, Reply, Target, VALUE_LEN_MAX,
+};
+use quorate_raft::Written;
+use quorate_storage::state::{At, KvPage, When};
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa::openapi::Object;
 
-use crate::api::answer::Page;
-use crate::api::kv::Record;
-use crate::api::schema;
-use crate::api::text::Text;
-use crate::http::access::{Access, READ_KEYS, Scope, WRITE_KEYS};
-use crate::http::app::{Shared, blocking};
-use crate::http::core::budget::SMALL_BYTES_MAX;
-use crate::http::core::{
-    Answer, ApiError, BYTES, BodyLimit, ClientRequest, Code, Indexed, JSON, Limits, Params,
-    Permitted, Place, Problem, Problems, READ_PARAMS, Range, ReadTerms, Repeat, Result, Rules,
-    choose_media, list_params, mod_index_value,
+use crate::access::{Access, READ_KEYS, Scope, WRITE_KEYS};
+use crate::app::{Shared, blocking};
+use crate::core::budget::SMALL_BYTES_MAX;
+use crate::core::{
+    Answer, ApiError, BYTES, BodyLimit, ClientRequest, Code, JSON, Limits, Params, Permitted,
+    Place, Problem, Problems, READ_PARAMS, Range, ReadTerms, Repeat, Result, Rules, choose_media,
+    list_params, mod_index_value,
 };
-use crate::http::data::idempotency::{Terms, WRITE_PARAMS, write};
-use crate::http::data::key_commands::execute;
-use crate::http::data::txn::{
-    LEASE, TTL, lease_schema, parse_lease, parse_ttl, results, ttl_schema,
-};
-use crate::http::doc::Operation;
-use crate::http::routes::Routes;
-use crate::machine::{
-    ACCESS_KEY, Attach, Command, Compare, Done, Expect, KEY_LEN_MAX, KeyCommand, KeyRange,
-    KvDelete, KvPut, ModIndex, Op, Rejection, Relation, Reply, Target, VALUE_LEN_MAX,
-};
-use crate::raft::{At, KvPage, When, Written};
+use crate::data::idempotency::{Terms, WRITE_PARAMS, write};
+use crate::data::key_commands::execute;
+use crate::data::txn::{LEASE, TTL, lease_schema, parse_lease, parse_ttl, results, ttl_schema};
+use crate::doc::Operation;
+use crate::routes::Routes;
 
 const KV: &str = "/v1/kv/";
 /// Media types of the answer to a read of one key.
@@ -171,7 +170,7 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
     let next = rows.last().filter(|_| has_more).map(|row| row.key.clone());
     let rows = rows.into_iter().map(Record::from).collect();
     let page = range.page_to(found.index, rows, next);
-    Ok(page.answer(call).read(found.index, &permit))
+    Ok(Answer::page(call, &page).read(found.index, &permit))
 }
 
 /// The result of a write.

@@ -6,11 +6,13 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use crate::http::access::{Access, Caller, Scope};
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{ApiError, ClientRequest, Code, Result};
-use crate::machine::{Attach, Fault, KeyCommand, Lease, Op, OtherLeases, Owner, Sender};
-use crate::raft::{At, LeaseRow, ReadLevel, View};
+use quorate_machine::{Attach, Fault, KeyCommand, Lease, Op, OtherLeases, Owner, Sender};
+use quorate_raft::ReadLevel;
+use quorate_storage::state::{At, LeaseRow, View};
+
+use crate::access::{Access, Caller, Scope};
+use crate::app::{Shared, blocking};
+use crate::core::{ApiError, ClientRequest, Code, Result};
 
 /// Maximum size of the keys that a read of a lease returns, in bytes.
 const LISTED_BYTES_MAX: usize = 16 << 20;

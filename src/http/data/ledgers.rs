@@ -3,36 +3,35 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_client::api::answer::{Created, Indexed, Page};
+use quorate_client::api::ledgers::{Ledger, TrialBalance};
+use quorate_client::api::text::Text;
+use quorate_client::api::{ledgers, schema};
+use quorate_machine::metadata::pairs;
+use quorate_machine::mutants::Mutant;
+use quorate_machine::{
+    ASSET_LEN_MAX, Balance, Command, Fault, Limits, NewAccount, NewLedger, Rejection, Reply,
+    SCALE_MAX, id, mutants,
+};
+use quorate_storage::state::{AccountRow, At, LedgerRow, View};
 use serde::Serialize;
 use serde_json::json;
 use utoipa::ToSchema;
 
-use crate::api::answer::{Created, Page};
-use crate::api::ledgers::{Ledger, TrialBalance};
-use crate::api::text::Text;
-use crate::api::{ledgers, schema};
-use crate::http::access::{Access, Need, READ_ALL_LEDGERS, READ_LEDGER, Scope, WRITE_LEDGER};
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{
-    Answer, ApiError, ClientRequest, Code, Indexed, METADATA, Params, Permitted, READ_PARAMS,
-    Range, Repeat, Result, Rules, display, list_params, rfc3339,
+use crate::access::{Access, Need, READ_ALL_LEDGERS, READ_LEDGER, Scope, WRITE_LEDGER};
+use crate::app::{Shared, blocking};
+use crate::core::{
+    Answer, ApiError, ClientRequest, Code, METADATA, Params, Permitted, READ_PARAMS, Range, Repeat,
+    Result, Rules, display, list_params, rfc3339,
 };
-use crate::http::data::describe_differences;
-use crate::http::data::idempotency::write;
-use crate::http::data::metadata::{metadata_pairs, original_metadata, read_metadata, shown};
-use crate::http::data::past::{self, MOMENT, Past};
-use crate::http::doc::Operation;
-use crate::http::input::fields::{Fields, describe};
-use crate::http::input::json::read_object;
-use crate::http::routes::Routes;
-use crate::machine::metadata::pairs;
-use crate::machine::{
-    ASSET_LEN_MAX, Balance, Command, Fault, Limits, NewAccount, NewLedger, Rejection, Reply,
-    SCALE_MAX, id,
-};
-use crate::mutants::Mutant;
-use crate::raft::{AccountRow, At, LedgerRow, View};
-use crate::{mutants, raft};
+use crate::data::describe_differences;
+use crate::data::idempotency::write;
+use crate::data::metadata::{metadata_pairs, original_metadata, read_metadata, shown};
+use crate::data::past::{self, MOMENT, Past};
+use crate::doc::Operation;
+use crate::input::fields::{Fields, describe};
+use crate::input::json::read_object;
+use crate::routes::Routes;
 
 const LEDGERS: &str = "/v1/ledgers/";
 
@@ -149,16 +148,15 @@ fn account_routes() -> Routes {
         )
 }
 
-impl From<LedgerRow> for Ledger {
-    fn from(row: LedgerRow) -> Ledger {
-        Ledger {
-            id: row.id,
-            asset: row.asset,
-            scale: row.scale,
-            totals: row.totals.into(),
-            created_at: rfc3339(row.created_ns),
-            created_index: row.created.index,
-        }
+/// Returns a ledger as answers show it.
+pub fn ledger_body(row: LedgerRow) -> Ledger {
+    Ledger {
+        id: row.id,
+        asset: row.asset,
+        scale: row.scale,
+        totals: row.totals.into(),
+        created_at: rfc3339(row.created_ns),
+        created_index: row.created.index,
     }
 }
 
@@ -183,12 +181,7 @@ async fn create_ledger(app: &Shared, call: &ClientRequest) -> Result {
             // fields of a ledger never change.
             let row = LedgerRow { totals, ..row };
             let url = format!("{LEDGERS}{id}");
-            Ok(Answer::created(
-                existence,
-                &written,
-                &url,
-                Ledger::from(row),
-            ))
+            Ok(Answer::created(existence, &written, &url, ledger_body(row)))
         }
         Reply::Rejected(Rejection::ExistsWithDifferentFields { .. }) => {
             let refused = ApiError::refused(&written);
@@ -235,8 +228,8 @@ async fn list_ledgers(app: &Shared, call: &ClientRequest) -> Result {
     app.take_turn(call).await?;
     let (view, after, limit) = (app.raft.view(), range.after.clone(), range.limit + 1);
     let rows = blocking(move || view.ledgers(after.as_deref(), limit)).await?;
-    let page = range.page(rows.index, rows.value, |row| row.id.clone(), Ledger::from);
-    Ok(page.answer(call).read(rows.index, &permit))
+    let page = range.page(rows.index, rows.value, |row| row.id.clone(), ledger_body);
+    Ok(Answer::page(call, &page).read(rows.index, &permit))
 }
 
 async fn show_ledger(app: &Shared, call: &ClientRequest) -> Result {
@@ -244,21 +237,19 @@ async fn show_ledger(app: &Shared, call: &ClientRequest) -> Result {
     let terms = call.only_read_terms()?;
     let permit = app.permit(terms).await?;
     let found = app.raft.view().ledger(&id)?;
-    Answer::found::<_, Ledger>(found, Code::LedgerNotFound, &id, &permit)
+    Answer::found(found, ledger_body, Code::LedgerNotFound, &id, &permit)
 }
 
-impl From<raft::TrialBalance> for TrialBalance {
-    fn from(trial: raft::TrialBalance) -> TrialBalance {
-        let (totals, summed) = (trial.ledger.totals, trial.summed);
-        TrialBalance {
-            ledger: trial.ledger.id,
-            asset: trial.ledger.asset,
-            scale: trial.ledger.scale,
-            accounts: trial.accounts,
-            totals: totals.into(),
-            summed: summed.into(),
-            balanced: totals == summed && summed.debits == summed.credits,
-        }
+fn trial_balance_body(trial: quorate_storage::state::TrialBalance) -> TrialBalance {
+    let (totals, summed) = (trial.ledger.totals, trial.summed);
+    TrialBalance {
+        ledger: trial.ledger.id,
+        asset: trial.ledger.asset,
+        scale: trial.ledger.scale,
+        accounts: trial.accounts,
+        totals: totals.into(),
+        summed: summed.into(),
+        balanced: totals == summed && summed.debits == summed.credits,
     }
 }
 
@@ -270,7 +261,13 @@ async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
     let view = app.raft.view();
     let wanted = id.clone();
     let found = blocking(move || view.trial_balance(&wanted)).await?;
-    Answer::found::<_, TrialBalance>(found, Code::LedgerNotFound, &id, &permit)
+    Answer::found(
+        found,
+        trial_balance_body,
+        Code::LedgerNotFound,
+        &id,
+        &permit,
+    )
 }
 
 pub const ACCOUNTS: &str = "/v1/accounts/";
@@ -419,7 +416,7 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
             let row = row.ok_or_else(|| ApiError::lost("account"))?;
             // The stored balance may already include later writes, so the balance comes from the reply to this write.
             let mut row = AccountRow { balance, ..row };
-            if existence == crate::machine::reply::Existence::Created {
+            if existence == quorate_machine::reply::Existence::Created {
                 // A request that is repeated with its idempotency key gets the first answer, although the account may have changed.
                 row.metadata = metadata.to_string();
                 (row.pending, row.is_closed) = (Balance::default(), false);
@@ -567,7 +564,7 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
         None => (index, more),
     };
     let page = range.page_to(index, rows, more);
-    Ok(page.answer(call).read(index, &permit))
+    Ok(Answer::page(call, &page).read(index, &permit))
 }
 
 /// Checks that the ledger in the filter of a list exists. A misspelt id must not look like an empty ledger.
@@ -717,7 +714,7 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
     let view = app.raft.view();
     let found = view.account(&id)?;
     let Some(past) = past else {
-        return Answer::found::<_, Account>(found, Code::AccountNotFound, &id, &permit);
+        return Answer::found(found, Account::from, Code::AccountNotFound, &id, &permit);
     };
     app.take_turn(call).await?;
     let exists = found.value.is_some();
@@ -729,7 +726,7 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
         index: past.index,
         value: blocking(account).await?,
     };
-    let answer = Answer::found::<_, Account>(found, Code::AccountNotFound, &id, &permit);
+    let answer = Answer::found(found, Account::from, Code::AccountNotFound, &id, &permit);
     answer.map_err(|absent| match exists {
         true => absent.explained(format!("{id:?} did not exist yet at that moment")),
         false => absent,
@@ -738,8 +735,9 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
 
 #[cfg(test)]
 mod tests {
+    use quorate_machine::{Balance, Position};
+
     use super::*;
-    use crate::machine::{Balance, Position};
 
     #[test]
     fn a_trial_balance_shows_whether_it_balances() {
@@ -756,7 +754,7 @@ mod tests {
                 created_ns: 0,
                 totals,
             };
-            TrialBalance::from(raft::TrialBalance {
+            trial_balance_body(quorate_storage::state::TrialBalance {
                 ledger,
                 summed,
                 accounts: 2,

@@ -3,8 +3,9 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use crate::http::input::fields::Fields;
-use crate::machine::reply::fields::METADATA;
+use quorate_machine::reply::fields::METADATA;
+
+use crate::input::fields::Fields;
 
 /// Reads the metadata of a new object.
 pub fn read_metadata<'a>(fields: &mut Fields<'_, 'a>) -> Cow<'a, str> {

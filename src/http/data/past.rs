@@ -1,11 +1,13 @@
 //! Reads of the past. Every transfer has recorded the balances after it, so an answer can show the state after any log entry.
 
-use crate::api::schema;
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{Params, Permitted, ReadTerms, Result};
-use crate::http::doc::Operation;
-use crate::mutants::{self, Mutant};
-use crate::raft::{At, ReadLevel};
+use quorate_client::api::schema;
+use quorate_machine::mutants::{self, Mutant};
+use quorate_raft::ReadLevel;
+use quorate_storage::state::At;
+
+use crate::app::{Shared, blocking};
+use crate::core::{Params, Permitted, ReadTerms, Result};
+use crate::doc::Operation;
 
 /// Names of the parameters that select a moment in the past.
 pub const MOMENT: [&str; 2] = ["at", "at_index"];

@@ -1,29 +1,29 @@
 //! The statement of an account: its balance at a first moment, the transfers until a second one with the balance after each, and the
 //! balance then.
 
+use quorate_client::api::answer::Page;
+use quorate_client::api::schema;
+use quorate_client::api::transfers::StatementLine;
+use quorate_interchange::record;
+use quorate_machine::{Balance, Fault, Position};
+use quorate_storage::state::{AccountRow, Order, TransferRow};
 use serde_json::Value;
 
-use crate::api::answer::Page;
-use crate::api::schema;
-use crate::api::transfers::StatementLine;
-use crate::http::access::{Access, READ_LEDGER, Scope};
-use crate::http::app::{Shared, blocking};
-use crate::http::core::time::is_date;
-use crate::http::core::{
-    ApiError, ClientRequest, Code, JSON, Params, Result, Rules, display, rfc3339,
+use crate::access::{Access, READ_LEDGER, Scope};
+use crate::app::{Shared, blocking};
+use crate::core::time::is_date;
+use crate::core::{
+    Answer, ApiError, ClientRequest, Code, JSON, Params, Result, Rules, display, rfc3339,
 };
-use crate::http::data::history::{
+use crate::data::history::{
     Asked, CSV, Filter, Found, Layout, MADE, NDJSON, Scan, Search, Side, answer_stream, cursor,
     step,
 };
-use crate::http::data::ledgers::{ACCOUNTS, decimal};
-use crate::http::data::metadata::metadata_pairs;
-use crate::http::data::past::{self, Moment};
-use crate::http::doc::Operation;
-use crate::http::routes::Routes;
-use crate::interchange::record;
-use crate::machine::{Balance, Fault, Position};
-use crate::raft::{AccountRow, Order, TransferRow};
+use crate::data::ledgers::{ACCOUNTS, decimal};
+use crate::data::metadata::metadata_pairs;
+use crate::data::past::{self, Moment};
+use crate::doc::Operation;
+use crate::routes::Routes;
 
 pub fn routes() -> Routes {
     let description = "Begins with the balance at `from`, continues with the transfers and the balance after each, and ends with the \
@@ -149,7 +149,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let lines = opening.into_iter().chain(transfers).chain(closing);
     let next = more.map(|after| cursor(end.index, after));
     let page = asked.range.page_to(end.index, lines.collect(), next);
-    Ok(page.answer(call).read(end.index, &permit))
+    Ok(Answer::page(call, &page).read(end.index, &permit))
 }
 
 /// Returns a line with a balance of `account`.

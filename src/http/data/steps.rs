@@ -4,12 +4,14 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{ApiError, ClientRequest, Place, Result};
-use crate::http::data::transfers::{Draft, mark_shared};
-use crate::machine::id::{POSTINGS_MAX, named_transfer, posting};
-use crate::machine::{Fault, refusal};
-use crate::raft::{At, ReadLevel, TransferRow, View};
+use quorate_machine::id::{POSTINGS_MAX, named_transfer, posting};
+use quorate_machine::{Fault, refusal};
+use quorate_raft::ReadLevel;
+use quorate_storage::state::{At, TransferRow, View};
+
+use crate::app::{Shared, blocking};
+use crate::core::{ApiError, ClientRequest, Place, Result};
+use crate::data::transfers::{Draft, mark_shared};
 
 /// Maximum number of names, and of postings of one name, that are read without a turn.
 const LIGHT_MAX: usize = 32;

@@ -10,33 +10,34 @@ use std::collections::BTreeMap;
 use std::slice;
 use std::time::Instant;
 
+use quorate_client::api::answer::{Existence, created_or_exists};
+use quorate_client::api::schema;
+use quorate_client::api::text::Text;
+use quorate_machine::entry::ENTRY_LEN_MAX;
+use quorate_machine::id::{POSTINGS_MAX, is_posting, posting};
+use quorate_machine::{Command, Rejection, Reply, TransferResult, reply};
+use quorate_raft::Written;
+use quorate_storage::state::{At, TransferRow};
 use serde::Serialize;
 use serde_json::{Value, json};
 use utoipa::ToSchema;
 
-use crate::api::answer::Existence;
-use crate::api::schema;
-use crate::api::text::Text;
-use crate::http::access::{READ_LEDGER, WRITE_LEDGER};
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{
+use crate::access::{READ_LEDGER, WRITE_LEDGER};
+use crate::app::{Shared, blocking};
+use crate::core::{
     Answer, ApiError, BodyLimit, ClientRequest, Code, Place, Repeat, Result, Rules,
-    ValidationErrors, created_or_exists, created_status, location,
+    ValidationErrors, created_status, location,
 };
-use crate::http::data::idempotency::{Terms, write};
-use crate::http::data::metadata::read_metadata;
-use crate::http::data::steps::{find_earlier_transfers, postings, read_earlier, several_postings};
-use crate::http::data::transfers::{
+use crate::data::idempotency::{Terms, write};
+use crate::data::metadata::read_metadata;
+use crate::data::steps::{find_earlier_transfers, postings, read_earlier, several_postings};
+use crate::data::transfers::{
     self, Draft, Transfer, check_seen, example as transfer_example, refused, show_as_made,
 };
-use crate::http::doc::Operation;
-use crate::http::input::fields::{Fields, describe};
-use crate::http::input::json::read_object;
-use crate::http::routes::Routes;
-use crate::machine::entry::ENTRY_LEN_MAX;
-use crate::machine::id::{POSTINGS_MAX, is_posting, posting};
-use crate::machine::{Command, Rejection, Reply, TransferResult, reply};
-use crate::raft::{At, TransferRow, Written};
+use crate::doc::Operation;
+use crate::input::fields::{Fields, describe};
+use crate::input::json::read_object;
+use crate::routes::Routes;
 
 pub const TRANSACTIONS: &str = "/v1/transactions/";
 /// Maximum number of postings whose answer needs no turn.

@@ -12,30 +12,31 @@ use serde_json::{Value, json};
 use utoipa::ToSchema;
 
 pub use self::reasons::find_units;
-use self::reasons::{Referred, Unit};
-use crate::api::answer::Existence;
-use crate::api::schema;
-use crate::api::text::Text;
-use crate::api::transfers::BalancesAfter;
-use crate::http::access::{Access, Caller, READ_LEDGER, Scope};
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{
-    Answer, ApiError, ClientRequest, Code, Problem, Result, Rules, created_or_exists,
-    created_status, location, rfc3339,
-};
-use crate::http::data::describe_differences;
-use crate::http::data::idempotency::{Terms, write};
-use crate::http::data::metadata::{metadata_pairs, original_metadata, read_metadata, shown};
-use crate::http::doc::Operation;
-use crate::http::input::fields::Fields;
-use crate::http::routes::Routes;
-use crate::interchange;
-use crate::machine::id;
-use crate::machine::{
+use quorate_client::api::answer::{Existence, created_or_exists};
+use quorate_client::api::schema;
+use quorate_client::api::text::Text;
+use quorate_client::api::transfers::BalancesAfter;
+use quorate_machine::{
     AccountRef, Command, Ending, Left, NewTransfer, Position, Rejection, Reply, Step,
-    TransferResult, refusal, reply,
+    TransferResult, id, refusal, reply,
 };
-use crate::raft::{At, TransferRow, Written, nanos};
+use quorate_raft::Written;
+use quorate_storage::nanos;
+use quorate_storage::state::{At, TransferRow};
+
+use self::reasons::{Referred, Unit};
+use crate::access::{Access, Caller, READ_LEDGER, Scope};
+use crate::app::{Shared, blocking};
+use crate::core::{
+    Answer, ApiError, ClientRequest, Code, Problem, Result, Rules, created_status, location,
+    rfc3339,
+};
+use crate::data::describe_differences;
+use crate::data::idempotency::{Terms, write};
+use crate::data::metadata::{metadata_pairs, original_metadata, read_metadata, shown};
+use crate::doc::Operation;
+use crate::input::fields::Fields;
+use crate::routes::Routes;
 
 pub const TRANSFERS: &str = "/v1/transfers/";
 
@@ -321,11 +322,11 @@ impl<'a> Draft<'a> {
 }
 
 /// Converts a transfer from a file. The amount in the file must be in minor units.
-impl From<interchange::Transfer> for Draft<'static> {
-    fn from(row: interchange::Transfer) -> Draft<'static> {
+impl From<quorate_interchange::Transfer> for Draft<'static> {
+    fn from(row: quorate_interchange::Transfer) -> Draft<'static> {
         let amount = row.amount.minor(0).expect("read as minor units");
         Draft {
-            metadata: interchange::metadata_json(&row.metadata).into(),
+            metadata: quorate_interchange::metadata_json(&row.metadata).into(),
             id: row.id.into(),
             debit: row.debit_account.into(),
             credit: row.credit_account.into(),
@@ -781,7 +782,7 @@ pub async fn find_earlier(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::input::json::read_object;
+    use crate::input::json::read_object;
 
     #[test]
     fn a_transfer_is_read_from_its_fields() {

@@ -5,34 +5,33 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
+use quorate_client::api::answer::Indexed;
+use quorate_client::api::kv::Record;
+use quorate_client::api::schema;
+use quorate_client::api::text::Text;
+use quorate_machine::id::is_digits;
+use quorate_machine::{
+    Attach, Compare, Done, KEY_LEN_MAX, KeyCommand, KeyRange, ModIndex, OPS_MAX, Op, Relation,
+    Reply, TTL_MAX, Target,
+};
+use quorate_raft::Written;
 use serde::Serialize;
 use serde_json::json;
 use utoipa::ToSchema;
 use utoipa::openapi::Object;
 
-use crate::api::kv::Record;
-use crate::api::schema;
-use crate::api::text::Text;
-use crate::http::access::{READ_KEYS, WRITE_KEYS};
-use crate::http::app::Shared;
-use crate::http::core::budget::SMALL_BYTES_MAX;
-use crate::http::core::{
-    Answer, ApiError, BodyLimit, ClientRequest, Code, Indexed, Place, Repeat, Result, Rules,
-};
-use crate::http::data::idempotency::Terms;
-use crate::http::data::key_commands::execute;
-use crate::http::data::leases::{Keys, find_lease};
-use crate::http::doc::Operation;
-use crate::http::input::fields::{Fields, describe};
-use crate::http::input::json::read_object;
-use crate::http::parse_duration;
-use crate::http::routes::Routes;
-use crate::machine::id::is_digits;
-use crate::machine::{
-    Attach, Compare, Done, KEY_LEN_MAX, KeyCommand, KeyRange, ModIndex, OPS_MAX, Op, Relation,
-    Reply, TTL_MAX, Target,
-};
-use crate::raft::Written;
+use crate::access::{READ_KEYS, WRITE_KEYS};
+use crate::app::Shared;
+use crate::core::budget::SMALL_BYTES_MAX;
+use crate::core::{Answer, ApiError, BodyLimit, ClientRequest, Code, Place, Repeat, Result, Rules};
+use crate::data::idempotency::Terms;
+use crate::data::key_commands::execute;
+use crate::data::leases::{Keys, find_lease};
+use crate::doc::Operation;
+use crate::input::fields::{Fields, describe};
+use crate::input::json::read_object;
+use crate::parse_duration;
+use crate::routes::Routes;
 
 const LEASES: &str = "/v1/leases/";
 /// Describes a valid time to live in errors.

@@ -4,6 +4,7 @@ pub mod shared;
 
 use std::collections::BTreeMap;
 
+use quorate_client::api::schema;
 use serde_json::Value;
 use utoipa::ToSchema;
 use utoipa::openapi::path::{OperationBuilder, ParameterBuilder, ParameterIn};
@@ -13,9 +14,8 @@ use utoipa::openapi::{
     ContentBuilder, Ref, RefOr, Required, Response, ResponseBuilder, Responses, path,
 };
 
-use crate::api::schema;
-use crate::http::core::JSON;
-use crate::http::doc::shared::{describe_fields, header, parameter};
+use crate::core::JSON;
+use crate::doc::shared::{describe_fields, header, parameter};
 
 /// The description of one endpoint: its parameters, bodies and successful answers.
 pub struct Operation {

@@ -1,6 +1,8 @@
 //! Parameters, headers and error responses that many endpoints share. The OpenAPI document describes each of them once, and refers to the
 //! description by its name. The file also describes the fields of answers whose name does not explain them.
 
+use quorate_client::api::schema;
+use quorate_client::api::schema::key_schema;
 use utoipa::openapi::path::{ParameterBuilder, ParameterIn};
 use utoipa::openapi::schema::{Array, Object, ObjectBuilder, SchemaType, Type};
 use utoipa::openapi::{
@@ -8,11 +10,7 @@ use utoipa::openapi::{
     Schema,
 };
 
-use crate::api::schema;
-use crate::api::schema::key_schema;
-use crate::http::core::{
-    ACKS, LEVELS, LIMIT_DEFAULT, LIMIT_MAX, LISTED_MAX, Limits, ON_STALE, ROUTES,
-};
+use crate::core::{ACKS, LEVELS, LIMIT_DEFAULT, LIMIT_MAX, LISTED_MAX, Limits, ON_STALE, ROUTES};
 
 /// Name of the description of all error responses.
 pub const PROBLEM: &str = "Problem";

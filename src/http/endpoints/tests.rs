@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use axum::http::Method;
 
-use crate::http::access::{Caller, Grant, Need, scope_names};
-use crate::http::core::Repeat;
+use crate::access::{Caller, Grant, Need, scope_names};
+use crate::core::Repeat;
 
 const BEGIN: &str = "<!-- permissions: generated from the code -->\n";
 const END: &str = "<!-- end of permissions -->\n";
@@ -40,7 +40,7 @@ fn table() -> String {
 
 #[test]
 fn the_manual_has_the_permissions_of_every_endpoint() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/security.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/security.md");
     let text = std::fs::read_to_string(&path).unwrap();
     let (before, rest) = text.split_once(BEGIN).expect("the beginning of the table");
     let (shown, after) = rest.split_once(END).expect("the end of the table");

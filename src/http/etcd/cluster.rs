@@ -5,17 +5,20 @@ use std::time::{Duration, Instant};
 use axum::http::{Request, StatusCode};
 use futures_util::future::join_all;
 use http_body_util::Full;
+use quorate_client::{Content, authority};
+use quorate_machine::{ACCESS_KEY, KeyRange};
+use quorate_raft::{MemberError, MemberStatus};
+use quorate_storage::now_ns;
+use quorate_storage::state::When;
 use serde_json::{Value, json};
 
 use super::message::{
     INVALID, Message, PRECONDITION, UNIMPLEMENTED, answer, body, catch_up, error, object, refusal,
 };
-use crate::client::{Content, authority};
-use crate::http::access::{Access, AccessList, Scope, Tokens};
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{Answer, ClientRequest, Result, deadline, headers::FORWARDED_HEADER};
-use crate::machine::{ACCESS_KEY, KeyRange};
-use crate::raft::{MemberError, MemberStatus, When, now_ns};
+use crate::access::{Access, AccessList, Scope, Tokens};
+use crate::app::{Shared, blocking};
+use crate::core::headers::FORWARDED_HEADER;
+use crate::core::{Answer, ClientRequest, Result, deadline};
 
 /// The version of etcd whose behaviour the gateway has. Clients choose their calls by it.
 const VERSION: &str = "3.5.21";

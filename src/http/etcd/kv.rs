@@ -3,22 +3,22 @@
 use std::time::Instant;
 
 use bytes::Bytes;
+use quorate_client::api::schema::size;
+use quorate_machine::{
+    Attach, Compare, Done, KeyCommand, KeyRange, KvRow, OPS_MAX, Op, Rejection, Relation,
+    Selection, SortBy, SortOrder, TXN_BYTES_MAX, TXN_KEYS_MAX, Target,
+};
+use quorate_storage::state::{View, When};
 
 use super::message::{
     INVALID, Message, answer, body, catch_up, error, execute, header, object, refusal, too_large,
 };
 use super::response::{Content, OpResponse, Response, json_len_max};
-use crate::api::schema::size;
-use crate::http::access::{Access, Scope};
-use crate::http::app::{Shared, blocking};
-use crate::http::core::budget::SMALL_BYTES_MAX;
-use crate::http::core::{ApiError, ClientRequest, Code, Purpose, Result, Share, deadline};
-use crate::http::data::txn::is_large;
-use crate::machine::{
-    Attach, Compare, Done, KeyCommand, KeyRange, KvRow, OPS_MAX, Op, Rejection, Relation,
-    Selection, SortBy, SortOrder, TXN_BYTES_MAX, TXN_KEYS_MAX, Target,
-};
-use crate::raft::{View, When};
+use crate::access::{Access, Scope};
+use crate::app::{Shared, blocking};
+use crate::core::budget::SMALL_BYTES_MAX;
+use crate::core::{ApiError, ClientRequest, Code, Purpose, Result, Share, deadline};
+use crate::data::txn::is_large;
 
 /// Maximum size of the keys and values that a range holds in memory, in bytes.
 const RANGE_BYTES_MAX: usize = 64 << 20;
@@ -499,10 +499,10 @@ fn compare(message: Message<'_>) -> Result<Compare> {
 }
 
 /// Returns the operations of the transaction in `message`, if it is valid.
-#[cfg(any(test, feature = "fuzzing"))]
+#[cfg(feature = "fuzzing")]
 pub fn txn_ops(message: &serde_json::Value) -> Option<Vec<Op>> {
     let request = Request::txn(Message(message), OPS_MAX).ok()?;
-    Some(request.ops(crate::machine::entry::LEVEL, &mut Vec::new()))
+    Some(request.ops(quorate_machine::entry::LEVEL, &mut Vec::new()))
 }
 
 pub async fn put(app: &Shared, call: &ClientRequest) -> Result {

@@ -1,5 +1,7 @@
 //! Leases of etcd.
 
+use quorate_client::api::text::Text;
+use quorate_machine::{Done, KeyCommand, LEASES_MAX, TTL_MAX};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -7,12 +9,10 @@ use super::message::{
     Message, OUT_OF_RANGE, answer, body, catch_up, encoded, error, execute, header, object,
     refusal, too_large, with_header,
 };
-use crate::api::text::Text;
-use crate::http::access::{Access, Scope};
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{Answer, ClientRequest, Result};
-use crate::http::data::leases::{Keys, find_lease};
-use crate::machine::{Done, KeyCommand, LEASES_MAX, TTL_MAX};
+use crate::access::{Access, Scope};
+use crate::app::{Shared, blocking};
+use crate::core::{Answer, ClientRequest, Result};
+use crate::data::leases::{Keys, find_lease};
 
 /// Shortest time to live that etcd grants with its default settings, in seconds.
 const TTL_MIN: u64 = 2;

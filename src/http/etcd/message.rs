@@ -7,18 +7,18 @@ use base64::Engine as _;
 use base64::alphabet::{STANDARD, URL_SAFE};
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use base64::prelude::BASE64_STANDARD;
+use quorate_machine::{Counter, Done, KeyCommand, KeyRange, KvRow, Rejection, Reply};
+use quorate_raft::{ReadLevel, ReadTerms};
 use serde_json::{Map, Value, json};
 
 use super::response::KeyValue;
-use crate::http::app::{Served, Shared, blocking};
-use crate::http::core::{
+use crate::app::{Served, Shared, blocking};
+use crate::core::{
     Answer, ApiError, BodyLimit, ClientRequest, Code, Problem, Result, deadline, describe_refusal,
 };
-use crate::http::data::idempotency::Terms;
-use crate::http::data::key_commands;
-use crate::http::input::json::{VALUES_MAX, check_limits, too_deep};
-use crate::machine::{Counter, Done, KeyCommand, KeyRange, KvRow, Rejection, Reply};
-use crate::raft::{ReadLevel, ReadTerms};
+use crate::data::idempotency::Terms;
+use crate::data::key_commands;
+use crate::input::json::{VALUES_MAX, check_limits, too_deep};
 
 pub const INVALID: u8 = 3;
 const NOT_FOUND: u8 = 5;

@@ -20,20 +20,20 @@ mod watch;
 
 use axum::http::{HeaderValue, Request, Uri, header};
 
-#[cfg(any(test, feature = "fuzzing"))]
+#[cfg(feature = "fuzzing")]
 pub use kv::txn_ops;
 pub use message::{LEFT_OUT, render};
 
-use crate::http::access::{CHANGE_CLUSTER, Need, READ_KEYS, WRITE_KEYS};
-use crate::http::core::{BodyLimit, Repeat, Rules};
-use crate::http::doc::Operation;
-use crate::http::routes::{Handler, Routes};
+use crate::access::{CHANGE_CLUSTER, Need, READ_KEYS, WRITE_KEYS};
+use crate::core::{BodyLimit, Repeat, Rules};
+use crate::doc::Operation;
+use crate::routes::{Handler, Routes};
 
 /// Marks a request that came through the listener for etcd's clients.
 #[derive(Clone, Copy, Debug)]
 pub struct OfEtcd;
 
-/// Prepares a request of a client of etcd for [`ClientService`](crate::http::ClientService).
+/// Prepares a request of a client of etcd for [`ClientService`](crate::ClientService).
 pub fn adopt<B>(mut request: Request<B>) -> Request<B> {
     request.extensions_mut().insert(OfEtcd);
     // The client listener has other routes with these paths.

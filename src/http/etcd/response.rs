@@ -6,11 +6,11 @@ use std::fmt::Display;
 
 use base64::display::Base64Display;
 use base64::prelude::BASE64_STANDARD;
+use quorate_machine::KvRow;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-use crate::http::core::{Answer, JSON};
-use crate::machine::KvRow;
+use crate::core::{Answer, JSON};
 
 /// An answer, or the answer to one operation of a transaction.
 #[derive(Debug, Serialize)]

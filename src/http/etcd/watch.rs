@@ -3,20 +3,20 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use quorate_machine::{Counter, KEY_LEN_MAX, KvRow};
+use quorate_storage::state::{At, KeyChange, When};
 use serde_json::{Value, json};
 
 use super::message::{
     EXHAUSTED, Message, UNIMPLEMENTED, body, catch_up, encoded, error, key_value, object,
     with_header,
 };
-use crate::http::access::{Access, Scope};
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{Answer, ClientRequest, JSON, Result};
-use crate::http::data::events::{Changes, Follower, Topic, end_of, endless};
-use crate::http::hub::Batch;
-use crate::http::streams::Holder;
-use crate::machine::{Counter, KEY_LEN_MAX, KvRow};
-use crate::raft::{At, KeyChange, When};
+use crate::access::{Access, Scope};
+use crate::app::{Shared, blocking};
+use crate::core::{Answer, ClientRequest, JSON, Result};
+use crate::data::events::{Changes, Follower, Topic, end_of, endless};
+use crate::hub::Batch;
+use crate::streams::Holder;
 
 /// Number of quiet intervals after which a client gets a notice of progress without having asked. An idle connection would be closed.
 const QUIET_MAX: u32 = 6;

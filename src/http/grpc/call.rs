@@ -11,17 +11,17 @@ use bytes::Bytes;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
 use http_body_util::Full;
+use quorate_net::tls::names::Owner;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
-use crate::http::access::Caller;
-use crate::http::core::Share;
-use crate::http::core::budget::convert;
-use crate::http::etcd;
-use crate::http::listener::{Connection, InUse, Remote};
-use crate::http::service::ClientService;
-use crate::http::streams::{Holder, Lot};
-use crate::tls::names::Owner;
+use crate::access::Caller;
+use crate::core::Share;
+use crate::core::budget::convert;
+use crate::etcd;
+use crate::listener::{Connection, InUse, Remote};
+use crate::service::ClientService;
+use crate::streams::{Holder, Lot};
 
 pub const INVALID: u64 = 3;
 pub const DENIED: u64 = 7;

@@ -9,8 +9,8 @@ use serde_json::Value;
 
 use super::call::{Call, INVALID, Messages, Sender, Status, UNIMPLEMENTED};
 use super::wire;
-use crate::http::core::budget::{SMALL_BYTES_MAX, convert};
-use crate::http::core::{Purpose, Share};
+use crate::core::budget::{SMALL_BYTES_MAX, convert};
+use crate::core::{Purpose, Share};
 
 /// Maximum length of a message of a client, in bytes.
 pub const MESSAGE_LEN_MAX: usize = 2 << 20;

@@ -25,15 +25,15 @@ use hyper::body::{Frame, Incoming};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde_json::{Value, json};
 
-#[cfg(any(test, feature = "fuzzing"))]
+#[cfg(feature = "fuzzing")]
 pub use self::wire::decode;
 
 use self::call::{Messages, Origin, Sender, Status, UNIMPLEMENTED};
 use self::frames::{Answers, MESSAGE_LEN_MAX, PUBLIC_LEN_MAX, Reader, encoded, transcoded};
-use crate::http::core::JSON;
-use crate::http::etcd;
-use crate::http::listener::{Phase, Remote};
-use crate::http::service::ClientService;
+use crate::core::JSON;
+use crate::etcd;
+use crate::listener::{Phase, Remote};
+use crate::service::ClientService;
 
 const GRPC: &str = "application/grpc";
 

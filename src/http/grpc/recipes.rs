@@ -2,12 +2,12 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use futures_util::{StreamExt, stream};
+use quorate_machine::KEY_LEN_MAX;
 use serde_json::{Value, json};
 
 use super::call::{INVALID, Messages, Sender, Status, next, number};
 use super::frames::Received;
-use crate::http::core::Share;
-use crate::machine::KEY_LEN_MAX;
+use crate::core::Share;
 
 /// Time to live of a candidate that has brought no lease, in seconds.
 const TTL_DEFAULT: u64 = 60;

@@ -12,7 +12,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::call::{Messages, Sender, Status, next, number};
 use super::frames::Requests;
-use crate::http::core::Share;
+use crate::core::Share;
 
 /// Maximum number of requests that wait for the next round. The client must wait with further ones.
 const WAITING_MAX: usize = 65_536;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::call::{DENIED, EXHAUSTED, Messages, Sender, Status, next, number};
 use super::frames::Requests;
-use crate::http::streams::{Holder, Lot};
+use crate::streams::{Holder, Lot};
 
 /// Maximum number of watches in one call.
 const WATCHES_MAX: usize = 10_000;

@@ -10,16 +10,16 @@ use std::ops::RangeInclusive;
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use quorate_client::api::schema;
+use quorate_machine::{
+    METADATA_KEY_LEN_MAX, METADATA_LEN_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX, id,
+};
 use utoipa::openapi::schema::{
     AdditionalProperties, ArrayBuilder, Object, ObjectBuilder, OneOfBuilder, Schema, Type,
 };
 
-use crate::api::schema;
-use crate::http::core::{Code, DURATION_UNITS, Place, Problems, parse_duration};
-use crate::http::input::json::{Pairs, Value};
-use crate::machine::{
-    METADATA_KEY_LEN_MAX, METADATA_LEN_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX, id,
-};
+use crate::core::{Code, DURATION_UNITS, Place, Problems, parse_duration};
+use crate::input::json::{Pairs, Value};
 
 /// Largest integer that every JSON parser represents exactly.
 const EXACT_MAX: u64 = (1 << 53) - 1;

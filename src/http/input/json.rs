@@ -14,8 +14,8 @@ use std::fmt;
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
 
-use crate::http::core::{ApiError, Code, Place, Problem, Problems, Result};
-use crate::http::input::fields::{Fields, elements_max};
+use crate::core::{ApiError, Code, Place, Problem, Problems, Result};
+use crate::input::fields::{Fields, elements_max};
 
 /// Maximum number of values in a body, or in one element of a batch. Arrays and objects count as well as their contents.
 pub const VALUES_MAX: usize = 20_000;

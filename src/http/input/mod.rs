@@ -16,7 +16,7 @@ use http_body_util::BodyExt;
 use hyper::body::{Body as HttpBody, Frame};
 use tokio::time::timeout_at;
 
-use crate::http::core::{ApiError, Bound, Code, Limits, Place, Problem, Result, Share};
+use crate::core::{ApiError, Bound, Code, Limits, Place, Problem, Result, Share};
 
 /// Maximum number of bytes that the node reads and ignores after it has refused a body.
 const DISCARD_LEN_MAX: usize = 16 << 20;

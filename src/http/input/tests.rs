@@ -7,8 +7,8 @@ use futures_util::StreamExt;
 use http_body_util::{Full, StreamBody};
 use hyper::body::Frame;
 
-use crate::http::core::Budget;
-use crate::http::core::request::tests::call;
+use crate::core::Budget;
+use crate::core::request::tests::call;
 
 const FOUR: Bound = Bound {
     setting: "four",

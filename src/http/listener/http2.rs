@@ -15,14 +15,14 @@ use hyper::server::conn::http2::Builder;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use parking_lot::Mutex;
+use quorate_net::tls::MaybeTls;
+use quorate_net::tls::node::Certified;
 use tokio::sync::{Semaphore, watch};
 
-use crate::http::core::Budget;
-use crate::http::listener::limit::ConnectionLimit;
-use crate::http::listener::stream::{PRESSED, TICK};
-use crate::http::listener::{ConnectionLimits, Phase};
-use crate::tls::MaybeTls;
-use crate::tls::node::Certified;
+use crate::core::Budget;
+use crate::listener::limit::ConnectionLimit;
+use crate::listener::stream::{PRESSED, TICK};
+use crate::listener::{ConnectionLimits, Phase};
 
 /// Maximum number of open calls on one connection. The service refuses further ones.
 pub(crate) const CALLS_MAX: usize = 16_384;

@@ -10,14 +10,13 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use hyper::StatusCode;
 use parking_lot::Mutex;
+use quorate_net::tls::node::{Accepted, Certified, Side};
+use quorate_net::tls::{MaybeTls, NodeTls};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 use tokio_util::either::Either;
-
-use crate::tls::node::{Accepted, Certified, Side};
-use crate::tls::{MaybeTls, NodeTls};
 
 /// Maximum number of refused connections that the node answers at the same time. Further connections are closed without an
 /// answer.

@@ -32,16 +32,14 @@ use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
 use hyper::{Request, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use quorate_net::tls::MaybeTls;
+use quorate_net::tls::node::Certified;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 
-use crate::http::listener::limit::{ConnectionLimit, Slot, accept};
-use crate::http::listener::stream::{
-    ANSWERED, Activity, BUSY, IDLE, TICK, Verdict, Watched, Watcher,
-};
-use crate::tls::MaybeTls;
-use crate::tls::node::Certified;
+use crate::listener::limit::{ConnectionLimit, Slot, accept};
+use crate::listener::stream::{ANSWERED, Activity, BUSY, IDLE, TICK, Verdict, Watched, Watcher};
 
 /// Maximum number of new connections that wait in the kernel until the node accepts them. The usual value of 128 is too small if
 /// many clients reconnect after a failover. The kernel drops the connections above the maximum, and their clients try again only

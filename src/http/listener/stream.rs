@@ -14,12 +14,12 @@ use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use hyper::StatusCode;
+use quorate_net::tls::MaybeTls;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
-use crate::http::listener::ConnectionLimits;
-use crate::http::listener::limit::{PARTING_LEN_MAX, Refuse, Refused};
-use crate::tls::MaybeTls;
+use crate::listener::ConnectionLimits;
+use crate::listener::limit::{PARTING_LEN_MAX, Refuse, Refused};
 
 /// Interval between two checks of a connection.
 pub(crate) const TICK: Duration = Duration::from_secs(1);

@@ -1,4 +1,3 @@
-use super::*;
 use std::convert::Infallible;
 use std::path::Path;
 
@@ -6,6 +5,9 @@ use axum::body::Body;
 use bytes::Bytes;
 use http_body_util::StreamBody;
 use hyper::body::Frame;
+use quorate_net::tls::issue::Authority;
+use quorate_net::tls::node::Side;
+use quorate_net::tls::{Connector, NodeTls, TlsFiles};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
@@ -13,10 +15,8 @@ use tokio::task::JoinHandle;
 use tokio::time::interval;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::http::listener::limit::Encryption;
-use crate::tls::issue::Authority;
-use crate::tls::node::Side;
-use crate::tls::{Connector, NodeTls, TlsFiles};
+use super::*;
+use crate::listener::limit::Encryption;
 
 const REQUEST: &[u8] = b"GET / HTTP/1.1\r\nhost: x\r\n\r\n";
 

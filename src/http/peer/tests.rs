@@ -2,12 +2,11 @@
 
 use axum::http::StatusCode;
 use axum::serve::ListenerExt;
+use quorate_raft::scenarios::{self, Serve};
+use quorate_raft::testing::{CallError, unary_call};
+use quorate_raft::{Call, Peer};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-
-use crate::raft::scenarios::{self, Serve};
-use crate::raft::testing::{CallError, unary_call};
-use crate::raft::{Call, Peer};
 
 fn serve(listener: TcpListener, peer: Peer) {
     // Nagle's algorithm would delay a small answer until the previous one is acknowledged.

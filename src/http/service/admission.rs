@@ -5,23 +5,23 @@
 //!
 //! - the scheduling delay of the threads that serve clients ([`Lag`])
 //! - the number of writes in progress
-//! - the length of the queue of writes ([`raft::Client::check_room`])
+//! - the length of the queue of writes ([`quorate_raft::Client::check_room`])
 //!
 //! Most of the work on a refused request is reading its body. The scheduling delay is therefore checked before the body is read.
 //! For a large body, the queue is also checked at this time. A large body that has arrived waits for its turn before it is parsed
-//! ([`raft::Client::wait_for_turn`]).
+//! ([`quorate_raft::Client::wait_for_turn`]).
 
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use quorate_storage::nanos;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::sleep_until;
 
-use crate::http::core::{Bound, ClientRequest, Code, Limits, Problem, Result, deadline};
-use crate::http::input::too_large;
-use crate::raft::{self, nanos};
+use crate::core::{Bound, ClientRequest, Code, Limits, Problem, Result, deadline};
+use crate::input::too_large;
 
 /// Minimum length of a body, in bytes, for which the node checks the queue of writes in advance.
 const SHED_LEN_MIN: u64 = 16 << 10;
@@ -29,13 +29,13 @@ const SHED_LEN_MIN: u64 = 16 << 10;
 /// Decides whether a request is accepted or refused.
 pub struct Admission {
     limits: Arc<Limits>,
-    raft: raft::Client,
+    raft: quorate_raft::Client,
     writes: Semaphore,
     lag: Lag,
 }
 
 impl Admission {
-    pub fn new(limits: Arc<Limits>, raft: raft::Client) -> Admission {
+    pub fn new(limits: Arc<Limits>, raft: quorate_raft::Client) -> Admission {
         Admission {
             writes: Semaphore::new(limits.writes_max),
             lag: Lag::new(),
@@ -180,7 +180,7 @@ impl Lag {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::core::ApiError;
+    use crate::core::ApiError;
 
     #[test]
     fn threads_may_be_as_late_as_lag_max_and_no_later() {

@@ -1,4 +1,4 @@
-//! The audit log, with one line for each administrative request and its answer. See [`crate::raft::Client::audit`].
+//! The audit log, with one line for each administrative request and its answer. See [`quorate_raft::Client::audit`].
 //!
 //! An administrative request changes the cluster or downloads a backup. Backups are included because they contain all data of the
 //! cluster. If a node forwards an administrative request, both nodes write a line with the same `request_id`. The line of the
@@ -13,11 +13,10 @@ use axum::response::Response;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use http_body_util::BodyExt;
+use quorate_client::answer::parsed;
 use serde_json::{Map, Value, json};
 
-use crate::client::answer::parsed;
-use crate::http::core::{ClientRequest, INDEX, SERVED_BY, rfc3339_now};
-use crate::raft;
+use crate::core::{ClientRequest, INDEX, SERVED_BY, rfc3339_now};
 
 /// Maximum length of a request body that is copied to the audit log, in bytes.
 const BODY_LEN_MAX: usize = 4 << 10;
@@ -26,7 +25,11 @@ const BODY_LEN_MAX: usize = 4 << 10;
 const TOLD: [&str; 4] = ["code", "outcome", "result", "membership_index"];
 
 /// Writes the line for `call` and its `response` to the audit log. Returns the response unchanged.
-pub async fn note(raft: &raft::Client, call: &ClientRequest, response: Response) -> Response {
+pub async fn note(
+    raft: &quorate_raft::Client,
+    call: &ClientRequest,
+    response: Response,
+) -> Response {
     let (head, mut body) = response.into_parts();
     let mut told = Bytes::new();
     // The body of a backup is produced while it is being sent, so it cannot be read here.
@@ -89,7 +92,7 @@ mod tests {
     use super::*;
     use axum::http::Method;
 
-    use crate::http::core::request::tests::call;
+    use crate::core::request::tests::call;
 
     #[test]
     fn a_line_says_what_was_asked_and_what_came_of_it() {

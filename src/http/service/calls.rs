@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use axum::http::Request;
 use axum::response::Response;
+use quorate_net::tls::names::Owner;
 use tokio::sync::{Semaphore, watch};
 
-use crate::http::access::Caller;
-use crate::http::app::Shared;
-use crate::http::core::{Budget, ClientRequest, Limits};
-use crate::http::listener::{Phase, Remote};
-use crate::http::service::{ClientService, request_id};
-use crate::http::streams::{Lobby, Quota};
-use crate::tls::names::Owner;
+use crate::access::Caller;
+use crate::app::Shared;
+use crate::core::{Budget, ClientRequest, Limits};
+use crate::listener::{Phase, Remote};
+use crate::service::{ClientService, request_id};
+use crate::streams::{Lobby, Quota};
 
 /// Maximum number of renewals of leases that all calls have in progress. On a follower, each needs a connection to the leader.
 const RENEWALS_MAX: usize = 512;
@@ -44,11 +44,11 @@ impl Calls {
 }
 
 impl ClientService {
-    pub(in crate::http) fn calls(&self) -> &Calls {
+    pub(crate) fn calls(&self) -> &Calls {
         &self.calls
     }
 
-    pub(in crate::http) fn watches(&self) -> &Arc<Quota> {
+    pub(crate) fn watches(&self) -> &Arc<Quota> {
         &self.app.watches
     }
 
@@ -56,7 +56,7 @@ impl ClientService {
     ///
     /// # Errors
     /// The response, if the sender may not use the endpoint.
-    pub(in crate::http) async fn identify(
+    pub(crate) async fn identify(
         &self,
         request: Request<()>,
         remote: Remote,
@@ -77,7 +77,7 @@ impl ClientService {
     }
 
     /// Returns when this node has been without a leader for longer than an election takes.
-    pub(in crate::http) async fn leader_lost(&self) {
+    pub(crate) async fn leader_lost(&self) {
         let begin = || {
             let (sender, receiver) = watch::channel(false);
             tokio::spawn(follow_leader(self.app.clone(), sender));

@@ -8,17 +8,17 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode
 use axum::response::Response;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
+use quorate_client::answer::parsed;
+use quorate_client::{Content, SendError, authority};
+use quorate_raft::Member;
 use serde_json::Value;
 
-use crate::client::answer::parsed;
-use crate::client::{Content, SendError, authority};
-use crate::http::core::{
+use crate::core::{
     ApiError, CONSISTENCY_HEADER, ClientRequest, Code, INDEX, LENGTH_HEADER, Problem, READ_PARAMS,
     ReadTerms, Result, SERVED_BY, add_forward, deadline,
 };
-use crate::http::data::kv::plain_tag;
-use crate::http::service::ClientService;
-use crate::raft::Member;
+use crate::data::kv::plain_tag;
+use crate::service::ClientService;
 
 /// Maximum number of attempts to serve a request. Three attempts are enough if the leader stops and another node takes over.
 const ATTEMPTS: u32 = 3;
@@ -252,8 +252,8 @@ mod tests {
     use super::*;
     use futures_util::FutureExt;
 
-    use crate::http::core::headers::{FORWARDED_HEADER, TIMEOUT_HEADER};
-    use crate::http::core::request::tests::call;
+    use crate::core::headers::{FORWARDED_HEADER, TIMEOUT_HEADER};
+    use crate::core::request::tests::call;
 
     #[test]
     fn a_forwarded_request_keeps_its_content_and_says_how_long_is_left() {
@@ -277,7 +277,7 @@ mod tests {
         }
         assert_eq!(sent.headers()["x-end"], "1");
         let left = sent.headers()[TIMEOUT_HEADER].to_str().unwrap();
-        let left = crate::http::parse_duration(left).unwrap();
+        let left = crate::parse_duration(left).unwrap();
         assert!(
             left > Duration::from_secs(1) && left < Duration::from_secs(2),
             "{left:?}"

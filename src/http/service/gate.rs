@@ -15,17 +15,15 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::RwLock;
+use quorate_machine::{ACCESS_KEY, ModIndex};
+use quorate_net::tls::names::Owner;
+use quorate_raft::{ReadLevel, ReadTerms};
+use quorate_storage::now_ns;
 
-use crate::http::access::{
-    AccessList, AccessRules, CHANGE_CLUSTER, Caller, Need, Tokens, is_token,
-};
-use crate::http::core::{ApiError, ClientRequest, Code, Credential, Result, deadline};
-use crate::http::listener::limit::{Failures, delay};
-use crate::http::service::site::{expect_known, is_in_url};
-use crate::machine::{ACCESS_KEY, ModIndex};
-use crate::raft;
-use crate::raft::{ReadLevel, ReadTerms, now_ns};
-use crate::tls::names::Owner;
+use crate::access::{AccessList, AccessRules, CHANGE_CLUSTER, Caller, Need, Tokens, is_token};
+use crate::core::{ApiError, ClientRequest, Code, Credential, Result, deadline};
+use crate::listener::limit::{Failures, delay};
+use crate::service::site::{expect_known, is_in_url};
 
 /// The user whose certificate permits everything. An operator needs this user to create the first token, and if all tokens are
 /// lost.
@@ -33,7 +31,7 @@ const ADMIN: &str = "admin";
 
 /// Checks the senders of requests. It keeps a copy of the access list.
 pub struct Gate {
-    raft: raft::Client,
+    raft: quorate_raft::Client,
     rules: AccessRules,
     urls: Vec<String>,
     failures: Failures,
@@ -42,7 +40,7 @@ pub struct Gate {
 
 impl Gate {
     /// Creates the checks for a node with these `rules`. `urls` are the client URLs in its settings.
-    pub fn new(raft: raft::Client, rules: AccessRules, urls: Vec<String>) -> Gate {
+    pub fn new(raft: quorate_raft::Client, rules: AccessRules, urls: Vec<String>) -> Gate {
         Gate {
             raft,
             rules,

@@ -15,8 +15,7 @@ use std::net::Ipv4Addr;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Uri, Version, header};
 
-use crate::http::core::{ApiError, Code, Result};
-use crate::raft;
+use crate::core::{ApiError, Code, Result};
 
 /// Refuses a request unless it has exactly one valid `Host` header. The header is optional in HTTP/1.0.
 pub fn check_host(version: Version, headers: &HeaderMap) -> Result<()> {
@@ -109,7 +108,7 @@ fn is_of_this_machine(host: &str) -> bool {
 const REMEMBERED: &str = "600";
 
 /// Adds the permission to read this answer, if `origin` is the site of a member.
-pub fn permit_origin(origin: &HeaderValue, raft: &raft::Client, headers: &mut HeaderMap) {
+pub fn permit_origin(origin: &HeaderValue, raft: &quorate_raft::Client, headers: &mut HeaderMap) {
     // A cache must not show the answer for one site to another.
     headers.append(header::VARY, HeaderValue::from_static("Origin"));
     let Some(site) = origin.to_str().ok().and_then(Site::parse) else {

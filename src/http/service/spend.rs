@@ -13,13 +13,13 @@ use http_body_util::BodyExt;
 use hyper::body::Body as _;
 use tokio::time::timeout_at;
 
-use crate::http::core::budget::SMALL_BYTES_MAX;
-use crate::http::core::error::no_turn;
-use crate::http::core::{
+use crate::core::budget::SMALL_BYTES_MAX;
+use crate::core::error::no_turn;
+use crate::core::{
     Answer, ApiError, Budget, ClientRequest, Code, Purpose, Repeat, Result, Turn, deadline,
 };
-use crate::http::listener::Endless;
-use crate::http::service::ClientService;
+use crate::listener::Endless;
+use crate::service::ClientService;
 
 /// Minimum length of a body that is parsed in a turn, in bytes. A shorter one takes a few milliseconds at most.
 const HEAVY_BODY_LEN_MIN: usize = 64 << 10;

@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::Posting;
-use crate::interchange::api::Unreadable;
-use crate::interchange::row::{Draft, Row, shown};
-use crate::interchange::table;
+use crate::api::Unreadable;
+use crate::row::{Draft, Row, shown};
+use crate::table;
 
 /// Returns true if the heading of `text` has a column that only `bean-query` writes.
 pub fn is_report(text: &str) -> bool {

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{ID, OPENING, Posting, date, real};
-use crate::interchange::api::{Problem, Unreadable};
-use crate::interchange::row::Row as _;
+use crate::api::{Problem, Unreadable};
+use crate::row::Row as _;
 
 /// Returns true if `text` begins like the output of `ledger csv`.
 pub fn is_report(text: &str) -> bool {

@@ -1,7 +1,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::interchange::{Options, read_postings};
+use crate::{Options, read_postings};
 
 const HEADING: &str = "txnidx,date,date2,status,code,description,comment,account,amount,commodity,credit,debit,posting-status,posting-comment\n";
 

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use super::changes::{ChangeRecord, is_original};
 use super::ledgers::{bit, unless_different};
 use super::{Decision, refuse};
-use crate::machine::bytes::Reader;
-use crate::machine::id::{self, AccountNumber, LedgerNumber};
-use crate::machine::reply::{Existence, fields};
-use crate::machine::{Fault, Record, Rejection, Reply, Store};
+use crate::bytes::Reader;
+use crate::id::{self, AccountNumber, LedgerNumber};
+use crate::reply::{Existence, fields};
+use crate::{Fault, Record, Rejection, Reply, Store};
 
 /// An account to create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -171,7 +171,7 @@ impl<'a> NewAccount<'a> {
 }
 
 impl<'a> AccountRecord<'a> {
-    pub(in crate::machine) fn encode(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&[self.limits.to_bits(), id::short_len(self.id), 0]);
         out.extend_from_slice(&self.ledger.to_le_bytes());
         out.extend_from_slice(&self.number.to_le_bytes());
@@ -179,7 +179,7 @@ impl<'a> AccountRecord<'a> {
         out.extend_from_slice(self.id.as_bytes());
     }
 
-    pub(in crate::machine) fn decode(reader: &mut Reader<'a>) -> Result<AccountRecord<'a>, String> {
+    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<AccountRecord<'a>, String> {
         let [limits, id_len, reserved] = *reader.array("account record")?;
         if reserved != 0 {
             return Err("the reserved byte of an account record is not zero".to_owned());

@@ -19,9 +19,9 @@
 mod tests;
 
 use super::{Reviser, leases, level, steps};
-use crate::machine::idempotency::{self, FORGET_MIN};
-use crate::machine::{Fault, Record, RowChange, Store};
+use crate::idempotency::{self, FORGET_MIN};
 use crate::mutants::{self, Mutant};
+use crate::{Fault, Record, RowChange, Store};
 
 /// Maximum time between two entries that still counts as lease time, in nanoseconds.
 pub const GAP_MAX_NS: u64 = 1_000_000_000;
@@ -146,7 +146,7 @@ pub fn parse_standstill(row: Option<Vec<u8>>) -> u64 {
 }
 
 /// Returns the small row for this total time in which the cluster stood still.
-pub(in crate::machine) fn standstill_row(total_ns: u64) -> RowChange {
+pub(crate) fn standstill_row(total_ns: u64) -> RowChange {
     (STANDSTILL.to_vec(), Some(total_ns.to_le_bytes().to_vec()))
 }
 
@@ -173,7 +173,7 @@ fn is_new_clock<S: Store>(store: &mut S, term: u64) -> Result<bool, Fault> {
 }
 
 /// Records at the end of an entry that its log time is the time of the leader of `term`.
-pub(in crate::machine) fn follow_clock<S: Store>(store: &mut S, term: u64) -> Result<(), Fault> {
+pub(crate) fn follow_clock<S: Store>(store: &mut S, term: u64) -> Result<(), Fault> {
     // The cheapest check comes first, because most entries end here.
     let may_have_items = store.upcoming().0[Clock::Lease as usize] != u64::MAX;
     if may_have_items && is_new_clock(store, term)? && first(store, Clock::Lease)?.is_some() {
@@ -184,7 +184,7 @@ pub(in crate::machine) fn follow_clock<S: Store>(store: &mut S, term: u64) -> Re
 
 /// Handles everything that is due at the beginning of the entry of `reviser`, which is of `term`. `last_time_ns` is the log time of the
 /// previous entry, and `commands` is the number of commands.
-pub(in crate::machine) fn step<S: Store>(
+pub(crate) fn step<S: Store>(
     store: &mut S,
     reviser: &mut Reviser,
     term: u64,

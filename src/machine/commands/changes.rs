@@ -49,17 +49,17 @@ use std::iter::once;
 use super::Past;
 use super::steps::{parse_position, position_bytes};
 use super::transfers::{METADATA_LEN_MAX, METADATA_PAIRS_MAX, account};
-use crate::machine::bytes::Reader;
-use crate::machine::id::{self, AccountNumber};
-use crate::machine::metadata::pairs;
-use crate::machine::store::{CLOSED, HAS_CHANGES, HAS_METADATA, mark_key};
-use crate::machine::{Fault, Position, Record, Rejection, Reply, RowChange, Store};
+use crate::bytes::Reader;
+use crate::id::{self, AccountNumber};
+use crate::metadata::pairs;
 use crate::mutants::{self, Mutant};
+use crate::store::{CLOSED, HAS_CHANGES, HAS_METADATA, mark_key};
+use crate::{Fault, Position, Record, Rejection, Reply, RowChange, Store};
 
 /// Follows the id of a transaction in a change of all its postings.
-pub(crate) const ALL_POSTINGS: &str = "/*";
+pub const ALL_POSTINGS: &str = "/*";
 /// Maximum size to which a change can grow the metadata of all postings together, in bytes. A new transaction has the same limit.
-pub(crate) const TRANSACTION_METADATA_MAX: usize = 4 << 20;
+pub const TRANSACTION_METADATA_MAX: usize = 4 << 20;
 
 /// A change of an account or a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -409,7 +409,7 @@ impl<'a> ChangeRecord<'a> {
         }
     }
 
-    pub(in crate::machine) fn encode(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         let old_len = u16::try_from(self.old.len()).expect("metadata is at most 16 KiB");
         let (flags, id, account, at) = match self.of {
             Changed::Account {
@@ -434,7 +434,7 @@ impl<'a> ChangeRecord<'a> {
         }
     }
 
-    pub(in crate::machine) fn decode(reader: &mut Reader<'a>) -> Result<ChangeRecord<'a>, String> {
+    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<ChangeRecord<'a>, String> {
         let [flags, id_len] = *reader.array("record of a change")?;
         let account = reader.u64("account number")?;
         let at = Position {
@@ -461,7 +461,7 @@ impl<'a> ChangeRecord<'a> {
     }
 
     /// Returns the small rows that the record sets or removes.
-    pub(in crate::machine) fn rows(&self) -> Vec<RowChange> {
+    pub(crate) fn rows(&self) -> Vec<RowChange> {
         let key = |pair| match self.of {
             Changed::Account { id, .. } => account_pair_key(pair, id),
             Changed::Transfer { at, .. } => changed_pair_key(pair, at),
@@ -497,9 +497,9 @@ impl<'a> ChangeRecord<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::entry::RULES;
-    use crate::machine::testing::{account, ledger, transfer};
-    use crate::machine::{AccountRef, Command, Limits, Memory, TransferResult, entry};
+    use crate::entry::RULES;
+    use crate::testing::{account, ledger, transfer};
+    use crate::{AccountRef, Command, Limits, Memory, TransferResult, entry};
 
     fn set(metadata: &str) -> Command<'_> {
         let of = ChangeOf::Account {

@@ -16,9 +16,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Balance, Reviser, Step, StepRecord, TransferRecord, refusal};
-use crate::machine::bytes::Reader;
-use crate::machine::id::AccountNumber;
-use crate::machine::{Fault, Position, Record, Rejection, Reply, RowChange, Store};
+use crate::bytes::Reader;
+use crate::id::AccountNumber;
+use crate::{Fault, Position, Record, Rejection, Reply, RowChange, Store};
 
 /// Key of the small row with the window.
 pub const WINDOW_KEY: &[u8] = b"w";
@@ -60,13 +60,13 @@ impl Window {
             .unwrap_or_default())
     }
 
-    pub(in crate::machine) fn encode(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         for limit in [self.age_ns, self.entries, self.bytes] {
             out.extend_from_slice(&limit.to_le_bytes());
         }
     }
 
-    pub(in crate::machine) fn decode(reader: &mut Reader<'_>) -> Result<Window, String> {
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Window, String> {
         let window = Window {
             age_ns: reader.u64("age")?,
             entries: reader.u64("number of entries")?,
@@ -76,7 +76,7 @@ impl Window {
         Ok(window)
     }
 
-    pub(in crate::machine) fn row(&self) -> RowChange {
+    pub(crate) fn row(&self) -> RowChange {
         let mut value = Vec::new();
         self.encode(&mut value);
         (WINDOW_KEY.to_vec(), Some(value))
@@ -84,7 +84,7 @@ impl Window {
 }
 
 /// Returns the key of the small row for the cut after the entry at `last`.
-pub(in crate::machine) fn cut_key(last: u64) -> Vec<u8> {
+pub(crate) fn cut_key(last: u64) -> Vec<u8> {
     [&[CUT], &last.to_be_bytes()[..]].concat()
 }
 
@@ -226,7 +226,7 @@ impl Past {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::{Command, Memory, entry};
+    use crate::{Command, Memory, entry};
 
     #[test]
     fn a_cut_counts_only_between_the_last_cut_and_its_own_entry() {

@@ -15,15 +15,15 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::revisions::Reviser;
-use crate::machine::bytes::Reader;
-use crate::machine::{Fault, Rejection, Reply, Store};
+use crate::bytes::Reader;
 use crate::mutants::{self, Mutant};
+use crate::{Fault, Rejection, Reply, Store};
 
 /// Maximum length of a key in the key-value store, in bytes.
 pub const KEY_LEN_MAX: usize = 1024;
 /// Maximum length of a value in the key-value store, in bytes (1 MiB).
 pub const VALUE_LEN_MAX: usize = 1 << 20;
-/// The key under which the cluster keeps its access list (see [`crate::http`]). Clients cannot read or write this key. Because it
+/// The key under which the cluster keeps its access list (see [`quorate_server`]). Clients cannot read or write this key. Because it
 /// is an ordinary key for the state machine, every release can replicate it.
 pub const ACCESS_KEY: &str = "\0quorate.access";
 
@@ -397,12 +397,12 @@ impl ModIndex {
         (at.to_string() == text).then_some(at)
     }
 
-    pub(in crate::machine) fn encode(self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.index.to_le_bytes());
         out.extend_from_slice(&self.command.to_le_bytes());
     }
 
-    pub(in crate::machine) fn decode(reader: &mut Reader<'_>) -> Result<ModIndex, String> {
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<ModIndex, String> {
         Ok(ModIndex {
             index: reader.u64("entry index")?,
             command: reader.u32("command position")?,
@@ -411,7 +411,7 @@ impl ModIndex {
 }
 
 impl<'a> KvPutRecord<'a> {
-    pub(in crate::machine) fn encode(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&key_len(self.key));
         self.meta.created.encode(out);
         self.meta.modified.encode(out);
@@ -420,7 +420,7 @@ impl<'a> KvPutRecord<'a> {
         out.extend_from_slice(self.value);
     }
 
-    pub(in crate::machine) fn decode(reader: &mut Reader<'a>) -> Result<KvPutRecord<'a>, String> {
+    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<KvPutRecord<'a>, String> {
         let key_len = reader.u16("key length")?;
         let meta = KvMeta {
             created: ModIndex::decode(reader)?,
@@ -437,7 +437,7 @@ impl<'a> KvPutRecord<'a> {
     }
 
     /// Encodes the record with its revisions.
-    pub(in crate::machine) fn encode_revised(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode_revised(&self, out: &mut Vec<u8>) {
         let Revisions {
             created,
             modified,
@@ -450,9 +450,7 @@ impl<'a> KvPutRecord<'a> {
         self.encode(out);
     }
 
-    pub(in crate::machine) fn decode_revised(
-        reader: &mut Reader<'a>,
-    ) -> Result<KvPutRecord<'a>, String> {
+    pub(crate) fn decode_revised(reader: &mut Reader<'a>) -> Result<KvPutRecord<'a>, String> {
         let revisions = Revisions {
             created: reader.u64("first revision")?,
             modified: reader.u64("revision")?,

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use super::agenda::{self, Clock, GAP_MAX_NS, Item};
 use super::revisions::{RECORDS_MAX, Reviser};
 use super::{Done, KeyRange, LEASES_MAX, ModIndex, Owner, Sender, level, work};
-use crate::machine::{Fault, Rejection, Store};
 use crate::mutants::{self, Mutant};
+use crate::{Fault, Rejection, Store};
 
 /// Kind of the items of leases in the agenda.
 pub(super) const LEASE: u8 = 10;
@@ -42,7 +42,7 @@ pub struct Lease {
     pub(super) is_own: bool,
     /// The client that has created the lease. Leases for one key, and those from before level 4, have no owner.
     #[serde(skip)]
-    pub(crate) owner: Option<Owner>,
+    pub owner: Option<Owner>,
 }
 
 /// Returns the key of the small row with the lease `id`.

@@ -4,10 +4,10 @@
 //! exists. The only possible refusal is `exists_with_different_fields`.
 
 use super::{Balance, Decision, refuse};
-use crate::machine::bytes::Reader;
-use crate::machine::id::{self, LedgerNumber};
-use crate::machine::reply::{Existence, fields};
-use crate::machine::{Fault, Record, Rejection, Reply, Store};
+use crate::bytes::Reader;
+use crate::id::{self, LedgerNumber};
+use crate::reply::{Existence, fields};
+use crate::{Fault, Record, Rejection, Reply, Store};
 
 /// Maximum length of the asset code of a ledger, in bytes.
 pub const ASSET_LEN_MAX: usize = 16;
@@ -121,7 +121,7 @@ pub(super) fn bit(different: bool, bit: u16) -> u16 {
 }
 
 impl<'a> LedgerRecord<'a> {
-    pub(in crate::machine) fn encode(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&[
             self.scale,
             id::short_len(self.id),
@@ -132,7 +132,7 @@ impl<'a> LedgerRecord<'a> {
         out.extend_from_slice(self.asset.as_bytes());
     }
 
-    pub(in crate::machine) fn decode(reader: &mut Reader<'a>) -> Result<LedgerRecord<'a>, String> {
+    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<LedgerRecord<'a>, String> {
         let [scale, id_len, asset_len] = *reader.array("ledger record")?;
         let record = LedgerRecord {
             number: reader.u32("ledger number")?,

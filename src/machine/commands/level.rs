@@ -1,4 +1,4 @@
-//! The level of the cluster, for the rules that depend on it: see [`crate::machine::entry::LEVEL`].
+//! The level of the cluster, for the rules that depend on it: see [`crate::entry::LEVEL`].
 //!
 //! Level 3 only added commands. Level 4 also changes the rules of older commands, so from there on the state records its level.
 //!
@@ -7,7 +7,7 @@
 //! | `L` | the level u8 |
 
 use super::Reviser;
-use crate::machine::{Fault, Store, entry};
+use crate::{Fault, Store, entry};
 
 const LEVEL_KEY: &[u8] = b"L";
 /// Highest level that the state does not record.
@@ -20,7 +20,7 @@ pub(super) fn of<S: Store>(store: &mut S) -> Result<u8, Fault> {
 }
 
 /// Gives the state at least this level. An entry does this before everything else.
-pub(in crate::machine) fn raise<S: Store>(
+pub(crate) fn raise<S: Store>(
     store: &mut S,
     reviser: &mut Reviser,
     level: u8,

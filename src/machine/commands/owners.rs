@@ -9,7 +9,7 @@ use std::collections::btree_map::Entry;
 
 use serde::{Deserialize, Serialize};
 
-use crate::machine::{Fault, Store};
+use crate::{Fault, Store};
 
 /// Maximum number of leases of one owner. Keys with a time to live of their own do not count.
 pub const LEASES_MAX: u64 = 1_000_000;

@@ -18,8 +18,8 @@ use serde::{Deserialize, Serialize};
 use super::owners::LeaseCounts;
 use super::work::Work;
 use super::{KvMeta, KvPutRecord, ModIndex, Revisions, leases};
-use crate::machine::{Fault, Record, Rejection, SmallRow, Store};
 use crate::mutants::{self, Mutant};
+use crate::{Fault, Record, Rejection, SmallRow, Store};
 
 /// Key of the small row with the [`Counter`].
 pub const COUNTER_KEY: &[u8] = b"r";
@@ -88,7 +88,7 @@ impl Counter {
 
     /// Returns true if `revision` is known to have removed no key. The keys at this revision then show all its changes, even after these
     /// have left the journal.
-    pub(crate) fn only_wrote(&self, revision: u64) -> bool {
+    pub fn only_wrote(&self, revision: u64) -> bool {
         revision <= 1
             || self
                 .removals
@@ -157,7 +157,7 @@ pub fn parse_revision((key, value): &SmallRow) -> Option<(u64, u64)> {
 
 /// Changes keys while one entry is applied. It journals the counter only once, at the end of the entry.
 #[derive(Debug)]
-pub(in crate::machine) struct Reviser {
+pub(crate) struct Reviser {
     pub(super) index: u64,
     pub(super) time_ns: u64,
     /// The counter before the entry and now. Entries that change no key do not read it.
@@ -169,7 +169,7 @@ pub(in crate::machine) struct Reviser {
 
 impl Reviser {
     /// Begins the entry at `index`, whose log time is `time_ns`.
-    pub(in crate::machine) fn new(index: u64, time_ns: u64) -> Reviser {
+    pub(crate) fn new(index: u64, time_ns: u64) -> Reviser {
         Reviser {
             index,
             time_ns,
@@ -190,10 +190,7 @@ impl Reviser {
     }
 
     /// Lets revisions begin, unless they have. Returns the counter.
-    pub(in crate::machine) fn begin<S: Store>(
-        &mut self,
-        store: &mut S,
-    ) -> Result<&mut Counter, Fault> {
+    pub(crate) fn begin<S: Store>(&mut self, store: &mut S) -> Result<&mut Counter, Fault> {
         let first = Counter {
             revision: 1,
             oldest_index: self.index,
@@ -307,7 +304,7 @@ impl Reviser {
     }
 
     /// Ends the entry.
-    pub(in crate::machine) fn end<S: Store>(self, store: &mut S) -> Result<(), Fault> {
+    pub(crate) fn end<S: Store>(self, store: &mut S) -> Result<(), Fault> {
         self.lease_counts.save(store)?;
         match self.counters {
             Some([before, Some(now)]) if before != Some(now) => {

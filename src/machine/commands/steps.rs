@@ -43,12 +43,12 @@ use serde::{Deserialize, Serialize};
 use super::agenda::{Clock, Item};
 use super::transfers::account;
 use super::{Balance, NewTransfer, TransferRecord};
-use crate::machine::bytes::{Reader, fixed};
-use crate::machine::id::AccountNumber;
-use crate::machine::reply::fields;
-use crate::machine::store::{self, CLOSED, HELD, Side, mark_key};
-use crate::machine::{Account, Fault, Position, Record, Rejection, RowChange, Store};
+use crate::bytes::{Reader, fixed};
+use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
+use crate::reply::fields;
+use crate::store::{self, CLOSED, HELD, Side, mark_key};
+use crate::{Account, Fault, Position, Record, Rejection, RowChange, Store};
 
 /// Effect of a transfer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -492,7 +492,7 @@ const TAIL_LEN: usize = 104;
 
 impl<'a> StepRecord<'a> {
     /// Appends the record to `out`, which already contains its kind.
-    pub(in crate::machine) fn encode(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         self.transfer.encode(out);
         out.extend_from_slice(&self.step.encode());
         out.extend_from_slice(&[u8::from(self.all), 0]);
@@ -504,7 +504,7 @@ impl<'a> StepRecord<'a> {
     }
 
     /// Decodes the record in `bytes`, which begin with its kind.
-    pub(in crate::machine) fn decode(bytes: &'a [u8]) -> Result<StepRecord<'a>, String> {
+    pub(crate) fn decode(bytes: &'a [u8]) -> Result<StepRecord<'a>, String> {
         let parts = bytes.split_last_chunk::<TAIL_LEN>();
         let (transfer, tail) = parts.ok_or("too few bytes for a step record")?;
         if tail[14] > 1 || tail[15] != 0 {
@@ -521,7 +521,7 @@ impl<'a> StepRecord<'a> {
     }
 
     /// Returns the small rows that the record sets or removes. `at` is its position.
-    pub(in crate::machine) fn rows(&self, at: Position) -> Vec<RowChange> {
+    pub(crate) fn rows(&self, at: Position) -> Vec<RowChange> {
         if self.transfer.refusal != 0 {
             return Vec::new();
         }
@@ -572,7 +572,7 @@ impl<'a> StepRecord<'a> {
 }
 
 impl EndedRecord {
-    pub(in crate::machine) fn encode(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.hold.index.to_le_bytes());
         out.extend_from_slice(&self.hold.record.to_le_bytes());
         for account in self.accounts {
@@ -584,7 +584,7 @@ impl EndedRecord {
         }
     }
 
-    pub(in crate::machine) fn decode(reader: &mut Reader<'_>) -> Result<EndedRecord, String> {
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<EndedRecord, String> {
         let row: &[u8; 100] = reader.array("record of an expired hold")?;
         reader.end("the record of an expired hold")?;
         Ok(EndedRecord {
@@ -599,7 +599,7 @@ impl EndedRecord {
     }
 
     /// Returns the small rows that the record sets or removes.
-    pub(in crate::machine) fn rows(&self) -> Vec<RowChange> {
+    pub(crate) fn rows(&self) -> Vec<RowChange> {
         let left = Left {
             ended: Some(Ending::Expired),
             amount: 0,

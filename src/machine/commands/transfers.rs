@@ -97,12 +97,12 @@ pub mod refusal;
 use super::ledgers::bit;
 use super::steps::{self, Plan, STEP_LEN, Step, StepRecord};
 use super::{Balance, Past};
-use crate::machine::bytes::{Reader, fixed};
-use crate::machine::id::{self, AccountNumber, LedgerNumber};
-use crate::machine::reply::fields;
-use crate::machine::store::{CLOSED, HELD};
-use crate::machine::{Account, Fault, Position, Record, Rejection, Reply, Store, TransferResult};
+use crate::bytes::{Reader, fixed};
+use crate::id::{self, AccountNumber, LedgerNumber};
 use crate::mutants::{self, Mutant};
+use crate::reply::fields;
+use crate::store::{CLOSED, HELD};
+use crate::{Account, Fault, Position, Record, Rejection, Reply, Store, TransferResult};
 
 /// Maximum number of transfers in one command.
 pub const BATCH_LEN_MAX: usize = 8190;
@@ -186,7 +186,7 @@ pub struct TransferRecord<'a> {
 /// The ledgers in which the current log entry has posted transfers. The totals of these ledgers are checked at the end
 /// of the entry.
 #[derive(Debug, Default)]
-pub(in crate::machine) struct Touched {
+pub(crate) struct Touched {
     /// Numbers of the ledgers, in the order of the transfers. A number is added only if it differs from the last one,
     /// so the list usually has one element.
     ledgers: Vec<LedgerNumber>,
@@ -205,7 +205,7 @@ impl Touched {
     /// # Panics
     /// If debits and credits differ. In that case, money was created or lost, and the node must not serve reads from
     /// this state.
-    pub(in crate::machine) fn assert_balanced<S: Store>(mut self, store: &S) {
+    pub(crate) fn assert_balanced<S: Store>(mut self, store: &S) {
         self.ledgers.sort_unstable();
         self.ledgers.dedup();
         for number in self.ledgers {
@@ -860,7 +860,7 @@ const RECORD_LEN: usize = 112;
 impl<'a> TransferRecord<'a> {
     /// Appends the record to `out`, which already contains its kind.
     #[inline]
-    pub(in crate::machine) fn encode(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         self.check_accounts()
             .expect("the machine names each account of a record once");
         let metadata_len = u16::try_from(self.metadata.len()).expect("metadata is at most 16 KiB");
@@ -887,7 +887,7 @@ impl<'a> TransferRecord<'a> {
     }
 
     /// Decodes the record in `bytes`, which begin with its kind.
-    pub(in crate::machine) fn decode(bytes: &'a [u8]) -> Result<TransferRecord<'a>, String> {
+    pub(crate) fn decode(bytes: &'a [u8]) -> Result<TransferRecord<'a>, String> {
         let mut reader = Reader::new(bytes);
         let row: &[u8; RECORD_LEN] = reader.array("transfer record")?;
         if row[1] > 1 || row[11] != 0 || row[14..16] != [0; 2] {

@@ -22,8 +22,8 @@ use super::{
     ACCESS_KEY, Effort, KEY_LEN_MAX, KeyRange, KvRow, ModIndex, Selection, Sender, VALUE_LEN_MAX,
     level,
 };
-use crate::machine::bytes::Reader;
-use crate::machine::{Fault, Rejection, Reply, Store};
+use crate::bytes::Reader;
+use crate::{Fault, Rejection, Reply, Store};
 
 /// Maximum number of conditions of a transaction, and of operations in one of its branches.
 pub const OPS_MAX: usize = 128;
@@ -221,7 +221,7 @@ impl Op {
     }
 
     /// Does the same as [`Op::collide`] for two operations, without sorting.
-    pub(crate) fn collides_with(&self, other: &Op) -> bool {
+    pub fn collides_with(&self, other: &Op) -> bool {
         match (self, other) {
             (Op::Put { key, .. }, Op::Put { key: other, .. }) => key == other,
             (Op::Put { key, .. }, Op::Delete { range, .. })

@@ -1,5 +1,5 @@
 use super::*;
-use crate::machine::*;
+use crate::*;
 
 /// Kind of a batch of transfers.
 const TRANSFERS: u8 = 5;

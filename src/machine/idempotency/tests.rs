@@ -1,7 +1,6 @@
 use super::*;
-use crate::machine::entry::assemble;
-use crate::machine::testing;
-use crate::machine::{Expect, KvMeta, KvPut, Memory, ModIndex, TransferResult};
+use crate::entry::assemble;
+use crate::{Expect, KvMeta, KvPut, Memory, ModIndex, TransferResult, testing};
 
 const HOUR_NS: u64 = 3_600_000_000_000;
 

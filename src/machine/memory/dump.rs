@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use super::Memory;
-use crate::machine::store::Store;
+use crate::store::Store;
 
 impl Memory {
     /// Returns the complete state as text with one line per item. The items are ledgers with their totals, accounts

@@ -1,8 +1,8 @@
 use super::*;
-use crate::machine::entry::assemble;
-use crate::machine::testing;
-use crate::machine::{
+use crate::entry::assemble;
+use crate::{
     AccountRef, Balance, Command, Limits, NewTransfer, Reply, Step, TransferRecord, TransferResult,
+    testing,
 };
 
 fn two_accounts() -> Memory {

@@ -1,5 +1,5 @@
 use super::*;
-use crate::machine::commands::{Balance, Changed, KvMeta, Limits, ModIndex};
+use crate::commands::{Balance, Changed, KvMeta, Limits, ModIndex};
 
 /// Length of the fixed part of a transfer record, in bytes.
 const TRANSFER_LEN: usize = 112;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use crate::machine::Reply;
-use crate::storage::LogId;
+use quorate_machine::Reply;
+use quorate_storage::LogId;
 
 /// A member of the cluster and its addresses.
 #[derive(
@@ -17,7 +17,7 @@ pub struct Member {
     pub peer_addr: String,
     /// Base URL of the member's client listener, such as `http://127.0.0.1:7001`.
     pub client_url: String,
-    /// Random id of the member's data directory ([`Identity::node_uuid`](crate::storage::identity::Identity::node_uuid)). Empty
+    /// Random id of the member's data directory ([`Identity::node_uuid`](quorate_storage::identity::Identity::node_uuid)). Empty
     /// until a node has asked the member for it.
     pub uuid: String,
     /// All node ids up to this one count as used, so a new node must have a larger id. When the member with the largest id is
@@ -26,7 +26,7 @@ pub struct Member {
     /// Set while the member is being removed. If the leader fails during the removal, the next leader sees this mark and
     /// completes the removal.
     pub leaving: bool,
-    /// Epoch of the cluster; zero stands for the first epoch. See [`crate::raft::core::types::epoch`]. Nodes do not send the
+    /// Epoch of the cluster; zero stands for the first epoch. See [`crate::core::types::epoch`]. Nodes do not send the
     /// epoch to each other as part of a `Member`, because it describes the cluster and not the node.
     #[serde(skip)]
     pub epoch: u64,

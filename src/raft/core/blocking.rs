@@ -6,7 +6,7 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use crate::storage::now;
+use quorate_storage::now;
 
 /// A result of any type.
 type Boxed = Box<dyn Any + Send>;
@@ -18,8 +18,8 @@ type Boxed = Box<dyn Any + Send>;
 pub async fn run<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
     // In a simulation, `work` runs directly, because there is only one thread and the simulated storage never blocks.
     #[cfg(feature = "simulation")]
-    if crate::raft::sim::dice::is_simulated() {
-        crate::raft::sim::hesitate().await;
+    if crate::sim::dice::is_simulated() {
+        crate::sim::hesitate().await;
         return Ok(work());
     }
     let done = run_boxed(Box::new(|| Box::new(work()))).await?;

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use openraft::EntryPayload;
+use quorate_storage::{Kind, LogEntry, LogId, Vote};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::raft::core::{
+use crate::core::{
     Commands, Member, RaftEntry, RaftLeaderId, RaftLogId, RaftMembership, RaftStoredMembership,
     RaftVote,
 };
-use crate::storage::{Kind, LogEntry, LogId, Vote};
 
 /// Newest version of the encoding of memberships. A membership is written in the oldest version that has all its fields, so that
 /// older nodes can read it.
@@ -228,7 +228,7 @@ mod tests {
             let bytes = encode_membership(None, &written);
             assert_eq!(bytes[0], format, "epoch {epoch}");
             let read = decode_membership(&bytes).unwrap();
-            assert_eq!(crate::raft::core::types::epoch(&read), epoch.max(1));
+            assert_eq!(crate::core::types::epoch(&read), epoch.max(1));
             assert_eq!(read.get_node(&1).unwrap().replica, replica);
         }
     }

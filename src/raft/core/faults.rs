@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::sync::{Arc, OnceLock};
 
-use crate::storage::watch;
+use quorate_storage::watch;
 
 /// Action to take when a fault forces this node to stop. The argument describes the fault.
 pub type FaultAction = Arc<dyn Fn(&str) + Send + Sync>;

@@ -8,9 +8,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-
-use crate::storage::histogram::{Counted, Histogram};
-use crate::storage::{nanos, now};
+use quorate_storage::histogram::{Counted, Histogram};
+use quorate_storage::{nanos, now};
 
 /// Traffic counters by node id of the peer.
 #[derive(Debug, Default)]

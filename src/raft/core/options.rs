@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use openraft::{Config, SnapshotPolicy, StepDownPolicy};
-
-use crate::laboratory::Laboratory;
-use crate::machine::entry;
-use crate::storage::millis;
+use quorate_machine::entry;
+use quorate_net::laboratory::Laboratory;
+use quorate_storage::millis;
 
 /// Maximum number of entries in one request to a peer. Their size in bytes is limited when they are read from the log
-/// ([`crate::raft::store::log_store::READ_BYTES_MAX`]).
+/// ([`crate::store::log_store::READ_BYTES_MAX`]).
 const PAYLOAD_ENTRIES_MAX: u64 = 1024;
 /// Maximum number of entries in one write to the log.
 const APPEND_ENTRIES_MAX: u64 = 4096;
@@ -57,7 +56,7 @@ pub struct Options {
     /// Maximum difference at which two clocks still count as agreeing.
     pub clock_tolerance: Duration,
     /// Interval at which a leader checks whether something ends by itself, such as an idempotency key. Leases need a quarter of a
-    /// second: see [`crate::machine::agenda`].
+    /// second: see [`quorate_machine::agenda`].
     pub tick: Duration,
     /// Minimum time for which entries that are too old for the journal are collected before the leader cuts them.
     pub cut_every: Duration,
@@ -88,7 +87,7 @@ impl Options {
     ///
     /// # Errors
     /// If the times contradict each other. The error message names these times.
-    pub(in crate::raft) fn raft_config(&self) -> anyhow::Result<Config> {
+    pub(crate) fn raft_config(&self) -> anyhow::Result<Config> {
         let heartbeat = millis(self.heartbeat);
         let config = Config {
             cluster_name: "quorate".to_owned(),
@@ -101,10 +100,10 @@ impl Options {
             // Openraft uses this timeout only to open the connection for a snapshot transfer. The default is too short for a distant
             // node.
             install_snapshot_timeout: millis(self.election_min),
-            // Openraft's own mechanism is disabled. [`crate::raft::health::contact`] replaces it.
+            // Openraft's own mechanism is disabled. [`crate::health::contact`] replaces it.
             quorum_loss_probe_interval: None,
             enable_pre_vote: Some(true),
-            // After a restart, a node must not stand for election at once ([`crate::raft::health::vote_gate`]). Elections are enabled
+            // After a restart, a node must not stand for election at once ([`crate::health::vote_gate`]). Elections are enabled
             // later.
             enable_elect: false,
             // Openraft's default lets a restarted leader continue without an election. If the last entries had not reached its disk,
@@ -227,7 +226,7 @@ impl Default for SnapshotOptions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::wire::Call;
+    use crate::wire::Call;
 
     #[test]
     fn the_default_options_give_a_safe_config() {
@@ -251,7 +250,7 @@ mod tests {
         };
         let config = far.raft_config().unwrap();
         assert_eq!(config.install_snapshot_timeout(), far.election_min);
-        let limit = |call| crate::raft::network::call_limit(&far, call);
+        let limit = |call| crate::network::call_limit(&far, call);
         assert_eq!(limit(Call::Hello), far.election_max);
         assert_eq!(limit(Call::Fetch), far.snapshots.stall);
     }

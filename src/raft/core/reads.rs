@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
+use quorate_storage::Moment;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::raft::core::{Member, MemberError};
-use crate::storage::Moment;
+use crate::core::{Member, MemberError};
 
 /// Required freshness of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub struct Permit {
 impl Permit {
     /// Creates the permit to read current data. The permit keeps `proofs` in case it is later used for older data
     /// ([`Permit::of_earlier_state`]).
-    pub(in crate::raft) fn current(
+    pub(crate) fn current(
         effective: ReadLevel,
         confirmed_at: Option<Instant>,
         proofs: Proofs,
@@ -68,7 +68,7 @@ impl Permit {
     }
 
     /// Creates the permit to read the data of this node, however old the data is.
-    pub(in crate::raft) fn replica(proofs: Proofs) -> Permit {
+    pub(crate) fn replica(proofs: Proofs) -> Permit {
         Permit {
             effective: ReadLevel::Follower,
             is_current: false,

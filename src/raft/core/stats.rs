@@ -5,12 +5,13 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use crate::raft::core::{
+use quorate_storage::Vote;
+use quorate_storage::histogram::{BOUNDS_US, Counted, Histogram};
+
+use crate::core::{
     Agreement, FlushTimes, Permit, Progress, ReadError, ReadLevel, Role, Traffic, WriteError,
     Written,
 };
-use crate::storage::Vote;
-use crate::storage::histogram::{BOUNDS_US, Counted, Histogram};
 
 /// A page of metrics in the text format of Prometheus. A metric has a name, a help text, a type and one or more series, which differ
 /// in the values of their labels. A metric without any series is left out.

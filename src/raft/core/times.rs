@@ -16,7 +16,7 @@
 
 use std::time::Duration;
 
-use crate::raft::core::Options;
+use crate::core::Options;
 
 /// Fraction of the leader lease during which the leader serves lease reads. This is safe even if the clocks of two nodes drift by
 /// 20 % each, in opposite directions.

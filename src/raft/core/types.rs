@@ -9,11 +9,11 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use bytes::Bytes;
+use quorate_machine::Reply;
 
-use crate::machine::Reply;
-use crate::raft::core::Member;
+use crate::core::Member;
 
-/// Encoded commands of one log entry ([`crate::machine::entry`]). Each command is encoded only once, and clones share the bytes.
+/// Encoded commands of one log entry ([`quorate_machine::entry`]). Each command is encoded only once, and clones share the bytes.
 #[derive(Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Commands(pub Bytes);
 
@@ -43,7 +43,7 @@ pub type Replies = Vec<Reply>;
 pub use openraft::TokioRuntime as Runtime;
 
 #[cfg(feature = "simulation")]
-pub use crate::raft::sim::Runtime;
+pub use crate::sim::Runtime;
 
 openraft::declare_raft_types!(
     /// Type configuration of openraft in this crate.

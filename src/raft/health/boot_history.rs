@@ -16,12 +16,12 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use quorate_machine::mutants;
+use quorate_machine::mutants::Mutant;
+use quorate_storage::identity::{Boot, DataDir, Starts};
+use quorate_storage::{LogId, Vote, now, watch};
 
-use crate::mutants;
-use crate::mutants::Mutant;
-use crate::raft::core::blocking;
-use crate::storage::identity::{Boot, DataDir, Starts};
-use crate::storage::{LogId, Vote, now, watch};
+use crate::core::blocking;
 
 /// Handle to the history; clones share it.
 #[derive(Clone, Debug, Default)]

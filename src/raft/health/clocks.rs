@@ -37,13 +37,13 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
 use parking_lot::Mutex;
+use quorate_machine::mutants;
+use quorate_machine::mutants::Mutant;
+use quorate_storage::{nanos, now, now_ns};
 use tokio::sync::Notify;
 
-use crate::mutants;
-use crate::mutants::Mutant;
-use crate::raft::core::{Options, Types};
-use crate::raft::store::Raft;
-use crate::storage::{nanos, now, now_ns};
+use crate::core::{Options, Types};
+use crate::store::Raft;
 
 /// Function that reads a wall clock, in nanoseconds since 1970.
 pub type WallClock = Arc<dyn Fn() -> u64 + Send + Sync>;

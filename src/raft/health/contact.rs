@@ -33,11 +33,11 @@ use std::time::{Duration, Instant};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant as _, ServerState};
 use parking_lot::Mutex;
+use quorate_storage::now;
 use tokio::time::MissedTickBehavior;
 
-use crate::raft::core::{Member, Options, RaftMetrics, Role, is_quorum, times};
-use crate::raft::store::Raft;
-use crate::storage::now;
+use crate::core::{Member, Options, RaftMetrics, Role, is_quorum, times};
+use crate::store::Raft;
 
 /// Time of the last contact with a leader, and time when this node itself became the leader. Clones share them.
 #[derive(Clone, Default)]

@@ -7,13 +7,13 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use quorate_storage::Moment;
+use quorate_storage::identity::DataDir;
 
-use crate::raft::core::{Counters, Member, Options, ReadQueue};
-use crate::raft::health::{BootHistory, Clocks, Gate, QuorumAcks, Silence, Space};
-use crate::raft::store::{Marks, Raft, Snapshots};
-use crate::raft::wire::{AnswerMeta, Readiness};
-use crate::storage::Moment;
-use crate::storage::identity::DataDir;
+use crate::core::{Counters, Member, Options, ReadQueue};
+use crate::health::{BootHistory, Clocks, Gate, QuorumAcks, Silence, Space};
+use crate::store::{Marks, Raft, Snapshots};
+use crate::wire::{AnswerMeta, Readiness};
 
 /// Data that the core, the client handle, the outgoing network and the peer listener of one node share.
 pub struct PeerContext {
@@ -106,7 +106,7 @@ impl PeerHealth {
     }
 
     /// Creates the health data of a node that uses the clock of this machine and has a disk that never fills up.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub fn healthy() -> PeerHealth {
         PeerHealth::new(Clocks::system(), Space::endless(), BootHistory::default())
     }

@@ -18,12 +18,12 @@ use std::sync::atomic::{AtomicU8, AtomicU64};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use quorate_machine::mutants;
+use quorate_machine::mutants::Mutant;
+use quorate_storage::directory::FreeSpace;
+use quorate_storage::{directory, now};
 
-use crate::mutants;
-use crate::mutants::Mutant;
-use crate::raft::core::{DiskLevel, DiskSpace, SpaceOptions, blocking};
-use crate::storage::directory::FreeSpace;
-use crate::storage::{directory, now};
+use crate::core::{DiskLevel, DiskSpace, SpaceOptions, blocking};
 
 /// Time between two measurements of the free space.
 pub const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -78,7 +78,7 @@ impl Space {
     }
 
     /// Creates a handle for a disk that never fills up.
-    #[cfg(any(test, feature = "simulation"))]
+    #[cfg(any(test, feature = "testing", feature = "simulation"))]
     pub fn endless() -> Space {
         let free = FreeSpace {
             bytes: u64::MAX,
@@ -246,8 +246,9 @@ pub async fn wait_for_start(space: &Space) {
 
 #[cfg(test)]
 mod tests {
+    use quorate_machine::{Command, Expect, KvDelete, KvPut};
+
     use super::*;
-    use crate::machine::{Command, Expect, KvDelete, KvPut};
 
     const MIB: u64 = 1 << 20;
     const OPTIONS: SpaceOptions = SpaceOptions {

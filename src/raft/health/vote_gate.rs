@@ -5,7 +5,7 @@
 //! voter keeps this promise only in memory. Without the gate, a restarted voter could help to elect a second leader at once. The
 //! second leader could acknowledge a write while the first one still answered lease reads from the old state. As long as its gate
 //! is closed, a node therefore refuses votes, pre-votes and leadership transfers, and does not stand for election. The gate opens
-//! once the process has run for [`VOTE_GATE_FACTOR`](crate::raft::core::times::VOTE_GATE_FACTOR) times the duration of the
+//! once the process has run for [`VOTE_GATE_FACTOR`](crate::core::times::VOTE_GATE_FACTOR) times the duration of the
 //! promise. In the meantime, the node accepts appends and follows an existing leader.
 //!
 //! # Leaders of the first release
@@ -19,12 +19,12 @@ use std::time::Duration;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::Fatal;
+use quorate_storage::LogId;
 use tokio::time::Instant;
 
-use crate::raft::core::{Options, Types, times};
-use crate::raft::health::BootHistory;
-use crate::raft::store::Raft;
-use crate::storage::LogId;
+use crate::core::{Options, Types, times};
+use crate::health::BootHistory;
+use crate::store::Raft;
 
 /// Gate that decides whether this node may help to elect a leader. All clones open at the same time.
 #[derive(Clone, Copy, Debug)]

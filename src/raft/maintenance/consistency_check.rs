@@ -1,9 +1,9 @@
 //! Compares state digests between nodes, because nodes that have applied the same entries must have the same state.
 //!
-//! Applying entries is deterministic, so the chain of digests ([`crate::machine::digest`]) is the same on every node at the same
+//! Applying entries is deterministic, so the chain of digests ([`quorate_machine::digest`]) is the same on every node at the same
 //! log index. A flipped bit in memory, a bug, or two versions that behave differently can still make the states differ. No other
 //! check would notice the difference, because the logs and checksums are intact while the nodes return different data. Each node
-//! therefore keeps digests of its state at certain log indexes ([marks](crate::raft::store::digest_marks::Marks)), and
+//! therefore keeps digests of its state at certain log indexes ([marks](crate::store::digest_marks::Marks)), and
 //! periodically asks all other nodes for theirs.
 //!
 //! The majority of the voters decides which digest is correct ([`judge()`]). If a node's digest differs from that of the
@@ -19,16 +19,16 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
+use quorate_storage::now;
 
-use crate::raft::core::{
+use crate::core::{
     Agreement, Consistency, Dispute, Member, NodeDigest, RaftStoredMembership, is_quorum,
 };
-use crate::raft::health::PeerContext;
-use crate::raft::network::ask_member;
-use crate::raft::network::unary::UnaryCall;
-use crate::raft::store::{Mark, Raft, StateStore};
-use crate::raft::wire::Call;
-use crate::storage::now;
+use crate::health::PeerContext;
+use crate::network::ask_member;
+use crate::network::unary::UnaryCall;
+use crate::store::{Mark, Raft, StateStore};
+use crate::wire::Call;
 
 /// Number of heartbeat intervals between two comparisons.
 const HEARTBEATS: u32 = 25;

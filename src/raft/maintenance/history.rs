@@ -4,12 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::machine::{Command, entry};
-use crate::raft::core::{DiskLevel, Faults, Options, blocking};
-use crate::raft::health::Space;
-use crate::raft::write::ticks::{self, Ticker};
-use crate::storage::state::State;
-use crate::storage::{nanos, now};
+use quorate_machine::{Command, entry};
+use quorate_storage::state::State;
+use quorate_storage::{nanos, now};
+
+use crate::core::{DiskLevel, Faults, Options, blocking};
+use crate::health::Space;
+use crate::write::ticks::{self, Ticker};
 
 /// Number of ticks between two rounds.
 const TICKS: u32 = 4;

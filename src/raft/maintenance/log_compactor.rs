@@ -12,12 +12,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use openraft::async_runtime::WatchReceiver;
+use quorate_storage::log::Log;
+use quorate_storage::{LogId, now};
 
-use crate::raft::core::{DiskLevel, Options, SnapshotOptions, blocking, convert};
-use crate::raft::health::Space;
-use crate::raft::store::{Raft, Snapshots, StateStore};
-use crate::storage::log::Log;
-use crate::storage::{LogId, now};
+use crate::core::{DiskLevel, Options, SnapshotOptions, blocking, convert};
+use crate::health::Space;
+use crate::store::{Raft, Snapshots, StateStore};
 
 /// While the disk is nearly full, a snapshot is due as soon as the log has grown by the configured size divided by this number.
 const SHORT_PART: u64 = 4;

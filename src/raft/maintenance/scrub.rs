@@ -1,6 +1,6 @@
 //! Scrubbing regularly reads the whole state and the whole log again, at a limited rate. It can thereby find damage on the disk
 //! while other nodes still have an intact copy of the data. If the state is damaged, the node stops, and its next start restores
-//! the state ([`crate::raft::recovery::repair`]). If the log is damaged, the node stops for good. If only a snapshot is damaged,
+//! the state ([`crate::recovery::repair`]). If the log is damaged, the node stops for good. If only a snapshot is damaged,
 //! a new one replaces it.
 
 use std::io;
@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use quorate_storage::log::Log;
+use quorate_storage::now;
 
-use crate::raft::core::{Faults, ScrubOptions, ScrubStats, blocking, stops_for};
-use crate::raft::store::{Snapshots, StateStore};
-use crate::storage::log::Log;
-use crate::storage::now;
+use crate::core::{Faults, ScrubOptions, ScrubStats, blocking, stops_for};
+use crate::store::{Snapshots, StateStore};
 
 /// Delay of the first round after the start of the node, unless the regular interval is shorter. The start itself already reads a
 /// lot of data.

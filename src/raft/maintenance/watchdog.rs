@@ -11,19 +11,19 @@ use std::time::{Duration, Instant};
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
+use quorate_machine::Fault;
+use quorate_storage::log::Log;
+use quorate_storage::state::State;
+use quorate_storage::{now, watch};
 use tokio::task::JoinHandle;
 use tokio::time::MissedTickBehavior;
 
-use crate::machine::Fault;
-use crate::raft::core::{DiskLevel, DiskSpace, Faults, Options, blocking, stops_for, times};
-use crate::raft::health::disk_space::LOOK_EVERY;
-use crate::raft::health::{Naps, Space};
-use crate::raft::members::leadership_transfer::HandOver;
-use crate::raft::store::Raft;
-use crate::raft::write::queue::Queue;
-use crate::storage::log::Log;
-use crate::storage::state::State;
-use crate::storage::{now, watch};
+use crate::core::{DiskLevel, DiskSpace, Faults, Options, blocking, stops_for, times};
+use crate::health::disk_space::LOOK_EVERY;
+use crate::health::{Naps, Space};
+use crate::members::leadership_transfer::HandOver;
+use crate::store::Raft;
+use crate::write::queue::Queue;
 
 /// Reports a fault if the consensus core fails or ends. A fault of the state also ends the core. In that case, [`watch_state`]
 /// makes the report, because its message explains what the next start does.

@@ -12,17 +12,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::join_all;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{InitializeError, RaftError};
+use quorate_storage::identity::DataDir;
 
-use crate::raft::core::{
+use crate::core::{
     Initialized, LEAP_MAX, Member, MemberError, RaftMetrics, RaftStoredMembership, blocking, times,
 };
-
-use crate::raft::members::Members;
-use crate::raft::network::ask;
-use crate::raft::network::unary::UnaryCall;
-use crate::raft::peer::answer_adopt;
-use crate::raft::wire::{AdoptRequest, AdoptResponse, Call, HelloRequest, HelloResponse, PROTOCOL};
-use crate::storage::identity::DataDir;
+use crate::members::Members;
+use crate::network::ask;
+use crate::network::unary::UnaryCall;
+use crate::peer::answer_adopt;
+use crate::wire::{AdoptRequest, AdoptResponse, Call, HelloRequest, HelloResponse, PROTOCOL};
 
 /// A node from the list of members, with the identity that it reported.
 struct Found {
@@ -32,7 +31,7 @@ struct Found {
 }
 
 impl Members {
-    /// See [`crate::raft::client::Client::initialize`].
+    /// See [`crate::client::Client::initialize`].
     pub async fn initialize(
         &self,
         members: BTreeMap<u64, Member>,
@@ -323,7 +322,7 @@ fn is_membership(stored: &RaftStoredMembership, members: &BTreeMap<u64, Member>)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::wire::AboutYou;
+    use crate::wire::AboutYou;
 
     fn member(name: &str) -> Member {
         Member {

@@ -8,17 +8,17 @@ use std::time::Duration;
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
+use quorate_machine::entry;
+use quorate_machine::mutants::{self, Mutant};
+use quorate_storage::now;
 
-use crate::machine::entry;
-use crate::mutants::{self, Mutant};
-use crate::raft::core::{MEMBERSHIP_FORMAT, Member, MemberError, WriteError};
-use crate::raft::health::contact;
-use crate::raft::members::Members;
-use crate::raft::network::ask_member;
-use crate::raft::network::unary::CallError;
-use crate::raft::wire::Call;
-use crate::raft::write::ticks;
-use crate::storage::now;
+use crate::core::{MEMBERSHIP_FORMAT, Member, MemberError, WriteError};
+use crate::health::contact;
+use crate::members::Members;
+use crate::network::ask_member;
+use crate::network::unary::CallError;
+use crate::wire::Call;
+use crate::write::ticks;
 
 /// Time for which all members must know a new level before the leader raises the level.
 const RETURN_MAX: Duration = Duration::from_secs(24 * 3600);

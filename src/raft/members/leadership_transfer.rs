@@ -2,7 +2,7 @@
 //!
 //! Once a transfer has started, the core of the old leader accepts no writes, serves no reads and sends no heartbeats. It also
 //! has no time limit for the transfer. If the chosen node is down or stopping, lags behind, or must still refuse votes
-//! ([`crate::raft::health::vote_gate`]), the cluster has no leader until an election. This node therefore first asks all other
+//! ([`crate::health::vote_gate`]), the cluster has no leader until an election. This node therefore first asks all other
 //! voters whether they can take over.
 //!
 //! Nodes of the first release do not support that request, so this node estimates their answer. If it learned of a node's latest
@@ -16,18 +16,18 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
+use quorate_storage::now;
 use tokio::sync::Mutex;
 use tokio::time::{timeout, timeout_at};
 
-use crate::raft::core::{
+use crate::core::{
     Member, MemberError, RaftMetrics as Metrics, Transferred, is_quorum, is_removed, times,
 };
-use crate::raft::health::{PeerContext, contact};
-use crate::raft::network::ask_member;
-use crate::raft::network::unary::{CallError, UnaryCall};
-use crate::raft::store::Raft;
-use crate::raft::wire::{Call, Readiness};
-use crate::storage::now;
+use crate::health::{PeerContext, contact};
+use crate::network::ask_member;
+use crate::network::unary::{CallError, UnaryCall};
+use crate::store::Raft;
+use crate::wire::{Call, Readiness};
 
 /// Handle for leadership transfers. Clones share its state.
 #[derive(Clone)]
@@ -57,7 +57,7 @@ impl HandOver {
         }
     }
 
-    /// See [`crate::raft::client::Client::hand_over`].
+    /// See [`crate::client::Client::hand_over`].
     pub async fn stop(&self, deadline: Instant) -> Result<(), MemberError> {
         // The flag is set first. Otherwise, another stopping node could still transfer its leadership to this one.
         self.context.stopping.store(true, Ordering::SeqCst);
@@ -72,7 +72,7 @@ impl HandOver {
         }
     }
 
-    /// See [`crate::raft::client::Client::transfer`].
+    /// See [`crate::client::Client::transfer`].
     pub async fn transfer(
         &self,
         to: Option<u64>,
@@ -250,7 +250,7 @@ const LAG_MAX: u64 = 1024;
 pub struct Waits {
     /// Maximum time to wait for an answer from a voter. A voter that has not answered for this long is not considered.
     pub lease: Duration,
-    /// Maximum time to wait until a restarted voter may take part in elections again. See [`crate::raft::health::vote_gate`].
+    /// Maximum time to wait until a restarted voter may take part in elections again. See [`crate::health::vote_gate`].
     pub gate: Duration,
 }
 
@@ -260,7 +260,7 @@ pub enum Ability {
     Able,
     /// The voter's disk is full. The voter still votes for other nodes.
     Full,
-    /// The voter has restarted recently, and may not take part in elections yet. See [`crate::raft::health::vote_gate`].
+    /// The voter has restarted recently, and may not take part in elections yet. See [`crate::health::vote_gate`].
     Gated,
     /// The voter is stopping.
     Stopping,
@@ -400,10 +400,10 @@ mod tests {
     use std::sync::Arc;
 
     use openraft::Instant as _;
+    use quorate_storage::LogId;
 
     use super::*;
-    use crate::raft::core::{Member, RaftMembership, RaftStoredMembership, convert};
-    use crate::storage::LogId;
+    use crate::core::{Member, RaftMembership, RaftStoredMembership, convert};
 
     const LEASE: Duration = Duration::from_secs(60);
     const WAITS: Waits = Waits {

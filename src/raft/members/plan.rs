@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use openraft::{ChangeMembers, ServerState};
 
-use crate::raft::core::{
+use crate::core::{
     Member, MemberChange, MemberError, RaftLogId, RaftMetrics as Metrics, RaftStoredMembership,
     types as ids,
 };
-use crate::raft::health::contact;
+use crate::health::contact;
 
 /// Maximum number of log entries that a node may lack when it becomes a voter, unless the request sets another limit.
 pub const LAG_MAX: u64 = 1024;

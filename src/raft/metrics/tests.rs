@@ -1,6 +1,7 @@
+use quorate_storage::histogram::Counted;
+
 use super::*;
-use crate::raft::core::Member;
-use crate::storage::histogram::Counted;
+use crate::core::Member;
 
 /// Returns the status of a node with this role. The node knows a leader, and had contact with it one second ago.
 fn status(role: Role) -> Status {

@@ -3,12 +3,11 @@
 
 use std::io;
 
+use quorate_net::laboratory::{self, Laboratory};
+use quorate_net::tls::connector::is_plain;
+use quorate_net::tls::{MaybeTls, NodeTls};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::either::Either;
-
-use crate::laboratory::{self, Laboratory};
-use crate::tls::connector::is_plain;
-use crate::tls::{MaybeTls, NodeTls};
 
 /// Purpose of a connection to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,14 +113,14 @@ impl Connect for Tcp {
 
 #[cfg(test)]
 mod tests {
+    use quorate_net::tls::TlsFiles;
+    use quorate_net::tls::issue::Authority;
+    use quorate_net::tls::names::Owner;
+    use quorate_net::tls::node::{Accepted, Side};
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::tls::TlsFiles;
-    use crate::tls::issue::Authority;
-    use crate::tls::names::Owner;
-    use crate::tls::node::{Accepted, Side};
 
     fn certified(dir: &std::path::Path, id: u64, accepts_plain: bool) -> NodeTls {
         let issued = Authority::open(dir).unwrap().issue(id, &[], 9).unwrap();

@@ -14,19 +14,19 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
+use quorate_storage::{Vote, now};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::raft::core::{Member, RaftVote, Types, convert};
-use crate::raft::network::connect::{Connect, Lane};
-use crate::raft::network::stream::{Session, StreamLink};
-use crate::raft::network::unary::{CallError, Unary};
-use crate::raft::network::window::check_held;
-use crate::raft::network::{Shared, snapshot, stream};
-use crate::raft::store::{RaftSnapshot, SnapshotData, SnapshotDir};
-use crate::raft::wire::{
+use crate::core::{Member, RaftVote, Types, convert};
+use crate::network::connect::{Connect, Lane};
+use crate::network::stream::{Session, StreamLink};
+use crate::network::unary::{CallError, Unary};
+use crate::network::window::check_held;
+use crate::network::{Shared, snapshot, stream};
+use crate::store::{RaftSnapshot, SnapshotData, SnapshotDir};
+use crate::wire::{
     Answer, Call, Header, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, Segments, check_answer, rare, translate,
 };
-use crate::storage::{Vote, now};
 
 pub type BoxFuture<'s, T> = futures_util::future::BoxFuture<'s, T>;
 pub type BoxStream<'s, T> = futures_util::stream::BoxStream<'s, T>;
@@ -161,7 +161,7 @@ impl<C: Connect> Link<C> {
         snapshot::send(halves, header, snapshot, options).await
     }
 
-    /// Returns an error if this node must send no appends to the peer now (see [`crate::raft::health::contact`]). If the peer
+    /// Returns an error if this node must send no appends to the peer now (see [`crate::health::contact`]). If the peer
     /// accepts no connection, this node continues to try, because the return of the peer can restore the majority.
     pub fn check_silence(&self) -> Result<(), RpcError> {
         match !self.is_away && self.shared.vitals.silence.is_on() {

@@ -32,22 +32,24 @@ use std::time::{Duration, Instant};
 use openraft::RaftNetworkFactory;
 use openraft::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
+use quorate_storage::identity::DataDir;
+use quorate_storage::{Vote, now};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::raft::core::{Member, Noise, Options, SnapshotOptions, Types};
-use crate::raft::health::{PeerContext, PeerHealth};
-use crate::raft::network::connect::{Connect, Lane, Tcp};
-use crate::raft::network::link::Link;
-use crate::raft::network::unary::{CallError, Callee, Unary, UnaryCall};
-use crate::raft::wire;
-use crate::raft::wire::{Answer, Call, Header, Segments, rare};
-use crate::storage::identity::DataDir;
-use crate::storage::{Vote, now};
+use crate::core::{Member, Noise, Options, SnapshotOptions, Types};
+use crate::health::{PeerContext, PeerHealth};
+use crate::network::connect::{Connect, Lane, Tcp};
+use crate::network::link::Link;
+use crate::network::unary::{CallError, Callee, Unary, UnaryCall};
+use crate::wire;
+use crate::wire::{Answer, Call, Header, Segments, rare};
 
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
+#[allow(clippy::unwrap_used, missing_docs, reason = "only tests use it")]
 pub mod scenarios;
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
+#[allow(clippy::unwrap_used, missing_docs, reason = "only tests use it")]
 pub mod testing;
 
 /// Minimum time limit for a call on a connection of its own. The limit includes the time to connect.
@@ -75,7 +77,7 @@ pub struct Shared<C> {
 /// Function that returns the member with the given node id.
 type Book = Box<dyn Fn(u64) -> Option<Member> + Send + Sync>;
 
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 impl Network<Tcp> {
     /// Creates the network over TCP for the node with data directory `dir`.
     pub fn new(dir: Arc<DataDir>, options: &Options, vitals: PeerHealth) -> Network<Tcp> {

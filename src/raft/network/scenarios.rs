@@ -1,15 +1,15 @@
 //! Tests of the connections between peers, over real sockets. The tests of the peer listener run them, and provide the listener
 //! as `serve`.
 
-pub(in crate::raft) mod calls;
-pub(in crate::raft) mod refusals;
-pub(in crate::raft) mod replication;
-pub(in crate::raft) mod snapshots;
+pub(crate) mod calls;
+pub(crate) mod refusals;
+pub(crate) mod replication;
+pub(crate) mod snapshots;
 
-pub(crate) use calls::*;
-pub(crate) use refusals::*;
-pub(crate) use replication::*;
-pub(crate) use snapshots::*;
+pub use calls::*;
+pub use refusals::*;
+pub use replication::*;
+pub use snapshots::*;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,18 +24,18 @@ use openraft::network::RPCOption;
 use openraft::network::v2::RaftNetworkV2;
 use openraft::raft::{AppendEntriesRequest, StreamAppendError, TransferLeaderRequest, VoteRequest};
 use openraft::{EntryPayload, RaftNetworkFactory};
+use quorate_storage::{LogId, Vote};
 use tokio::net::TcpListener;
 use tokio::time::{Instant, timeout};
 
-use crate::raft::core::{Member, RaftEntry, RaftMembership, RaftVote, convert};
-use crate::raft::health::PeerHealth;
-use crate::raft::network::testing::*;
-use crate::raft::peer::Peer;
-use crate::raft::wire::{Call, rare};
-use crate::storage::{LogId, Vote};
+use crate::core::{Member, RaftEntry, RaftMembership, RaftVote, convert};
+use crate::health::PeerHealth;
+use crate::network::testing::*;
+use crate::peer::Peer;
+use crate::wire::{Call, rare};
 
 /// Function that serves peers on a listener, in a task of its own.
-pub(crate) type Serve = fn(TcpListener, Peer);
+pub type Serve = fn(TcpListener, Peer);
 
 const OTHER_CLUSTER: &str = "ffeeddccbbaa99887766554433221100";
 /// Time limit for events that must happen soon. It is long because the machine may be busy.
@@ -68,7 +68,7 @@ fn log_id(term: u64, node: u64, index: u64) -> LogId {
 
 /// Returns an append request of node 1, which leads in term 1. It has `count` entries from log index `from` on, each with a body
 /// of `len` bytes.
-pub(in crate::raft) fn append(from: u64, count: u64, len: usize) -> AppendEntriesRequest<Types> {
+pub(crate) fn append(from: u64, count: u64, len: usize) -> AppendEntriesRequest<Types> {
     let entry = |index: u64| {
         let mut body = vec![0; len.max(8)];
         body[..8].copy_from_slice(&index.to_le_bytes());
@@ -117,7 +117,7 @@ async fn open_stream<'s, C: Connect>(
 }
 
 /// Starts a node that is served until the test ends. Returns its address.
-pub(crate) async fn serving(serve: Serve) -> String {
+pub async fn serving(serve: Serve) -> String {
     let node = follower(2, serve).await;
     let addr = node.addr.clone();
     // The data directory is deleted when the node is dropped. The listener and the core continue until the runtime ends.

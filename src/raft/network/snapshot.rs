@@ -12,17 +12,15 @@ use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use futures_util::StreamExt;
+use quorate_storage::{Vote, snapshot};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
-use crate::raft::core::{SnapshotOptions, blocking};
-use crate::raft::network::unary::CallError;
-use crate::raft::store::{Sending, SnapshotDir};
-use crate::raft::wire::{
-    Answer, CHUNK_LEN_MAX, Header, Segments, SnapshotMessage, SnapshotReply, rare,
-};
-use crate::storage::{Vote, snapshot};
+use crate::core::{SnapshotOptions, blocking};
+use crate::network::unary::CallError;
+use crate::store::{Sending, SnapshotDir};
+use crate::wire::{Answer, CHUNK_LEN_MAX, Header, Segments, SnapshotMessage, SnapshotReply, rare};
 
 /// Reading half and writing half of a connection after its HTTP upgrade.
 pub type Halves<Io> = (

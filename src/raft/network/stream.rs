@@ -22,20 +22,20 @@ use hyper::header::{CONNECTION, HOST, UPGRADE};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use quorate_storage::{Vote, now};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
-use crate::raft::core::Types;
-use crate::raft::network::connect::{Connect, Lane};
-use crate::raft::network::link::{BoxFuture, Link, RpcError, unreachable};
-use crate::raft::network::snapshot::Halves;
-use crate::raft::network::unary::{CallError, Connection, in_time, read_body, refusal};
-use crate::raft::network::window::{InFlight, Window};
-use crate::raft::wire;
-use crate::raft::wire::{
+use crate::core::Types;
+use crate::network::connect::{Connect, Lane};
+use crate::network::link::{BoxFuture, Link, RpcError, unreachable};
+use crate::network::snapshot::Halves;
+use crate::network::unary::{CallError, Connection, in_time, read_body, refusal};
+use crate::network::window::{InFlight, Window};
+use crate::wire;
+use crate::wire::{
     ANSWER_LEN_MAX, Call, Header, STREAM_PATH, STREAM_PROTOCOL, Segments, translate,
 };
-use crate::storage::{Vote, now};
 
 type Item = Result<StreamAppendResult<Types>, RpcError>;
 

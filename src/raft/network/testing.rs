@@ -1,16 +1,16 @@
 //! Test support: nodes that other nodes reach over real sockets. Tests can cut, stall and slow down the connections, separately for
 //! each direction and purpose. The tests of the peer listener use this module and provide the listener.
 
-pub(in crate::raft) mod faulty;
+pub(crate) mod faulty;
 
 pub(crate) use faulty::{Fault, Faulty};
 
-pub(crate) use crate::raft::core::types::{Commands, Types};
-pub(crate) use crate::raft::health::vote_gate::Gate;
-pub(crate) use crate::raft::network::Network;
-pub(crate) use crate::raft::network::connect::{Connect, Lane, Tcp};
-pub(crate) use crate::raft::network::link::Link;
-pub(crate) use crate::raft::network::unary::CallError;
+pub(crate) use crate::core::types::{Commands, Types};
+pub(crate) use crate::health::vote_gate::Gate;
+pub(crate) use crate::network::Network;
+pub(crate) use crate::network::connect::{Connect, Lane, Tcp};
+pub(crate) use crate::network::link::Link;
+pub use crate::network::unary::CallError;
 
 use std::io;
 use std::pin::Pin;
@@ -20,23 +20,23 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::{Config, SnapshotPolicy};
+use quorate_storage::Vote;
+use quorate_storage::identity::DataDir;
+use quorate_storage::log::Log;
+use quorate_storage::log::model::ModelDisk;
+use quorate_storage::state::State;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpListener;
 use tokio::time::Sleep;
 
-use crate::raft::core::{Member, Options};
-use crate::raft::health::{PeerContext, PeerHealth};
-use crate::raft::network::call_limit;
-use crate::raft::network::unary::Unary;
-use crate::raft::peer::Peer;
-use crate::raft::store::{FlushGate, LogStore, Marks, Raft, Snapshots, StateMachine};
-use crate::raft::tests::cluster::{log_options, state_options};
-use crate::raft::wire::Call;
-use crate::storage::Vote;
-use crate::storage::identity::DataDir;
-use crate::storage::log::Log;
-use crate::storage::log::model::ModelDisk;
-use crate::storage::state::State;
+use crate::core::{Member, Options};
+use crate::fixtures::{log_options, state_options};
+use crate::health::{PeerContext, PeerHealth};
+use crate::network::call_limit;
+use crate::network::unary::Unary;
+use crate::peer::Peer;
+use crate::store::{FlushGate, LogStore, Marks, Raft, Snapshots, StateMachine};
+use crate::wire::Call;
 
 /// The cluster id of every test cluster.
 pub(crate) const CLUSTER: &str = "00112233445566778899aabbccddeeff";
@@ -49,7 +49,7 @@ pub(crate) struct Node {
     pub(crate) raft: Raft,
     pub(crate) log: Log,
     /// Disk of the log.
-    pub(in crate::raft) disk: ModelDisk,
+    pub(crate) disk: ModelDisk,
     pub(crate) state: State,
     _dir: tempfile::TempDir,
 }
@@ -60,7 +60,7 @@ pub(crate) fn options() -> Options {
 }
 
 /// Sends one call to the node at `addr`, within the time limit of the default options.
-pub(crate) async fn unary_call(addr: &str, call: Call, body: Bytes) -> Result<Bytes, CallError> {
+pub async fn unary_call(addr: &str, call: Call, body: Bytes) -> Result<Bytes, CallError> {
     let limit = call_limit(&options(), call);
     let mut once = Unary::default();
     once.call(&Tcp::default(), addr, call, body, limit).await

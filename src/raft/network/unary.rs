@@ -15,8 +15,8 @@ use hyper_util::rt::TokioIo;
 use tokio::time::{Instant, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::raft::network::connect::{Connect, Lane};
-use crate::raft::wire::{Call, WireError};
+use crate::network::connect::{Connect, Lane};
+use crate::wire::{Call, WireError};
 
 /// Reason why a call has no answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

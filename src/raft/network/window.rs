@@ -7,14 +7,14 @@ use std::time::Duration;
 use bytes::BytesMut;
 use openraft::raft::{StreamAppendError, StreamAppendResult};
 use parking_lot::Mutex;
+use quorate_storage::{LogId, Vote, now};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::raft::core::{Line, Types, convert};
-use crate::raft::health::PeerHealth;
-use crate::raft::network::unary::CallError;
-use crate::raft::wire::{Answer, check_answer};
-use crate::storage::{LogId, Vote, now};
+use crate::core::{Line, Types, convert};
+use crate::health::PeerHealth;
+use crate::network::unary::CallError;
+use crate::wire::{Answer, check_answer};
 
 /// Maximum number of frames in flight. Openraft accepts the same number of requests on the receiving side before it has answered
 /// the first one.
@@ -181,7 +181,7 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
-    use crate::raft::wire::Segments;
+    use crate::wire::Segments;
 
     fn window() -> Window {
         Window::new(2, PeerHealth::healthy())
@@ -211,7 +211,7 @@ mod tests {
         let mut message = Segments::default();
         answer.encode(
             seq,
-            crate::raft::wire::append::AnswerMeta::default(),
+            crate::wire::append::AnswerMeta::default(),
             &mut message,
         );
         Some(Ok(BytesMut::from(&message.into_bytes()[..])))

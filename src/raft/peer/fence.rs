@@ -17,16 +17,16 @@ use std::sync::Arc;
 
 use openraft::metrics::RaftServerMetrics;
 use parking_lot::Mutex;
+use quorate_machine::mutants;
+use quorate_machine::mutants::Mutant;
+use quorate_storage::identity::Identity;
+use quorate_storage::{Kind, LogId};
 use tokio_util::sync::CancellationToken;
 
-use crate::mutants;
-use crate::mutants::Mutant;
-use crate::raft::core::{DiskLevel, Types, convert, is_removed};
-use crate::raft::health::Space;
-use crate::raft::wire;
-use crate::raft::wire::{Append, Header, WireError};
-use crate::storage::identity::Identity;
-use crate::storage::{Kind, LogId};
+use crate::core::{DiskLevel, Types, convert, is_removed};
+use crate::health::Space;
+use crate::wire;
+use crate::wire::{Append, Header, WireError};
 
 /// Reason for refusing a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -281,11 +281,12 @@ pub fn check_fits(space: &Space, lacks: u64) -> Result<(), Refusal> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_storage::Vote;
+    use quorate_storage::identity::Boot;
+
     use super::*;
-    use crate::raft::core::{Member, RaftMembership, RaftStoredMembership};
-    use crate::raft::wire::Call;
-    use crate::storage::Vote;
-    use crate::storage::identity::Boot;
+    use crate::core::{Member, RaftMembership, RaftStoredMembership};
+    use crate::wire::Call;
 
     const OWN: &str = "11111111111111111111111111111111";
 

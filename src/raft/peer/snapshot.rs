@@ -20,22 +20,22 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 use openraft::async_runtime::watch::WatchReceiver;
+use quorate_machine::mutants;
+use quorate_machine::mutants::Mutant;
+use quorate_storage::snapshot::{Missing, SnapshotManifest, Staging};
+use quorate_storage::{LogId, Vote};
 use tokio::io::{ReadHalf, WriteHalf};
 use tokio::time::timeout;
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
-use crate::mutants;
-use crate::mutants::Mutant;
-use crate::raft::core::{blocking, convert};
-use crate::raft::health::PeerHealth;
-use crate::raft::peer::fence::{Refusal, check_disk, check_fits};
-use crate::raft::peer::stream::{Io, put_answer, send};
-use crate::raft::peer::{Peer, PeerError, failed};
-use crate::raft::store::{Raft, RaftSnapshot, Receiving, Snapshots};
-use crate::raft::wire;
-use crate::raft::wire::{Answer, Call, Cursor, Header, SnapshotMessage, SnapshotReply, rare};
-use crate::storage::snapshot::{Missing, SnapshotManifest, Staging};
-use crate::storage::{LogId, Vote};
+use crate::core::{blocking, convert};
+use crate::health::PeerHealth;
+use crate::peer::fence::{Refusal, check_disk, check_fits};
+use crate::peer::stream::{Io, put_answer, send};
+use crate::peer::{Peer, PeerError, failed};
+use crate::store::{Raft, RaftSnapshot, Receiving, Snapshots};
+use crate::wire;
+use crate::wire::{Answer, Call, Cursor, Header, SnapshotMessage, SnapshotReply, rare};
 
 /// Connection to the sender of the snapshot.
 struct Line {

@@ -18,21 +18,21 @@ use futures_util::{FutureExt, Stream, StreamExt};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use parking_lot::Mutex;
+use quorate_machine::mutants;
+use quorate_machine::mutants::Mutant;
+use quorate_storage::Vote;
 use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 use tokio_util::sync::CancellationToken;
 
-use crate::mutants;
-use crate::mutants::Mutant;
-use crate::raft::core::{Line, Types, convert};
-use crate::raft::health::PeerContext;
-use crate::raft::peer::fence::{Fence, Refusal, check_member, check_room};
-use crate::raft::peer::{Duplex, Peer, PeerError, failed};
-use crate::raft::wire;
-use crate::raft::wire::{Answer, AnswerMeta, Append, Call, Cursor, Header, Segments, translate};
-use crate::storage::Vote;
+use crate::core::{Line, Types, convert};
+use crate::health::PeerContext;
+use crate::peer::fence::{Fence, Refusal, check_member, check_room};
+use crate::peer::{Duplex, Peer, PeerError, failed};
+use crate::wire;
+use crate::wire::{Answer, AnswerMeta, Append, Call, Cursor, Header, Segments, translate};
 
 /// Minimum time limit for the first frame on a stream. A peer opens a stream only when it has something to send.
 const FIRST_FRAME_LIMIT_MIN: Duration = Duration::from_secs(5);

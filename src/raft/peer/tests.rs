@@ -4,17 +4,17 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::{SinkExt, StreamExt};
+use quorate_storage::testing::{blank, log_id};
+use quorate_storage::{Kind, Vote};
 use tokio::io::DuplexStream;
 use tokio_util::codec::{Framed, LengthDelimitedCodec};
 
-use crate::raft::core::DiskLevel;
-use crate::raft::health::Gate;
-use crate::raft::network::testing::{CLUSTER, Node, Stranger, options};
-use crate::raft::peer::{Peer, PeerError};
-use crate::raft::wire;
-use crate::raft::wire::{Answer, Append, Call, Header, STREAM_PROTOCOL, Segments, id_bytes};
-use crate::storage::testing::{blank, log_id};
-use crate::storage::{Kind, Vote};
+use crate::core::DiskLevel;
+use crate::health::Gate;
+use crate::network::testing::{CLUSTER, Node, Stranger, options};
+use crate::peer::{Peer, PeerError};
+use crate::wire;
+use crate::wire::{Answer, Append, Call, Header, STREAM_PROTOCOL, Segments, id_bytes};
 
 const SOON: Duration = Duration::from_secs(30);
 

@@ -1,4 +1,4 @@
-//! Regularly proves an upper bound on the age of this node's state. See [`crate::raft::core::reads`].
+//! Regularly proves an upper bound on the age of this node's state. See [`crate::core::reads`].
 //!
 //! One task asks the leader for the read index, and all readers share the answers. The task asks at regular intervals, and at
 //! once if a reader needs a newer proof. Readers that arrive before the leader has answered a question share the next question.
@@ -10,14 +10,14 @@ use std::time::{Duration, Instant};
 use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
+use quorate_storage::{LogId, Moment, millis, now, watch};
 
-use crate::raft::core::{Proofs, ReadQueue, Types, Waiter, reads, times};
-use crate::raft::health::PeerContext;
-use crate::raft::network::ask_member;
-use crate::raft::network::link::REPLICA_LIMIT;
-use crate::raft::network::unary::UnaryCall;
-use crate::raft::wire::{Call, ReadIndexAsked, ReadIndexGiven, rare};
-use crate::storage::{LogId, Moment, millis, now, watch};
+use crate::core::{Proofs, ReadQueue, Types, Waiter, reads, times};
+use crate::health::PeerContext;
+use crate::network::ask_member;
+use crate::network::link::REPLICA_LIMIT;
+use crate::network::unary::UnaryCall;
+use crate::wire::{Call, ReadIndexAsked, ReadIndexGiven, rare};
 
 /// Time between two questions to the leader while clients read at level `follower`.
 const PAUSE_BUSY: Duration = Duration::from_millis(50);

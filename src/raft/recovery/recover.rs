@@ -30,30 +30,28 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, bail, ensure};
+use quorate_machine::entry;
+use quorate_storage::backup::{BackupManifest, Summary};
+use quorate_storage::identity::{DataDir, Identity, Moved, Restoring};
+use quorate_storage::log::Log;
+use quorate_storage::state::State;
+use quorate_storage::{Kind, LogEntry, LogId, backup, log, now_ns, state};
 
-use crate::machine::entry;
-use crate::raft::core::{
+use crate::core::{
     Member, Options, RaftMembership, RaftStoredMembership, blocking, convert, epoch,
     upto as ids_upto,
 };
-use crate::raft::network::unary::CallError;
-use crate::raft::recovery::repair::{
-    Opening, forget_what_the_state_is_past, last_membership, open_log,
-};
-use crate::raft::store::log_store::written;
-use crate::raft::store::{StateStore, meta_of};
-use crate::storage::backup::{BackupManifest, Summary};
-use crate::storage::identity::{DataDir, Identity, Moved, Restoring};
-use crate::storage::log::Log;
-use crate::storage::state::State;
-use crate::storage::{Kind, LogEntry, LogId, backup, log, now_ns, state};
+use crate::network::unary::CallError;
+use crate::recovery::repair::{Opening, forget_what_the_state_is_past, last_membership, open_log};
+use crate::store::log_store::written;
+use crate::store::{StateStore, meta_of};
 
 /// Data of a stopped node, from which a new cluster with this node as the only member can be made.
 pub struct Remains {
-    pub(in crate::raft) dir: Arc<DataDir>,
+    pub(crate) dir: Arc<DataDir>,
     log: Log,
     state: State,
-    pub(in crate::raft) membership: RaftStoredMembership,
+    pub(crate) membership: RaftStoredMembership,
     /// Node id of this node.
     pub node: u64,
     /// Id of the cluster to which this node belongs.
@@ -100,11 +98,7 @@ impl Remains {
         Remains::of(dir, opening.log, state).await
     }
 
-    pub(in crate::raft) async fn of(
-        dir: Arc<DataDir>,
-        log: Log,
-        state: State,
-    ) -> anyhow::Result<Remains> {
+    pub(crate) async fn of(dir: Arc<DataDir>, log: Log, state: State) -> anyhow::Result<Remains> {
         let identity = dir.identity();
         let Some(cluster_id) = identity.cluster_id.clone() else {
             bail!("node {} does not belong to a cluster", identity.node_id);
@@ -216,11 +210,7 @@ pub async fn finish(identity: &Identity, log: &Log, state: &impl StateStore) -> 
 ///
 /// # Errors
 /// If the disk fails.
-pub(in crate::raft) async fn skip_revisions(
-    identity: &Identity,
-    log: &Log,
-    level: u8,
-) -> io::Result<()> {
+pub(crate) async fn skip_revisions(identity: &Identity, log: &Log, level: u8) -> io::Result<()> {
     let began = identity.recovered.as_ref().map(|recovered| recovered.at);
     // While the log ends there, this node is the only member, so no other node must know the entry. No write can come before it.
     let Some(at) = began.filter(|at| level >= 4 && log.state().last == Some(*at)) else {

@@ -30,20 +30,20 @@ use std::time::Duration;
 use std::{fs, io};
 
 use anyhow::{Context, bail, ensure};
+use quorate_storage::identity::DataDir;
+use quorate_storage::log::Log;
+use quorate_storage::snapshot::{Missing, SnapshotManifest, Staging};
+use quorate_storage::state::{State, Unusable};
+use quorate_storage::{Kind, LogEntry, LogId, directory, log, now, snapshot, state};
 
-use crate::raft::core::{Member, Options, RaftStoredMembership, blocking, convert};
-use crate::raft::health::disk_space::marks;
-use crate::raft::members::{Verdict, ask_about_me, refuse};
-use crate::raft::network::ask_member;
-use crate::raft::network::unary::UnaryCall;
-use crate::raft::store::StateStore;
-use crate::raft::store::log_store::written;
-use crate::raft::wire::{Call, FetchReply, FetchRequest, rare};
-use crate::storage::identity::DataDir;
-use crate::storage::log::Log;
-use crate::storage::snapshot::{Missing, SnapshotManifest, Staging};
-use crate::storage::state::{State, Unusable};
-use crate::storage::{Kind, LogEntry, LogId, directory, log, now, snapshot, state};
+use crate::core::{Member, Options, RaftStoredMembership, blocking, convert};
+use crate::health::disk_space::marks;
+use crate::members::{Verdict, ask_about_me, refuse};
+use crate::network::ask_member;
+use crate::network::unary::UnaryCall;
+use crate::store::StateStore;
+use crate::store::log_store::written;
+use crate::wire::{Call, FetchReply, FetchRequest, rare};
 
 /// Number of bytes that are read from the log at once.
 const READ_BYTES: u64 = 8 << 20;

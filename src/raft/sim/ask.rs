@@ -3,13 +3,14 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::machine::{
+use quorate_machine::{
     Command, Expect, KeyedCommand, KvMeta, KvPut, ModIndex, Rejection, Reply, idempotency,
 };
-use crate::raft::client::Client;
-use crate::raft::core::{ReadError, ReadLevel, WriteError, Written};
-use crate::raft::sim::state::MemoryState;
-use crate::storage::now;
+use quorate_storage::now;
+
+use crate::client::Client;
+use crate::core::{ReadError, ReadLevel, WriteError, Written};
+use crate::sim::state::MemoryState;
 
 /// Value of a key, with the write that set it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,11 +82,7 @@ pub enum Said {
 pub type Slot = Arc<Mutex<Option<Said>>>;
 
 /// Sends a request and gives up after `patience`.
-pub(in crate::raft) async fn answer(
-    client: &Client<MemoryState>,
-    ask: Ask,
-    patience: Duration,
-) -> Said {
+pub(crate) async fn answer(client: &Client<MemoryState>, ask: Ask, patience: Duration) -> Said {
     let deadline = now() + patience;
     match ask {
         Ask::Read { level, key } => match client.read(level, deadline).await {

@@ -4,23 +4,24 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::raft::sim::dice;
-use crate::raft::sim::dice::Dice;
-use crate::storage::log::LogWriter;
-use crate::storage::log::model::ModelDisk;
+use quorate_storage::log::LogWriter;
+use quorate_storage::log::model::ModelDisk;
+
+use crate::sim::dice;
+use crate::sim::dice::Dice;
 
 /// Interval between two checks of the writer for work.
 const LOOK: Duration = Duration::from_millis(1);
 
 /// Writer of a node's log, with the speed of its disk.
-pub(in crate::raft) struct Drive {
+pub(crate) struct Drive {
     disk: ModelDisk,
     writer: Mutex<LogWriter<ModelDisk>>,
     is_slow: AtomicBool,
 }
 
 impl Drive {
-    pub(in crate::raft) fn new(disk: ModelDisk, writer: LogWriter<ModelDisk>) -> Arc<Drive> {
+    pub(crate) fn new(disk: ModelDisk, writer: LogWriter<ModelDisk>) -> Arc<Drive> {
         Arc::new(Drive {
             disk,
             writer: Mutex::new(writer),
@@ -28,13 +29,13 @@ impl Drive {
         })
     }
 
-    pub(in crate::raft) fn set_slow(&self, is_slow: bool) {
+    pub(crate) fn set_slow(&self, is_slow: bool) {
         self.is_slow.store(is_slow, Ordering::Relaxed);
     }
 
     /// Writes the queued entries for as long as the node runs. A write takes time, while more entries are queued and the node
     /// may die. The whole write takes effect at the end of that time.
-    pub(in crate::raft) async fn run(self: Arc<Drive>) {
+    pub(crate) async fn run(self: Arc<Drive>) {
         loop {
             tokio::time::sleep(LOOK).await;
             if self.writer().is_due() {
@@ -66,13 +67,13 @@ impl Drive {
     }
 
     /// Returns the disk as the next process finds it after a kill, perhaps in the middle of a write.
-    pub(in crate::raft) fn after_kill(&self, dice: &mut Dice) -> ModelDisk {
+    pub(crate) fn after_kill(&self, dice: &mut Dice) -> ModelDisk {
         self.tear(dice);
         self.disk.after_kill()
     }
 
     /// Returns the disk as it is found after a power cut, perhaps in the middle of a write.
-    pub(in crate::raft) fn after_power_cut(&self, dice: &mut Dice) -> ModelDisk {
+    pub(crate) fn after_power_cut(&self, dice: &mut Dice) -> ModelDisk {
         self.tear(dice);
         let uncertain = self.disk.uncertain();
         let mood = dice.below(4);

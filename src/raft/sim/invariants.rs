@@ -11,15 +11,15 @@ use std::collections::BTreeMap;
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
+use quorate_storage::{LogEntry, LogId};
 
-use crate::raft::core::convert;
-use crate::raft::sim::node::Running;
-use crate::raft::sim::trace::Trace;
-use crate::storage::{LogEntry, LogId};
+use crate::core::convert;
+use crate::sim::node::Running;
+use crate::sim::trace::Trace;
 
 /// Facts seen so far.
 #[derive(Default)]
-pub(in crate::raft) struct Invariants {
+pub(crate) struct Invariants {
     /// Committed entry at each index, with a hash of its body.
     committed: Vec<(LogId, blake3::Hash)>,
     /// Digest after each index.
@@ -28,7 +28,7 @@ pub(in crate::raft) struct Invariants {
     /// Newest term of each node as a leader, in any of its processes.
     led: BTreeMap<u64, u64>,
     /// Newest leader: its term, then its node.
-    pub(in crate::raft) leader: Option<(u64, u64)>,
+    pub(crate) leader: Option<(u64, u64)>,
 }
 
 /// Last reported status of a process.
@@ -45,7 +45,7 @@ struct Seen {
 
 impl Invariants {
     /// Forgets the status of the last process of a node, because another one replaces it.
-    pub(in crate::raft) fn restarted(&mut self, id: u64) {
+    pub(crate) fn restarted(&mut self, id: u64) {
         self.nodes.remove(&id);
     }
 
@@ -53,12 +53,7 @@ impl Invariants {
     ///
     /// # Errors
     /// If an invariant is violated; the error names it.
-    pub(in crate::raft) fn look(
-        &mut self,
-        id: u64,
-        node: &Running,
-        trace: &Trace,
-    ) -> Result<(), String> {
+    pub(crate) fn look(&mut self, id: u64, node: &Running, trace: &Trace) -> Result<(), String> {
         self.digests_of(id, node)?;
         let now = seen(node);
         let before = self.nodes.insert(id, now).unwrap_or_default();

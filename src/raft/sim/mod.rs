@@ -8,20 +8,20 @@
 //! All random choices come from the seed ([`dice`]), so a seed determines a run: [`World::trace`] gives the same for the same
 //! seed. Simulated code must therefore not ask the operating system for the time or for random numbers, use a thread, or iterate
 //! a hash map. Tokio itself draws random numbers, and their seed cannot be set in stable builds. A `select!` that may find two
-//! branches ready must therefore be `biased`, and a value that several tasks watch must be one of [`crate::storage::watch`].
+//! branches ready must therefore be `biased`, and a value that several tasks watch must be one of [`quorate_storage::watch`].
 //!
 //! The fault tests choose the events of a run and the requests to the cluster, and judge the results.
 
-pub(in crate::raft) mod ask;
-pub(in crate::raft) mod dice;
-pub(in crate::raft) mod disk;
-pub(in crate::raft) mod invariants;
-pub(in crate::raft) mod net;
-pub(in crate::raft) mod node;
-pub(in crate::raft) mod runtime;
-pub(in crate::raft) mod state;
-pub(in crate::raft) mod trace;
-pub(in crate::raft) mod watched;
+pub(crate) mod ask;
+pub(crate) mod dice;
+pub(crate) mod disk;
+pub(crate) mod invariants;
+pub(crate) mod net;
+pub(crate) mod node;
+pub(crate) mod runtime;
+pub(crate) mod state;
+pub(crate) mod trace;
+pub(crate) mod watched;
 
 pub use self::ask::{Ask, Said, Slot, Value};
 pub(crate) use self::dice::is_simulated;
@@ -36,16 +36,16 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
-use crate::raft::client::Client;
-use crate::raft::core::{Options, Role};
-use crate::raft::peer::Peer;
-use crate::raft::sim::dice::Dice;
-use crate::raft::sim::invariants::Invariants;
-use crate::raft::sim::net::{Door, Net};
-use crate::raft::sim::node::{Node, Surroundings, member};
-use crate::raft::sim::state::MemoryState;
-use crate::raft::sim::trace::Trace;
-use crate::raft::store::StateStore;
+use crate::client::Client;
+use crate::core::{Options, Role};
+use crate::peer::Peer;
+use crate::sim::dice::Dice;
+use crate::sim::invariants::Invariants;
+use crate::sim::net::{Door, Net};
+use crate::sim::node::{Node, Surroundings, member};
+use crate::sim::state::MemoryState;
+use crate::sim::trace::Trace;
+use crate::store::StateStore;
 
 /// Length of a tick in nanoseconds.
 pub const TICK_NS: u64 = 1_000_000;

@@ -5,7 +5,7 @@
 //! sends them again. The other end does not learn in the meantime that a connection was closed. A killed process closes its
 //! connections. A machine without power sends nothing until it is back.
 
-pub(in crate::raft) mod io;
+pub(crate) mod io;
 
 pub use self::io::{Io, Listener};
 
@@ -16,9 +16,9 @@ use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
 
-use crate::raft::network::connect::{Connect, Lane};
-use crate::raft::sim::dice::Dice;
-use crate::raft::sim::trace::Trace;
+use crate::network::connect::{Connect, Lane};
+use crate::sim::dice::Dice;
+use crate::sim::trace::Trace;
 
 /// Number of bytes that one direction of a connection takes before the sender has to wait.
 const CAPACITY: usize = 256 << 10;
@@ -28,16 +28,16 @@ const US: u64 = 1_000;
 
 /// Network of a simulation. Clones share it.
 #[derive(Clone)]
-pub(in crate::raft) struct Net {
+pub(crate) struct Net {
     inner: Arc<Mutex<Inner>>,
 }
 
 /// Path from one node to another.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::raft) struct Way {
-    pub(in crate::raft) is_cut: bool,
+pub(crate) struct Way {
+    pub(crate) is_cut: bool,
     /// Shortest and longest latency, in microseconds.
-    pub(in crate::raft) latency_us: (u64, u64),
+    pub(crate) latency_us: (u64, u64),
 }
 
 impl Default for Way {
@@ -51,7 +51,7 @@ impl Default for Way {
 
 /// State of a node's address.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(in crate::raft) enum Door {
+pub(crate) enum Door {
     /// The machine has no power, so there is no answer.
     Dark,
     /// No process runs, so connections are refused.
@@ -95,7 +95,7 @@ struct Pipe {
 }
 
 impl Net {
-    pub(in crate::raft) fn new(dice: Dice, trace: Trace) -> Net {
+    pub(crate) fn new(dice: Dice, trace: Trace) -> Net {
         let inner = Inner {
             now_ns: 0,
             dice,
@@ -116,7 +116,7 @@ impl Net {
     }
 
     /// Sets the time to `now_ns`. Wakes the tasks that can now read bytes or learn of a closed connection.
-    pub(in crate::raft) fn advance(&self, now_ns: u64) {
+    pub(crate) fn advance(&self, now_ns: u64) {
         let mut inner = self.lock();
         inner.now_ns = now_ns;
         let mut wake = std::mem::take(&mut inner.dialing);
@@ -134,12 +134,7 @@ impl Net {
     }
 
     /// Changes the path from `from` to `to`. Returns whether the path was cut before.
-    pub(in crate::raft) fn change(
-        &self,
-        from: u64,
-        to: u64,
-        change: impl FnOnce(&mut Way),
-    ) -> bool {
+    pub(crate) fn change(&self, from: u64, to: u64, change: impl FnOnce(&mut Way)) -> bool {
         let mut inner = self.lock();
         let way = inner.ways.entry((from, to)).or_default();
         let before = way.is_cut;
@@ -153,7 +148,7 @@ impl Net {
     }
 
     /// Breaks every connection between two nodes. Both learn it at once.
-    pub(in crate::raft) fn reset(&self, a: u64, b: u64) {
+    pub(crate) fn reset(&self, a: u64, b: u64) {
         let mut inner = self.lock();
         let now_ns = inner.now_ns;
         let between = |pipe: &&mut Pipe| [(a, b), (b, a)].contains(&(pipe.from, pipe.to));
@@ -166,7 +161,7 @@ impl Net {
 
     /// Sets the state of the address of `node`. Opening the address ends the remaining connections of the process that was there
     /// before.
-    pub(in crate::raft) fn set_door(&self, node: u64, door: Door) {
+    pub(crate) fn set_door(&self, node: u64, door: Door) {
         let mut inner = self.lock();
         inner.trace.note("door", &[node, door as u64]);
         // The waiting connections are dropped after the lock is released, because closing them takes the lock.
@@ -403,9 +398,9 @@ impl Inner {
 
 /// Makes the connections of one node.
 #[derive(Clone)]
-pub(in crate::raft) struct Dialer {
-    pub(in crate::raft) net: Net,
-    pub(in crate::raft) from: u64,
+pub(crate) struct Dialer {
+    pub(crate) net: Net,
+    pub(crate) from: u64,
 }
 
 impl Connect for Dialer {
@@ -419,7 +414,7 @@ impl Connect for Dialer {
 }
 
 /// Returns the address of a node's peer listener.
-pub(in crate::raft) fn addr_of(node: u64) -> String {
+pub(crate) fn addr_of(node: u64) -> String {
     format!("n{node}:1")
 }
 

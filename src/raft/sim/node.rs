@@ -5,25 +5,25 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use quorate_storage::identity::{Boot, DataDir, Identity};
+use quorate_storage::log;
+use quorate_storage::log::Log;
+use quorate_storage::log::model::ModelDisk;
 use tokio::runtime;
 use tokio::time::Instant;
 
-use crate::raft::client::Client;
-use crate::raft::core::{Member, Options};
-use crate::raft::health::{BootHistory, Clocks, PeerHealth, Space};
-use crate::raft::network::{Network, unary_calls};
-use crate::raft::peer::Peer;
-use crate::raft::sim::Serve;
-use crate::raft::sim::dice::Dice;
-use crate::raft::sim::disk::Drive;
-use crate::raft::sim::net::io::Listener;
-use crate::raft::sim::net::{Dialer, Door, Net, addr_of};
-use crate::raft::sim::state::MemoryState;
-use crate::raft::start::{Guards, Parts};
-use crate::storage::identity::{Boot, DataDir, Identity};
-use crate::storage::log;
-use crate::storage::log::Log;
-use crate::storage::log::model::ModelDisk;
+use crate::client::Client;
+use crate::core::{Member, Options};
+use crate::health::{BootHistory, Clocks, PeerHealth, Space};
+use crate::network::{Network, unary_calls};
+use crate::peer::Peer;
+use crate::sim::Serve;
+use crate::sim::dice::Dice;
+use crate::sim::disk::Drive;
+use crate::sim::net::io::Listener;
+use crate::sim::net::{Dialer, Door, Net, addr_of};
+use crate::sim::state::MemoryState;
+use crate::start::{Guards, Parts};
 
 /// Time of a correct wall clock when the simulation began, in nanoseconds since 1970.
 const EPOCH_NS: u64 = 1_700_000_000_000_000_000;
@@ -31,40 +31,40 @@ const EPOCH_NS: u64 = 1_700_000_000_000_000_000;
 const CALL_WITHIN: Duration = Duration::from_secs(1);
 
 /// Environment that all nodes share.
-pub(in crate::raft) struct Surroundings {
-    pub(in crate::raft) net: Net,
+pub(crate) struct Surroundings {
+    pub(crate) net: Net,
     /// True time in nanoseconds since the simulation began.
-    pub(in crate::raft) now_ns: Arc<AtomicU64>,
-    pub(in crate::raft) options: Options,
-    pub(in crate::raft) serve: Serve,
+    pub(crate) now_ns: Arc<AtomicU64>,
+    pub(crate) options: Options,
+    pub(crate) serve: Serve,
 }
 
 /// Node of a simulation.
-pub(in crate::raft) struct Node {
+pub(crate) struct Node {
     id: u64,
     dir: PathBuf,
     /// Rate of its monotonic clock, in thousandths of the true rate.
     rate: u64,
     /// Lead of its wall clock in nanoseconds.
-    pub(in crate::raft) ahead_ns: Arc<AtomicI64>,
+    pub(crate) ahead_ns: Arc<AtomicI64>,
     disk: ModelDisk,
     state: MemoryState,
     identity: Identity,
     /// Number of its starts.
     starts: u64,
-    pub(in crate::raft) running: Option<Running>,
+    pub(crate) running: Option<Running>,
 }
 
 /// Running process of a node.
-pub(in crate::raft) struct Running {
+pub(crate) struct Running {
     // The first field is dropped first, and all tasks end with it.
     runtime: runtime::Runtime,
     began: Instant,
     /// Time since the start of the process, by its own clock.
     elapsed_ns: u64,
-    pub(in crate::raft) client: Client<MemoryState>,
-    pub(in crate::raft) state: MemoryState,
-    pub(in crate::raft) drive: Arc<Drive>,
+    pub(crate) client: Client<MemoryState>,
+    pub(crate) state: MemoryState,
+    pub(crate) drive: Arc<Drive>,
     dir: Arc<DataDir>,
     faults: Arc<Mutex<Vec<String>>>,
 }
@@ -79,7 +79,7 @@ fn log_options() -> log::LogOptions {
 }
 
 /// Returns the member record of node `id`.
-pub(in crate::raft) fn member(id: u64) -> Member {
+pub(crate) fn member(id: u64) -> Member {
     Member {
         peer_addr: addr_of(id),
         client_url: format!("http://n{id}:2"),
@@ -88,7 +88,7 @@ pub(in crate::raft) fn member(id: u64) -> Member {
 }
 
 impl Node {
-    pub(in crate::raft) fn new(id: u64, dir: PathBuf, rate: u64, ahead_ns: i64) -> Node {
+    pub(crate) fn new(id: u64, dir: PathBuf, rate: u64, ahead_ns: i64) -> Node {
         Node {
             id,
             dir,
@@ -111,7 +111,7 @@ impl Node {
     ///
     /// # Errors
     /// If the node refuses to start.
-    pub(in crate::raft) fn start(&mut self, around: &Surroundings) -> Result<(), String> {
+    pub(crate) fn start(&mut self, around: &Surroundings) -> Result<(), String> {
         let runtime = runtime::Builder::new_current_thread()
             .enable_time()
             .start_paused(true)
@@ -140,7 +140,7 @@ impl Node {
             tokio::spawn(driving.run());
             let began = Instant::now();
             let (client, context) =
-                crate::raft::start::assemble(parts, |context| network.knowing(&context)).await?;
+                crate::start::assemble(parts, |context| network.knowing(&context)).await?;
             tokio::spawn(serve(Peer::new(context), listener));
             anyhow::Ok((began, client))
         });
@@ -208,7 +208,7 @@ impl Node {
     }
 
     /// Lets `ns` nanoseconds of true time pass.
-    pub(in crate::raft) fn advance(&mut self, ns: u64) {
+    pub(crate) fn advance(&mut self, ns: u64) {
         let rate = self.rate;
         let Some(running) = &mut self.running else {
             return;
@@ -224,19 +224,19 @@ impl Node {
     }
 
     /// Returns the reason why the node cannot go on, if it reported one.
-    pub(in crate::raft) fn fault(&self) -> Option<String> {
+    pub(crate) fn fault(&self) -> Option<String> {
         let running = self.running.as_ref()?;
         let faults = running.faults.lock().expect("nobody panics holding it");
         faults.first().cloned()
     }
 
     /// Kills the process. Returns whether it ran.
-    pub(in crate::raft) fn kill(&mut self, net: &Net, dice: &mut Dice) -> bool {
+    pub(crate) fn kill(&mut self, net: &Net, dice: &mut Dice) -> bool {
         self.end(net, Door::Shut, |drive| drive.after_kill(dice))
     }
 
     /// Cuts the power of the machine. Returns whether the process ran.
-    pub(in crate::raft) fn cut_power(&mut self, net: &Net, dice: &mut Dice) -> bool {
+    pub(crate) fn cut_power(&mut self, net: &Net, dice: &mut Dice) -> bool {
         self.end(net, Door::Dark, |drive| drive.after_power_cut(dice))
     }
 
@@ -254,7 +254,7 @@ impl Node {
 
 impl Running {
     /// Runs a task in the process, beside all others.
-    pub(in crate::raft) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.runtime.spawn(task);
     }
 }

@@ -7,7 +7,7 @@ use openraft::rt::AsyncRuntime;
 use openraft::rt::deterministic_rng::DeterministicRng;
 use openraft::{OptionalSend, TokioRuntime};
 
-use crate::raft::sim::dice;
+use crate::sim::dice;
 
 type Seeded = DeterministicRng<TokioRuntime>;
 
@@ -27,7 +27,7 @@ impl AsyncRuntime for Runtime {
         <TokioRuntime as AsyncRuntime>::Timeout<R, T>;
     type ThreadLocalRng = <Seeded as AsyncRuntime>::ThreadLocalRng;
     type Mpsc = <TokioRuntime as AsyncRuntime>::Mpsc;
-    type Watch = crate::raft::sim::watched::Watched;
+    type Watch = crate::sim::watched::Watched;
     type Oneshot = <TokioRuntime as AsyncRuntime>::Oneshot;
     type Mutex<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::Mutex<T>;
 

@@ -3,14 +3,15 @@
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use crate::machine::memory::Memory;
-use crate::machine::{Fault, Reply, Store, agenda, entry};
-use crate::raft::sim::ask::Value;
-use crate::raft::sim::dice;
-use crate::raft::store::StateStore;
-use crate::storage::snapshot::SnapshotManifest;
-use crate::storage::state::{Applied, Pace};
-use crate::storage::{Kind, LogEntry, LogId, sim, watch};
+use quorate_machine::memory::Memory;
+use quorate_machine::{Fault, Reply, Store, agenda, entry};
+use quorate_storage::snapshot::SnapshotManifest;
+use quorate_storage::state::{Applied, Pace};
+use quorate_storage::{Kind, LogEntry, LogId, sim, watch};
+
+use crate::sim::ask::Value;
+use crate::sim::dice;
+use crate::store::StateStore;
 
 /// State in memory. A crash loses everything that was not flushed. Clones share it.
 #[derive(Clone, Default)]
@@ -51,7 +52,7 @@ impl MemoryState {
     }
 
     /// Returns the state as the next process finds it.
-    pub(in crate::raft) fn after_crash(&self) -> MemoryState {
+    pub(crate) fn after_crash(&self) -> MemoryState {
         let flushed = self.lock().flushed.clone();
         let inner = Inner {
             now: flushed.clone(),
@@ -64,7 +65,7 @@ impl MemoryState {
     }
 
     /// Returns a key's value with the write that set it, and the applied index of the read.
-    pub(in crate::raft) fn look(&self, key: &str) -> (u64, Option<Value>) {
+    pub(crate) fn look(&self, key: &str) -> (u64, Option<Value>) {
         let inner = self.lock();
         let value = inner.now.memory.value(key).map(|(meta, bytes)| Value {
             text: String::from_utf8_lossy(bytes).into_owned(),
@@ -74,12 +75,12 @@ impl MemoryState {
     }
 
     /// Returns the digests after the entries that were applied since the last call.
-    pub(in crate::raft) fn take_digests(&self) -> Vec<(u64, [u8; 32])> {
+    pub(crate) fn take_digests(&self) -> Vec<(u64, [u8; 32])> {
         std::mem::take(&mut self.lock().digests)
     }
 
     /// Returns every command that was applied, in the format of `quorate log export`.
-    pub(in crate::raft) fn export(&self) -> Result<String, String> {
+    pub(crate) fn export(&self) -> Result<String, String> {
         let inner = self.lock();
         sim::export(&inner.now.entries, inner.now.memory.digest())
     }

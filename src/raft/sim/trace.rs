@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 /// Records every event in order. Clones share the record.
 #[derive(Clone, Debug, Default)]
-pub(in crate::raft) struct Trace(Arc<Mutex<Inner>>);
+pub(crate) struct Trace(Arc<Mutex<Inner>>);
 
 #[derive(Debug, Default)]
 struct Inner {
@@ -18,7 +18,7 @@ struct Inner {
 
 impl Trace {
     /// Creates a trace. Events are also written to the file `path`, if there is one.
-    pub(in crate::raft) fn new(path: Option<&Path>) -> std::io::Result<Trace> {
+    pub(crate) fn new(path: Option<&Path>) -> std::io::Result<Trace> {
         let file = path.map(std::fs::File::create).transpose()?;
         let inner = Inner {
             lines: file.map(std::io::BufWriter::new),
@@ -28,7 +28,7 @@ impl Trace {
     }
 
     /// Records the event `what`. The `numbers` tell it apart from others of its kind.
-    pub(in crate::raft) fn note(&self, what: &str, numbers: &[u64]) {
+    pub(crate) fn note(&self, what: &str, numbers: &[u64]) {
         let mut inner = self.lock();
         inner.events += 1;
         inner.hasher.update(what.as_bytes());
@@ -41,7 +41,7 @@ impl Trace {
     }
 
     /// Returns the number of events and the hash of all of them.
-    pub(in crate::raft) fn told(&self) -> (u64, String) {
+    pub(crate) fn told(&self) -> (u64, String) {
         let inner = self.lock();
         (inner.events, inner.hasher.finalize().to_hex().to_string())
     }

@@ -1,11 +1,10 @@
-//! Implements openraft's watch channels with [`crate::storage::watch`].
+//! Implements openraft's watch channels with [`quorate_storage::watch`].
 
 use openraft::rt::watch::{RecvError, SendError};
 use openraft::rt::{Watch, WatchReceiver, WatchSender};
 use openraft::{OptionalSend, OptionalSync};
+use quorate_storage::watch;
 use tokio::sync::watch::Ref;
-
-use crate::storage::watch;
 
 /// Watch channels of a simulation.
 pub struct Watched;

@@ -5,8 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-
-use crate::storage::state::Applied;
+use quorate_storage::state::Applied;
 
 /// A fine mark is recorded at each log index that is a multiple of this number. The newest [`KEPT`] fine marks are kept.
 const FINE: u64 = 256;
@@ -73,8 +72,9 @@ struct Kept {
 
 #[cfg(test)]
 mod tests {
+    use quorate_storage::LogId;
+
     use super::*;
-    use crate::storage::LogId;
 
     fn applied(index: u64) -> Applied {
         let term_and_node = 1;

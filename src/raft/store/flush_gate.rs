@@ -8,11 +8,12 @@
 
 use std::io;
 
-use crate::mutants;
-use crate::mutants::Mutant;
-use crate::raft::store::log_store::written;
-use crate::storage::log::Log;
-use crate::storage::{LogId, watch};
+use quorate_machine::mutants;
+use quorate_machine::mutants::Mutant;
+use quorate_storage::log::Log;
+use quorate_storage::{LogId, watch};
+
+use crate::store::log_store::written;
 
 /// Gate between the log of this node and its state machine. Clones share it.
 #[derive(Clone)]
@@ -34,7 +35,7 @@ impl FlushGate {
 
     /// Returns a gate that is always open. It is for tests that apply entries without a log, and for tests that show why the gate
     /// is needed.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub fn off() -> FlushGate {
         let all = LogId {
             term: u64::MAX,

@@ -12,14 +12,14 @@ use std::sync::Arc;
 use futures_util::{Stream, stream};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
+use quorate_machine::mutants;
+use quorate_machine::mutants::Mutant;
+use quorate_storage::log::{Done, Log};
+use quorate_storage::{LogEntry, LogId, crash, now};
 use tokio::sync::oneshot;
 
-use crate::mutants;
-use crate::mutants::Mutant;
-use crate::raft::core::{Counters, RaftEntry, RaftLogId, RaftVote, Types, blocking, convert};
-use crate::raft::store::StateStore;
-use crate::storage::log::{Done, Log};
-use crate::storage::{LogEntry, LogId, crash, now};
+use crate::core::{Counters, RaftEntry, RaftLogId, RaftVote, Types, blocking, convert};
+use crate::store::StateStore;
 
 /// Maximum size, in bytes, of the entries that are read at once for a peer. A read may exceed this limit by one entry of at most
 /// 4 MiB. The request to the peer still fits into a frame.

@@ -1,7 +1,7 @@
 //! Snapshots of this node: the current one, older ones that transfers still read, and the staged files of an incoming one.
 //!
 //! Each snapshot has a numbered directory beside the state. A snapshot is used only if it is complete
-//! ([`crate::storage::snapshot`]). The current snapshot is kept across restarts, so that its files need not be hashed again. Once
+//! ([`quorate_storage::snapshot`]). The current snapshot is kept across restarts, so that its files need not be hashed again. Once
 //! a newer snapshot replaces it and no transfer reads it any more, it is deleted. The start of a node also deletes all files that
 //! a crash has left behind.
 
@@ -17,18 +17,17 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use parking_lot::Mutex;
+use quorate_machine::mutants::Mutant;
+use quorate_machine::{Fault, mutants};
+use quorate_storage::identity::DataDir;
+use quorate_storage::snapshot::{SnapshotManifest, Staging};
+use quorate_storage::state::{Applied, PeriodFiles, State};
+use quorate_storage::{LogId, directory, now, snapshot};
 
-use crate::machine::Fault;
-use crate::mutants;
-use crate::mutants::Mutant;
-use crate::raft::core::{
+use crate::core::{
     RaftSnapshotMeta, RaftStoredMembership, SnapshotStats, Types, blocking, convert,
 };
-use crate::raft::store::StateStore;
-use crate::storage::identity::DataDir;
-use crate::storage::snapshot::{SnapshotManifest, Staging};
-use crate::storage::state::{Applied, PeriodFiles, State};
-use crate::storage::{LogId, directory, now, snapshot};
+use crate::store::StateStore;
 
 /// Name of the directory for the staged files of an incoming snapshot.
 const INCOMING: &str = "incoming";

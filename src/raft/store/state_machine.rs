@@ -6,14 +6,12 @@ use std::sync::Arc;
 
 use futures_util::stream::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
+use quorate_storage::{LogEntry, LogId, crash, snapshot, watch};
 
-use crate::raft::core::{
+use crate::core::{
     RaftEntry, RaftLogId, RaftSnapshotMeta, RaftStoredMembership, Types, blocking, convert,
 };
-use crate::raft::store::{
-    FlushGate, Marks, RaftSnapshot, SnapshotData, Snapshots, StateStore, meta_of,
-};
-use crate::storage::{LogEntry, LogId, crash, snapshot, watch};
+use crate::store::{FlushGate, Marks, RaftSnapshot, SnapshotData, Snapshots, StateStore, meta_of};
 
 /// A chunk of entries is full once it has this number of bytes. A full chunk is applied before more entries are collected.
 const CHUNK_BYTES_MAX: usize = 16 << 20;
@@ -156,7 +154,7 @@ impl RaftStateMachine<Types> for StateMachine {
         self.apply_chunk(chunk).await
     }
 
-    /// Returns a builder that gives openraft the snapshot that [`crate::raft::maintenance::log_compactor`] has already made. The
+    /// Returns a builder that gives openraft the snapshot that [`crate::maintenance::log_compactor`] has already made. The
     /// builder makes a new snapshot only if `force` is set, because openraft stops the node if the builder fails.
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Builder> {
         let made = self.snapshots.current().filter(|_| !force);

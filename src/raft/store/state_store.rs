@@ -3,10 +3,10 @@
 
 use std::path::Path;
 
-use crate::machine::{Fault, Reply};
-use crate::storage::snapshot::SnapshotManifest;
-use crate::storage::state::{Applied, Pace, State};
-use crate::storage::{LogEntry, LogId, watch};
+use quorate_machine::{Fault, Reply};
+use quorate_storage::snapshot::SnapshotManifest;
+use quorate_storage::state::{Applied, Pace, State};
+use quorate_storage::{LogEntry, LogId, watch};
 
 /// The state to which log entries are applied. The methods of [`State`] with the same names document the exact guarantees.
 pub trait StateStore: Send + Sync + 'static {

@@ -2,12 +2,13 @@
 
 use std::io;
 
-use crate::raft::backup::BackupError;
-use crate::raft::core::{DiskLevel, ReadLevel};
-use crate::raft::start::Guards;
-use crate::raft::tests::cluster::{Cluster, eventually, fast, soon};
-use crate::storage::backup;
-use crate::storage::state::PeriodFiles;
+use quorate_storage::backup;
+use quorate_storage::state::PeriodFiles;
+
+use crate::backup::BackupError;
+use crate::core::{DiskLevel, ReadLevel};
+use crate::start::Guards;
+use crate::tests::cluster::{Cluster, eventually, fast, soon};
 
 /// Free bytes that are little by the marks that are set by default, and plenty.
 const LOW: u64 = 1024 << 20;

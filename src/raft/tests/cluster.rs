@@ -8,32 +8,32 @@ use std::time::{Duration, Instant};
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
+use quorate_machine::{entry, testing};
+use quorate_storage::directory::FreeSpace;
+use quorate_storage::identity::DataDir;
+use quorate_storage::log::Log;
+use quorate_storage::log::model::ModelDisk;
+use quorate_storage::state::State;
 
-use crate::machine::{entry, testing};
-use crate::raft::client::Client;
-use crate::raft::core::{Initialized, Member, Options, SnapshotOptions, WriteError, Written};
-use crate::raft::health::{BootHistory, Clocks, PeerContext, PeerHealth, Space};
-use crate::raft::recovery::repair::Opening;
-use crate::raft::start;
-use crate::raft::start::{Guards, Parts};
-use crate::raft::store::Raft;
-use crate::raft::tests::net;
-use crate::raft::tests::net::TestNet;
-use crate::storage::directory::FreeSpace;
-use crate::storage::identity::DataDir;
-use crate::storage::log::Log;
-use crate::storage::log::model::ModelDisk;
-use crate::storage::state::State;
-use crate::storage::{log, state};
+use crate::client::Client;
+use crate::core::{Initialized, Member, Options, SnapshotOptions, WriteError, Written};
+use crate::fixtures::{log_options, state_options};
+use crate::health::{BootHistory, Clocks, PeerContext, PeerHealth, Space};
+use crate::recovery::repair::Opening;
+use crate::start;
+use crate::start::{Guards, Parts};
+use crate::store::Raft;
+use crate::tests::net;
+use crate::tests::net::TestNet;
 
 /// Bytes of the disk of each node.
 const DISK_LEN: u64 = 100 << 30;
 
 /// Nothing in a test may take longer.
-pub(in crate::raft) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The fast preset: the same code with shorter times.
-pub(in crate::raft) fn fast() -> Options {
+pub(crate) fn fast() -> Options {
     Options {
         heartbeat: Duration::from_millis(60),
         election_min: Duration::from_millis(500),
@@ -46,7 +46,7 @@ pub(in crate::raft) fn fast() -> Options {
 }
 
 /// Times so long that no election and no hung disk interferes with a test.
-pub(in crate::raft) fn patient() -> Options {
+pub(crate) fn patient() -> Options {
     Options {
         election_min: Duration::from_secs(10),
         election_max: Duration::from_secs(20),
@@ -57,7 +57,7 @@ pub(in crate::raft) fn patient() -> Options {
 }
 
 /// A snapshot for every two segments of the log, of which nothing else is kept.
-pub(in crate::raft) fn short_log() -> Options {
+pub(crate) fn short_log() -> Options {
     Options {
         snapshots: SnapshotOptions {
             log_bytes: 2 << 20,
@@ -70,57 +70,40 @@ pub(in crate::raft) fn short_log() -> Options {
     }
 }
 
-/// Smaller than the default, so that tests of many nodes stay small.
-pub(in crate::raft) fn log_options() -> log::LogOptions {
-    log::LogOptions {
-        segment_bytes: 1 << 20,
-        cache_bytes: 1 << 20,
-        witness_sync: Duration::from_millis(50),
-    }
-}
-
-pub(in crate::raft) fn state_options() -> state::StateOptions {
-    state::StateOptions {
-        seal_journal_bytes: 64 << 20,
-        cache_bytes: 8 << 20,
-        accounts_bytes: 1 << 20,
-    }
-}
-
 /// A node that runs.
-pub(in crate::raft) struct TestNode {
-    pub(in crate::raft) client: Client,
-    pub(in crate::raft) context: Arc<PeerContext>,
-    pub(in crate::raft) disk: ModelDisk,
-    pub(in crate::raft) faults: Arc<Mutex<Vec<String>>>,
+pub(crate) struct TestNode {
+    pub(crate) client: Client,
+    pub(crate) context: Arc<PeerContext>,
+    pub(crate) disk: ModelDisk,
+    pub(crate) faults: Arc<Mutex<Vec<String>>>,
 }
 
 impl TestNode {
-    pub(in crate::raft) fn raft(&self) -> &Raft {
+    pub(crate) fn raft(&self) -> &Raft {
         &self.client.node.raft
     }
 
-    pub(in crate::raft) fn state(&self) -> &State {
+    pub(crate) fn state(&self) -> &State {
         &self.client.node.state
     }
 
-    pub(in crate::raft) fn is_leader(&self) -> bool {
+    pub(crate) fn is_leader(&self) -> bool {
         self.raft().metrics().borrow_watched().state == ServerState::Leader
     }
 
     /// The value of a key in this node's state.
-    pub(in crate::raft) fn get(&self, key: &str) -> Option<String> {
+    pub(crate) fn get(&self, key: &str) -> Option<String> {
         let row = self.client.view().kv(key).unwrap().value?;
         Some(String::from_utf8(row.value.to_vec()).unwrap())
     }
 }
 
 /// Some nodes, running or not.
-pub(in crate::raft) struct Cluster {
-    pub(in crate::raft) net: TestNet,
-    pub(in crate::raft) options: Options,
-    pub(in crate::raft) guards: Guards,
-    pub(in crate::raft) nodes: BTreeMap<u64, TestNode>,
+pub(crate) struct Cluster {
+    pub(crate) net: TestNet,
+    pub(crate) options: Options,
+    pub(crate) guards: Guards,
+    pub(crate) nodes: BTreeMap<u64, TestNode>,
     disks: BTreeMap<u64, ModelDisk>,
     /// How far the wall clock of each node is ahead of the real one, in nanoseconds.
     ahead: BTreeMap<u64, Arc<AtomicU64>>,
@@ -131,7 +114,7 @@ pub(in crate::raft) struct Cluster {
 
 impl Cluster {
     /// Nodes 1 to `count`, started and in no cluster.
-    pub(in crate::raft) async fn started(count: u64, options: Options, guards: Guards) -> Cluster {
+    pub(crate) async fn started(count: u64, options: Options, guards: Guards) -> Cluster {
         let root = tempfile::tempdir().unwrap();
         let mut cluster = Cluster {
             net: TestNet::default(),
@@ -150,11 +133,7 @@ impl Cluster {
     }
 
     /// A cluster of nodes 1 to `count`, led by node 1.
-    pub(in crate::raft) async fn formed_with(
-        count: u64,
-        options: Options,
-        guards: Guards,
-    ) -> Cluster {
+    pub(crate) async fn formed_with(count: u64, options: Options, guards: Guards) -> Cluster {
         let cluster = Cluster::started(count, options, guards).await;
         let formed = cluster.client(1).initialize(cluster.members()).await;
         assert_eq!(formed.unwrap(), Initialized::Formed);
@@ -169,32 +148,32 @@ impl Cluster {
     }
 
     /// Three nodes with the fast preset and every guard, led by node 1.
-    pub(in crate::raft) async fn formed() -> Cluster {
+    pub(crate) async fn formed() -> Cluster {
         Cluster::formed_with(3, fast(), Guards::ALL).await
     }
 
-    pub(in crate::raft) fn members(&self) -> BTreeMap<u64, Member> {
+    pub(crate) fn members(&self) -> BTreeMap<u64, Member> {
         self.nodes
             .keys()
             .map(|id| (*id, net::member(*id)))
             .collect()
     }
 
-    pub(in crate::raft) fn client(&self, id: u64) -> &Client {
+    pub(crate) fn client(&self, id: u64) -> &Client {
         &self.nodes[&id].client
     }
 
-    pub(in crate::raft) fn dir(&self, id: u64) -> PathBuf {
+    pub(crate) fn dir(&self, id: u64) -> PathBuf {
         self.root.path().join(id.to_string())
     }
 
     /// What node `id`, which is down, left of its log.
-    pub(in crate::raft) fn disk(&self, id: u64) -> &ModelDisk {
+    pub(crate) fn disk(&self, id: u64) -> &ModelDisk {
         &self.disks[&id]
     }
 
     /// Starts node `id` on what it left behind.
-    pub(in crate::raft) async fn start(&mut self, id: u64) {
+    pub(crate) async fn start(&mut self, id: u64) {
         let started = tokio::time::Instant::now();
         let disk = self.disks.remove(&id).unwrap_or_default();
         let path = self.dir(id);
@@ -270,18 +249,18 @@ impl Cluster {
     }
 
     /// The disk of node `id` has so many bytes left from now on.
-    pub(in crate::raft) fn set_free(&self, id: u64, bytes: u64) {
+    pub(crate) fn set_free(&self, id: u64, bytes: u64) {
         self.free[&id].store(bytes, Ordering::SeqCst);
     }
 
     /// The wall clock of node `id` is ahead of the real one from now on.
-    pub(in crate::raft) fn set_ahead(&self, id: u64, ahead: Duration) {
+    pub(crate) fn set_ahead(&self, id: u64, ahead: Duration) {
         let ahead = u64::try_from(ahead.as_nanos()).unwrap();
         self.ahead[&id].store(ahead, Ordering::SeqCst);
     }
 
     /// The power of node `id` fails: what its log had not synced and its state had not flushed is gone.
-    pub(in crate::raft) async fn crash(&mut self, id: u64) {
+    pub(crate) async fn crash(&mut self, id: u64) {
         self.net.leave(id);
         let node = self.nodes.remove(&id).unwrap();
         self.disks.insert(id, node.disk.cut_power());
@@ -290,7 +269,7 @@ impl Cluster {
     }
 
     /// The power of all nodes fails, and they start again.
-    pub(in crate::raft) async fn restart_all(&mut self) {
+    pub(crate) async fn restart_all(&mut self) {
         let ids: Vec<u64> = self.nodes.keys().copied().collect();
         for id in &ids {
             self.crash(*id).await;
@@ -301,13 +280,13 @@ impl Cluster {
     }
 
     /// All that node `id` had, which is down, is gone.
-    pub(in crate::raft) fn wipe(&mut self, id: u64) {
+    pub(crate) fn wipe(&mut self, id: u64) {
         self.disks.remove(&id);
         std::fs::remove_dir_all(self.dir(id)).unwrap();
     }
 
     /// Node `id` stops in good order. Its directory is free afterwards, so no client of the node may be left.
-    pub(in crate::raft) async fn stop(&mut self, id: u64) {
+    pub(crate) async fn stop(&mut self, id: u64) {
         self.shut_down(id).await;
         // Tasks that still write files hold the directory.
         let path = self.dir(id);
@@ -315,7 +294,7 @@ impl Cluster {
     }
 
     /// Node `id` stops in good order, and its last tasks may still be ending.
-    pub(in crate::raft) async fn shut_down(&mut self, id: u64) {
+    pub(crate) async fn shut_down(&mut self, id: u64) {
         let node = self.nodes.remove(&id).unwrap();
         node.client.shutdown(soon()).await.unwrap();
         self.net.leave(id);
@@ -323,7 +302,7 @@ impl Cluster {
     }
 
     /// Waits until a node leads with a quorum behind it.
-    pub(in crate::raft) async fn leader(&self) -> u64 {
+    pub(crate) async fn leader(&self) -> u64 {
         until("a leader", || {
             let leads = |(id, node): (&u64, &TestNode)| {
                 let status = node.client.status();
@@ -337,7 +316,7 @@ impl Cluster {
     }
 
     /// Waits until another node than node 1 leads.
-    pub(in crate::raft) async fn new_leader(&self) -> u64 {
+    pub(crate) async fn new_leader(&self) -> u64 {
         until("another leader", || {
             let mut others = self.nodes.range(2..);
             others.find_map(|(id, node)| node.is_leader().then_some(*id))
@@ -346,17 +325,17 @@ impl Cluster {
     }
 
     /// Writes a key through node `id`.
-    pub(in crate::raft) async fn put(&self, id: u64, key: &str, value: &str) -> Written {
+    pub(crate) async fn put(&self, id: u64, key: &str, value: &str) -> Written {
         put(self.client(id), key, value, soon()).await.unwrap()
     }
 
     /// Writes a key through node `id`, and repeats that while the node refuses it.
-    pub(in crate::raft) async fn put_until_done(&self, id: u64, key: &str, value: &str) {
+    pub(crate) async fn put_until_done(&self, id: u64, key: &str, value: &str) {
         put_by_any(&[self.client(id).clone()], key, value).await;
     }
 
     /// A client of each running node.
-    pub(in crate::raft) fn clients(&self) -> Vec<Client> {
+    pub(crate) fn clients(&self) -> Vec<Client> {
         self.nodes
             .values()
             .map(|node| node.client.clone())
@@ -364,7 +343,7 @@ impl Cluster {
     }
 
     /// Waits until all nodes applied the same, and checks that it is the same.
-    pub(in crate::raft) async fn converge(&self) {
+    pub(crate) async fn converge(&self) {
         eventually("all nodes applied the same index", || {
             let mut applied = self
                 .nodes
@@ -383,7 +362,7 @@ impl Cluster {
     }
 
     /// Every fault any running node reported.
-    pub(in crate::raft) fn faults(&self) -> Vec<String> {
+    pub(crate) fn faults(&self) -> Vec<String> {
         let faults = self
             .nodes
             .values()
@@ -393,7 +372,7 @@ impl Cluster {
 }
 
 /// Writes a key through `client`.
-pub(in crate::raft) fn put(
+pub(crate) fn put(
     client: &Client,
     key: &str,
     value: &str,
@@ -404,7 +383,7 @@ pub(in crate::raft) fn put(
 
 /// Writes a key through whichever of `clients` leads, and again until it is written: where a test fills
 /// the disk, a slow one makes leaders change. A value put twice is the value put once.
-pub(in crate::raft) async fn put_by_any(clients: &[Client], key: &str, value: &str) -> Written {
+pub(crate) async fn put_by_any(clients: &[Client], key: &str, value: &str) -> Written {
     let deadline = soon();
     let mut last = None;
     loop {
@@ -420,12 +399,12 @@ pub(in crate::raft) async fn put_by_any(clients: &[Client], key: &str, value: &s
 }
 
 /// A deadline that only a broken test reaches.
-pub(in crate::raft) fn soon() -> Instant {
+pub(crate) fn soon() -> Instant {
     Instant::now() + PATIENCE
 }
 
 /// Waits until `probe` gives something.
-pub(in crate::raft) async fn until<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
+pub(crate) async fn until<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
     let deadline = soon();
     loop {
         if let Some(found) = probe() {
@@ -437,6 +416,6 @@ pub(in crate::raft) async fn until<T>(what: &str, mut probe: impl FnMut() -> Opt
 }
 
 /// Waits until `condition` holds.
-pub(in crate::raft) async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
+pub(crate) async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     until(what, || condition().then_some(())).await;
 }

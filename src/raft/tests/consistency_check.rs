@@ -1,11 +1,12 @@
 //! States that differ: who finds out, and what becomes of the node that is wrong.
 
-use crate::raft::backup::BackupError;
-use crate::raft::client::Client;
-use crate::raft::core::{Agreement, WriteError, reads};
-use crate::raft::tests::cluster::{Cluster, eventually, put, put_by_any, soon, until};
-use crate::raft::tests::members::{change, remove};
-use crate::storage::state::PeriodFiles;
+use quorate_storage::state::PeriodFiles;
+
+use crate::backup::BackupError;
+use crate::client::Client;
+use crate::core::{Agreement, WriteError, reads};
+use crate::tests::cluster::{Cluster, eventually, put, put_by_any, soon, until};
+use crate::tests::members::{change, remove};
 
 impl Cluster {
     /// From now on the state of node `id` is another one than it should be.

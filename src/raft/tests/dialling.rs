@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::raft::client::Client;
-use crate::raft::core::{Changed, MemberChange, MemberError};
-use crate::raft::members::Members;
-use crate::raft::network::unary::UnaryCall;
-use crate::raft::tests::cluster::{Cluster, soon};
-use crate::raft::tests::net;
-use crate::raft::wire::{AboutYou, AdoptResponse, Call, HelloResponse, PROTOCOL};
+use crate::client::Client;
+use crate::core::{Changed, MemberChange, MemberError};
+use crate::members::Members;
+use crate::network::unary::UnaryCall;
+use crate::tests::cluster::{Cluster, soon};
+use crate::tests::net;
+use crate::wire::{AboutYou, AdoptResponse, Call, HelloResponse, PROTOCOL};
 
 const NEW: u64 = 9;
 

@@ -1,9 +1,10 @@
 //! Disks that fill up: what is refused meanwhile, who leads, and that all goes on when there is room again.
 
-use crate::machine::testing;
-use crate::raft::core::{DiskLevel, Options, ReadLevel, SnapshotOptions, WriteError};
-use crate::raft::start::Guards;
-use crate::raft::tests::cluster::{Cluster, eventually, fast, put, put_by_any, soon};
+use quorate_machine::testing;
+
+use crate::core::{DiskLevel, Options, ReadLevel, SnapshotOptions, WriteError};
+use crate::start::Guards;
+use crate::tests::cluster::{Cluster, eventually, fast, put, put_by_any, soon};
 
 const MIB: u64 = 1 << 20;
 /// Free bytes that are little, and as good as none, by the marks that are set by default.

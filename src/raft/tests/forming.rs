@@ -2,10 +2,10 @@
 
 use futures_util::future::join_all;
 
-use crate::raft::core::{Initialized, MemberError};
-use crate::raft::start::Guards;
-use crate::raft::tests::cluster::{Cluster, fast};
-use crate::raft::tests::net;
+use crate::core::{Initialized, MemberError};
+use crate::start::Guards;
+use crate::tests::cluster::{Cluster, fast};
+use crate::tests::net;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_told_to_form_the_same_cluster_at_once_form_one() {

@@ -7,16 +7,17 @@ use std::time::Duration;
 use futures_util::{FutureExt as _, stream};
 use openraft::StorageHelper;
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt, RaftSnapshotBuilder, RaftStateMachine};
+use quorate_storage::log::Log;
+use quorate_storage::log::model::ModelDisk;
+use quorate_storage::snapshot;
+use quorate_storage::state::State;
 
-use crate::raft::core::{RaftVote, convert};
-use crate::raft::recovery::repair;
-use crate::raft::store::{FlushGate, LogStore, Marks, RaftSnapshot, Snapshots, StateMachine};
-use crate::raft::tests::cluster::{eventually, log_options, state_options};
-use crate::raft::tests::storage::{UUID, blank, id, machine, machine_on, reopen};
-use crate::storage::log::Log;
-use crate::storage::log::model::ModelDisk;
-use crate::storage::snapshot;
-use crate::storage::state::State;
+use crate::core::{RaftVote, convert};
+use crate::fixtures::{blank, log_options, machine, snapshot_up_to, state_options};
+use crate::recovery::repair;
+use crate::store::{FlushGate, LogStore, Marks, RaftSnapshot, Snapshots, StateMachine};
+use crate::tests::cluster::eventually;
+use crate::tests::storage::{UUID, id, machine_on, reopen};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_snapshot_is_installed_only_if_it_is_what_was_said_and_counts_as_applied_and_flushed() {
@@ -105,19 +106,8 @@ async fn a_stop_amid_an_installation_leaves_the_snapshot_that_the_next_start_nee
 }
 
 /// A snapshot up to T2-5, made elsewhere.
-pub(in crate::raft) async fn snapshot_of_another(root: &Path) -> RaftSnapshot {
+pub(crate) async fn snapshot_of_another(root: &Path) -> RaftSnapshot {
     snapshot_up_to(root, 5).await
-}
-
-/// A snapshot of T1-0 to T1-3, and of the entries of term 2 up to index `last`.
-pub(in crate::raft) async fn snapshot_up_to(root: &Path, last: u64) -> RaftSnapshot {
-    let state = State::open(&root.join("other/state"), state_options()).unwrap();
-    let mut other = machine(state, FlushGate::off(), &root.join("other"));
-    let old = (0..4).map(|index| Ok((blank(1, index), None)));
-    let new = (4..=last).map(|index| Ok((blank(2, index), None)));
-    other.apply(stream::iter(old.chain(new))).await.unwrap();
-    let built = other.get_snapshot_builder().await.build_snapshot().await;
-    built.unwrap()
 }
 
 /// A node with T1-0 to T1-8 in its log, of which four are applied. The rest is cut off for a snapshot up to T2-5; the disk hangs

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{ChangeMembers, EntryPayload};
 
-use crate::raft::client::Client;
-use crate::raft::core::{Changed, Member, MemberChange, MemberError, RaftMembership, api};
-use crate::raft::start::Guards;
-use crate::raft::tests::cluster::{Cluster, eventually, fast, put_by_any, soon, until};
-use crate::raft::tests::net;
+use crate::client::Client;
+use crate::core::{Changed, Member, MemberChange, MemberError, RaftMembership, api};
+use crate::start::Guards;
+use crate::tests::cluster::{Cluster, eventually, fast, put_by_any, soon, until};
+use crate::tests::net;
 
 fn add(id: u64) -> MemberChange {
     let member = net::member(id);
@@ -25,7 +25,7 @@ fn promote(id: u64) -> MemberChange {
     }
 }
 
-pub(in crate::raft) fn remove(id: u64) -> MemberChange {
+pub(crate) fn remove(id: u64) -> MemberChange {
     MemberChange::Remove { id, force: false }
 }
 
@@ -39,7 +39,7 @@ fn replace(old: u64, new: u64) -> MemberChange {
 }
 
 /// Asks whoever leads, until somebody says yes or a no that stays.
-pub(in crate::raft) async fn change(
+pub(crate) async fn change(
     clients: &[Client],
     change: MemberChange,
 ) -> Result<Changed, MemberError> {

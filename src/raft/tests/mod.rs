@@ -1,12 +1,12 @@
 //! Three nodes in one process: what must hold when disks hang, wires break and nodes restart.
 
 mod backup;
-pub(in crate::raft) mod cluster;
+pub(crate) mod cluster;
 mod consistency_check;
 mod dialling;
 mod disk_space;
 mod forming;
-pub(in crate::raft) mod install;
+pub(crate) mod install;
 mod members;
 mod net;
 mod reads;

@@ -16,18 +16,18 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
+use quorate_storage::Vote;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio_util::codec::FramedRead;
 
-use crate::raft::core::{Member, RaftVote, Types, convert, is_removed};
-use crate::raft::health::PeerContext;
-use crate::raft::network::snapshot::send as send_snapshot;
-use crate::raft::network::unary::{CallError, UnaryCall};
-use crate::raft::peer::Peer;
-use crate::raft::store::{Raft, RaftSnapshot, SnapshotData, SnapshotDir};
-use crate::raft::wire;
-use crate::raft::wire::{Call, Header, SNAPSHOT_PROTOCOL, id_bytes};
-use crate::storage::Vote;
+use crate::core::{Member, RaftVote, Types, convert, is_removed};
+use crate::health::PeerContext;
+use crate::network::snapshot::send as send_snapshot;
+use crate::network::unary::{CallError, UnaryCall};
+use crate::peer::Peer;
+use crate::store::{Raft, RaftSnapshot, SnapshotData, SnapshotDir};
+use crate::wire;
+use crate::wire::{Call, Header, SNAPSHOT_PROTOCOL, id_bytes};
 
 #[derive(Default)]
 struct Wires {
@@ -47,12 +47,12 @@ struct Wires {
 
 /// The network; clones are the same.
 #[derive(Clone, Default)]
-pub(in crate::raft) struct TestNet {
+pub(crate) struct TestNet {
     wires: Arc<Mutex<Wires>>,
 }
 
 /// How `id` is reached.
-pub(in crate::raft) fn member(id: u64) -> Member {
+pub(crate) fn member(id: u64) -> Member {
     Member {
         peer_addr: format!("node{id}:1"),
         client_url: format!("http://node{id}:2"),
@@ -62,22 +62,22 @@ pub(in crate::raft) fn member(id: u64) -> Member {
 
 impl TestNet {
     /// Connects a node that started.
-    pub(in crate::raft) fn join(&self, id: u64, context: Arc<PeerContext>) {
+    pub(crate) fn join(&self, id: u64, context: Arc<PeerContext>) {
         self.wires.lock().unwrap().nodes.insert(id, context);
     }
 
     /// Takes a node that stopped away.
-    pub(in crate::raft) fn leave(&self, id: u64) {
+    pub(crate) fn leave(&self, id: u64) {
         self.wires.lock().unwrap().nodes.remove(&id);
     }
 
     /// Nothing passes between `a` and `b` any more, in either direction.
-    pub(in crate::raft) fn cut(&self, a: u64, b: u64) {
+    pub(crate) fn cut(&self, a: u64, b: u64) {
         self.wires.lock().unwrap().cuts.extend([(a, b), (b, a)]);
     }
 
     /// Nothing passes between `id` and the other nodes any more.
-    pub(in crate::raft) fn isolate(&self, id: u64) {
+    pub(crate) fn isolate(&self, id: u64) {
         let others: Vec<u64> = self.wires.lock().unwrap().nodes.keys().copied().collect();
         for other in others.into_iter().filter(|other| *other != id) {
             self.cut(id, other);
@@ -85,12 +85,12 @@ impl TestNet {
     }
 
     /// The connection of a snapshot breaks after so many bytes from now on, if any are given.
-    pub(in crate::raft) fn break_after(&self, bytes: Option<usize>) {
+    pub(crate) fn break_after(&self, bytes: Option<usize>) {
         self.wires.lock().unwrap().break_after = bytes;
     }
 
     /// Why snapshots did not arrive so far.
-    pub(in crate::raft) fn failures(&self) -> Vec<String> {
+    pub(crate) fn failures(&self) -> Vec<String> {
         self.wires.lock().unwrap().failures.clone()
     }
 
@@ -101,7 +101,7 @@ impl TestNet {
     }
 
     /// From now on only the core hears of it when a leader is confirmed.
-    pub(in crate::raft) fn forget_confirmations(&self) {
+    pub(crate) fn forget_confirmations(&self) {
         self.wires.lock().unwrap().forgets = true;
     }
 
@@ -110,32 +110,32 @@ impl TestNet {
     }
 
     /// Requests of node `to` still reach node `from`, but the answers are lost. Requests from `from` to `to` are lost, too.
-    pub(in crate::raft) fn cut_one_way(&self, from: u64, to: u64) {
+    pub(crate) fn cut_one_way(&self, from: u64, to: u64) {
         self.wires.lock().unwrap().cuts.insert((from, to));
     }
 
     /// Everything passes again.
-    pub(in crate::raft) fn heal(&self) {
+    pub(crate) fn heal(&self) {
         self.wires.lock().unwrap().cuts.clear();
     }
 
     /// Node `id` begins its stop right after it has said that it can lead.
-    pub(in crate::raft) fn stop_once_asked(&self, id: u64) {
+    pub(crate) fn stop_once_asked(&self, id: u64) {
         self.wires.lock().unwrap().stops_once_asked = Some(id);
     }
 
     /// Node `id` answers like one of the first release.
-    pub(in crate::raft) fn make_old(&self, id: u64) {
+    pub(crate) fn make_old(&self, id: u64) {
         self.wires.lock().unwrap().old.insert(id);
     }
 
     /// Node `id` was upgraded.
-    pub(in crate::raft) fn make_new(&self, id: u64) {
+    pub(crate) fn make_new(&self, id: u64) {
         self.wires.lock().unwrap().old.remove(&id);
     }
 
     /// What a node started with this network uses.
-    pub(in crate::raft) fn of(&self, from: u64) -> Factory {
+    pub(crate) fn of(&self, from: u64) -> Factory {
         Factory {
             net: self.clone(),
             from,
@@ -143,7 +143,7 @@ impl TestNet {
     }
 
     /// Calls before there is a cluster.
-    pub(in crate::raft) fn unary(&self, from: u64) -> UnaryCall {
+    pub(crate) fn unary(&self, from: u64) -> UnaryCall {
         let net = self.clone();
         Arc::new(move |(_, addr), call, body| {
             let net = net.clone();
@@ -194,13 +194,13 @@ impl TestNet {
 }
 
 /// Makes connections of one node.
-pub(in crate::raft) struct Factory {
+pub(crate) struct Factory {
     net: TestNet,
     from: u64,
 }
 
 /// A connection to one peer.
-pub(in crate::raft) struct Connection {
+pub(crate) struct Connection {
     net: TestNet,
     from: u64,
     to: u64,

@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use crate::raft::core::times::LEASE_READ_FRACTION;
-use crate::raft::core::{ReadError, ReadLevel};
-use crate::raft::start::Guards;
-use crate::raft::tests::cluster::{Cluster, eventually, patient, put, soon, until};
+use crate::core::times::LEASE_READ_FRACTION;
+use crate::core::{ReadError, ReadLevel};
+use crate::start::Guards;
+use crate::tests::cluster::{Cluster, eventually, patient, put, soon, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_serves_no_linearizable_read() {

@@ -2,17 +2,19 @@
 
 use std::sync::Arc;
 
-use crate::raft::core::{convert, next_id};
-use crate::raft::recovery::recover::{Remains, finish};
-use crate::raft::recovery::repair::last_membership;
-use crate::raft::store::log_store::written;
-use crate::raft::tests::cluster::{Cluster, eventually, log_options, state_options};
-use crate::storage::identity::DataDir;
-use crate::storage::log::Log;
-use crate::storage::log::model::ModelDisk;
-use crate::storage::state::State;
-use crate::storage::testing::log_id;
-use crate::storage::{Kind, LogEntry, LogId, Vote};
+use quorate_storage::identity::DataDir;
+use quorate_storage::log::Log;
+use quorate_storage::log::model::ModelDisk;
+use quorate_storage::state::State;
+use quorate_storage::testing::log_id;
+use quorate_storage::{Kind, LogEntry, LogId, Vote};
+
+use crate::core::{convert, next_id};
+use crate::fixtures::{log_options, state_options};
+use crate::recovery::recover::{Remains, finish};
+use crate::recovery::repair::last_membership;
+use crate::store::log_store::written;
+use crate::tests::cluster::{Cluster, eventually};
 
 /// Three nodes of which the last two are gone; gives the log of the first one, which is stopped.
 async fn left_alone() -> (Cluster, ModelDisk) {

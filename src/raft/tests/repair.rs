@@ -7,24 +7,24 @@ use std::time::Instant;
 
 use futures_util::stream;
 use openraft::storage::{RaftLogStorageExt, RaftSnapshotBuilder, RaftStateMachine};
+use quorate_storage::identity::DataDir;
+use quorate_storage::log::Log;
+use quorate_storage::log::model::ModelDisk;
+use quorate_storage::state::State;
+use quorate_storage::{Vote, snapshot};
 
-use crate::raft::core::{MemberChange, ReadError, ReadLevel, ScrubOptions, ScrubStats};
-use crate::raft::maintenance::scrub::Scrubber;
-use crate::raft::network::unary::CallError;
-use crate::raft::recovery::repair::Opening;
-use crate::raft::start::Guards;
-use crate::raft::store::{FlushGate, LogStore};
-use crate::raft::tests::cluster::{
-    Cluster, PATIENCE, eventually, fast, log_options, put_by_any, short_log, soon, state_options,
-    until,
+use crate::core::{MemberChange, ReadError, ReadLevel, ScrubOptions, ScrubStats};
+use crate::fixtures::{blank, log_options, machine, state_options};
+use crate::maintenance::scrub::Scrubber;
+use crate::network::unary::CallError;
+use crate::recovery::repair::Opening;
+use crate::start::Guards;
+use crate::store::{FlushGate, LogStore};
+use crate::tests::cluster::{
+    Cluster, PATIENCE, eventually, fast, put_by_any, short_log, soon, until,
 };
-use crate::raft::tests::install::snapshot_of_another;
-use crate::raft::tests::storage::{UUID, blank, id, machine};
-use crate::storage::identity::DataDir;
-use crate::storage::log::Log;
-use crate::storage::log::model::ModelDisk;
-use crate::storage::state::State;
-use crate::storage::{Vote, snapshot};
+use crate::tests::install::snapshot_of_another;
+use crate::tests::storage::{UUID, id};
 
 /// Three nodes whose logs are purged, node 3 stopped.
 async fn node_3_stopped() -> Cluster {
@@ -53,7 +53,7 @@ fn database(state: &Path) -> PathBuf {
 }
 
 /// The files in `dir` whose names end so.
-pub(in crate::raft) fn files(dir: &Path, ending: &str) -> Vec<PathBuf> {
+pub(crate) fn files(dir: &Path, ending: &str) -> Vec<PathBuf> {
     let all = fs::read_dir(dir)
         .unwrap()
         .map(|entry| entry.unwrap().path());
@@ -70,7 +70,7 @@ fn flip_in_the_middle(path: &Path) {
 
 /// Changes a bit in every `step` bytes of a table's rows, whose end stays whole, so that it can be opened: some of the blocks may
 /// be in memory, where nothing is wrong with them. A table that was merged into others meanwhile is left out.
-pub(in crate::raft) fn flip_each(path: &Path, step: usize) {
+pub(crate) fn flip_each(path: &Path, step: usize) {
     let mut bytes = match fs::read(path) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return,
         read => read.unwrap(),

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::raft::core::{Member, MemberChange, MemberError};
+use crate::core::{Member, MemberChange, MemberError};
 
-use crate::raft::tests::cluster::{Cluster, soon};
-use crate::raft::tests::members::change;
-use crate::raft::tests::net;
+use crate::tests::cluster::{Cluster, soon};
+use crate::tests::members::change;
+use crate::tests::net;
 
 fn add_replica(id: u64) -> MemberChange {
     let member = Member {
@@ -40,7 +40,7 @@ async fn all_voters_count_for_a_stricter_acknowledgement_and_replicas_do_not() {
     cluster.crash(3).await;
     let written = cluster.put(1, "a", "2").await;
     let client = cluster.client(1);
-    let patience = crate::storage::clock::now() + Duration::from_millis(100);
+    let patience = quorate_storage::clock::now() + Duration::from_millis(100);
     assert!(!client.is_on_all_voters(written.index, patience).await);
     // Once the node is back, a caller that still waits gets its answer.
     let (client, index) = (client.clone(), written.index);

@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use tokio::time::timeout;
 
-use crate::raft::core::{Options, ReadError, ReadLevel};
-use crate::raft::start::Guards;
-use crate::raft::tests::cluster::{Cluster, TestNode, eventually, fast, put, soon};
+use crate::core::{Options, ReadError, ReadLevel};
+use crate::start::Guards;
+use crate::tests::cluster::{Cluster, TestNode, eventually, fast, put, soon};
 
 /// Node 1 leads, writes `b` which its own disk never gets, and loses its power; it is back at once. Then `c` is written
 /// through whoever leads. Gives what the three nodes hold for `b` and `c`.

@@ -1,13 +1,14 @@
 //! Snapshots of nodes that run: the log stays short, and who is too far behind for it gets the state.
 
-use crate::raft::client::Client;
-use crate::raft::core::{Options, SnapshotStats};
-use crate::raft::start::Guards;
-use crate::raft::tests::cluster::{
+use quorate_storage::snapshot;
+
+use crate::client::Client;
+use crate::core::{Options, SnapshotStats};
+use crate::start::Guards;
+use crate::tests::cluster::{
     Cluster, TestNode, eventually, put, put_by_any, short_log, soon, until,
 };
-use crate::raft::tests::repair::{files, flip_each};
-use crate::storage::snapshot;
+use crate::tests::repair::{files, flip_each};
 
 const MIB: u64 = 1 << 20;
 

@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use crate::raft::core::{Permit, ReadError, ReadLevel, ReadTerms};
-use crate::raft::start::Guards;
-use crate::raft::tests::cluster::{Cluster, eventually, fast, put_by_any, soon};
+use crate::core::{Permit, ReadError, ReadLevel, ReadTerms};
+use crate::start::Guards;
+use crate::tests::cluster::{Cluster, eventually, fast, put_by_any, soon};
 
 /// Reads from node `id` data that is at most `age_max` old.
 async fn read(

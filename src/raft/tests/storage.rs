@@ -8,21 +8,21 @@ use openraft::entry::RaftEntry as _;
 use openraft::storage::{IOFlushed, RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{RaftLogReader, StorageError, StorageHelper};
+use quorate_machine::{entry, testing};
+use quorate_storage::LogId;
+use quorate_storage::log::Log;
+use quorate_storage::log::model::ModelDisk;
+use quorate_storage::state::State;
 
-use crate::machine::entry;
-use crate::machine::testing;
-use crate::raft::core::{Commands, RaftEntry, RaftVote, Types, convert};
-use crate::raft::store::{FlushGate, LogStore, Marks, Snapshots, StateMachine};
-use crate::raft::tests::cluster;
-use crate::raft::tests::cluster::{PATIENCE, log_options, state_options};
-use crate::storage::LogId;
-use crate::storage::log::Log;
-use crate::storage::log::model::ModelDisk;
-use crate::storage::state::State;
+use crate::core::{Commands, RaftEntry, RaftVote, Types, convert};
+use crate::fixtures::{blank, log_options, machine, state_options};
+use crate::store::{FlushGate, LogStore, StateMachine};
+use crate::tests::cluster;
+use crate::tests::cluster::PATIENCE;
 
-pub(in crate::raft) use crate::storage::testing::log_id as id;
+pub(crate) use quorate_storage::testing::log_id as id;
 
-pub(in crate::raft) const UUID: &str = "00000000-0000-4000-8000-000000000001";
+pub(crate) const UUID: &str = "00000000-0000-4000-8000-000000000001";
 
 struct Builder;
 
@@ -39,19 +39,9 @@ impl StoreBuilder<Types, LogStore, StateMachine, tempfile::TempDir> for Builder 
     }
 }
 
-pub(in crate::raft) fn machine(state: State, gate: FlushGate, root: &Path) -> StateMachine {
-    let applied = state.applied().log_id;
-    let snapshots = Snapshots::open(root.join("snapshots"), None, applied).unwrap();
-    StateMachine::new(state, gate, snapshots, Marks::default())
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn the_stores_keep_openrafts_contracts() {
     Suite::test_all(Builder).await.unwrap();
-}
-
-pub(in crate::raft) fn blank(term: u64, index: u64) -> RaftEntry {
-    RaftEntry::new_blank(convert::raft_log_id(id(term, index)))
 }
 
 fn put(term: u64, index: u64, key: &str) -> RaftEntry {
@@ -123,11 +113,11 @@ async fn apply_before_the_log_is_flushed(with_gate: bool) -> (Option<LogId>, Res
     )
 }
 
-pub(in crate::raft) fn machine_on(log: &Log, state: State, root: &Path) -> StateMachine {
+pub(crate) fn machine_on(log: &Log, state: State, root: &Path) -> StateMachine {
     machine(state, FlushGate::of(log), root)
 }
 
-pub(in crate::raft) async fn reopen(dir: &Path) -> State {
+pub(crate) async fn reopen(dir: &Path) -> State {
     cluster::until("the state is free", || {
         State::open(dir, state_options()).ok()
     })

@@ -2,13 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use crate::machine::idempotency::{RETENTION_NS, fingerprint};
-use crate::machine::testing;
-use crate::machine::{Command, KeyedCommand, Reply};
-use crate::raft::client::Client;
-use crate::raft::core::{Options, WriteError, Written};
-use crate::raft::start::Guards;
-use crate::raft::tests::cluster::{Cluster, eventually, fast, soon};
+use quorate_machine::idempotency::{RETENTION_NS, fingerprint};
+use quorate_machine::{Command, KeyedCommand, Reply, testing};
+
+use crate::client::Client;
+use crate::core::{Options, WriteError, Written};
+use crate::start::Guards;
+use crate::tests::cluster::{Cluster, eventually, fast, soon};
 
 const DAY: Duration = Duration::from_nanos(RETENTION_NS);
 

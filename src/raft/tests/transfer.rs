@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::raft::core::{MemberError, Options};
-use crate::raft::start::Guards;
-use crate::raft::tests::cluster::{Cluster, soon};
+use crate::core::{MemberError, Options};
+use crate::start::Guards;
+use crate::tests::cluster::{Cluster, soon};
 
 /// An election would take longer than these tests wait: whoever leads afterwards was chosen by the leader before.
 fn without_elections() -> Options {

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use crate::machine::{Command, KeyCommand, entry};
-use crate::raft::core::{Initialized, MemberChange, MemberError, Options, WriteError};
-use crate::raft::start::Guards;
-use crate::raft::tests::cluster::{Cluster, eventually, fast, soon};
-use crate::raft::tests::members::change;
-use crate::raft::tests::net;
+use quorate_machine::{Command, KeyCommand, entry};
+
+use crate::core::{Initialized, MemberChange, MemberError, Options, WriteError};
+use crate::start::Guards;
+use crate::tests::cluster::{Cluster, eventually, fast, soon};
+use crate::tests::members::change;
+use crate::tests::net;
 
 const GRANT: Command<'_> = Command::Keys(KeyCommand::Grant { id: 0, ttl: 1 });
 

@@ -4,17 +4,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
+use quorate_machine::Fault;
+use quorate_storage::log::Log;
+use quorate_storage::log::model::ModelDisk;
+use quorate_storage::{Vote, watch};
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use crate::machine::Fault;
-use crate::raft::core::{Faults, Options, ReadError, ReadLevel, WriteError};
-use crate::raft::maintenance::watchdog;
-use crate::raft::start::Guards;
-use crate::raft::tests::cluster;
-use crate::raft::tests::cluster::{Cluster, PATIENCE, eventually, fast, patient, put, soon};
-use crate::storage::log::Log;
-use crate::storage::log::model::ModelDisk;
-use crate::storage::{Vote, watch};
+use crate::core::{Faults, Options, ReadError, ReadLevel, WriteError};
+use crate::maintenance::watchdog;
+use crate::start::Guards;
+use crate::tests::cluster::{Cluster, PATIENCE, eventually, fast, patient, put, soon};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn late_completions_hold_back_answers_and_nothing_else() {
@@ -306,7 +305,7 @@ async fn a_task_that_panics_or_ends_is_a_fault_unless_the_node_stops() {
 #[tokio::test]
 async fn a_log_that_ends_is_no_fault_of_a_node_that_stops_on_purpose() {
     let disk = ModelDisk::default();
-    let log = Log::start(disk.clone(), "a node", cluster::log_options()).unwrap();
+    let log = Log::start(disk.clone(), "a node", crate::fixtures::log_options()).unwrap();
     disk.fail_at(disk.operations());
     let (send, failed) = tokio::sync::oneshot::channel();
     log.save_vote(

@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use crate::machine;
-use crate::machine::{KvMeta, Reply};
-use crate::raft::core::{Options, Role, WriteError};
-use crate::raft::start::Guards;
-use crate::raft::tests::cluster::{Cluster, PATIENCE, eventually, fast, put, soon};
-use crate::raft::tests::net;
+use quorate_machine::{KvMeta, Reply};
+
+use crate::core::{Options, Role, WriteError};
+use crate::start::Guards;
+use crate::tests::cluster::{Cluster, PATIENCE, eventually, fast, put, soon};
+use crate::tests::net;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_that_wait_share_an_entry_and_each_gets_its_own_reply() {
@@ -133,18 +133,18 @@ async fn a_command_larger_than_an_entry_is_refused() {
     let cluster = Cluster::formed().await;
     let metadata = "x".repeat(16 << 10);
     let transfers: Vec<_> = (0..300)
-        .map(|_| machine::NewTransfer {
+        .map(|_| quorate_machine::NewTransfer {
             id: "t",
-            debit: machine::AccountRef::Id("a"),
-            credit: machine::AccountRef::Id("b"),
+            debit: quorate_machine::AccountRef::Id("a"),
+            credit: quorate_machine::AccountRef::Id("b"),
             amount: 1,
             code: 1,
             linked: false,
             metadata: &metadata,
-            step: machine::Step::Transfer,
+            step: quorate_machine::Step::Transfer,
         })
         .collect();
-    let command = machine::Command::Transfers(transfers);
+    let command = quorate_machine::Command::Transfers(transfers);
     let refused = cluster.client(1).write(&command, soon()).await.unwrap_err();
     assert!(
         matches!(refused, WriteError::TooLarge { .. }),

@@ -12,10 +12,10 @@
 //! that follows depends on the status.
 
 use bytes::Bytes;
+use quorate_storage::{Kind, LogEntry, LogId, Vote};
 
-use crate::raft::core::DiskLevel;
-use crate::raft::wire::{Cursor, FRAME_LEN_MAX, HEADER_LEN, Header, PROTOCOL, Segments, WireError};
-use crate::storage::{Kind, LogEntry, LogId, Vote};
+use crate::core::DiskLevel;
+use crate::wire::{Cursor, FRAME_LEN_MAX, HEADER_LEN, Header, PROTOCOL, Segments, WireError};
 
 /// Number of bytes in a frame before the table.
 const FIXED_LEN: usize = HEADER_LEN + 4 + 4 + 24 + 24;
@@ -201,7 +201,7 @@ pub enum Answer {
     HigherVote(Vote),
     /// The receiver refused the request for this reason. This answer ends a stream.
     Refused(String),
-    /// Answer to a request other than an append, such as a vote request. [`crate::raft::wire::rare`] encodes it.
+    /// Answer to a request other than an append, such as a vote request. [`crate::wire::rare`] encodes it.
     Rare(Bytes),
 }
 

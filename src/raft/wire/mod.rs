@@ -25,9 +25,8 @@ use std::collections::VecDeque;
 use std::io::IoSlice;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-
-use crate::storage::identity::Boot;
-use crate::storage::{LogId, Vote};
+use quorate_storage::identity::Boot;
+use quorate_storage::{LogId, Vote};
 
 /// Maximum size of a frame of a stream, or of the body of a unary call, in bytes (8 MiB). The largest log entry (4 MiB) fits
 /// easily.
@@ -208,7 +207,7 @@ pub enum Call {
     ReadIndex,
     /// Asks a node for the newest format of memberships that it can read.
     MembershipFormat,
-    /// Asks a node for the highest level that it knows: see [`crate::machine::entry::LEVEL`].
+    /// Asks a node for the highest level that it knows: see [`quorate_machine::entry::LEVEL`].
     Level,
     /// Asks a node for the digests of its state at certain log indexes.
     Marks,

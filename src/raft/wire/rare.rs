@@ -9,13 +9,13 @@
 //! answers.
 
 use bytes::Bytes;
+use quorate_storage::identity::DataDir;
+use quorate_storage::{LogId, Vote};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::raft::core::Member;
-use crate::raft::wire::{Cursor, HEADER_LEN, Header, Segments, WireError};
-use crate::storage::identity::DataDir;
-use crate::storage::{LogId, Vote};
+use crate::core::Member;
+use crate::wire::{Cursor, HEADER_LEN, Header, Segments, WireError};
 
 /// Request for a vote or a pre-vote. The header contains the term and the candidate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,7 +74,7 @@ pub enum Readiness {
     /// The voter can take over now.
     Ready,
     /// The voter cannot take over yet, because it has just restarted. For a while, it may not take part in elections
-    /// ([`crate::raft::health::vote_gate`]).
+    /// ([`crate::health::vote_gate`]).
     Gated,
     /// The voter can no longer take over, because it is stopping.
     Stopping,
@@ -337,9 +337,10 @@ impl SnapshotMessage {
 
 #[cfg(test)]
 mod tests {
+    use quorate_storage::identity::Boot;
+
     use super::*;
-    use crate::raft::wire::Call;
-    use crate::storage::identity::Boot;
+    use crate::wire::Call;
 
     fn header() -> Header {
         Header {

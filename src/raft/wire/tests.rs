@@ -1,10 +1,10 @@
 use bytes::{Buf, Bytes};
 use proptest::prelude::*;
+use quorate_machine::entry;
+use quorate_storage::testing::log_id as id;
+use quorate_storage::{Kind, LogEntry};
 
-use crate::machine::entry;
-use crate::raft::wire::*;
-use crate::storage::testing::log_id as id;
-use crate::storage::{Kind, LogEntry};
+use crate::wire::*;
 
 fn header(call: Call) -> Header {
     Header {

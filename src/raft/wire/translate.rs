@@ -4,10 +4,10 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, StreamAppendResult,
     TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
+use quorate_storage::{LogId, Vote};
 
-use crate::raft::core::{Types, convert};
-use crate::raft::wire::{Answer, Append, TransferAsked, TransferGiven, VoteAsked, VoteGiven};
-use crate::storage::{LogId, Vote};
+use crate::core::{Types, convert};
+use crate::wire::{Answer, Append, TransferAsked, TransferGiven, VoteAsked, VoteGiven};
 
 /// Splits openraft's append request into the vote, which belongs in the header, and the rest of the request.
 pub fn append(request: AppendEntriesRequest<Types>) -> (Vote, Append) {

@@ -19,19 +19,18 @@ use bytes::Bytes;
 use openraft::errors::{ClientWriteError, ForwardToLeader};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
+use quorate_machine::mutants::Mutant;
+use quorate_machine::{Reply, entry, mutants};
+use quorate_storage::log::Log;
+use quorate_storage::{LogId, now, watch};
 
-use crate::machine::{Reply, entry};
-use crate::mutants;
-use crate::mutants::Mutant;
-use crate::raft::core::{
+use crate::core::{
     Commands, Counters, Member, Options, Types, WriteError, WriteStages, Written, blocking,
     convert, times,
 };
-use crate::raft::health::LogClock;
-use crate::raft::store::Raft;
-use crate::raft::write::queue::{Backlog, Limits, Queue, Ticket, Waiting, full_bytes};
-use crate::storage::log::Log;
-use crate::storage::{LogId, now, watch};
+use crate::health::LogClock;
+use crate::store::Raft;
+use crate::write::queue::{Backlog, Limits, Queue, Ticket, Waiting, full_bytes};
 
 /// Maximum number of entries in flight that are not full, while answers arrive within [`SOON`]. Two are enough to keep the
 /// processors busy while the disks sync, and fewer entries cost less processor time for each command.
@@ -342,9 +341,10 @@ fn written(log_id: LogId, command: u32, reply: Reply, stages: WriteStages) -> Wr
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::machine::{Command, Expect, KvDelete};
     use openraft::errors::ForwardReason;
+    use quorate_machine::{Command, Expect, KvDelete};
+
+    use super::*;
 
     #[test]
     fn an_entry_that_was_replaced_is_unknown_and_one_never_appended_is_not_applied() {

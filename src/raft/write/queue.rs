@@ -11,11 +11,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use quorate_machine::entry;
+use quorate_storage::now;
 use tokio::sync::{Notify, oneshot};
 
-use crate::machine::entry;
-use crate::raft::core::{Options, WriteError, Written};
-use crate::storage::now;
+use crate::core::{Options, WriteError, Written};
 
 /// Answer to one command.
 pub type CommandOutcome = Result<Written, WriteError>;

@@ -8,11 +8,11 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
+use quorate_machine::entry;
 
-use crate::machine::entry;
-use crate::raft::core::{Commands, Faults, Options, Types, blocking};
-use crate::raft::health::{LogClock, Now, Space};
-use crate::raft::store::{Raft, StateStore};
+use crate::core::{Commands, Faults, Options, Types, blocking};
+use crate::health::{LogClock, Now, Space};
+use crate::store::{Raft, StateStore};
 
 /// Time without an entry before the next tick while more is due. When many leases end together, the writes of clients thus keep most of
 /// the processor and of the disk.

@@ -4,12 +4,12 @@ use super::{
     BLOCK, BackupManifest, END, END_LEN, MANIFEST, SUMMARY, Summary, TAIL_BLOCKS, end_text, header,
     padding, path_of, read,
 };
-use crate::storage::Applied;
-use crate::storage::snapshot::FileEntry;
+use crate::Applied;
+use crate::snapshot::FileEntry;
 
 /// Reads `bytes` as a backup. Then reads an intact backup that contains the same bytes in two files, but with one byte changed. The
 /// first four bytes select the change. The backup must be refused, unless the change is none.
-pub(in crate::storage) fn backup(bytes: &[u8]) {
+pub(crate) fn backup(bytes: &[u8]) {
     let _ = read(bytes, |_| Ok(()));
     let Some(([low, high, middle, change], content)) = bytes.split_first_chunk() else {
         return;

@@ -1,11 +1,11 @@
 //! Tests of backups: damaged archives, and states that no cluster could have had.
 
+use quorate_machine::{AccountRef, Command, Limits, testing};
+
 use super::*;
-use crate::machine::testing;
-use crate::machine::{AccountRef, Command, Limits};
-use crate::storage::snapshot;
-use crate::storage::state::{State, StateOptions};
-use crate::storage::testing::commands;
+use crate::snapshot;
+use crate::state::{State, StateOptions};
+use crate::testing::commands;
 
 const CLUSTER: &str = "00112233445566778899aabbccddeeff";
 

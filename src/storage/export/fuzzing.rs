@@ -1,8 +1,8 @@
 //! The reader of an export from a running node, for the fuzzer.
 
-use crate::storage::LogEntry;
-use crate::storage::export::ExportPages;
-use crate::storage::state::JournalRow;
+use crate::LogEntry;
+use crate::export::ExportPages;
+use crate::state::JournalRow;
 
 /// The fields of a page, in their order: see `Page`.
 type Fields = (
@@ -15,7 +15,7 @@ type Fields = (
 );
 
 /// Reads the answer of a node as the first and as the second page of an export, with correct checksums of the journal rows.
-pub(in crate::storage) fn export(bytes: &[u8]) {
+pub(crate) fn export(bytes: &[u8]) {
     let Ok(mut page) = postcard::from_bytes::<Fields>(bytes) else {
         return;
     };

@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Serialize;
-use serde_json::{Value, json};
-
-use crate::machine::entry::Entry;
-use crate::machine::reply::Existence;
-use crate::machine::{
+use quorate_machine::entry::Entry;
+use quorate_machine::reply::Existence;
+use quorate_machine::{
     AccountRef, ChangeOf, Command, Expect, Fault, Memory, NewTransfer, Past, Record, Rejection,
     Reply, Step, Store, TransferResult,
 };
-use crate::storage::{Kind, LogEntry, LogId};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::{Kind, LogEntry, LogId};
 
 /// A command that a node has applied. A batch of transfers has one line for each transfer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -77,7 +77,7 @@ impl Line {
 }
 
 /// Function that returns the id of the account with a number.
-pub(in crate::storage) type Name<'a> = dyn Fn(u64) -> Result<String, Fault> + 'a;
+pub(crate) type Name<'a> = dyn Fn(u64) -> Result<String, Fault> + 'a;
 
 /// Returns the commands of `entry`, each with a line that has only its place and the log time `time_ns`.
 fn commands(entry: &LogEntry, time_ns: u64) -> Result<Vec<(Command<'_>, Line)>, Fault> {
@@ -105,7 +105,7 @@ fn unwrap<'a, 'c>(command: &'c Command<'a>) -> (Option<&'a str>, &'c Command<'a>
 }
 
 /// Returns the numbers by which the transfers in `entry` name accounts.
-pub(in crate::storage) fn accounts(entry: &LogEntry) -> Result<Vec<u64>, Fault> {
+pub(crate) fn accounts(entry: &LogEntry) -> Result<Vec<u64>, Fault> {
     let mut numbers = Vec::new();
     if entry.kind != Kind::Commands {
         return Ok(numbers);
@@ -123,7 +123,7 @@ pub(in crate::storage) fn accounts(entry: &LogEntry) -> Result<Vec<u64>, Fault> 
 }
 
 /// Applies `entry` to `state`, and returns the lines for its commands.
-pub(in crate::storage) fn apply(state: &mut Memory, entry: &LogEntry) -> Result<Vec<Line>, Fault> {
+pub(crate) fn apply(state: &mut Memory, entry: &LogEntry) -> Result<Vec<Line>, Fault> {
     let outcome = state.apply_in_term(entry.id.term, entry.id.index, &entry.body)?;
     answered(state, entry, outcome.time_ns, &outcome.replies)
 }
@@ -145,7 +145,7 @@ pub(super) fn answered(
 /// Returns the lines for the commands of `entry` from its `records` alone. These show the outcome of every put, of every command that was
 /// executed under an idempotency key, and of every other command that left a record, unless another command of the entry names the same
 /// object. The outcome of all other commands, such as repetitions, is unknown.
-pub(in crate::storage) fn pair(
+pub(crate) fn pair(
     entry: &LogEntry,
     time_ns: u64,
     records: &[Record<'_>],

@@ -1,12 +1,13 @@
 //! The state in which an export applies the entries again.
 
+use quorate_machine::{Fault, Memory};
+
 use super::line::{self, Line};
-use crate::machine::{Fault, Memory};
-use crate::storage::LogEntry;
-use crate::storage::state::{Journaled, Scratch};
+use crate::LogEntry;
+use crate::state::{Journaled, Scratch};
 
 /// A copy of the state of a node. It is empty when an export begins.
-pub(crate) trait Replica {
+pub trait Replica {
     /// Adds an entry whose commands are purged, from its records.
     fn follow(&mut self, entry: &Journaled) -> Result<(), String>;
     /// Applies an entry, and returns the lines for its commands.

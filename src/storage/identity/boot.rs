@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 
 use super::DataDir;
-use crate::storage::log::disk::{Disk, RealDisk};
-use crate::storage::sealed_text::{self, TextFormat, Words, exact};
+use crate::log::disk::{Disk, RealDisk};
+use crate::sealed_text::{self, TextFormat, Words, exact};
 
 const BOOT: &str = "boot";
 const BOOT_TEXT: TextFormat = TextFormat::of_record("quorate start", 1);
@@ -163,7 +163,7 @@ fn decode_start(mut words: Words<'_>) -> Result<(u64, ([u8; 16], Boot)), String>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::storage::log::model::ModelDisk;
+    use crate::log::model::ModelDisk;
 
     #[test]
     fn a_start_that_no_other_could_follow_is_damage() {

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use super::{IDENTITY, boot, moved, read, write};
-use crate::storage::log::model::ModelDisk;
+use crate::log::model::ModelDisk;
 
 /// Reads `bytes` as each of the small files, as they are and with a correct checksum.
-pub(in crate::storage) fn identity(bytes: &[u8]) {
+pub(crate) fn identity(bytes: &[u8]) {
     files(bytes);
     if let Ok(text) = std::str::from_utf8(bytes) {
         let checksum = blake3::hash(bytes).to_hex();

@@ -12,8 +12,8 @@ use std::path::Path;
 use parking_lot::Mutex;
 
 use super::{DataDir, OpenError};
-use crate::storage::log::disk::{Disk, RealDisk};
-use crate::storage::sealed_text::{self, TextFormat, Words, exact};
+use crate::log::disk::{Disk, RealDisk};
+use crate::sealed_text::{self, TextFormat, Words, exact};
 
 const MOVED: &str = "moved";
 const TEXT: TextFormat = TextFormat::of_record("quorate members moved", 1);
@@ -118,7 +118,7 @@ fn decode(mut words: Words<'_>) -> Result<Moved, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::storage::log::model::ModelDisk;
+    use crate::log::model::ModelDisk;
 
     fn moved(id: u64) -> Moved {
         Moved {

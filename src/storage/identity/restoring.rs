@@ -12,8 +12,8 @@ use super::{
     IDENTITY, IDENTITY_NEW, Identity, LOCK, LOG, LOST_AND_FOUND, OpenError, SNAPSHOTS, STATE,
     create_log, lock, new_uuid, write,
 };
-use crate::storage::log::disk::{Disk, RealDisk};
-use crate::storage::{LogId, directory, io_error};
+use crate::log::disk::{Disk, RealDisk};
+use crate::{LogId, directory, io_error};
 
 /// Name of the file that marks an incomplete directory.
 pub const RESTORING: &str = "restoring";
@@ -203,7 +203,7 @@ mod tests {
             cluster_id: Some(made),
             node_id: 7,
             node_uuid: uuid,
-            recovered: Some(crate::storage::identity::Recovered {
+            recovered: Some(crate::identity::Recovered {
                 from: FROM.to_owned(),
                 at: at(),
             }),

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::storage::log::model::ModelDisk;
-use crate::storage::log::tests::every_outcome;
-use crate::storage::log::{Log, LogOptions};
-use crate::storage::testing::log_id;
+use crate::log::model::ModelDisk;
+use crate::log::tests::every_outcome;
+use crate::log::{Log, LogOptions};
+use crate::testing::log_id;
 
 const CLUSTER: &str = "0123456789abcdef0123456789abcdef";
 const OTHER: &str = "fedcba9876543210fedcba9876543210";

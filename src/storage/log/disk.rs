@@ -12,8 +12,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::{fs, io};
 
-use crate::mutants::{self, Mutant};
-use crate::storage::directory::found;
+use quorate_machine::mutants::{self, Mutant};
+
+use crate::directory::found;
 
 /// Maximum number of buffers that one system call can write (`IOV_MAX` on Linux).
 const SLICES_MAX: usize = 1024;

@@ -14,7 +14,7 @@ const UUID: &str = "fuzzing";
 
 /// Reads a log of intact records. The first bytes are the state at its beginning. Each record follows as its kind, the length of its
 /// payload, and the payload.
-pub(in crate::storage) fn log(bytes: &[u8]) {
+pub(crate) fn log(bytes: &[u8]) {
     let mut rest = Reader(bytes);
     let state = LogState {
         purged: rest.log_id().flatten(),
@@ -48,7 +48,7 @@ pub(in crate::storage) fn log(bytes: &[u8]) {
 }
 
 /// Reads a log whose files begin with `bytes`. The first byte selects the file. The checksum of the file is correct.
-pub(in crate::storage) fn blocks(bytes: &[u8]) {
+pub(crate) fn blocks(bytes: &[u8]) {
     let Some((&selected, content)) = bytes.split_first() else {
         return;
     };

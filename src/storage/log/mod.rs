@@ -19,8 +19,8 @@
 //! | `torn-...` | copies of the last two torn tails that were cut off, for diagnosis |
 
 pub mod disk;
-#[cfg(any(test, feature = "fuzzing"))]
-pub(in crate::storage) mod fuzzing;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 pub mod model;
 mod read;
 mod record;
@@ -29,7 +29,7 @@ mod scrub;
 mod shape;
 mod shared;
 #[cfg(test)]
-pub(in crate::storage) mod tests;
+pub(crate) mod tests;
 mod wal;
 mod witness;
 mod writer;
@@ -55,7 +55,7 @@ use self::shared::Shared;
 use self::wal::Wal;
 use super::LogEntry;
 use super::histogram::Counted;
-use crate::storage::OpenError;
+use crate::OpenError;
 
 /// Name of the witness file. This file exists in every directory where a log was ever opened.
 pub(crate) const WITNESS: &str = witness::NAME;

@@ -12,7 +12,7 @@ use super::disk::{File, RealDisk};
 use super::record::{ENTRY_LEN, HEADER_LEN, read_entry};
 use super::scan::{Index, Place, is_fresh, scan, segment_name};
 use super::shared::{Inner, Shared};
-use crate::storage::{LogEntry, OpenError};
+use crate::{LogEntry, OpenError};
 
 /// Maximum number of bytes in one read from the disk. Entries that are close together on the disk are read together, up to this
 /// size.

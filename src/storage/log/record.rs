@@ -19,7 +19,7 @@
 use bytes::Bytes;
 
 use super::shape::{LogState, Op, Shape};
-use crate::storage::{Kind, LogEntry, LogId, Vote};
+use crate::{Kind, LogEntry, LogId, Vote};
 
 #[cfg(test)]
 mod tests;

@@ -9,6 +9,8 @@ use std::fmt::Display;
 use std::path::Path;
 use std::sync::Arc;
 
+use quorate_machine::mutants::{self, Mutant};
+
 use super::disk::{Disk, File, RealDisk, read_all};
 use super::record::{
     BLOCK, BLOCK_LEN, Chain, Head, Position, Record, find_group, read_record, tag, trim_zeros,
@@ -16,8 +18,7 @@ use super::record::{
 use super::shape::{LogState, Op, Shape};
 use super::witness;
 use super::witness::Witness;
-use crate::mutants::{self, Mutant};
-use crate::storage::OpenError;
+use crate::OpenError;
 
 /// Name of the file that marks a log as fresh: no log was ever opened in the directory. All other files in such a directory may
 /// be overwritten.

@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use super::record::BLOCK;
-use crate::storage::{LogEntry, LogId, Vote};
+use crate::{LogEntry, LogId, Vote};
 
 /// An operation of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -16,9 +16,9 @@ use super::disk::File;
 use super::scan::Index;
 use super::shape::{Done, LogOptions, Op, Shape};
 use super::wal::{RecoveredLog, WrittenGroup};
-use crate::storage::clock::now;
-use crate::storage::histogram::Histogram;
-use crate::storage::{LogEntry, LogId, Vote, watch};
+use crate::clock::now;
+use crate::histogram::Histogram;
+use crate::{LogEntry, LogId, Vote, watch};
 
 /// The state that the handles, the readers and the writer of one log share.
 pub struct Shared {

@@ -20,7 +20,7 @@ use super::scan::{
 use super::shape::{LogOptions, LogState, Op, Shape};
 use super::witness;
 use super::witness::{Witness, WitnessFile};
-use crate::storage::{OpenError, crash};
+use crate::{OpenError, crash};
 
 /// The log, open for writing.
 pub struct Wal<D: Disk> {

@@ -9,13 +9,14 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
+use quorate_machine::mutants::{self, Mutant};
+
 use super::disk::Disk;
 use super::shape::Op;
 use super::shared::{QueuedWork, Shared, Wake};
 use super::wal::{Chores, Next, Wal, WrittenGroup};
-use crate::mutants::{self, Mutant};
-use crate::storage::clock::now;
-use crate::storage::crash;
+use crate::clock::now;
+use crate::crash;
 
 /// The writer of one log.
 pub struct LogWriter<D: Disk> {

@@ -12,12 +12,12 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use crate::storage::directory::{found, sync as sync_dir};
-use crate::storage::snapshot::{
+use crate::directory::{found, sync as sync_dir};
+use crate::snapshot::{
     FileEntry, SnapshotManifest, check_file, check_inside, check_listing, damaged, finish, names,
     state_dir,
 };
-use crate::storage::{crash, directory};
+use crate::{crash, directory};
 
 /// The receiving side of a snapshot transfer. Every method blocks the thread.
 #[derive(Debug)]

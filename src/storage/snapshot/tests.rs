@@ -3,11 +3,12 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use quorate_machine::testing::put;
+
 use super::*;
-use crate::machine::testing::put;
-use crate::storage::state::{State, StateOptions};
-use crate::storage::testing::{commands, log_id};
-use crate::storage::{Applied, LogId};
+use crate::state::{State, StateOptions};
+use crate::testing::{commands, log_id};
+use crate::{Applied, LogId};
 
 /// A manifest in the first format. Its meaning must never change.
 const FORMAT_1: &str = include_str!("tests/format_1.manifest");

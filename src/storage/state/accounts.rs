@@ -8,12 +8,12 @@
 //! The marks of the accounts are not in the pages. They stay in memory, at one byte for each account.
 
 use hashbrown::HashTable;
+use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::{Account, Fault};
 
 use super::db::layout::{PAGE_ACCOUNTS, as_index, page_key, parse_page_row};
 use super::db::{Db, Table};
 use super::transfer_index::Posting;
-use crate::machine::{Account, Fault};
-use crate::mutants::{self, Mutant};
 
 /// Maximum number of accounts, because the cache and the transfer index store their numbers in 32 bits.
 pub const ACCOUNTS_MAX: u64 = u32::MAX as u64;

@@ -14,6 +14,14 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use quorate_machine::agenda::Upcoming;
+use quorate_machine::id::{AccountNumber, LedgerNumber};
+use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::store::KeyVisitor;
+use quorate_machine::{
+    Account, AccountRef, Answer, Fault, KeyRange, KvMeta, Ledger, NewTransfer, OldAnswer, Outcome,
+    Past, Position, Record, Reply, RowChange, SmallRow, Store, agenda,
+};
 
 use super::cache::Held;
 use super::core::{ApplierState, Core, MARK_BYTES};
@@ -24,20 +32,12 @@ use super::handle::State;
 use super::journal::EntryRows;
 use super::key_scan::KeyScanner;
 use super::live::{Live, Overlay, Reach};
-use crate::machine::agenda::Upcoming;
-use crate::machine::id::{AccountNumber, LedgerNumber};
-use crate::machine::store::KeyVisitor;
-use crate::machine::{
-    Account, AccountRef, Answer, Fault, KeyRange, KvMeta, Ledger, NewTransfer, OldAnswer, Outcome,
-    Past, Position, Record, Reply, RowChange, SmallRow, Store, agenda,
-};
-use crate::mutants::{self, Mutant};
-use crate::storage::{Kind, LogEntry};
+use crate::{Kind, LogEntry};
 
 /// Approximate memory that an entry takes in the overlay in addition to its records, in bytes. Entries without records must count, too.
 const ENTRY_BYTES: usize = 128;
 
-/// Level of the cluster from which on transfers can be found by their metadata: see [`entry::LEVEL`](crate::machine::entry::LEVEL).
+/// Level of the cluster from which on transfers can be found by their metadata: see [`entry::LEVEL`](quorate_machine::entry::LEVEL).
 const SEARCH_LEVEL: u8 = 3;
 
 impl State {
@@ -218,7 +218,7 @@ impl Core {
         let mut live = self.write()?;
         let slots_before = live.transfer_index.next_slot();
         let mut applier = Applier::new(self, &mut live, rows);
-        let decided = crate::machine::apply_in_term(
+        let decided = quorate_machine::apply_in_term(
             &entry.body,
             entry.id.term,
             index,

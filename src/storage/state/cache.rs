@@ -8,10 +8,10 @@
 
 use bytes::Bytes;
 use hashbrown::HashTable;
+use quorate_machine::KvMeta;
 
 use super::db::layout::{KvCell, as_index};
 use super::db::table_checksum::Seed;
-use crate::machine::KvMeta;
 
 #[cfg(test)]
 mod tests;

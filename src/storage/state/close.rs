@@ -17,6 +17,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
 
+use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::{Fault, Position, Record, WINDOW_KEY, Window, cuts_after, parse_cut_key};
+
 use super::closed::{Short, ShortRow, after, sealed};
 use super::core::{Core, MARK_BYTES, Swept};
 use super::db::layout::{FIRST, KEPT_ANSWERS, history_key, journal_key};
@@ -28,8 +31,6 @@ use super::periods::{Block, Month, Period, Stored, Writer};
 use super::read::View;
 use super::seal::Sink;
 use super::transfers::partition_point;
-use crate::machine::{Fault, Position, Record, WINDOW_KEY, Window, cuts_after, parse_cut_key};
-use crate::mutants::{self, Mutant};
 
 /// A cut is due when the journal has twice the size of its window, but at the latest when this many bytes are outside.
 const CUT_BYTES: u64 = 256 << 20;

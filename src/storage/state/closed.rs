@@ -7,14 +7,14 @@
 //! The value of each row ends with a CRC-32C of key and value. Rows beyond the floor are left from an interrupted closing, and are
 //! ignored.
 
+use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::{Fault, Past, Position, Record};
 use serde::{Deserialize, Serialize};
 
 use super::core::Core;
 use super::db::layout::{FIRST, KEPT_ANSWERS, SHORT_ROWS, history_key};
 use super::db::{Cursor, Db, Range, Table, wait_for_disk};
 use super::periods::{Block, BlockAt, Item, Period, Stored};
-use crate::machine::{Fault, Past, Position, Record};
-use crate::mutants::{self, Mutant};
 
 /// An item of a short row.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

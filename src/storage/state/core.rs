@@ -8,6 +8,8 @@ use std::sync::{Arc, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::{Fault, Position};
 
 use super::cache::{BoundedCache, Held, VALUE_BYTES_MAX};
 use super::db::layout::{
@@ -22,9 +24,7 @@ use super::live::Live;
 use super::load::load;
 use super::periods::{Folders, Period};
 use super::seal::SealKeeper;
-use crate::machine::{Fault, Position};
-use crate::mutants::{self, Mutant};
-use crate::storage::{Applied, LogId, crash, nanos};
+use crate::{Applied, LogId, crash, nanos};
 
 /// Approximate size of the journal between two of [`Core::marks`], in bytes.
 pub const MARK_BYTES: u64 = 4 << 20;

@@ -20,6 +20,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use quorate_machine::Fault;
+use quorate_machine::mutants::{self, Mutant};
 use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB,
     DBPinnableSlice, DBRawIterator, ErrorKind, FlushOptions, IngestExternalFileOptions, Options,
@@ -28,9 +30,7 @@ use rocksdb::{
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use self::dirs::{Alarm, Cause};
-use crate::machine::Fault;
-use crate::mutants::{self, Mutant};
-use crate::storage::{OpenError, directory};
+use crate::{OpenError, directory};
 
 #[cfg(test)]
 mod tests;

@@ -1,8 +1,10 @@
-//! Dump of the whole state as text, in the format of [`Memory::dump`](crate::machine::Memory::dump). Tests compare two states by
+//! Dump of the whole state as text, in the format of [`Memory::dump`](quorate_machine::Memory::dump). Tests compare two states by
 //! comparing their dumps.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+
+use quorate_machine::{Fault, Position};
 
 use super::closed::Found;
 use super::core::Core;
@@ -10,7 +12,6 @@ use super::db::layout::{KvCell, account_id_key, journal_key, parse_journal_key, 
 use super::db::{Range, Table};
 use super::handle::State;
 use super::journal::Chunk;
-use crate::machine::{Fault, Position};
 
 impl State {
     /// Returns the whole state as text. Each part is read from the same place as in normal operation: balances from memory, and

@@ -11,12 +11,13 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
+use quorate_machine::Fault;
+
 use super::core::Core;
 use super::db::layout::{as_index, hashes_key, segment_key};
 use super::db::meta::Sealed;
 use super::db::{Db, DbBatch, Range, Table};
 use super::transfer_index::TransferIndex;
-use crate::machine::Fault;
 
 #[cfg(test)]
 mod tests;

@@ -7,6 +7,8 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
+use quorate_machine::{Changed, Fault, KeyRange, Position, Record};
+
 use super::closed::{ShortRows, after};
 use super::core::Core;
 use super::db::layout::journal_key;
@@ -15,7 +17,6 @@ use super::journal::Chunk;
 use super::keys::KeyChange;
 use super::periods::Period;
 use super::read::{AccountRow, At, LedgerRow, TransferRow, View};
-use crate::machine::{Changed, Fault, KeyRange, Position, Record};
 
 /// A read ends with the entry in which it has passed this many bytes of records.
 const PART_BYTES: usize = 256 << 10;
@@ -64,7 +65,7 @@ impl View {
     }
 
     /// Does the same as [`View::ledger_changes`]. If `only` names ledgers, it leaves out the new accounts and transfers of the others.
-    pub(crate) fn changes_of_ledgers(
+    pub fn changes_of_ledgers(
         &self,
         index: u64,
         only: Option<&BTreeSet<String>>,

@@ -1,5 +1,6 @@
 //! The readers of the tables, for the fuzzer.
 
+use quorate_machine::{Past, Position, digest};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -17,17 +18,16 @@ use super::filter::FilterSegment;
 use super::journal::Chunk;
 use super::journal_reader::JournalReader;
 use super::periods::{Block, Stored};
-use crate::machine::{Past, Position, digest};
 
 /// Reads the `MANIFEST` of RocksDB.
-pub(in crate::storage) fn database_manifest(bytes: &[u8]) {
+pub(crate) fn database_manifest(bytes: &[u8]) {
     for block in bytes.chunks(32 << 10) {
         strange(block);
     }
 }
 
 /// Reads a block of a period file, and a short row with the right checksum.
-pub(in crate::storage) fn period(bytes: &[u8]) {
+pub(crate) fn period(bytes: &[u8]) {
     for (_, _, stored) in Block::read::<Stored<'_>>(bytes).unwrap_or_default() {
         stored.record().as_ref().map(Short::of);
     }
@@ -39,7 +39,7 @@ pub(in crate::storage) fn period(bytes: &[u8]) {
 
 /// Reads the rows of a journal. Each row begins with the increase of the log index, the number of the chunk, and the length of the
 /// value without its checksum.
-pub(in crate::storage) fn journal(bytes: &[u8]) {
+pub(crate) fn journal(bytes: &[u8]) {
     let (mut reader, mut index, mut rest) = (JournalReader::after(0, digest::GENESIS), 0, bytes);
     while let Some(([rise, number, length], after)) = rest.split_first_chunk() {
         let (value, after) = after.split_at(after.len().min((*length).into()));
@@ -64,7 +64,7 @@ fn records(entry: &super::Journaled) -> Result<(), String> {
 }
 
 /// Reads the keys and values of all other tables. A value that is encoded again must be the same value.
-pub(in crate::storage) fn rows(bytes: &[u8]) {
+pub(crate) fn rows(bytes: &[u8]) {
     if let Some((index, chunk)) = parse_journal_key(bytes) {
         assert_eq!(journal_key(index, chunk), bytes);
     }

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use parking_lot::{Mutex, RwLock};
+use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::{Fault, entry};
 
 use super::core::{Core, Hook, StateOptions, Stats, Tuning};
 use super::db::dirs::{Alarm, Unusable};
@@ -15,9 +17,7 @@ use super::db::{Access, Db, SCAN_CACHE_BYTES, Table, dirs, meta, table_checksum}
 use super::load::Stamps;
 use super::periods::{Folders, Period, PeriodFiles};
 use super::read::View;
-use crate::machine::{Fault, entry};
-use crate::mutants::{self, Mutant};
-use crate::storage::{Applied, LogId, OpenError, watch};
+use crate::{Applied, LogId, OpenError, watch};
 
 /// Handle to the state of a node: its ledgers, accounts, transfers and keys. All clones refer to the same state.
 ///
@@ -109,7 +109,7 @@ impl State {
     }
 
     /// Notifies the receivers of [`State::fault`] if the database has failed in the background. This call blocks the thread.
-    pub(crate) fn probe(&self) {
+    pub fn probe(&self) {
         self.core().db.probe();
     }
 
@@ -121,8 +121,8 @@ impl State {
     }
 
     /// Moves the stored log time forward by an hour, so that this node computes wrong results for all further entries.
-    #[cfg(test)]
-    pub(crate) fn falsify(&self) {
+    #[cfg(any(test, feature = "testing"))]
+    pub fn falsify(&self) {
         self.core().applied.lock().time_ns += 3600 * 1_000_000_000;
     }
 

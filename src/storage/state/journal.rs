@@ -5,10 +5,11 @@
 //! entry with commands has at least one chunk. If the entry has no records, this chunk is empty. The digest of the state can
 //! therefore be computed from the journal alone, and a missing entry is detected.
 
+use quorate_machine::digest::Chain;
+use quorate_machine::{Fault, Position, Record};
+
 use super::db::layout::{as_index, journal_key, parse_journal_key, take};
 use super::db::{Db, Table};
-use crate::machine::digest::Chain;
-use crate::machine::{Fault, Position, Record};
 
 #[cfg(test)]
 mod tests;
@@ -99,7 +100,7 @@ impl EntryRows {
         self.framed.truncate(as_index(start));
     }
 
-    /// Returns the chain digest after this entry (see [`crate::machine::digest`]). `before` is the digest before the entry.
+    /// Returns the chain digest after this entry (see [`quorate_machine::digest`]). `before` is the digest before the entry.
     pub fn digest(&self, before: &[u8; 32]) -> [u8; 32] {
         let mut chain = Chain::start(before, self.index, self.time_ns);
         chain.framed(&self.framed);

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use bytes::Bytes;
+use quorate_machine::{Fault, Record, text};
 use serde::{Deserialize, Serialize};
 
 use super::closed::{ShortRows, after};
@@ -14,8 +15,7 @@ use super::db::{Db, Range, Table, meta};
 use super::handle::State;
 use super::journal::{Chunk, Trail};
 use super::load::Stamps;
-use crate::machine::{Fault, Record, text};
-use crate::storage::{Applied, OpenError};
+use crate::{Applied, OpenError};
 
 /// The journal records of one log entry.
 #[derive(Clone, Debug, Default)]
@@ -160,7 +160,7 @@ impl State {
     ///
     /// # Errors
     /// If the database cannot be read.
-    pub(in crate::storage) fn journal(
+    pub(crate) fn journal(
         &self,
         from: u64,
         to: u64,
@@ -197,7 +197,7 @@ impl State {
     }
 
     /// Returns the id of an account.
-    pub(in crate::storage) fn account_id(&self, number: u64) -> Result<String, Fault> {
+    pub(crate) fn account_id(&self, number: u64) -> Result<String, Fault> {
         Ok(self.core().fixed(number)?.id)
     }
 }

@@ -8,10 +8,11 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::time::{Duration, Instant};
 
+use quorate_machine::store::KeyVisitor;
+use quorate_machine::{Fault, KeyRange};
+
 use super::db::layout::KvCell;
 use super::db::{Db, Range, Table};
-use crate::machine::store::KeyVisitor;
-use crate::machine::{Fault, KeyRange};
 
 /// Time between two keys from which on it is faster to seek the second one. Tests remember every range, to show that no result changes.
 const SLOW: Duration = Duration::from_micros(if cfg!(test) { 0 } else { 50 });

@@ -7,16 +7,16 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::{Bound, Deref};
 
 use bytes::Bytes;
+use quorate_machine::{
+    ACCESS_KEY, COUNTER_KEY, Counter, Fault, KeyRange, KvPutRecord, KvRow, Lease, ModIndex,
+    Position, Record, Rejection, agenda, lease_key, lease_keys, parse_revision, revision_key,
+};
 
 use super::cache::Held;
 use super::db::layout::{KvCell, parse_small_row_key, small_row_key};
 use super::db::{Range, Table};
 use super::live::Live;
 use super::read::{At, View};
-use crate::machine::{
-    ACCESS_KEY, COUNTER_KEY, Counter, Fault, KeyRange, KvPutRecord, KvRow, Lease, ModIndex,
-    Position, Record, Rejection, agenda, lease_key, lease_keys, parse_revision, revision_key,
-};
 
 /// Number of entries at which the search for a revision ends.
 const PROBED_ENTRIES: u64 = 16;
@@ -386,7 +386,7 @@ impl View {
     }
 
     /// Returns the lease `id` without its keys. A lease that has ended is found until its last key is removed.
-    pub(crate) fn stored_lease(&self, id: u64) -> Result<At<Option<Lease>>, Fault> {
+    pub fn stored_lease(&self, id: u64) -> Result<At<Option<Lease>>, Fault> {
         let live = self.core.read()?;
         Ok(live.at(Lease::of(self.core.small_row(&live, &lease_key(id))?)?))
     }
@@ -403,7 +403,7 @@ impl View {
     }
 
     /// Returns the lease `id`, unless it has ended. Instead of returning its keys, calls `each` with them until it returns false.
-    pub(crate) fn scan_lease(
+    pub fn scan_lease(
         &self,
         id: u64,
         each: &mut dyn FnMut(&str) -> bool,
@@ -442,7 +442,7 @@ impl View {
     }
 
     /// Calls `each` with the ids of the leases that have not ended, until it returns false.
-    pub(crate) fn scan_leases(&self, each: &mut dyn FnMut(u64) -> bool) -> Result<(), Fault> {
+    pub fn scan_leases(&self, each: &mut dyn FnMut(u64) -> bool) -> Result<(), Fault> {
         let end = [lease_key(u64::MAX), vec![0]].concat();
         self.scan_small_rows(self.core.read()?, [&lease_key(0), &end], |key, row| {
             let is_alive = Lease::of(Some(row.to_vec()))?.is_some_and(|lease| lease.is_alive());

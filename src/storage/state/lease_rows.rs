@@ -7,9 +7,10 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
+use quorate_machine::{Fault, LEASE_ROWS};
+
 use super::db::layout::{parse_small_row_key, small_row_key};
 use super::db::{Db, Range, Table};
-use crate::machine::{Fault, LEASE_ROWS};
 
 #[cfg(test)]
 mod tests;

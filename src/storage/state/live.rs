@@ -7,6 +7,14 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use quorate_machine::agenda::Upcoming;
+use quorate_machine::id::{AccountNumber, LedgerNumber};
+use quorate_machine::store::Side;
+use quorate_machine::{
+    ACCESS_KEY, Account, Answer, AnswerRecord, Balance, Fault, ForgottenRecord, KvPutRecord,
+    Ledger, ModIndex, OldAnswer, Position, Record, RowChange, SmallRow, TransferRecord, metadata,
+    store,
+};
 
 use super::accounts::{ACCOUNTS_MAX, AccountState, Accounts, slot};
 use super::cache::{BoundedCache, Held};
@@ -23,14 +31,6 @@ use super::filter::Filter;
 use super::journal::EntryRows;
 use super::lease_rows::LeaseRows;
 use super::transfer_index::TransferIndex;
-use crate::machine::agenda::Upcoming;
-use crate::machine::id::{AccountNumber, LedgerNumber};
-use crate::machine::store::Side;
-use crate::machine::{
-    ACCESS_KEY, Account, Answer, AnswerRecord, Balance, Fault, ForgottenRecord, KvPutRecord,
-    Ledger, ModIndex, OldAnswer, Position, Record, RowChange, SmallRow, TransferRecord, metadata,
-    store,
-};
 
 /// A ledger in memory.
 #[derive(Clone, Debug)]

@@ -5,6 +5,9 @@ use std::panic::resume_unwind;
 use std::sync::mpsc;
 use std::thread::ScopedJoinHandle;
 
+use quorate_machine::store::mark_range;
+use quorate_machine::{ACCESS_KEY, Account, Fault, ModIndex, Record};
+
 use super::accounts::slot;
 use super::core::{ApplierState, Loaded, Tuning};
 use super::db::layout::{
@@ -21,9 +24,7 @@ use super::filter::load_filter;
 use super::journal::{CHUNK_RECORDS, Chunk, Trail};
 use super::live::{LedgerState, Live, Reach};
 use super::seal::{BalancePages, SealKeeper, freeze};
-use crate::machine::store::mark_range;
-use crate::machine::{ACCESS_KEY, Account, Fault, ModIndex, Record};
-use crate::storage::Applied;
+use crate::Applied;
 
 /// Rows of the table `meta`: metadata of the database, such as its format version and the last applied entry.
 #[derive(Clone, Debug)]

@@ -31,8 +31,8 @@ mod db;
 mod dump;
 mod filter;
 mod follow;
-#[cfg(any(test, feature = "fuzzing"))]
-pub(in crate::storage) mod fuzzing;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 mod handle;
 mod journal;
 mod journal_reader;
@@ -68,12 +68,10 @@ pub use read::{
 pub use search::{Part, Query};
 pub use verify::VerifyReport;
 
-pub use crate::machine::KvRow;
-pub use crate::storage::{Applied, Pace};
+pub use crate::{Applied, Pace};
+pub use quorate_machine::KvRow;
 
-pub(crate) use scratch::Scratch;
+pub use scratch::Scratch;
 
-pub(in crate::storage) use db::meta::Floor;
-pub(in crate::storage) use journal_reader::{
-    Journal, JournalReader, JournalRow, Journaled, journal_index,
-};
+pub(crate) use db::meta::Floor;
+pub(crate) use journal_reader::{Journal, JournalReader, JournalRow, Journaled, journal_index};

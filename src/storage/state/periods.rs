@@ -14,15 +14,15 @@ use std::os::unix::fs::{FileExt as _, symlink};
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
+use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::{Archived, Balance, Fault, Position, Record, TransferRecord};
 use serde::{Deserialize, Serialize};
 
 use super::db::layout::{FIRST, as_index};
 use super::db::{Db, Range, Table, meta};
-use crate::machine::{Archived, Balance, Fault, Position, Record, TransferRecord};
-use crate::mutants::{self, Mutant};
-use crate::storage::file_check::{check_slowly, damaged};
-use crate::storage::sealed_text::FileEntry;
-use crate::storage::{Pace, directory};
+use crate::file_check::{check_slowly, damaged};
+use crate::sealed_text::FileEntry;
+use crate::{Pace, directory};
 
 /// Version of the format. A later version must begin at the same cut on all nodes, because their files must stay equal.
 const FORMAT: u32 = 1;

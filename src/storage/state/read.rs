@@ -10,6 +10,13 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use quorate_machine::id::FINGERPRINT_LEN;
+use quorate_machine::store::{CLOSED, HAS_METADATA, HELD, mark_key};
+use quorate_machine::{
+    Account, AnswerRecord, Archived, Balance, Fault, Left, Limits, Position, Record, Reply, Step,
+    account_pair_key, parse_metadata, parse_pending,
+};
+
 use super::accounts::slot;
 use super::closed::{EachRecord, Found};
 use super::core::Core;
@@ -21,12 +28,6 @@ use super::db::{Range, Table};
 use super::handle::State;
 use super::journal::chunk_of;
 use super::live::{LedgerState, Live};
-use crate::machine::id::FINGERPRINT_LEN;
-use crate::machine::store::{CLOSED, HAS_METADATA, HELD, mark_key};
-use crate::machine::{
-    Account, AnswerRecord, Archived, Balance, Fault, Left, Limits, Position, Record, Reply, Step,
-    account_pair_key, parse_metadata, parse_pending,
-};
 
 impl View {
     /// Returns the log index of the last applied entry.
@@ -492,7 +493,7 @@ impl View {
     }
 
     /// Returns up to `limit` ids of accounts that have `pair` in their metadata, in order and beginning after the id `after`. Only ids
-    /// that start with `prefix` are returned. The pair has the form of [`pairs`](crate::machine::metadata::pairs).
+    /// that start with `prefix` are returned. The pair has the form of [`pairs`](quorate_machine::metadata::pairs).
     pub fn accounts_with(
         &self,
         pair: &str,

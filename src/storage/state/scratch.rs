@@ -4,17 +4,18 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use quorate_machine::{Fault, Record, Reply, Store};
+
 use super::apply::Applier;
 use super::core::{StateOptions, Tuning};
 use super::filter::Sizes;
 use super::handle::State;
 use super::journal::EntryRows;
 use super::journal_reader::Journaled;
-use crate::machine::{Fault, Record, Reply, Store};
-use crate::storage::{Applied, LogEntry, LogId, OpenError};
+use crate::{Applied, LogEntry, LogId, OpenError};
 
 /// A state that is never opened again.
-pub(crate) struct Scratch(State);
+pub struct Scratch(State);
 
 impl Scratch {
     /// Creates an empty state in the empty directory `dir`. The caller removes the directory after it has dropped the state.
@@ -46,18 +47,18 @@ impl Scratch {
     }
 
     /// Returns the log time and the digest after the last entry.
-    pub(in crate::storage) fn applied(&self) -> Applied {
+    pub(crate) fn applied(&self) -> Applied {
         self.0.applied()
     }
 
     /// Executes the commands of `entry`, and returns their replies.
-    pub(in crate::storage) fn execute(&self, entry: &LogEntry) -> Result<Vec<Reply>, Fault> {
+    pub(crate) fn execute(&self, entry: &LogEntry) -> Result<Vec<Reply>, Fault> {
         let mut replies = self.0.apply(std::slice::from_ref(entry))?;
         Ok(replies.pop().unwrap_or_default())
     }
 
     /// Adds an entry from the records that another state has journaled for it. After an error, the state is undefined.
-    pub(in crate::storage) fn add(&self, entry: &Journaled) -> Result<(), Fault> {
+    pub(crate) fn add(&self, entry: &Journaled) -> Result<(), Fault> {
         let (core, index) = (self.0.core(), entry.index);
         {
             let _writer = core.writer.lock();
@@ -90,7 +91,7 @@ impl Scratch {
     }
 
     /// Lets `read` look at the state as the state machine sees it.
-    pub(in crate::storage) fn read<T>(
+    pub(crate) fn read<T>(
         &self,
         read: impl FnOnce(&mut dyn Store) -> Result<T, Fault>,
     ) -> Result<T, Fault> {

@@ -14,14 +14,15 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use quorate_machine::Fault;
+
 use super::core::Core;
 use super::db::dirs::is_unreadable;
 use super::db::{Range, Table, TableFile, table_checksum};
 use super::handle::State;
-use crate::machine::Fault;
-use crate::storage::file_check::check_slowly;
-use crate::storage::snapshot::SnapshotManifest;
-use crate::storage::{Pace, snapshot};
+use crate::file_check::check_slowly;
+use crate::snapshot::SnapshotManifest;
+use crate::{Pace, snapshot};
 
 /// Number of bytes that are read between two calls of `pace`, which limits the read rate.
 const PIECE_BYTES: u64 = 256 << 10;

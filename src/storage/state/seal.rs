@@ -27,6 +27,8 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use quorate_machine::{Fault, Position};
+
 use super::core::{ApplierState, Core};
 use super::db::layout::{
     IdKey, PAGE_ACCOUNTS, history_key, page_key, position, push_history, push_page_row,
@@ -37,7 +39,6 @@ use super::db::{DbBatch, Sst, Table, meta};
 use super::filter::Filter;
 use super::live::Live;
 use super::transfer_index::TransferIndex;
-use crate::machine::{Fault, Position};
 
 impl Core {
     /// Starts a seal if enough data has accumulated since the previous one began. If the previous seal is still running, does

@@ -8,16 +8,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use quorate_machine::id::{AccountNumber, LedgerNumber};
+use quorate_machine::{
+    Fault, Left, Position, Record, changed_pair_key, left_key, metadata, parse_changed_pair_key,
+};
+
 use super::closed::{ShortRow, ShortRows, after};
 use super::core::Core;
 use super::db::layout::{FIRST, journal_key};
 use super::db::{Range, Table};
 use super::journal::{Chunk, chunk_of};
 use super::read::{At, Order, TransferRow, View};
-use crate::machine::id::{AccountNumber, LedgerNumber};
-use crate::machine::{
-    Fault, Left, Position, Record, changed_pair_key, left_key, metadata, parse_changed_pair_key,
-};
 
 /// A list of journal positions that a search can follow.
 enum List<'a> {
@@ -69,7 +70,7 @@ impl View {
     }
 
     /// Searches as [`View::search`] does, for a caller that needs only the transfers of `ledger`.
-    pub(crate) fn search_in(
+    pub fn search_in(
         &self,
         ledger: Option<&str>,
         query: &Query<'_>,
@@ -118,7 +119,7 @@ impl View {
     /// Returns how much was left to refund of a payment of `paid` minor units when the state refused the refund `id`. The state has only
     /// the present remainder, so the later refunds are added to it. Returns `None` if they are not among the next `limit` transfers of an
     /// account.
-    pub(crate) fn left_at_refusal(
+    pub fn left_at_refusal(
         &self,
         id: &str,
         paid: u128,

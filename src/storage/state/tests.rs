@@ -3,6 +3,8 @@
 
 use std::path::Path;
 
+use quorate_machine::{Memory, testing};
+
 use self::workload::Workload;
 use super::core::{Hook, StateOptions, Tuning};
 use super::db::layout::KvCell;
@@ -11,11 +13,8 @@ use super::db::{Table, dirs, meta};
 use super::filter::Sizes;
 use super::handle::State;
 use super::live;
-use crate::machine::Memory;
-use crate::machine::testing;
-use crate::storage;
-use crate::storage::testing::commands;
-use crate::storage::{Kind, LogEntry, directory};
+use crate::testing::commands;
+use crate::{Kind, LogEntry, directory};
 
 mod checkpoints;
 mod closing;
@@ -224,7 +223,7 @@ fn an_empty_state_is_made_once_and_never_out_of_a_damaged_one() {
     let dir = tempfile::tempdir().unwrap();
     let root = dir.path().join("state");
     let state = open(&root, tuning(false), None);
-    assert_eq!(state.applied(), storage::Applied::default());
+    assert_eq!(state.applied(), crate::Applied::default());
     drop(state);
     // A creation that was interrupted is started again.
     std::fs::remove_file(root.join("CURRENT")).unwrap();

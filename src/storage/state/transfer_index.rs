@@ -12,9 +12,9 @@
 //! The pairs of metadata have histories, too. They are in a structure of their own, so transfers without metadata cost nothing more.
 
 use hashbrown::HashTable;
+use quorate_machine::Position;
 
 use super::db::layout::as_index;
-use crate::machine::Position;
 
 #[cfg(test)]
 mod tests;

@@ -3,6 +3,12 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
+use quorate_machine::store::HAS_CHANGES;
+use quorate_machine::{
+    Balance, Fault, Left, Position, Record, Step, hold_key, holds_key, id, left_key, metadata_key,
+    parse_hold_key, parse_metadata,
+};
+
 use super::closed::Found;
 use super::core::Core;
 use super::db::layout::{
@@ -13,12 +19,6 @@ use super::journal::Chunk;
 use super::live::Live;
 use super::read::{At, Order, StepRow, TransferRow, View, ledger_of};
 use super::transfer_index::TransferIndex;
-use crate::machine::id;
-use crate::machine::store::HAS_CHANGES;
-use crate::machine::{
-    Balance, Fault, Left, Position, Record, Step, hold_key, holds_key, left_key, metadata_key,
-    parse_hold_key, parse_metadata,
-};
 
 /// Maximum number of recent transfers that are followed backwards from the newest one to the position where a list begins. If the
 /// position is further away, the index of recent transfers is scanned from this position instead. The scan is fast, because on

@@ -21,6 +21,11 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
+use quorate_machine::{
+    Account, AccountRecord, Fault, LedgerRecord, OldAnswer, Past, Position, Record, TransferRecord,
+    metadata,
+};
+
 use super::accounts::slot;
 use super::closed::{Short, ShortRows, after, kept_answer};
 use super::core::{Loaded, StateOptions, Tuning};
@@ -39,11 +44,7 @@ use super::journal_reader::{LedgerSummary, Summary};
 use super::live::{LedgerState, Live, Overlay, Reach};
 use super::load::{Stamps, load};
 use super::periods::{Folders, Period};
-use crate::machine::{
-    Account, AccountRecord, Fault, LedgerRecord, OldAnswer, Past, Position, Record, TransferRecord,
-    metadata,
-};
-use crate::storage::{LogId, OpenError};
+use crate::{LogId, OpenError};
 
 /// Maximum number of problems that the report describes. Further problems are only counted.
 const PROBLEMS_MAX: usize = 100;

@@ -4,8 +4,8 @@
 use std::path::Path;
 use std::process::Command;
 
-use quorate::tls::TlsFiles;
-use quorate::tls::issue::Authority;
+use quorate_net::tls::TlsFiles;
+use quorate_net::tls::issue::Authority;
 use rustix::process::{Pid, Signal, geteuid, kill_process_group};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;

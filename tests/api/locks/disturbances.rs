@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use quorate::client::kv::Put;
-use quorate::client::{Client, Error, Options};
+use quorate_client::kv::Put;
+use quorate_client::{Client, Error, Options};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use anyhow::Context as _;
-use quorate::storage::log::disk::Disk as _;
-use quorate::storage::log::model::ModelDisk;
-use quorate::storage::log::{Log, LogOptions, LogState};
-use quorate::storage::{Kind, LogEntry, LogId, Vote};
+use quorate_storage::log::disk::Disk as _;
+use quorate_storage::log::model::ModelDisk;
+use quorate_storage::log::{Log, LogOptions, LogState};
+use quorate_storage::{Kind, LogEntry, LogId, Vote};
 
 use super::{Subject, Tree, Verdict};
 

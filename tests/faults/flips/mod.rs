@@ -24,7 +24,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use quorate::mutants;
+use quorate_machine::mutants;
 use serde_json::json;
 
 use self::harm::Harm;

@@ -3,13 +3,13 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate::machine::{
+use quorate_machine::{
     AccountRef, Command, Expect, KvPut, Limits, NewAccount, NewLedger, NewTransfer, Step, entry,
 };
-use quorate::storage::identity::{DataDir, Identity};
-use quorate::storage::snapshot::{self, SnapshotManifest};
-use quorate::storage::state::{State, StateOptions, Unusable};
-use quorate::storage::{Kind, LogEntry, LogId};
+use quorate_storage::identity::{DataDir, Identity};
+use quorate_storage::snapshot::{self, SnapshotManifest};
+use quorate_storage::state::{State, StateOptions, Unusable};
+use quorate_storage::{Kind, LogEntry, LogId};
 
 use super::{Subject, Tree, Verdict, lay_out, tree_of};
 
@@ -51,7 +51,7 @@ impl Closed {
     }
 
     /// Brings `state` to the last entry, and reads all of it in every way. Returns whether it is correct.
-    fn read(&self, state: &State) -> Result<bool, quorate::machine::Fault> {
+    fn read(&self, state: &State) -> Result<bool, quorate_machine::Fault> {
         let applied = state.applied().log_id.map_or(0, |id| id.index);
         let rest = self.entries.iter().filter(|entry| entry.id.index > applied);
         let rest: Vec<LogEntry> = rest.cloned().collect();

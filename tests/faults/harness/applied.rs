@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::Context as _;
-use quorate::machine::ACCESS_KEY;
+use quorate_machine::ACCESS_KEY;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 

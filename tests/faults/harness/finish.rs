@@ -386,7 +386,7 @@ fn newest_snapshot(dir: &Path) -> anyhow::Result<Option<(u64, String)>> {
     let mut newest = None;
     for entry in fs::read_dir(dir)? {
         // An unfinished snapshot does not count.
-        let Ok(manifest) = quorate::storage::snapshot::read(&entry?.path()) else {
+        let Ok(manifest) = quorate_storage::snapshot::read(&entry?.path()) else {
             continue;
         };
         let index = manifest.applied.log_id.map_or(0, |id| id.index);

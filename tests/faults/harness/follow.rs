@@ -1,7 +1,7 @@
 //! Collects the applied logs while the nodes run, since a log that is kept short is not there in the end.
 //!
 //! One thread per node asks that node repeatedly for the entries applied since the last answer. The node's journal is also checked
-//! against its stored digest, from the first entry on ([`quorate::storage::export::ExportPages`]). A node can purge entries before
+//! against its stored digest, from the first entry on ([`quorate_storage::export::ExportPages`]). A node can purge entries before
 //! the thread sees them. Another node has those entries, so the pieces are joined by log index and must leave no gap ([`holes`]).
 //! Where pieces overlap, the checkers compare them.
 //!
@@ -16,7 +16,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use quorate::storage::export::ExportPages;
+use quorate_storage::export::ExportPages;
 
 use super::http::{Connection, Request};
 use super::world::World;

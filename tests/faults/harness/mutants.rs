@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use clap::Args;
-use quorate::mutants::{self, Mutant};
+use quorate_machine::mutants::{self, Mutant};
 use serde_json::Value;
 
 use self::cases::{By, CASES, Case, FAILED, INVARIANT, SILENT, STALE};

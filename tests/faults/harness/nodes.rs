@@ -311,7 +311,7 @@ impl Nodes {
             .stdout(log.try_clone()?)
             .stderr(log);
         if let Some(crash) = crash {
-            command.env(quorate::mutants::CRASH_VARIABLE, crash);
+            command.env(quorate_machine::mutants::CRASH_VARIABLE, crash);
         }
         if let Some(certificates) = &self.certificates {
             certificates.apply(id, reached.client.ip(), &mut command)?;

@@ -162,7 +162,10 @@ pub(crate) fn about(binary: &Path) -> BTreeMap<String, String> {
         ("kernel", said("uname", &["-sr"])),
         ("binary", hash.ok()),
         // Of a binary that was built with mutants.
-        ("mutant", std::env::var(quorate::mutants::VARIABLE).ok()),
+        (
+            "mutant",
+            std::env::var(quorate_machine::mutants::VARIABLE).ok(),
+        ),
     ];
     let found = found.into_iter();
     found

@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use quorate::machine::{Expect, ModIndex};
-use quorate::raft::sim::{Ask, Said, Slot};
+use quorate_machine::{Expect, ModIndex};
+use quorate_raft::sim::{Ask, Said, Slot};
 
 use super::stage::{self, Stage};
 use crate::history::event::Kind;

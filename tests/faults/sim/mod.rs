@@ -1,4 +1,4 @@
-//! The simulation: a cluster on one thread and in a time of its own, so that a seed is a run ([`quorate::raft::sim`]).
+//! The simulation: a cluster on one thread and in a time of its own, so that a seed is a run ([`quorate_raft::sim`]).
 //!
 //! A [`stage`] is a cluster with the history of its clients. On it a [`run`] plays faults drawn from its seed, and a
 //! [`scenario`] steps taken on purpose. Either leaves what a run on real processes leaves, in the same formats, for the same
@@ -134,8 +134,8 @@ struct Total {
 
 /// Plays the seeds; whether all were green.
 pub(crate) fn play(options: &Options, say: fn(&str)) -> anyhow::Result<bool> {
-    let named = std::env::var(quorate::mutants::VARIABLE).ok();
-    let notice = quorate::mutants::choose(named.as_deref()).map_err(anyhow::Error::msg)?;
+    let named = std::env::var(quorate_machine::mutants::VARIABLE).ok();
+    let notice = quorate_machine::mutants::choose(named.as_deref()).map_err(anyhow::Error::msg)?;
     if let Some(notice) = notice.filter(|_| mutant().is_some()) {
         say(&notice);
     }
@@ -157,8 +157,8 @@ pub(crate) fn play(options: &Options, say: fn(&str)) -> anyhow::Result<bool> {
 
 /// The known bug that the environment names, if it names one.
 fn mutant() -> Option<String> {
-    let named = std::env::var(quorate::mutants::VARIABLE).ok();
-    named.filter(|name| name != quorate::mutants::NONE)
+    let named = std::env::var(quorate_machine::mutants::VARIABLE).ok();
+    named.filter(|name| name != quorate_machine::mutants::NONE)
 }
 
 /// Seeds that were red once, each with its scenario if it is one.
@@ -304,7 +304,7 @@ fn red(
     let scenario = options.scenario.as_ref();
     let scenario = scenario.map_or(String::new(), |name| format!(" --scenario {name}"));
     let mutant = mutant().map_or(String::new(), |name| {
-        format!("{}={name} ", quorate::mutants::VARIABLE)
+        format!("{}={name} ", quorate_machine::mutants::VARIABLE)
     });
     say(&format!(
         "REPRODUCE: {mutant}scripts/faults.sh sim --seeds 1 --seed {seed}{scenario}"

@@ -1,7 +1,8 @@
 //! Faults in a simulated cluster: all kinds, drawn from the seed, also at the same time.
 
+use quorate_raft::sim::Ask;
+
 use super::stage::{Stage, options};
-use quorate::raft::sim::Ask;
 
 /// A fault that is in force.
 #[derive(Clone, Debug)]

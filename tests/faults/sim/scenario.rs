@@ -1,7 +1,7 @@
 //! Steps taken on purpose, with everything that is left to chance drawn from the seed.
 
-use quorate::raft::Options;
-use quorate::raft::sim::Ask;
+use quorate_raft::Options;
+use quorate_raft::sim::Ask;
 
 use crate::history::{Call, Level};
 use crate::random::Random;

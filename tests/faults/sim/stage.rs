@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use quorate::raft::sim::{Io, Listener, Serve, Setup, TICK_NS, World};
-use quorate::raft::{Options, ReadLevel, ScrubOptions};
+use quorate_raft::sim::{Io, Listener, Serve, Setup, TICK_NS, World};
+use quorate_raft::{Options, ReadLevel, ScrubOptions};
 
 use super::Played;
 use super::clients::{Client, Planned};
@@ -65,7 +65,7 @@ impl axum::serve::Listener for Door {
 fn serve() -> Serve {
     Arc::new(|peer, listener| {
         Box::pin(async move {
-            let router = quorate::http::peer::router(peer);
+            let router = quorate_server::peer::router(peer);
             // It goes on until the node is no more.
             let _ = axum::serve(Door(listener), router).await;
         })

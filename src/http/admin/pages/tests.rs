@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::http::endpoints::{of_node, routes as all_routes};
+use crate::endpoints::{of_node, routes as all_routes};
 
 fn served() -> Value {
     let limits = Limits::default();
@@ -36,7 +36,7 @@ fn references(value: &Value, found: &mut BTreeSet<String>) {
 
 #[test]
 fn the_document_is_the_one_that_was_reviewed() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/openapi.json");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/openapi.json");
     let limits = Limits::default();
     let text = render(&all_routes(&limits), &limits, true);
     let text = String::from_utf8(text.to_vec()).unwrap();

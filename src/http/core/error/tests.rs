@@ -1,7 +1,7 @@
 use axum::http::Method;
 
 use super::*;
-use crate::http::core::request::tests::call;
+use crate::core::request::tests::call;
 
 #[test]
 fn the_code_of_a_refusal_is_the_name_the_machine_gives_it() {

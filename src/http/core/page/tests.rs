@@ -1,7 +1,7 @@
 use super::*;
 use axum::http::Method;
 
-use crate::http::core::request::tests::call;
+use crate::core::request::tests::call;
 
 fn range(query: &str, filters: &[&str]) -> (Range, bool) {
     let call = call(Method::GET, &format!("/v1/x?{query}"), &[], "");

@@ -1,7 +1,7 @@
 use super::*;
 use axum::http::Method;
 
-use crate::http::core::request::tests::call;
+use crate::core::request::tests::call;
 
 fn forwarded(target: &str, headers: &[(&str, &str)]) -> String {
     let call = call(Method::GET, target, headers, "");

@@ -1,7 +1,7 @@
 use super::*;
 use axum::http::{HeaderName, HeaderValue, Method};
 
-use crate::http::core::limits::Repeat;
+use crate::core::limits::Repeat;
 
 /// Creates a request as the service does.
 pub fn call(method: Method, uri: &str, headers: &[(&str, &str)], body: &str) -> ClientRequest {

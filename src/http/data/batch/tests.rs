@@ -1,9 +1,9 @@
-use super::*;
 use axum::response::IntoResponse;
 use http_body_util::BodyExt;
+use quorate_machine::{BATCH_LEN_MAX, Position};
 use serde_json::{Value, json};
 
-use crate::machine::{BATCH_LEN_MAX, Position};
+use super::*;
 
 fn body(transfers: &Value) -> Vec<u8> {
     json!({ "transfers": transfers }).to_string().into_bytes()

@@ -1,7 +1,7 @@
 use super::*;
 use axum::http::Method;
 
-use crate::http::core::request::tests::call;
+use crate::core::request::tests::call;
 
 #[test]
 fn a_key_is_a_decoded_path_of_bounded_length() {

@@ -1,12 +1,13 @@
 //! Explains in words why the ledger refused a transfer. A request that is repeated with its idempotency key must get the same text, so the
 //! texts describe the moment of the refusal and not the present state.
 
+use quorate_machine::reply::fields;
+use quorate_machine::{Balance, Ending, Exceeded, Rejection, Step, TransferResult};
+use quorate_storage::state::{AccountRow, TransferRow};
+
 use super::Draft;
-use crate::http::app::{Shared, blocking};
-use crate::http::core::{Result, describe_refusal, display};
-use crate::machine::reply::fields;
-use crate::machine::{Balance, Ending, Exceeded, Rejection, Step, TransferResult};
-use crate::raft::{AccountRow, TransferRow};
+use crate::app::{Shared, blocking};
+use crate::core::{Result, describe_refusal, display};
 
 /// Maximum number of later transfers that one request reads of each side, to find the amounts of its refused refunds.
 const LATER_MAX: usize = 1000;

@@ -1,6 +1,6 @@
 use super::*;
-use crate::http::core::ApiError;
-use crate::http::input::json::{read_list, read_object};
+use crate::core::ApiError;
+use crate::input::json::{read_list, read_object};
 
 /// Returns the pointer and the code of every problem of `body`, read by `read`.
 fn problems<'a, T>(body: &'a str, read: impl Fn(&mut Fields<'_, 'a>) -> T) -> Vec<String> {

@@ -1,7 +1,7 @@
 use super::*;
 use axum::http::Method;
 
-use crate::http::core::request::tests::call;
+use crate::core::request::tests::call;
 
 fn is_good(version: Version, hosts: &[&str]) -> bool {
     let headers: Vec<_> = hosts.iter().map(|host| ("host", *host)).collect();

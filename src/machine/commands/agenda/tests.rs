@@ -4,9 +4,9 @@
 )]
 
 use super::*;
-use crate::machine::entry::assemble;
-use crate::machine::testing::{account, ledger, transfer};
-use crate::machine::{AccountRef, Command, KeyCommand, Limits, Memory, NewTransfer, Step};
+use crate::entry::assemble;
+use crate::testing::{account, ledger, transfer};
+use crate::{AccountRef, Command, KeyCommand, Limits, Memory, NewTransfer, Step};
 
 const SECOND_NS: u64 = 1_000_000_000;
 

@@ -1,20 +1,20 @@
 //! Numbers that [`super::TransferRecord::refusal`] uses for the reasons of refusals. Existing numbers must never change.
 
-/// Stands for [`crate::machine::Rejection::DebitAccountNotFound`].
+/// Stands for [`crate::Rejection::DebitAccountNotFound`].
 pub const DEBIT_ACCOUNT_NOT_FOUND: u16 = 1;
-/// Stands for [`crate::machine::Rejection::CreditAccountNotFound`].
+/// Stands for [`crate::Rejection::CreditAccountNotFound`].
 pub const CREDIT_ACCOUNT_NOT_FOUND: u16 = 2;
-/// Stands for [`crate::machine::Rejection::AmountOverflow`].
+/// Stands for [`crate::Rejection::AmountOverflow`].
 pub const AMOUNT_OVERFLOW: u16 = 3;
-/// Stands for [`crate::machine::Rejection::ExceedsCredits`].
+/// Stands for [`crate::Rejection::ExceedsCredits`].
 pub const EXCEEDS_CREDITS: u16 = 4;
-/// Stands for [`crate::machine::Rejection::ExceedsDebits`].
+/// Stands for [`crate::Rejection::ExceedsDebits`].
 pub const EXCEEDS_DEBITS: u16 = 5;
-/// Stands for [`crate::machine::Rejection::ChainFailed`]. Only the first posting of a transaction has it.
+/// Stands for [`crate::Rejection::ChainFailed`]. Only the first posting of a transaction has it.
 pub const CHAIN_FAILED: u16 = 6;
-/// Stands for [`crate::machine::Rejection::AccountClosed`], if this is the debit account.
+/// Stands for [`crate::Rejection::AccountClosed`], if this is the debit account.
 pub const DEBIT_ACCOUNT_CLOSED: u16 = 7;
-/// Stands for [`crate::machine::Rejection::AccountClosed`], if this is the credit account.
+/// Stands for [`crate::Rejection::AccountClosed`], if this is the credit account.
 pub const CREDIT_ACCOUNT_CLOSED: u16 = 8;
 /// The highest number.
 pub const LAST: u16 = CREDIT_ACCOUNT_CLOSED;

@@ -6,13 +6,11 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::{Attach, Compare, Done, Op, Relation, TXN_BYTES_MAX, TXN_KEYS_MAX, Target};
-use crate::machine::commands::leases::{self, Lease, Purpose};
-use crate::machine::commands::revisions::{Counter, RECORDS_MAX, Reviser};
-use crate::machine::commands::work::{self, Allowance};
-use crate::machine::commands::{
-    ACCESS_KEY, KeyRange, KvMeta, KvRow, ModIndex, Selection, Sender, SortBy,
-};
-use crate::machine::{Fault, Rejection, Store};
+use crate::commands::leases::{self, Lease, Purpose};
+use crate::commands::revisions::{Counter, RECORDS_MAX, Reviser};
+use crate::commands::work::{self, Allowance};
+use crate::commands::{ACCESS_KEY, KeyRange, KvMeta, KvRow, ModIndex, Selection, Sender, SortBy};
+use crate::{Fault, Rejection, Store};
 
 /// Size that each returned key counts in addition, in bytes.
 const ROW_BYTES: usize = 32;

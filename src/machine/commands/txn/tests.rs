@@ -5,9 +5,9 @@
 )]
 
 use super::*;
-use crate::machine::commands::revisions::RECORDS_MAX;
-use crate::machine::testing::{delete, put};
-use crate::machine::{
+use crate::commands::revisions::RECORDS_MAX;
+use crate::testing::{delete, put};
+use crate::{
     COPIED_LEN_MAX, Command, KeyedCommand, LEASES_MAX, Memory, OtherLeases, Owner, Record, agenda,
     entry,
 };
@@ -416,7 +416,7 @@ fn a_deferred_transaction_keeps_its_idempotency_key() {
     let replies = keys.entry(&forms.map(|command| {
         Command::Keyed(KeyedCommand {
             key: "once",
-            fingerprint: crate::machine::idempotency::fingerprint("", &command),
+            fingerprint: crate::idempotency::fingerprint("", &command),
             command: Box::new(command),
         })
     }));

@@ -3,7 +3,7 @@
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use crate::raft::health::clocks::*;
+use crate::health::clocks::*;
 
 const TOLERANCE: Duration = Duration::from_secs(5);
 

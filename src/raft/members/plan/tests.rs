@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use openraft::Instant as _;
+use quorate_storage::testing::log_id;
 
-use crate::raft::core::{RaftMembership, convert};
-use crate::raft::members::plan::*;
-use crate::storage::testing::log_id;
+use crate::core::{RaftMembership, convert};
+use crate::members::plan::*;
 
 const LEASE: Duration = Duration::from_secs(60);
 const LAST: u64 = 5000;

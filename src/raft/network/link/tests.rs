@@ -1,18 +1,18 @@
 //! Links to peers that answer wrongly or not at all.
 
 use futures_util::FutureExt;
+use quorate_storage::testing::log_id;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
 use super::*;
-use crate::raft::core::Options;
-use crate::raft::health::PeerHealth;
-use crate::raft::network::Network;
-use crate::raft::network::connect::Tcp;
-use crate::raft::network::scenarios::append;
-use crate::raft::network::testing::Stranger;
-use crate::raft::network::unary::in_time;
-use crate::storage::testing::log_id;
+use crate::core::Options;
+use crate::health::PeerHealth;
+use crate::network::Network;
+use crate::network::connect::Tcp;
+use crate::network::scenarios::append;
+use crate::network::testing::Stranger;
+use crate::network::unary::in_time;
 
 /// Answers one call after the other with `answers`, each on a connection of its own.
 async fn answer_calls(listener: &TcpListener, answers: Vec<(u64, Answer)>) {
@@ -36,11 +36,7 @@ async fn answer_calls(listener: &TcpListener, answers: Vec<(u64, Answer)>) {
             io.read_buf(&mut request).await.unwrap();
         }
         let mut body = Segments::default();
-        answer.encode(
-            seq,
-            crate::raft::wire::append::AnswerMeta::default(),
-            &mut body,
-        );
+        answer.encode(seq, crate::wire::append::AnswerMeta::default(), &mut body);
         let head = format!(
             "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",
             body.len()

@@ -1,11 +1,11 @@
 //! Tests of votes, transfers, the vote gate and the handshake.
 
-use crate::raft::health::vote_gate;
-use crate::raft::network::ask_member;
-use crate::raft::network::scenarios::*;
-use crate::raft::network::unary::UnaryCall;
+use crate::health::vote_gate;
+use crate::network::ask_member;
+use crate::network::scenarios::*;
+use crate::network::unary::UnaryCall;
 
-pub(crate) async fn a_pre_vote_and_a_vote_are_decided_by_the_peer(serve: Serve) {
+pub async fn a_pre_vote_and_a_vote_are_decided_by_the_peer(serve: Serve) {
     let node = follower(2, serve).await;
     let mut candidate = node.link_from(&Stranger::new(3, CLUSTER), Lane::Stream, Tcp::default());
     let request = |term| VoteRequest::new(candidate_vote(term, 3), None);
@@ -24,7 +24,7 @@ pub(crate) async fn a_pre_vote_and_a_vote_are_decided_by_the_peer(serve: Serve) 
     assert_eq!(response.vote, leader_vote(1, 1));
 }
 
-pub(crate) async fn a_voter_keeps_its_promise_to_a_leader_with_a_longer_lease(serve: Serve) {
+pub async fn a_voter_keeps_its_promise_to_a_leader_with_a_longer_lease(serve: Serve) {
     let node = follower(2, serve).await;
     let mut leader = node.link_from(&Stranger::new(1, CLUSTER), Lane::Unary, Tcp::default());
     let sent = Instant::now();
@@ -59,7 +59,7 @@ pub(crate) async fn a_voter_keeps_its_promise_to_a_leader_with_a_longer_lease(se
     assert!(released.vote_granted);
 }
 
-pub(crate) async fn a_node_tells_whether_it_can_lead_and_refuses_to_once_it_stops(serve: Serve) {
+pub async fn a_node_tells_whether_it_can_lead_and_refuses_to_once_it_stops(serve: Serve) {
     let stranger = Stranger::new(1, CLUSTER);
     let over: UnaryCall = Arc::new(|(_, addr), call, body| {
         Box::pin(async move { unary_call(&addr, call, body).await })
@@ -85,7 +85,7 @@ pub(crate) async fn a_node_tells_whether_it_can_lead_and_refuses_to_once_it_stop
     link.transfer_leader(to(3), ttl()).await.unwrap().unwrap();
 }
 
-pub(crate) async fn behind_the_vote_gate_only_appends_pass(serve: Serve) {
+pub async fn behind_the_vote_gate_only_appends_pass(serve: Serve) {
     let gate = Gate::closed_for(Instant::now(), SOON * 2);
     let node = Node::start(2, gate, serve).await;
     let mut link = node.link_from(&Stranger::new(1, CLUSTER), Lane::Stream, Tcp::default());
@@ -108,7 +108,7 @@ pub(crate) async fn behind_the_vote_gate_only_appends_pass(serve: Serve) {
     assert_eq!(node.last_index(), Some(0));
 }
 
-pub(crate) async fn a_peer_that_is_away_is_unreachable_and_found_again(serve: Serve) {
+pub async fn a_peer_that_is_away_is_unreachable_and_found_again(serve: Serve) {
     let node = follower(2, serve).await;
     let faults = Faulty::default();
     let stranger = Stranger::new(1, CLUSTER);
@@ -146,7 +146,7 @@ pub(crate) async fn a_peer_that_is_away_is_unreachable_and_found_again(serve: Se
 }
 
 /// Sends a handshake from node 1 to `node`, which is addressed as node `to`.
-pub(in crate::raft) async fn say_hello(node: &Node, to: u64) -> Result<Bytes, CallError> {
+pub(crate) async fn say_hello(node: &Node, to: u64) -> Result<Bytes, CallError> {
     let request = rare::HelloRequest {
         protocol: rare::PROTOCOL,
         from: 1,
@@ -158,7 +158,7 @@ pub(in crate::raft) async fn say_hello(node: &Node, to: u64) -> Result<Bytes, Ca
     unary_call(&node.addr, Call::Hello, rare::encode(&request).into()).await
 }
 
-pub(crate) async fn a_node_says_who_it_is_and_joins_a_cluster_once(serve: Serve) {
+pub async fn a_node_says_who_it_is_and_joins_a_cluster_once(serve: Serve) {
     let node = follower(2, serve).await;
     let hello = |to| say_hello(&node, to);
     let answer: rare::HelloResponse = rare::decode(&hello(2).await.unwrap()).unwrap();
@@ -207,9 +207,7 @@ pub(crate) async fn a_node_says_who_it_is_and_joins_a_cluster_once(serve: Serve)
     );
 }
 
-pub(crate) async fn a_distant_peer_is_reached_although_connecting_takes_most_of_the_time(
-    serve: Serve,
-) {
+pub async fn a_distant_peer_is_reached_although_connecting_takes_most_of_the_time(serve: Serve) {
     let node = follower(2, serve).await;
     let faults = Faulty::default();
     // A call may take 90 ms. Connecting and asking take 120 together.
@@ -236,9 +234,7 @@ pub(crate) async fn a_distant_peer_is_reached_although_connecting_takes_most_of_
     }
 }
 
-pub(crate) async fn a_late_vote_of_a_transfer_does_not_end_the_lease_of_a_newer_leader(
-    serve: Serve,
-) {
+pub async fn a_late_vote_of_a_transfer_does_not_end_the_lease_of_a_newer_leader(serve: Serve) {
     // Node 1 led in term 1, and handed over to node 4. Node 3 was elected before the request of node 4 arrives.
     let last = convert::raft_log_id(log_id(1, 1, 2));
     let mut request = VoteRequest::new(candidate_vote(2, 4), Some(last));

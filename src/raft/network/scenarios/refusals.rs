@@ -1,7 +1,7 @@
 //! Tests of requests that a node refuses because of their sender.
 
-use crate::raft::network::scenarios::snapshots::{said_to_be, snapshot_error};
-use crate::raft::network::scenarios::*;
+use crate::network::scenarios::snapshots::{said_to_be, snapshot_error};
+use crate::network::scenarios::*;
 
 /// Returns an append of `node`, which leads in `term`. It holds only the membership `members`, which is committed.
 fn membership(
@@ -60,7 +60,7 @@ async fn error_on<C: Connect>(lane: Lane, link: &mut Link<C>) -> String {
     }
 }
 
-pub(crate) async fn a_request_that_is_not_for_this_node_is_refused_with_the_reason(serve: Serve) {
+pub async fn a_request_that_is_not_for_this_node_is_refused_with_the_reason(serve: Serve) {
     let node = follower(2, serve).await;
     let cases = [
         (Stranger::new(1, OTHER_CLUSTER), 2, "another cluster"),
@@ -82,9 +82,7 @@ pub(crate) async fn a_request_that_is_not_for_this_node_is_refused_with_the_reas
     assert_eq!((node.last_index(), node.vote()), (None, None));
 }
 
-pub(crate) async fn one_id_from_two_directories_is_refused_while_the_first_is_connected(
-    serve: Serve,
-) {
+pub async fn one_id_from_two_directories_is_refused_while_the_first_is_connected(serve: Serve) {
     let node = follower(2, serve).await;
     let (first, second) = (Stranger::new(1, CLUSTER), Stranger::new(1, CLUSTER));
     let mut link = node.link_from(&first, Lane::Stream, Tcp::default());
@@ -106,7 +104,7 @@ pub(crate) async fn one_id_from_two_directories_is_refused_while_the_first_is_co
     .expect("heard once the first is gone");
 }
 
-pub(crate) async fn a_node_with_the_certificate_of_another_is_refused(serve: Serve) {
+pub async fn a_node_with_the_certificate_of_another_is_refused(serve: Serve) {
     let accepting = async |certificate| {
         let accept = move |listener, peer: Peer| serve(listener, peer.only_from(certificate));
         Node::start(2, Gate::open(), accept).await
@@ -124,7 +122,7 @@ pub(crate) async fn a_node_with_the_certificate_of_another_is_refused(serve: Ser
     assert!(link.append_entries(append(0, 0, 0), ttl()).await.is_ok());
 }
 
-pub(crate) async fn a_newer_stream_of_a_peer_takes_over(serve: Serve) {
+pub async fn a_newer_stream_of_a_peer_takes_over(serve: Serve) {
     let node = follower(2, serve).await;
     let stranger = Stranger::new(1, CLUSTER);
     let mut older = node.link_from(&stranger, Lane::Stream, Tcp::default());
@@ -144,7 +142,7 @@ pub(crate) async fn a_newer_stream_of_a_peer_takes_over(serve: Serve) {
     assert!(error.contains("another data directory"), "{error}");
 }
 
-pub(crate) async fn a_committed_removal_closes_the_stream_of_the_removed(serve: Serve) {
+pub async fn a_committed_removal_closes_the_stream_of_the_removed(serve: Serve) {
     let node = follower(2, serve).await;
     let (removed, leader) = (Stranger::new(3, CLUSTER), Stranger::new(1, CLUSTER));
     let mut link = node.link_from(&removed, Lane::Stream, Tcp::default());
@@ -163,9 +161,7 @@ pub(crate) async fn a_committed_removal_closes_the_stream_of_the_removed(serve: 
     assert!(error.to_string().contains("node 3 was removed"), "{error}");
 }
 
-pub(crate) async fn a_candidate_that_is_no_member_is_refused_unless_its_log_says_more(
-    serve: Serve,
-) {
+pub async fn a_candidate_that_is_no_member_is_refused_unless_its_log_says_more(serve: Serve) {
     let node = follower(2, serve).await;
     let mut link = node.link_from(&Stranger::new(1, CLUSTER), Lane::Unary, Tcp::default());
     link.append_entries(membership(1, 1, None, &[1, 2, 3]), ttl())

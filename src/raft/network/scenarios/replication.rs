@@ -1,9 +1,9 @@
 //! Tests of append streams and heartbeats.
 
+use quorate_net::tls::MaybeTls;
 use tokio::io::BufStream;
 
-use crate::raft::network::scenarios::*;
-use crate::tls::MaybeTls;
+use crate::network::scenarios::*;
 
 /// Makes connections that keep what is written until they are flushed, as encrypted ones may do.
 #[derive(Clone)]
@@ -17,14 +17,14 @@ impl Connect for Keeping {
     }
 }
 
-pub(crate) async fn an_append_is_flushed(serve: Serve) {
+pub async fn an_append_is_flushed(serve: Serve) {
     let node = follower(2, serve).await;
     let mut link = node.link_from(&Stranger::new(1, CLUSTER), Lane::Stream, Keeping);
     let _open = open_stream(&mut link, append(0, 1, 8)).await;
     assert_eq!(node.last_index(), Some(0));
 }
 
-pub(crate) async fn answers_come_in_the_order_of_the_requests(serve: Serve) {
+pub async fn answers_come_in_the_order_of_the_requests(serve: Serve) {
     let node = follower(2, serve).await;
     let mut link = node.link_from(&Stranger::new(1, CLUSTER), Lane::Stream, Tcp::default());
     let requests = (0..1000).map(|n| append(n * 10, 10, 100));
@@ -46,7 +46,7 @@ pub(crate) async fn answers_come_in_the_order_of_the_requests(serve: Serve) {
     assert_eq!(last, Some(9999));
 }
 
-pub(crate) async fn a_heartbeat_passes_an_append_that_is_stuck(serve: Serve) {
+pub async fn a_heartbeat_passes_an_append_that_is_stuck(serve: Serve) {
     let node = follower(2, serve).await;
     let faults = Faulty::default();
     faults.set(&node.addr, Lane::Stream, Fault::Throttle(64));
@@ -81,7 +81,7 @@ pub(crate) async fn a_heartbeat_passes_an_append_that_is_stuck(serve: Serve) {
     assert_eq!(node.last_index(), None);
 }
 
-pub(crate) async fn a_hung_stream_is_given_up_and_the_next_one_works(serve: Serve) {
+pub async fn a_hung_stream_is_given_up_and_the_next_one_works(serve: Serve) {
     let node = follower(2, serve).await;
     let faults = Faulty::default();
     let stranger = Stranger::new(1, CLUSTER);
@@ -113,7 +113,7 @@ pub(crate) async fn a_hung_stream_is_given_up_and_the_next_one_works(serve: Serv
     assert_eq!(faults.connected(), 2);
 }
 
-pub(crate) async fn a_conflict_ends_the_stream_and_the_next_starts_anew(serve: Serve) {
+pub async fn a_conflict_ends_the_stream_and_the_next_starts_anew(serve: Serve) {
     let node = follower(2, serve).await;
     let faults = Faulty::default();
     let stranger = Stranger::new(1, CLUSTER);
@@ -156,7 +156,7 @@ pub(crate) async fn a_conflict_ends_the_stream_and_the_next_starts_anew(serve: S
     );
 }
 
-pub(crate) async fn a_large_catch_up_is_answered_frame_by_frame(serve: Serve) {
+pub async fn a_large_catch_up_is_answered_frame_by_frame(serve: Serve) {
     let node = follower(2, serve).await;
     let stranger = Stranger::new(1, CLUSTER);
     // The link is patient, because a busy machine may be slow to append 30 MiB.

@@ -3,16 +3,16 @@
 use std::path::Path;
 
 use futures_util::FutureExt as _;
+use quorate_storage::snapshot::{FileEntry, SnapshotManifest};
+use quorate_storage::state::Applied;
 use tokio::task::JoinHandle;
 
-use crate::raft::network::scenarios::*;
-use crate::raft::store::{RaftSnapshot, Snapshots};
-use crate::raft::tests::install::snapshot_up_to;
-use crate::storage::snapshot::{FileEntry, SnapshotManifest};
-use crate::storage::state::Applied;
+use crate::fixtures::snapshot_up_to;
+use crate::network::scenarios::*;
+use crate::store::{RaftSnapshot, Snapshots};
 
 /// Returns a snapshot that claims to be of `cluster` and to end at `last`. Its only file does not exist.
-pub(in crate::raft) fn said_to_be(cluster: &str, last: Option<LogId>) -> RaftSnapshot {
+pub(crate) fn said_to_be(cluster: &str, last: Option<LogId>) -> RaftSnapshot {
     let tmp = tempfile::tempdir().unwrap();
     let snapshots = Snapshots::open(tmp.path().join("snapshots"), None, None).unwrap();
     let manifest = SnapshotManifest {
@@ -33,10 +33,7 @@ pub(in crate::raft) fn said_to_be(cluster: &str, last: Option<LogId>) -> RaftSna
 }
 
 /// Returns the reason why `link` cannot send `snapshot` under the vote of node 1 in term 1.
-pub(in crate::raft) async fn snapshot_error<C: Connect>(
-    link: &mut Link<C>,
-    snapshot: RaftSnapshot,
-) -> String {
+pub async fn snapshot_error<C: Connect>(link: &mut Link<C>, snapshot: RaftSnapshot) -> String {
     let never = std::future::pending();
     let sending = link.full_snapshot(leader_vote(1, 1), snapshot, never, ttl());
     timeout(SOON, sending)
@@ -46,9 +43,7 @@ pub(in crate::raft) async fn snapshot_error<C: Connect>(
         .to_string()
 }
 
-pub(crate) async fn a_snapshot_that_cannot_be_of_its_sender_is_refused_with_the_reason(
-    serve: Serve,
-) {
+pub async fn a_snapshot_that_cannot_be_of_its_sender_is_refused_with_the_reason(serve: Serve) {
     let node = follower(2, serve).await;
     let last = Some(log_id(1, 1, 9));
     let leader = Stranger::new(1, CLUSTER);
@@ -76,7 +71,7 @@ pub(crate) async fn a_snapshot_that_cannot_be_of_its_sender_is_refused_with_the_
     assert_eq!(node.last_index(), None);
 }
 
-pub(crate) async fn a_snapshot_of_a_leader_that_was_replaced_is_answered_with_the_vote_of_now(
+pub async fn a_snapshot_of_a_leader_that_was_replaced_is_answered_with_the_vote_of_now(
     serve: Serve,
 ) {
     let node = follower(2, serve).await;
@@ -92,9 +87,7 @@ pub(crate) async fn a_snapshot_of_a_leader_that_was_replaced_is_answered_with_th
     assert_eq!(answer.await.unwrap().vote, leader_vote(4, 3));
 }
 
-pub(crate) async fn heartbeats_pass_a_snapshot_that_is_stuck_and_its_end_can_be_asked_for(
-    serve: Serve,
-) {
+pub async fn heartbeats_pass_a_snapshot_that_is_stuck_and_its_end_can_be_asked_for(serve: Serve) {
     let node = follower(2, serve).await;
     let (leader, faults) = (Stranger::new(1, CLUSTER), Faulty::default());
     faults.set(&node.addr, Lane::Snapshot, Fault::HangIn);
@@ -135,7 +128,7 @@ async fn sendable(root: &Path, last: u64) -> RaftSnapshot {
     snapshots.hold(path, manifest, false).unwrap()
 }
 
-pub(crate) async fn a_snapshot_counts_as_delivered_only_once_it_is_installed(serve: Serve) {
+pub async fn a_snapshot_counts_as_delivered_only_once_it_is_installed(serve: Serve) {
     let root = tempfile::tempdir().unwrap();
     let snapshot = sendable(root.path(), 5).await;
     let last = snapshot.meta.last_log_id;
@@ -221,7 +214,7 @@ async fn accepts(node: &Node, last: u64, limit: Duration) -> bool {
     wait.metrics(accepted, "it is accepted").await.is_ok()
 }
 
-pub(crate) async fn no_entry_is_applied_before_a_snapshot_that_waits_for_the_disk(serve: Serve) {
+pub async fn no_entry_is_applied_before_a_snapshot_that_waits_for_the_disk(serve: Serve) {
     let root = tempfile::tempdir().unwrap();
     let snapshot = sendable(root.path(), 20).await;
     let (node, leader) = (follower(2, serve).await, Stranger::new(1, CLUSTER));
@@ -242,7 +235,7 @@ pub(crate) async fn no_entry_is_applied_before_a_snapshot_that_waits_for_the_dis
     assert_eq!(node.state.applied().log_id, Some(log_id(2, 1, 20)));
 }
 
-pub(crate) async fn no_entry_is_applied_before_a_snapshot_that_waits_for_another(serve: Serve) {
+pub async fn no_entry_is_applied_before_a_snapshot_that_waits_for_another(serve: Serve) {
     let root = tempfile::tempdir().unwrap();
     let (older, newer) = (
         sendable(root.path(), 5).await,

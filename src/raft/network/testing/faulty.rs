@@ -1,7 +1,8 @@
 //! Connections with faults.
 
-use crate::raft::network::testing::*;
-use crate::tls::MaybeTls;
+use quorate_net::tls::MaybeTls;
+
+use crate::network::testing::*;
 
 /// Behaviour of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

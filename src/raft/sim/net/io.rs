@@ -7,7 +7,7 @@ use std::task::{Context, Poll};
 use bytes::Buf;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::raft::sim::net::{CAPACITY, Net};
+use crate::sim::net::{CAPACITY, Net};
 
 /// One end of a connection.
 pub struct Io {
@@ -18,7 +18,7 @@ pub struct Io {
 }
 
 impl Io {
-    pub(in crate::raft) fn new(net: Net, node: u64, out: u64, into: u64) -> Io {
+    pub(crate) fn new(net: Net, node: u64, out: u64, into: u64) -> Io {
         Io {
             net,
             node,
@@ -129,8 +129,8 @@ impl Drop for Io {
 
 /// Listener to which a node's peers connect.
 pub struct Listener {
-    pub(in crate::raft::sim) net: Net,
-    pub(in crate::raft::sim) node: u64,
+    pub(in crate::sim) net: Net,
+    pub(in crate::sim) node: u64,
 }
 
 impl std::fmt::Debug for Listener {

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::raft::store::snapshots::*;
-use crate::storage::state::{State, StateOptions};
-use crate::storage::testing::{blank, log_id};
+use quorate_storage::state::{State, StateOptions};
+use quorate_storage::testing::{blank, log_id};
+
+use crate::store::snapshots::*;
 
 fn apply(state: &State, index: u64) -> Option<LogId> {
     state.apply(&[blank(1, index)]).unwrap();

@@ -7,11 +7,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use quorate_storage::{now, watch};
 use tokio::sync::OwnedMutexGuard;
 use tokio_util::sync::CancellationToken;
 
-use crate::raft::core::Progress;
-use crate::storage::{now, watch};
+use crate::core::Progress;
 
 /// After a snapshot is delivered, the log entries that follow it are kept for at least this long. By then, replication has
 /// continued from the end of the snapshot.

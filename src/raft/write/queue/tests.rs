@@ -1,4 +1,4 @@
-use crate::raft::write::queue::*;
+use crate::write::queue::*;
 
 fn queue(commands: usize, bytes: usize) -> Arc<Queue> {
     Queue::new(Limits {

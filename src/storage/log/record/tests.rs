@@ -1,7 +1,7 @@
 //! Unit tests.
 
 use super::*;
-use crate::storage::testing::log_id;
+use crate::testing::log_id;
 
 #[test]
 fn a_log_id_that_no_entry_could_follow_is_refused() {

@@ -3,8 +3,8 @@
 use std::io;
 
 use super::*;
-use crate::storage::log::scan::SPARE;
-use crate::storage::log::wal::Next;
+use crate::log::scan::SPARE;
+use crate::log::wal::Next;
 
 /// 64 steps of one block.
 const LONG: u64 = 64 * 4096;

@@ -1,8 +1,8 @@
 //! Power cuts and kills, at every operation of the disk, with everything they may take.
 
 use super::*;
-use crate::storage::log::scan::verify_on;
-use crate::storage::log::{shape, witness};
+use crate::log::scan::verify_on;
+use crate::log::{shape, witness};
 
 /// Checks that the log on `disk` holds everything acknowledged and nothing that was never written, that it can go on, and
 /// that a power cut then takes nothing more.

@@ -1,9 +1,9 @@
 //! Damage with a name: what a directory must not be opened with, and what the refusal says.
 
 use super::*;
-use crate::storage::log::disk::Disk;
-use crate::storage::log::scan::verify_on;
-use crate::storage::log::shape;
+use crate::log::disk::Disk;
+use crate::log::scan::verify_on;
+use crate::log::shape;
 
 /// A log in several segments, killed.
 fn killed() -> (ModelDisk, Vec<String>) {
@@ -63,8 +63,7 @@ fn swapped_segments_are_refused() {
 
 #[test]
 fn a_head_that_restates_anything_else_than_what_came_before_is_refused() {
-    use super::super::record::Chain;
-    use super::super::record::Head;
+    use super::super::record::{Chain, Head};
     let changes: [fn(&mut Head); 3] = [
         |head| head.shape.state.vote = Some(vote(9)),
         |head| head.shape.state.committed = Some(id(1, 0)),

@@ -4,8 +4,8 @@ use std::sync::mpsc;
 use std::time::Instant;
 
 use super::*;
-use crate::storage::log::model::ModelDisk;
-use crate::storage::log::shape;
+use crate::log::model::ModelDisk;
+use crate::log::shape;
 
 #[test]
 fn after_any_error_the_log_is_failed_for_good_and_its_files_are_left_alone() {

@@ -1,9 +1,9 @@
 //! Every bit of a small log and of its witness, flipped.
 
 use super::*;
-use crate::storage::log::disk::Disk;
-use crate::storage::log::scan::scan;
-use crate::storage::log::witness;
+use crate::log::disk::Disk;
+use crate::log::scan::scan;
+use crate::log::witness;
 
 /// A log of a few entries in two segments.
 fn short_life() -> Vec<Step> {

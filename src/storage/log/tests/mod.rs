@@ -15,7 +15,7 @@ use super::shape::{LogOptions, Op, Shape};
 use super::wal::Wal;
 use super::writer::LogWriter;
 use super::{Log, shape};
-use crate::storage::{Kind, LogEntry, LogId, Vote};
+use crate::{Kind, LogEntry, LogId, Vote};
 
 mod cache;
 mod chores;
@@ -222,11 +222,7 @@ fn go_on<D: Disk>(log: &Log, writer: &mut LogWriter<D>, found: &mut Found) {
 }
 
 /// Calls `check` with every way in which `uncertain` can end, or with `most` of them spread over all if there are more.
-pub(in crate::storage) fn every_outcome(
-    uncertain: &[Uncertain],
-    most: u64,
-    mut check: impl FnMut(&[usize]),
-) {
+pub(crate) fn every_outcome(uncertain: &[Uncertain], most: u64, mut check: impl FnMut(&[usize])) {
     let total = uncertain.iter().fold(1_u64, |total, one| {
         total.saturating_mul(one.outcomes as u64)
     });

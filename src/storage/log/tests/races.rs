@@ -1,7 +1,7 @@
 //! What happens to the log while a write of it is under way.
 
 use super::*;
-use crate::storage::log::shape;
+use crate::log::shape;
 
 fn start() -> (Log, LogWriter<ModelDisk>) {
     Log::with_writer(ModelDisk::new(), UUID, small()).unwrap()

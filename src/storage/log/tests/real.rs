@@ -3,7 +3,7 @@
 use std::sync::mpsc;
 
 use super::*;
-use crate::storage::log::scan::{verify, verify_on};
+use crate::log::scan::{verify, verify_on};
 
 fn options() -> LogOptions {
     LogOptions {

@@ -1,7 +1,8 @@
 //! Unit tests.
 
+use quorate_machine::ModIndex;
+
 use super::*;
-use crate::machine::ModIndex;
 
 fn held(version: u64, value: &'static [u8]) -> Held {
     let at = ModIndex {

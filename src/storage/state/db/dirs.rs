@@ -14,11 +14,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::{fs, io};
 
+use quorate_machine::Fault;
 use rocksdb::ErrorKind;
 
-use crate::machine::Fault;
-use crate::storage::directory::{found, sync as sync_dir};
-use crate::storage::{OpenError, crash, directory, watch};
+use crate::directory::{found, sync as sync_dir};
+use crate::{OpenError, crash, directory, watch};
 
 #[cfg(test)]
 mod tests;

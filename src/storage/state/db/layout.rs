@@ -3,8 +3,7 @@
 //! Integers in keys are big-endian, so that keys sort in numerical order. Integers in values are little-endian.
 
 use bytes::Bytes;
-
-use crate::machine::{
+use quorate_machine::{
     Account, Answer, Balance, KvMeta, Limits, ModIndex, OldAnswer, Position, Revisions,
 };
 

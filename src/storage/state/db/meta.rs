@@ -1,14 +1,14 @@
 //! Rows of the table `meta`. They contain metadata of the database, such as its format version and the last applied entry. All
 //! later versions of Quorate must be able to read this format.
 
+use quorate_machine::{Fault, Position, entry};
 use rocksdb::Snapshot;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::table_checksum::{Seed, TableChecksum};
 use super::{Db, DbBatch, Table};
-use crate::machine::{Fault, Position, entry};
-use crate::storage::LogId;
+use crate::LogId;
 
 /// Newest version of the format of the tables that this program can read. The version is one more than the level of the cluster
 /// ([`entry::LEVEL`]), so a program that does not know this level refuses the database.
@@ -58,7 +58,7 @@ pub struct Origin {
 pub struct Progress {
     /// Log time of the last entry with commands before this point, in nanoseconds since 1970.
     pub time_ns: u64,
-    /// Digest of the results of all entries before this point: see [`crate::machine::digest`].
+    /// Digest of the results of all entries before this point: see [`quorate_machine::digest`].
     pub digest: [u8; 32],
     /// Number of accounts.
     pub accounts: u64,

@@ -24,17 +24,17 @@
 //! [`Seed`], which takes a few nanoseconds. The checksums protect against bugs and disk errors. They do not protect against an
 //! attacker with write access to the files, because the key of the hash function is stored beside the rows. Two nodes may have
 //! different keys, so their table checksums cannot be compared. To compare the states of two nodes, compare their digests
-//! ([`crate::machine::digest`]).
+//! ([`quorate_machine::digest`]).
 
+use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::{Fault, Position};
 use rocksdb::Snapshot;
 use serde::{Deserialize, Serialize};
 
 use super::layout::{answer_key, answer_order_key, pair_history, parse_position, position};
 use super::meta::{BalancesTally, IdsTally, Origin, Sealed, Tallies};
 use super::{Db, Range, Table, meta};
-use crate::machine::{Fault, Position};
-use crate::mutants::{self, Mutant};
-use crate::storage::Pace;
+use crate::Pace;
 
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,7 @@
 //! Unit tests.
 
 use super::*;
-use crate::storage::state::db::table_checksum::Seed;
+use crate::state::db::table_checksum::Seed;
 
 #[test]
 fn no_inserted_id_is_denied_and_few_others_are_not() {

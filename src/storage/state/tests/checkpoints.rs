@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use super::workload::Workload;
 use super::{memory, open, tuning, upto};
-use crate::storage::state::core::{Core, Crash, Hook};
-use crate::storage::state::handle::State;
+use crate::state::core::{Core, Crash, Hook};
+use crate::state::handle::State;
 
 #[test]
 fn a_checkpoint_holds_what_its_meta_says_and_apply_goes_on() {

@@ -5,17 +5,17 @@ use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use quorate_machine::testing::{delete, put};
+use quorate_machine::{Command, Fault, Memory, Record, Window, entry};
 
 use super::workload::Workload;
 use super::{memory, open, reads, tuning, unsynced_dir};
-use crate::machine::testing::{delete, put};
-use crate::machine::{Command, Fault, Memory, Record, Window, entry};
-use crate::storage::export::line;
-use crate::storage::state::core::{Hook, Tuning};
-use crate::storage::state::db::Table;
-use crate::storage::state::db::layout::journal_key;
-use crate::storage::state::{PeriodFiles, State};
-use crate::storage::{Kind, LogEntry, LogId, snapshot};
+use crate::export::line;
+use crate::state::core::{Hook, Tuning};
+use crate::state::db::Table;
+use crate::state::db::layout::journal_key;
+use crate::state::{PeriodFiles, State};
+use crate::{Kind, LogEntry, LogId, snapshot};
 
 const HOUR_NS: u64 = 3_600_000_000_000;
 

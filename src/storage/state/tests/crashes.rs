@@ -4,16 +4,16 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
+use quorate_machine::{AccountRef, Command, entry, testing};
+
 use super::closing::{close_all, open_part, small, with_cuts};
 use super::workload::Workload;
 use super::{memory, open, tuning, unsynced_dir, upto};
-use crate::machine::testing;
-use crate::machine::{AccountRef, Command, entry};
-use crate::storage::LogEntry;
-use crate::storage::state::core::{Core, Crash, Hook, Tuning};
-use crate::storage::state::db::Table;
-use crate::storage::state::handle::State;
-use crate::storage::testing::commands;
+use crate::LogEntry;
+use crate::state::core::{Core, Crash, Hook, Tuning};
+use crate::state::db::Table;
+use crate::state::handle::State;
+use crate::testing::commands;
 
 /// Applies `entries` beyond what is applied, a few at a time, with a flush now and then. Ends early when the state stops.
 fn drive(state: &State, entries: &[LogEntry]) {

@@ -3,17 +3,18 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use quorate_machine::testing::put;
+use quorate_machine::{Position, Record};
+
 use super::workload::Workload;
 use super::{open, tuning};
-use crate::machine::testing::put;
-use crate::machine::{Position, Record};
-use crate::storage::state::db::dirs::MARK;
-use crate::storage::state::db::layout::{history_key, push_history};
-use crate::storage::state::db::{Access, Db, Range, Table, dirs};
-use crate::storage::state::handle::State;
-use crate::storage::state::journal::EntryRows;
-use crate::storage::state::{Journal, Order, Unusable};
-use crate::storage::testing::commands;
+use crate::state::db::dirs::MARK;
+use crate::state::db::layout::{history_key, push_history};
+use crate::state::db::{Access, Db, Range, Table, dirs};
+use crate::state::handle::State;
+use crate::state::journal::EntryRows;
+use crate::state::{Journal, Order, Unusable};
+use crate::testing::commands;
 
 /// A state of 50 entries, the first `sealed` of them sealed, closed.
 pub(crate) fn make(root: &Path, sealed: usize) {

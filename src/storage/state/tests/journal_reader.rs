@@ -1,12 +1,13 @@
 //! The applied log: its lines against the replies of the machine, and its journal against the stored digest.
 
+use quorate_machine::reply::Existence;
+use quorate_machine::{Command, Memory, Reply, TransferResult, entry};
+
 use super::workload::Workload;
 use super::{open, tuning};
-use crate::machine::reply::Existence;
-use crate::machine::{Command, Memory, Reply, TransferResult, entry};
-use crate::storage::export::{Line, line};
-use crate::storage::state::Journal;
-use crate::storage::{Kind, LogEntry, LogId};
+use crate::export::{Line, line};
+use crate::state::Journal;
+use crate::{Kind, LogEntry, LogId};
 
 /// Result and dup as an answer has them; `None` for what is not told.
 type Told = (Option<bool>, Option<bool>, Option<&'static str>);

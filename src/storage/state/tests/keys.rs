@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use quorate_machine::testing::{delete, put};
+use quorate_machine::{
+    Attach, COPIED_LEN_MAX, Command, Compare, KeyCommand, KeyRange, KvRow, Memory, Op, Record,
+    Rejection, Relation, Target, entry,
+};
 
 use super::closing::{close_all, open_part, small};
 use super::workload::Workload;
 use super::{Tuning, commands, open, unsynced_dir};
-use crate::machine::testing::{delete, put};
-use crate::machine::{
-    Attach, COPIED_LEN_MAX, Command, Compare, KeyCommand, KeyRange, KvRow, Memory, Op, Record,
-    Rejection, Relation, Target, entry,
-};
-use crate::storage::state::live::HELD_ROWS_MAX;
-use crate::storage::state::{State, StateOptions, When};
-use crate::storage::{Kind, LogEntry, LogId};
+use crate::state::live::HELD_ROWS_MAX;
+use crate::state::{State, StateOptions, When};
+use crate::{Kind, LogEntry, LogId};
 
 const KEYS: [&str; 6] = ["a", "a/1", "a/2", "a/\u{e9}", "b", "c"];
 

@@ -3,15 +3,16 @@
 use std::path::Path;
 use std::sync::mpsc;
 
+use quorate_machine::{Memory, entry};
+
 use super::closing::{close_all, with_cuts};
 use super::workload::Workload;
 use super::{memory, open, tuning, unsynced_dir};
-use crate::machine::{Memory, entry};
-use crate::storage::export::{ExportPages, Exported, Line, export_of, page_of};
-use crate::storage::log::{Log, LogOptions};
-use crate::storage::state::handle::State;
-use crate::storage::state::scratch::Scratch;
-use crate::storage::{Kind, LogEntry, OpenError};
+use crate::export::{ExportPages, Exported, Line, export_of, page_of};
+use crate::log::{Log, LogOptions};
+use crate::state::handle::State;
+use crate::state::scratch::Scratch;
+use crate::{Kind, LogEntry, OpenError};
 
 /// A node's log and state.
 struct Node {

@@ -5,20 +5,20 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use quorate_machine::store::{CLOSED, HAS_METADATA, HELD, mark_key};
+use quorate_machine::{
+    AccountRef, Balance, Command, Memory, NewTransfer, Position, Record, Store as _, entry,
+    holds_key, metadata, metadata_key, parse_hold_key, parse_metadata, parse_pending, testing,
+};
+
 use super::workload::Workload;
 use super::{memory, open, tuning, upto};
-use crate::machine::store::{CLOSED, HAS_METADATA, HELD, mark_key};
-use crate::machine::testing;
-use crate::machine::{
-    AccountRef, Balance, Command, Memory, NewTransfer, Position, Record, Store as _, entry,
-    holds_key, metadata, metadata_key, parse_hold_key, parse_metadata, parse_pending,
-};
-use crate::storage::LogEntry;
-use crate::storage::state::db::Table;
-use crate::storage::state::db::layout::{IdKey, position};
-use crate::storage::state::handle::State;
-use crate::storage::state::{KvRow, Order, Query, StepRow, TransferRow, View, When};
-use crate::storage::testing::commands;
+use crate::LogEntry;
+use crate::state::db::Table;
+use crate::state::db::layout::{IdKey, position};
+use crate::state::handle::State;
+use crate::state::{KvRow, Order, Query, StepRow, TransferRow, View, When};
+use crate::testing::commands;
 
 /// Everything the reads of `view` should give, from the records of `memory`.
 struct Expected {
@@ -386,7 +386,7 @@ fn check_lists(view: &View, memory: &Memory, expected: &Expected) {
     }
     assert_eq!(view.account("nobody").unwrap().value, None);
     let list = |prefix, after, limit, bytes_max| {
-        let range = crate::machine::KeyRange::prefix(prefix).after(after);
+        let range = quorate_machine::KeyRange::prefix(prefix).after(after);
         let page = view.kv_list(&range, When::Now, limit, bytes_max);
         page.unwrap().unwrap().value
     };

@@ -1,18 +1,18 @@
 //! Tables against their tallies: alike after whatever is applied, and not after a change beneath the state.
 
+use quorate_machine::testing::delete;
+use quorate_machine::{Command, testing};
+
 use super::crashes::transfer;
 use super::damage::make;
 use super::workload::Workload;
 use super::{open, tuning};
-use crate::machine::Command;
-use crate::machine::testing;
-use crate::machine::testing::delete;
-use crate::storage::state::Unusable;
-use crate::storage::state::db::meta::Tallies;
-use crate::storage::state::db::{Range, Table, meta, table_checksum};
-use crate::storage::state::handle::State;
-use crate::storage::testing::commands;
-use crate::storage::{LogEntry, snapshot};
+use crate::state::Unusable;
+use crate::state::db::meta::Tallies;
+use crate::state::db::{Range, Table, meta, table_checksum};
+use crate::state::handle::State;
+use crate::testing::commands;
+use crate::{LogEntry, snapshot};
 
 /// The tables that have a tally.
 const COUNTED: [Table; 7] = [

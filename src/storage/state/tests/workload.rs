@@ -1,12 +1,13 @@
 //! Random entries from a seed: everything the machine knows, in the shapes that hurt.
 
-use crate::machine::idempotency::fingerprint;
-use crate::machine::testing::{account, delete, ledger};
-use crate::machine::{
+use quorate_machine::idempotency::fingerprint;
+use quorate_machine::testing::{account, delete, ledger};
+use quorate_machine::{
     AccountRef, Change, ChangeOf, Command, Expect, KeyCommand, KeyedCommand, KvPut, Limits, Memory,
     NewTransfer, Position, Record, Step, Store as _, entry,
 };
-use crate::storage::{Kind, LogEntry, LogId};
+
+use crate::{Kind, LogEntry, LogId};
 
 const HOUR_NS: u64 = 3_600_000_000_000;
 

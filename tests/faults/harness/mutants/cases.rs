@@ -1,6 +1,6 @@
 //! The table: every mutant, the run that must find it, and the promises of which one must break.
 
-use quorate::mutants::Mutant;
+use quorate_machine::mutants::Mutant;
 
 /// How a mutant is brought to light.
 pub(super) enum By {

@@ -10,9 +10,8 @@ use anyhow::Context as _;
 use serde_json::{Value, json};
 
 use super::{Addresses, Nodes, local};
-use crate::harness::http;
 use crate::harness::roster::Roster;
-use crate::harness::secure;
+use crate::harness::{http, secure};
 use crate::history::Membership;
 use crate::ports::Ports;
 use crate::run::Exit;

@@ -4,15 +4,14 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use quorate::raft::VOTE_GATE_FACTOR;
+use quorate_raft::VOTE_GATE_FACTOR;
 
 use super::probe::{Target, ms};
 use super::{Scenario, Stage, Tried};
 use crate::harness::errors::{Error, Place};
 use crate::harness::http::{Connection, Reply, Request};
 use crate::harness::nodes::Nodes;
-use crate::harness::watch::metric;
-use crate::harness::watch::wait_for;
+use crate::harness::watch::{metric, wait_for};
 
 /// How long each step may take.
 const PATIENCE: Duration = Duration::from_secs(20);

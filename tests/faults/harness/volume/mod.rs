@@ -25,9 +25,8 @@ use serde_json::{Value, json};
 
 use self::load::Load;
 use self::outages::Outages;
-use super::Common;
-use super::disks;
 use super::nodes::{Nodes, Pace};
+use super::{Common, disks};
 use crate::statistics::Snapshots;
 
 /// How a node is hit.
@@ -39,7 +38,7 @@ pub(crate) enum Outage {
     Cut,
     /// Its disk is filled to the last block, and it must live on.
     Fill,
-    /// It ends at a crash point ([`quorate::mutants::CRASH_POINTS`]), and half of the times loses its power there too, where there are
+    /// It ends at a crash point ([`quorate_machine::mutants::CRASH_POINTS`]), and half of the times loses its power there too, where there are
     /// disks for that; or it sleeps there.
     Point,
 }

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::history::{Level, Operation};
 use crate::promises::Fact;
-use crate::promises::witness::Claim;
-use crate::promises::witness::told;
+use crate::promises::witness::{Claim, told};
 
 /// Writes among each other, then reads against the writes.
 pub(crate) fn check(claim: &Claim<'_>) -> Vec<Fact> {

@@ -10,9 +10,8 @@ use crate::history::nemesis::Accounts;
 use crate::history::{Answer, Call, Happening, Operation};
 use crate::promises::Fact;
 
-use super::Claim;
-use super::books;
 use super::model::Model;
+use super::{Claim, books};
 use crate::promises::witness::told;
 
 /// Replays the log; stops at the first result that the model does not give, since everything after is suspect.

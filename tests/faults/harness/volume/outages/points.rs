@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use anyhow::Context as _;
-use quorate::mutants::CRASH_POINTS;
+use quorate_machine::mutants::CRASH_POINTS;
 
 use crate::harness::nodes::Nodes;
 use crate::harness::volume::outages::{HUNG, LOOK, Outages};

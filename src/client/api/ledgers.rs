@@ -1,0 +1,137 @@
+//! Types of ledgers and accounts.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::{schema, text};
+
+/// The total debits and credits of an account or a ledger.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Sums {
+    /// The sum of all debits, in minor units.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::minor_units)]
+    pub debits_posted: u128,
+    /// The sum of all credits, in minor units.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::minor_units)]
+    pub credits_posted: u128,
+}
+
+impl From<quorate_machine::Balance> for Sums {
+    fn from(balance: quorate_machine::Balance) -> Sums {
+        Sums {
+            debits_posted: balance.debits,
+            credits_posted: balance.credits,
+        }
+    }
+}
+
+/// A ledger with its totals.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Ledger {
+    /// Id of the ledger.
+    #[schema(schema_with = schema::id)]
+    pub id: String,
+    /// Asset code, such as `USD`.
+    #[schema(schema_with = schema::asset)]
+    pub asset: String,
+    /// Decimal places of the minor unit.
+    #[schema(maximum = 38)]
+    pub scale: u8,
+    /// Sums over all accounts of the ledger.
+    pub totals: Sums,
+    /// Time of the log entry that created the ledger, in the format of RFC 3339.
+    #[schema(schema_with = schema::time)]
+    pub created_at: String,
+    /// Index of the log entry that created the ledger.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::digits)]
+    pub created_index: u64,
+}
+
+/// The trial balance of a ledger: its stored totals, and the sums over its accounts.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Trial)]
+pub struct TrialBalance {
+    /// Id of the ledger.
+    #[schema(schema_with = schema::id)]
+    pub ledger: String,
+    /// Asset code, such as `USD`.
+    #[schema(schema_with = schema::asset)]
+    pub asset: String,
+    /// Decimal places of the minor unit.
+    #[schema(maximum = 38)]
+    pub scale: u8,
+    /// The number of accounts that `summed` includes.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::digits)]
+    pub accounts: u64,
+    /// The stored sums of the ledger, which every transfer updates.
+    pub totals: Sums,
+    /// The sums over all accounts, calculated when this trial balance was read.
+    pub summed: Sums,
+    /// Whether `totals` equals `summed`, and the debits equal the credits.
+    pub balanced: bool,
+}
+
+/// The balance limits of an account.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = AccountLimits)]
+pub struct Limits {
+    /// Whether debits that would exceed the credits are refused, as for a wallet.
+    pub debits_must_not_exceed_credits: bool,
+    /// Whether credits that would exceed the debits are refused, as for a loan or a cash box.
+    pub credits_must_not_exceed_debits: bool,
+}
+
+/// An account with its limits and its balance.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Account {
+    /// Id of the account.
+    #[schema(schema_with = schema::id)]
+    pub id: String,
+    /// Id of the ledger that the account belongs to.
+    #[schema(schema_with = schema::id)]
+    pub ledger: String,
+    /// The kind of the account, as a number that was chosen at its creation.
+    #[schema(schema_with = schema::small)]
+    pub code: u32,
+    /// The side on which the balance grows: `debit` or `credit`.
+    #[schema(schema_with = sides)]
+    pub normal_side: String,
+    /// Balance limits of the account.
+    pub limits: Limits,
+    /// Current balance of the account.
+    pub balance: Balance,
+    /// Time of the log entry that created the account, in the format of RFC 3339.
+    #[schema(schema_with = schema::time)]
+    pub created_at: String,
+    /// Index of the log entry that created the account.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::digits)]
+    pub created_index: u64,
+}
+
+fn sides() -> utoipa::openapi::Object {
+    schema::one_of(&["debit", "credit"])
+}
+
+/// The balance of an account.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = AccountBalance)]
+pub struct Balance {
+    /// The sum of the account's debits and the sum of its credits.
+    #[serde(flatten)]
+    pub sums: Sums,
+    /// The balance in minor units. It is positive if the sum on the normal side of the account is the larger one. The type is a
+    /// string, because a balance can exceed the range of every integer type.
+    #[schema(schema_with = schema::signed_minor_units)]
+    pub balance: String,
+    /// The balance as a decimal number, such as `12.50`.
+    #[schema(schema_with = schema::display)]
+    pub display: String,
+    /// Asset code, such as `USD`.
+    #[schema(schema_with = schema::asset)]
+    pub asset: String,
+}

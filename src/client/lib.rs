@@ -1,0 +1,254 @@
+//! The client of the HTTP API, for programs, the command line and nodes that forward requests.
+//!
+//! The client uses only the HTTP API of the server. It shares no code with the server except the types in [`crate::api`] and
+//! the limits in [`quorate_machine`]. Nodes also use [`Pool`], to forward requests to the leader.
+//!
+//! # Guarantees
+//! - **No write is executed twice.** The client repeats reads, single transfers (the state remembers their ids), and
+//!   writes with an idempotency key, which is the same for all attempts. Any other write is repeated only if no byte of
+//!   it was sent.
+//! - **An unclear outcome stays unknown until there is proof.** Once an attempt may have been applied, a later refusal
+//!   by a busy node proves nothing. Only an answer from the replicated state is proof. `Ok` means that the request was
+//!   applied once. [`Error::Rejection`] and [`Error::Unavailable`] mean that it was not applied, and [`Error::Unknown`]
+//!   means that it may have been. To learn the outcome, the caller sends the same request again, with the same id or
+//!   key.
+//! - **No read goes back in time**, at any level and whichever node answers. Nodes of the first release do not know
+//!   sessions, so the client compares the log index in their answers itself. Each read includes the client's own writes. If
+//!   the cluster was restored, the next call fails with the code `history_changed`, and a new [`session`] begins.
+//! - **One timeout** covers all attempts of a call. Each request tells the node how much time is left.
+//!
+//! The client has no queue and stores nothing on disk. Only a [`lock`] sends requests in the background.
+//! A program that must know the
+//! outcome after its own crash stores the id or the key before it sends the request.
+//!
+//! # The path of a call
+//! Each method for a resource ([`ledgers`], [`transfers`], [`kv`], [`cluster`], [`members`]) builds an [`Ask`] and
+//! decodes the [`Answer`]. In between, `call` makes the attempts. In each attempt, `balancer` chooses the node, [`Pool`] sends the
+//! request, and `attempt` classifies the result. It also combines the results of all attempts.
+
+pub mod answer;
+pub mod api;
+mod attempt;
+mod balancer;
+mod call;
+pub mod cluster;
+pub mod events;
+pub mod kv;
+pub mod ledgers;
+pub mod lock;
+mod pool;
+pub mod request;
+pub mod save;
+pub mod session;
+
+#[cfg(test)]
+mod scenarios;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+pub use answer::{Answer, Error, Page, Problem, Read, Rejection, Unavailable, Unknown, Written};
+pub use pool::open;
+pub use pool::{Content, Pool, SendError, authority, refuse_password, url};
+/// The name of [`request`] in the first release. Programs may still use it.
+pub use request as ask;
+pub use request::{Ask, Key, Repeat};
+pub use session::Session;
+pub use {answer as error, cluster as members, ledgers as transfers};
+
+use balancer::Balancer;
+pub use balancer::Contact;
+
+use quorate_net::tls::Connector;
+
+/// The consistency level of a read, which determines how current its data must be.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Level {
+    /// The read sees every write that was acknowledged before the read began. A majority confirms that the leader still
+    /// leads.
+    #[default]
+    Leader,
+    /// The same guarantee as `Leader` without a round trip to a majority, as long as the clocks of the nodes drift
+    /// apart by less than 20 %.
+    Lease,
+    /// The node that receives the request reads its own state, which may be old.
+    Follower,
+}
+
+impl Level {
+    /// Returns the name of the level in the API.
+    pub fn name(self) -> &'static str {
+        match self {
+            Level::Leader => "leader",
+            Level::Lease => "lease",
+            Level::Follower => "follower",
+        }
+    }
+}
+
+/// Options of a client.
+#[derive(Clone, Copy, Debug)]
+pub struct Options {
+    /// Time limit for all attempts of a call together. Even if this limit is longer, the client asks each node to
+    /// answer within at most 60 s.
+    pub timeout: Duration,
+    /// Time limit of the first attempt. The limit doubles after each attempt that timed out. Before the first attempt,
+    /// the client looks for a responsive endpoint with a cheap read, unless the next endpoint answered recently. During
+    /// this search, it asks one more endpoint whenever an eighth of this limit (at most 250 ms) has passed without an
+    /// answer.
+    pub attempt: Duration,
+    /// Upper limit of the random pause before the second attempt. The limit doubles for each further attempt.
+    pub pause_first: Duration,
+    /// Upper limit of every pause, unless a node asks for a longer one.
+    pub pause_max: Duration,
+    /// The consistency level for all reads of this client.
+    pub level: Level,
+    /// If true, requests go directly to the URL that the leader advertises, even if that URL is not an endpoint of this
+    /// client. If false, requests go only to the endpoints, which forward them to the leader.
+    pub follow_leader: bool,
+    /// If true, the client adds an idempotency key to each write that it could not repeat safely without one. If false,
+    /// the client repeats such a write only if no byte of it was sent. If the cluster can hold no more keys, the client
+    /// sends the write once without the key that it added. A write with a key of the caller is refused instead.
+    pub keys: bool,
+}
+
+impl Default for Options {
+    fn default() -> Options {
+        Options {
+            timeout: Duration::from_secs(5),
+            attempt: Duration::from_secs(2),
+            pause_first: Duration::from_millis(20),
+            pause_max: Duration::from_secs(1),
+            level: Level::Leader,
+            follow_leader: true,
+            keys: true,
+        }
+    }
+}
+
+/// A client of the nodes of one cluster. Clones share the connections and the session. They also share the address of
+/// the leader and the list of failed nodes.
+#[derive(Clone, Debug)]
+pub struct Client {
+    pool: Arc<Pool>,
+    whom: Arc<Balancer>,
+    session: Arc<session::Current>,
+    options: Options,
+}
+
+impl Client {
+    /// Creates a client. `endpoints` contains the base URLs of the nodes, such as `http://127.0.0.1:7001`. The client
+    /// connects at the first request.
+    ///
+    /// # Errors
+    /// If there is no endpoint, or one is not a base URL. Endpoints with `https` need [`Client::encrypted`].
+    pub fn new<S: AsRef<str>>(endpoints: &[S], options: Options) -> Result<Client, String> {
+        Client::with_connector(endpoints, options, None)
+    }
+
+    /// Creates a client as [`Client::new`] does. Its connections to endpoints with `https` are encrypted by `connector`, which
+    /// knows the certificate authority of the cluster.
+    ///
+    /// # Errors
+    /// If there is no endpoint, or one is not a base URL.
+    pub fn encrypted<S: AsRef<str>>(
+        endpoints: &[S],
+        options: Options,
+        connector: Connector,
+    ) -> Result<Client, String> {
+        Client::with_connector(endpoints, options, Some(connector))
+    }
+
+    fn with_connector<S: AsRef<str>>(
+        endpoints: &[S],
+        options: Options,
+        connector: Option<Connector>,
+    ) -> Result<Client, String> {
+        let urls = endpoints.iter().map(AsRef::as_ref);
+        // A password with a comma is cut into two endpoints, so no endpoint may be shown before all are checked.
+        urls.clone().try_for_each(refuse_password)?;
+        let addresses = urls.map(authority).collect::<Result<Vec<_>, _>>()?;
+        let encrypted = addresses.iter().find(|url| url.starts_with("https://"));
+        if let (Some(url), None) = (encrypted, &connector) {
+            return Err(format!(
+                "{url}: an encrypted connection needs a certificate authority"
+            ));
+        }
+        if addresses.is_empty() {
+            return Err(
+                "there is no endpoint: name at least one, such as http://127.0.0.1:7001".to_owned(),
+            );
+        }
+        Ok(Client {
+            whom: Arc::new(Balancer::new(
+                addresses,
+                options.follow_leader,
+                connector.is_some(),
+            )),
+            pool: Arc::new(Pool::new(connector)),
+            session: Arc::default(),
+            options,
+        })
+    }
+
+    /// Returns a client like this one, which sends `token` with every request.
+    ///
+    /// # Errors
+    /// If the token has characters that no token has.
+    pub fn with_token(&self, token: &str) -> Result<Client, String> {
+        Ok(Client {
+            pool: Arc::new(self.pool.with_token(token)?),
+            ..self.clone()
+        })
+    }
+
+    /// Returns a clone of this client with other options.
+    #[must_use]
+    pub fn with(&self, options: Options) -> Client {
+        Client {
+            options,
+            ..self.clone()
+        }
+    }
+
+    /// Returns a clone of this client with another consistency level.
+    #[must_use]
+    pub fn at(&self, level: Level) -> Client {
+        self.with(Options {
+            level,
+            ..self.options
+        })
+    }
+
+    /// Returns the token of this client's session. It names the newest state that the client has seen, and no later
+    /// read shows an older one. Another program can continue the session with [`Client::resume`].
+    pub fn session(&self) -> Option<Session> {
+        self.session.get()
+    }
+
+    /// Continues the session of another client. Later reads by this client also include everything that the other
+    /// client has seen.
+    pub fn resume(&self, session: Session) {
+        self.session.saw(session);
+    }
+
+    /// Returns the options of this client.
+    pub fn options(&self) -> Options {
+        self.options
+    }
+
+    /// Returns the connector for encrypted connections, if this client has one.
+    pub fn connector(&self) -> Option<&Connector> {
+        self.pool.connector()
+    }
+
+    /// Returns the kind of program that has answered this client so far, if any.
+    pub fn contact(&self) -> Contact {
+        self.whom.contact()
+    }
+
+    /// Returns `host:port` of each endpoint, or `https://host:port` if its connections are encrypted.
+    pub fn endpoints(&self) -> &[String] {
+        self.whom.endpoints()
+    }
+}

@@ -1,0 +1,63 @@
+//! The HTTP layer: the client API in HTTP and JSON, and the listeners for clients and peers.
+//!
+//! Each file in `data` and `admin` declares its endpoints in a function `routes`: the method and the path, the rules for the requests
+//! ([`core::limits::Rules`]), the handler, and the description for `GET /openapi.json`. [`endpoints`] lists them all.
+//!
+//! Every path that supports GET also supports HEAD. An OPTIONS request lists the methods of a path.
+//!
+//! Reads accept the parameters `consistency=leader|lease|follower` and `timeout`, and lists also accept `limit` and `cursor`.
+//! Writes accept `timeout`. A write with an `Idempotency-Key` is executed only once ([`data::idempotency`]). A request with an
+//! unknown parameter or field is refused, because a misspelt name could silently weaken a guarantee.
+//!
+//! # Folders
+//! The code in a folder uses only the folders above it in this table.
+//!
+//! | folder | content |
+//! |---|---|
+//! | `core` | requests, answers, errors, and the rules that each endpoint declares |
+//! | `listener`, `input`, `doc` | connections; bodies of requests; descriptions of endpoints |
+//! | `admin`, `data` | endpoints for operators, and for the ledger and the key-value store |
+//! | `etcd` | endpoints for clients of etcd |
+//! | `console` | pages for the browser |
+//! | `service` | the steps before and after every handler |
+//! | `grpc` | the same endpoints of etcd over gRPC |
+//!
+//! # Path of a request
+//! 1. [`listener`] accepts the connection.
+//! 2. Until the node has started, [`Starting`] answers the request.
+//! 3. [`service`] gives the request an id, finds its route, applies the rules of the route, and reads the whole body.
+//! 4. [`mod@routes`] checks that the client accepts one of the media types of the endpoint, and calls its handler.
+//! 5. The handler decodes the request ([`core::request`], [`input::json`]), calls [`quorate_raft::Client`] and creates an answer
+//!    ([`core::answer`]).
+//! 6. If only the leader can serve the request, [`service`] forwards the request to the leader ([`quorate_client::Pool`]). The
+//!    node that receives a forwarded request never forwards it again.
+//! 7. If the request fails, [`service`] creates an error response ([`core::error`]).
+
+mod access;
+mod admin;
+mod app;
+mod console;
+mod core;
+mod data;
+mod doc;
+mod endpoints;
+mod etcd;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
+mod grpc;
+mod hub;
+mod input;
+pub mod listener;
+pub mod peer;
+mod routes;
+mod service;
+mod streams;
+
+pub use access::AccessRules;
+pub use app::App;
+pub use core::answer::display as decimal;
+pub use core::limits::Limits;
+pub use core::request::parse_duration;
+pub use core::time::rfc3339_now;
+pub use grpc::answer_etcd;
+pub use service::{ClientService, Starting};

@@ -1,0 +1,44 @@
+//! The deterministic state machine: the effect of every command on the ledgers and the key-value store.
+//!
+//! The same entry applied to the same state always gives the same state, replies and digest on every node. The code
+//! here therefore reads no clock, draws no random number, iterates no hash map, does no I/O, does not await and uses no
+//! floats. Every change is written as a [`Record`], and a node derives the whole state from these records (see
+//! [`Store::append`]). A node therefore gets the same state whether it applies an entry for the first time, reads the
+//! records again after a restart, or rebuilds the state from all records.
+//!
+//! Data flow: `raft` passes the bytes of one [`entry`] to [`apply()`]. Each of the [`commands`] is executed on a [`Store`],
+//! unless [`idempotency`] finds that the command was executed before. The records go to the store, and [`apply()`]
+//! returns one [`Reply`] per command.
+
+#![deny(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    clippy::wildcard_enum_match_arm
+)]
+
+mod apply;
+mod bytes;
+pub mod commands;
+pub mod digest;
+pub mod entry;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
+pub mod id;
+pub mod idempotency;
+pub mod memory;
+pub mod metadata;
+pub mod mutants;
+pub mod record;
+pub mod reply;
+pub mod store;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+pub mod text;
+
+pub use apply::{Outcome, apply, apply_in_term};
+pub use commands::*;
+pub use idempotency::{AnswerRecord, ForgottenRecord, KeyedCommand};
+pub use memory::Memory;
+pub use record::{Position, Record};
+pub use reply::{Exceeded, Rejection, Replayed, Reply, TransferResult};
+pub use store::{Account, Answer, Archived, Fault, Ledger, OldAnswer, RowChange, SmallRow, Store};

@@ -1,0 +1,31 @@
+//! The readers of certificates, for the fuzzer.
+
+use std::path::Path;
+
+use quorate_machine::fuzzing::Reader;
+use tokio_rustls::rustls::pki_types::CertificateDer;
+
+use super::names::Expiry;
+use crate::tls::{files, names};
+
+pub const READERS: &[Reader] = &[
+    Reader::new("certificate", certificate),
+    Reader::new("pem", pem),
+];
+
+/// Reads a certificate as a node receives it from a peer.
+fn certificate(bytes: &[u8]) {
+    let certificate = CertificateDer::from(bytes);
+    names::owner(&certificate);
+    let _ = Expiry::of(&certificate).map(|expiry| expiry.to_string());
+}
+
+/// Reads the content of the files with certificates and keys.
+fn pem(bytes: &[u8]) {
+    let path = Path::new("file");
+    for certificate in files::certificates(path, bytes).unwrap_or_default() {
+        names::owner(&certificate);
+    }
+    let _ = files::private_key(path, bytes);
+    let _ = files::authorities(path, bytes);
+}

@@ -1,0 +1,38 @@
+//! Encrypted connections, and the certificates for them. Nodes use TLS 1.3 among each other. Clients can also use TLS 1.2, because
+//! many load balancers support nothing newer towards servers. All permitted ciphers have forward secrecy and authenticate the data.
+//!
+//! A node has one certificate for both of its listeners. The certificate contains the host names that clients use, and a name
+//! with the node id ([`names::of_node`]). Nodes authenticate each other. A node accepts peer connections only if the certificate
+//! comes from the same authority and contains a node id, and the id must be that of the sender of each request. A node that
+//! connects to another one requires the id of that node.
+
+pub mod connector;
+pub mod files;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
+pub mod issue;
+pub mod names;
+pub mod node;
+
+use std::sync::Arc;
+
+use tokio::net::TcpStream;
+use tokio_rustls::TlsStream;
+use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
+use tokio_util::either::Either;
+
+pub use connector::Connector;
+pub use files::TlsFiles;
+pub use node::NodeTls;
+
+/// A connection that may be encrypted. The encrypted one is much larger, so it is stored elsewhere.
+pub type MaybeTls = Either<TcpStream, Box<TlsStream<TcpStream>>>;
+
+/// Returns the functions that encrypt and sign.
+#[expect(
+    deprecated,
+    reason = "the replacement with post-quantum algorithms takes much longer to compile"
+)]
+fn provider() -> Arc<CryptoProvider> {
+    Arc::new(ring::default_provider())
+}

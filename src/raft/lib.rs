@@ -1,0 +1,66 @@
+//! The consensus layer. No other folder uses openraft.
+//!
+//! Each folder in this table uses only the folders above it. The files beside the folders assemble these parts into a node.
+//!
+//! | folder | content |
+//! |---|---|
+//! | `core` | settings, public types, times, and small helpers |
+//! | `store` | log, state machine and snapshots, as openraft needs them |
+//! | `wire` | encoding of the messages between nodes |
+//! | `health` | facts about this node and its peers: clocks, disks, votes, contacts |
+//! | `network`, `peer` | requests to peers, and answers to their requests |
+//! | `members`, `write` | membership changes and leadership transfers; the path of a write into the log |
+//! | `maintenance`, `recovery` | background tasks of a running node; repair, restore and other steps before consensus starts |
+
+mod backup;
+mod client;
+mod core;
+#[cfg(any(test, feature = "testing"))]
+#[allow(clippy::unwrap_used, missing_docs, reason = "only tests use it")]
+mod fixtures;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
+mod health;
+mod maintenance;
+mod members;
+mod metrics;
+mod network;
+mod peer;
+mod read;
+mod recovery;
+mod start;
+mod store;
+mod wire;
+mod write;
+
+#[cfg(feature = "simulation")]
+pub mod sim;
+
+pub use core::api::{
+    Agreement, Changed, Consistency, DiskLevel, DiskSpace, Dispute, History, Initialized, Member,
+    MemberChange, MemberError, MemberStatus, NodeDigest, Progress, Role, Standing, Status,
+    Transferred, WriteError, WriteStages, Written,
+};
+pub use core::blocking::run as run_blocking;
+pub use core::options::{Options, ScrubOptions, SnapshotOptions, SpaceOptions};
+pub use core::reads::{Permit, ReadError, ReadLevel, ReadTerms};
+pub use core::stats::{Metrics, rows};
+pub use core::times::{LEASE_READ_FRACTION, VOTE_GATE_FACTOR, silence_max};
+pub use core::types;
+
+pub use peer::{Peer, PeerError};
+pub use store::state_store::StateStore;
+pub use wire::{
+    CALL_LEN_MAX, Call, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, STREAM_PATH, STREAM_PROTOCOL,
+};
+
+pub use backup::{Backup, BackupError};
+pub use client::Client;
+pub use recovery::recover::{Remains, Restored, restore};
+pub use start::start;
+
+#[cfg(any(test, feature = "testing"))]
+pub use network::{scenarios, testing};
+
+#[cfg(test)]
+mod tests;

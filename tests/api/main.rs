@@ -1,0 +1,39 @@
+//! The HTTP API over real nodes in this process: every endpoint, every error that can be brought about, every header.
+
+#![expect(
+    clippy::unwrap_used,
+    reason = "a test that meets the unexpected is to fail"
+)]
+
+mod audit;
+mod backup;
+mod budget;
+mod changes;
+mod cli;
+mod client;
+mod cluster;
+mod etcd;
+mod events;
+mod files;
+mod filters;
+mod freshness;
+mod headers;
+mod history;
+mod holds;
+mod idempotency;
+mod journals;
+mod kv;
+mod ledger;
+mod locks;
+mod metrics;
+mod nodes;
+mod openapi;
+mod past;
+mod permissions;
+mod postings;
+mod problems;
+mod reasons;
+mod search;
+mod transactions;
+mod values;
+mod window;

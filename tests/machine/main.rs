@@ -1,0 +1,11 @@
+//! The deterministic core from outside: golden scripts, the order of refusals, codecs under any bytes, and a property test
+//! against a model that was written without looking at the machine.
+
+mod codec;
+mod draw;
+mod history;
+mod known;
+mod model;
+mod property;
+mod refusals;
+mod script;
