@@ -11,19 +11,19 @@ use parking_lot::Mutex;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Fault, Position};
 
-use super::cache::{BoundedCache, Held, VALUE_BYTES_MAX};
+use super::archive::periods::{Folders, Period};
+use super::db::journal::{Chunk, EntryRows, chunk_of};
 use super::db::layout::{
     AccountFixed, IdKey, KvCell, account_id_key, as_index, journal_key, parse_position,
 };
 use super::db::meta::{Floor, Tallies};
 use super::db::{Db, Table, meta};
-use super::filter::{Filter, Sizes};
-use super::journal::{Chunk, EntryRows, chunk_of};
-use super::lease_rows::LeaseRows;
-use super::live::Live;
-use super::load::load;
-use super::periods::{Folders, Period};
-use super::seal::SealKeeper;
+use super::memory::cache::{BoundedCache, Held, VALUE_BYTES_MAX};
+use super::memory::filter::{Filter, Sizes};
+use super::memory::lease_rows::LeaseRows;
+use super::memory::live::Live;
+use super::memory::load::load;
+use super::write::index_flush::SealKeeper;
 use crate::{Applied, LogId, crash, nanos};
 
 /// Approximate size of the journal between two of [`Core::marks`], in bytes.

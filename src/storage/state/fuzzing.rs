@@ -4,8 +4,10 @@ use quorate_machine::{Past, Position, digest};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::closed::{Short, ShortRow, sealed};
+use super::archive::periods::{Block, Stored};
+use super::archive::rows::{Short, ShortRow, sealed};
 use super::db::dirs::strange;
+use super::db::journal::Chunk;
 use super::db::layout::{
     AccountFixed, KvCell, LedgerFixed, answer_order_key, answer_row, journal_key, old_answer_row,
     parse_answer, parse_history, parse_history_key, parse_journal_key, parse_old_answer,
@@ -14,10 +16,8 @@ use super::db::layout::{
 use super::db::meta::{
     AnswersRow, AppliedRow, MembershipRow, MetaRow, Origin, Sealed, Tallies, decode,
 };
-use super::filter::FilterSegment;
-use super::journal::Chunk;
-use super::journal_reader::JournalReader;
-use super::periods::{Block, Stored};
+use super::memory::filter::FilterSegment;
+use super::verify::journal_reader::JournalReader;
 
 /// Reads the `MANIFEST` of RocksDB.
 pub(crate) fn database_manifest(bytes: &[u8]) {

@@ -9,13 +9,13 @@ use parking_lot::{Mutex, RwLock};
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Fault, entry};
 
+use super::archive::periods::{Folders, Period, PeriodFiles};
 use super::core::{Core, Hook, StateOptions, Stats, Tuning};
 use super::db::dirs::{Alarm, Unusable};
 use super::db::layout::ANSWERS_END;
 use super::db::table_checksum::Seed;
 use super::db::{Access, Db, SCAN_CACHE_BYTES, Table, dirs, meta, table_checksum};
-use super::load::Stamps;
-use super::periods::{Folders, Period, PeriodFiles};
+use super::memory::load::Stamps;
 use super::read::View;
 use crate::{Applied, LogId, OpenError, watch};
 

@@ -21,57 +21,40 @@
 //! | `read`, `keys`, `transfers`, `search`, `follow` | reads |
 //! | `scrub`, `verify`, `journal_reader`, `scratch` | checks and sums; the journal and a temporary state for tools |
 
-mod accounts;
-mod apply;
-mod cache;
-mod close;
-mod closed;
+mod archive;
 mod core;
 mod db;
-mod dump;
-mod filter;
-mod follow;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod handle;
-mod journal;
-mod journal_reader;
-mod key_scan;
-mod keys;
-mod lease_rows;
-mod live;
-mod load;
-mod periods;
+mod memory;
 mod read;
-mod scratch;
-mod scrub;
-mod seal;
-mod search;
-mod transfer_index;
-mod transfers;
 mod verify;
+mod write;
 
 #[cfg(test)]
 mod tests;
 
 pub use self::core::{StateOptions, Stats};
-pub use close::History;
+pub use archive::archiver::History;
+pub use archive::periods::{Period, PeriodFiles};
 pub use db::dirs::Unusable;
-pub use follow::{Happened, Happenings};
 pub use handle::State;
-pub use journal_reader::{LedgerSummary, Summary};
-pub use keys::{KeyChange, KeyLog, KvPage, LeaseRow, Recalled, When};
-pub use periods::{Period, PeriodFiles};
+pub use read::changes::{Happened, Happenings};
+pub use read::keys::{KeyChange, KeyLog, KvPage, LeaseRow, Recalled, When};
+pub use read::search::{Part, Query};
 pub use read::{
     AccountRow, At, LedgerRow, Order, StepRow, StoredAnswer, TransferRow, TrialBalance, View,
 };
-pub use search::{Part, Query};
 pub use verify::VerifyReport;
+pub use verify::journal_reader::{LedgerSummary, Summary};
 
 pub use crate::{Applied, Pace};
 pub use quorate_machine::KvRow;
 
-pub use scratch::Scratch;
+pub use verify::scratch::Scratch;
 
 pub(crate) use db::meta::Floor;
-pub(crate) use journal_reader::{Journal, JournalReader, JournalRow, Journaled, journal_index};
+pub(crate) use verify::journal_reader::{
+    Journal, JournalReader, JournalRow, Journaled, journal_index,
+};

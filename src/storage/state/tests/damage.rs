@@ -9,10 +9,10 @@ use quorate_machine::{Position, Record};
 use super::workload::Workload;
 use super::{open, tuning};
 use crate::state::db::dirs::MARK;
+use crate::state::db::journal::EntryRows;
 use crate::state::db::layout::{history_key, push_history};
 use crate::state::db::{Access, Db, Range, Table, dirs};
 use crate::state::handle::State;
-use crate::state::journal::EntryRows;
 use crate::state::{Journal, Order, Unusable};
 use crate::testing::commands;
 

@@ -12,7 +12,7 @@ use quorate_machine::{
 use super::closing::{close_all, open_part, small};
 use super::workload::Workload;
 use super::{Tuning, commands, open, unsynced_dir};
-use crate::state::live::HELD_ROWS_MAX;
+use crate::state::memory::live::HELD_ROWS_MAX;
 use crate::state::{State, StateOptions, When};
 use crate::{Kind, LogEntry, LogId};
 

@@ -11,7 +11,7 @@ use super::{memory, open, tuning, unsynced_dir};
 use crate::export::{ExportPages, Exported, Line, export_of, page_of};
 use crate::log::{Log, LogOptions};
 use crate::state::handle::State;
-use crate::state::scratch::Scratch;
+use crate::state::verify::scratch::Scratch;
 use crate::{Kind, LogEntry, OpenError};
 
 /// A node's log and state.

@@ -12,11 +12,11 @@ use quorate_machine::{
     Position, Record, Rejection, agenda, lease_key, lease_keys, parse_revision, revision_key,
 };
 
-use super::cache::Held;
-use super::db::layout::{KvCell, parse_small_row_key, small_row_key};
-use super::db::{Range, Table};
-use super::live::Live;
-use super::read::{At, View};
+use super::{At, View};
+use crate::state::db::layout::{KvCell, parse_small_row_key, small_row_key};
+use crate::state::db::{Range, Table};
+use crate::state::memory::cache::Held;
+use crate::state::memory::live::Live;
 
 /// Number of entries at which the search for a revision ends.
 const PROBED_ENTRIES: u64 = 16;
@@ -348,7 +348,7 @@ impl View {
     }
 
     /// Does the same as [`View::changes_in`] for the next entries. Returns the log index of the last one, or `None` if they are closed.
-    pub(super) fn next_changes(
+    pub(in crate::state) fn next_changes(
         &self,
         entries: [u64; 2],
         range: &KeyRange,

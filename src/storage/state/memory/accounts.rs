@@ -11,9 +11,9 @@ use hashbrown::HashTable;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Account, Fault};
 
-use super::db::layout::{PAGE_ACCOUNTS, as_index, page_key, parse_page_row};
-use super::db::{Db, Table};
 use super::transfer_index::Posting;
+use crate::state::db::layout::{PAGE_ACCOUNTS, as_index, page_key, parse_page_row};
+use crate::state::db::{Db, Table};
 
 /// Maximum number of accounts, because the cache and the transfer index store their numbers in 32 bits.
 pub const ACCOUNTS_MAX: u64 = u32::MAX as u64;

@@ -5,6 +5,11 @@
 //! Readers must search the overlay before the tables. The overlay contains results that are not in the tables yet. The overlay is
 //! emptied only after its results are written to the tables. A row that is in neither place therefore does not exist.
 
+pub mod changes;
+pub mod keys;
+pub mod search;
+pub mod transfers;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -17,17 +22,17 @@ use quorate_machine::{
     account_pair_key, parse_metadata, parse_pending,
 };
 
-use super::accounts::slot;
-use super::closed::{EachRecord, Found};
+use super::archive::rows::{EachRecord, Found};
 use super::core::Core;
+use super::db::journal::chunk_of;
 use super::db::layout::{
     AccountFixed, PAGE_ACCOUNTS, account_id_key, after_prefix, answer_key, as_index,
     ledger_account_key, page_key, parse_page,
 };
 use super::db::{Range, Table};
 use super::handle::State;
-use super::journal::chunk_of;
-use super::live::{LedgerState, Live};
+use super::memory::accounts::slot;
+use super::memory::live::{LedgerState, Live};
 
 impl View {
     /// Returns the log index of the last applied entry.

@@ -9,14 +9,14 @@ use std::sync::Arc;
 
 use quorate_machine::{Changed, Fault, KeyRange, Position, Record};
 
-use super::closed::{ShortRows, after};
-use super::core::Core;
-use super::db::layout::journal_key;
-use super::db::{Range, Table};
-use super::journal::Chunk;
 use super::keys::KeyChange;
-use super::periods::Period;
-use super::read::{AccountRow, At, LedgerRow, TransferRow, View};
+use super::{AccountRow, At, LedgerRow, TransferRow, View};
+use crate::state::archive::periods::Period;
+use crate::state::archive::rows::{ShortRows, after};
+use crate::state::core::Core;
+use crate::state::db::journal::Chunk;
+use crate::state::db::layout::journal_key;
+use crate::state::db::{Range, Table};
 
 /// A read ends with the entry in which it has passed this many bytes of records.
 const PART_BYTES: usize = 256 << 10;

@@ -9,22 +9,22 @@ use quorate_machine::store::mark_range;
 use quorate_machine::{ACCESS_KEY, Account, Fault, ModIndex, Record};
 
 use super::accounts::slot;
-use super::core::{ApplierState, Loaded, Tuning};
-use super::db::layout::{
+use super::filter::load_filter;
+use super::live::{LedgerState, Live, Reach};
+use crate::Applied;
+use crate::state::core::{ApplierState, Loaded, Tuning};
+use crate::state::db::journal::{CHUNK_RECORDS, Chunk, Trail};
+use crate::state::db::layout::{
     KvCell, LedgerFixed, as_index, journal_key, page_key, parse_page, parse_small_row_key,
     small_row_key,
 };
-use super::db::meta::{
+use crate::state::db::meta::{
     AnswersRow, AppliedRow, BalancesTally, Cut, Floor, IdsTally, MembershipRow, Origin, Sealed,
     Sealing, Searchable,
 };
-use super::db::table_checksum::Seed;
-use super::db::{Db, Range, Table, meta, table_checksum};
-use super::filter::load_filter;
-use super::journal::{CHUNK_RECORDS, Chunk, Trail};
-use super::live::{LedgerState, Live, Reach};
-use super::seal::{BalancePages, SealKeeper, freeze};
-use crate::Applied;
+use crate::state::db::table_checksum::Seed;
+use crate::state::db::{Db, Range, Table, meta, table_checksum};
+use crate::state::write::index_flush::{BalancePages, SealKeeper, freeze};
 
 /// Rows of the table `meta`: metadata of the database, such as its format version and the last applied entry.
 #[derive(Clone, Debug)]

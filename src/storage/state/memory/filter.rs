@@ -13,11 +13,11 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use quorate_machine::Fault;
 
-use super::core::Core;
-use super::db::layout::{as_index, hashes_key, segment_key};
-use super::db::meta::Sealed;
-use super::db::{Db, DbBatch, Range, Table};
 use super::transfer_index::TransferIndex;
+use crate::state::core::Core;
+use crate::state::db::layout::{as_index, hashes_key, segment_key};
+use crate::state::db::meta::Sealed;
+use crate::state::db::{Db, DbBatch, Range, Table};
 
 #[cfg(test)]
 mod tests;

@@ -11,10 +11,10 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Fault, Past, Position, Record};
 use serde::{Deserialize, Serialize};
 
-use super::core::Core;
-use super::db::layout::{FIRST, KEPT_ANSWERS, SHORT_ROWS, history_key};
-use super::db::{Cursor, Db, Range, Table, wait_for_disk};
 use super::periods::{Block, BlockAt, Item, Period, Stored};
+use crate::state::core::Core;
+use crate::state::db::layout::{FIRST, KEPT_ANSWERS, SHORT_ROWS, history_key};
+use crate::state::db::{Cursor, Db, Range, Table, wait_for_disk};
 
 /// An item of a short row.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,12 +6,14 @@ use std::fmt::Write as _;
 
 use quorate_machine::{Fault, Position};
 
-use super::closed::Found;
-use super::core::Core;
-use super::db::layout::{KvCell, account_id_key, journal_key, parse_journal_key, parse_position};
-use super::db::{Range, Table};
-use super::handle::State;
-use super::journal::Chunk;
+use crate::state::archive::rows::Found;
+use crate::state::core::Core;
+use crate::state::db::journal::Chunk;
+use crate::state::db::layout::{
+    KvCell, account_id_key, journal_key, parse_journal_key, parse_position,
+};
+use crate::state::db::{Range, Table};
+use crate::state::handle::State;
 
 impl State {
     /// Returns the whole state as text. Each part is read from the same place as in normal operation: balances from memory, and

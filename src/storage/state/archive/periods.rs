@@ -18,10 +18,10 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Archived, Balance, Fault, Position, Record, TransferRecord};
 use serde::{Deserialize, Serialize};
 
-use super::db::layout::{FIRST, as_index};
-use super::db::{Db, Range, Table, meta};
 use crate::file_check::{check_slowly, damaged};
 use crate::sealed_text::FileEntry;
+use crate::state::db::layout::{FIRST, as_index};
+use crate::state::db::{Db, Range, Table, meta};
 use crate::{Pace, directory};
 
 /// Version of the format. A later version must begin at the same cut on all nodes, because their files must stay equal.
@@ -54,7 +54,7 @@ pub struct Period {
 
 impl Period {
     /// Reads all periods, the oldest first.
-    pub(super) fn all(db: &Db) -> Result<Vec<Period>, Fault> {
+    pub(in crate::state) fn all(db: &Db) -> Result<Vec<Period>, Fault> {
         let mut rows = db.rows(Table::Meta, Range::from(KEY).to(b"period0"), None);
         let mut periods = Vec::new();
         while let Some((_, value)) = rows.next()? {
@@ -67,13 +67,13 @@ impl Period {
     }
 
     /// Returns the key and the value of the row in the table `meta`.
-    pub(super) fn row(&self) -> (Vec<u8>, Vec<u8>) {
+    pub(in crate::state) fn row(&self) -> (Vec<u8>, Vec<u8>) {
         let value = postcard::to_allocvec(self).expect("a period is plain data");
         ([KEY, &self.number.to_be_bytes()].concat(), value)
     }
 
     /// Returns the name of the file without its month.
-    pub(super) fn file_name(&self) -> String {
+    pub(in crate::state) fn file_name(&self) -> String {
         format!("{:06}.ledger", self.number)
     }
 
@@ -93,7 +93,7 @@ impl Period {
     }
 
     /// Returns the header of the file. `previous` is the period before this one.
-    pub(super) fn header(&self, previous: Option<&Period>) -> Vec<u8> {
+    pub(in crate::state) fn header(&self, previous: Option<&Period>) -> Vec<u8> {
         [
             &b"QUORPER\0"[..],
             &FORMAT.to_le_bytes(),
@@ -106,7 +106,7 @@ impl Period {
     }
 
     /// Checks that `path` is the file of this period. Returns false if `pace` has ended the check early.
-    pub(super) fn check(&self, path: &Path, pace: &mut Pace<'_>) -> io::Result<bool> {
+    pub(in crate::state) fn check(&self, path: &Path, pace: &mut Pace<'_>) -> io::Result<bool> {
         let entry = FileEntry {
             name: self.name(),
             size: self.bytes,
@@ -121,7 +121,7 @@ impl Period {
     }
 
     /// Returns true if `path` is the file of this period.
-    pub(super) fn is_at(&self, path: &Path) -> bool {
+    pub(in crate::state) fn is_at(&self, path: &Path) -> bool {
         self.check(path, &mut |_| true).is_ok()
     }
 }

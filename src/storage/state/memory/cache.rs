@@ -10,8 +10,8 @@ use bytes::Bytes;
 use hashbrown::HashTable;
 use quorate_machine::KvMeta;
 
-use super::db::layout::{KvCell, as_index};
-use super::db::table_checksum::Seed;
+use crate::state::db::layout::{KvCell, as_index};
+use crate::state::db::table_checksum::Seed;
 
 #[cfg(test)]
 mod tests;

@@ -6,15 +6,15 @@ use bytes::Bytes;
 use quorate_machine::{Fault, Record, text};
 use serde::{Deserialize, Serialize};
 
-use super::closed::{ShortRows, after};
-use super::db::layout::{
+use crate::state::archive::rows::{ShortRows, after};
+use crate::state::db::journal::{Chunk, Trail};
+use crate::state::db::layout::{
     AccountFixed, FIRST, LedgerFixed, as_index, journal_key, parse_journal_key,
 };
-use super::db::meta::{AnswersRow, Floor};
-use super::db::{Db, Range, Table, meta};
-use super::handle::State;
-use super::journal::{Chunk, Trail};
-use super::load::Stamps;
+use crate::state::db::meta::{AnswersRow, Floor};
+use crate::state::db::{Db, Range, Table, meta};
+use crate::state::handle::State;
+use crate::state::memory::load::Stamps;
 use crate::{Applied, OpenError};
 
 /// The journal records of one log entry.

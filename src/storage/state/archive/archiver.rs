@@ -20,17 +20,17 @@ use std::time::Instant;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Fault, Position, Record, WINDOW_KEY, Window, cuts_after, parse_cut_key};
 
-use super::closed::{Short, ShortRow, after, sealed};
-use super::core::{Core, MARK_BYTES, Swept};
-use super::db::layout::{FIRST, KEPT_ANSWERS, history_key, journal_key};
-use super::db::meta::{AppliedRow, Floor};
-use super::db::{Range, Table, meta};
-use super::handle::State;
-use super::journal::{Chunk, Trail};
 use super::periods::{Block, Month, Period, Stored, Writer};
-use super::read::View;
-use super::seal::Sink;
-use super::transfers::partition_point;
+use super::rows::{Short, ShortRow, after, sealed};
+use crate::state::core::{Core, MARK_BYTES, Swept};
+use crate::state::db::journal::{Chunk, Trail};
+use crate::state::db::layout::{FIRST, KEPT_ANSWERS, history_key, journal_key};
+use crate::state::db::meta::{AppliedRow, Floor};
+use crate::state::db::{Range, Table, meta};
+use crate::state::handle::State;
+use crate::state::read::View;
+use crate::state::read::transfers::partition_point;
+use crate::state::write::index_flush::Sink;
 
 /// A cut is due when the journal has twice the size of its window, but at the latest when this many bytes are outside.
 const CUT_BYTES: u64 = 256 << 20;
@@ -43,7 +43,7 @@ const CUT_MIN: (u64, u64) = (64 << 10, 10_000);
 const PIECE_BYTES: u64 = 1 << 30;
 /// The same, while a disk is nearly full.
 const SHORT_PIECE_BYTES: u64 = 64 << 20;
-/// Entries of this age stay, unless the age of the window is lower or they exceed [`Tuning::stays_bytes`](super::core::Tuning). In
+/// Entries of this age stay, unless the age of the window is lower or they exceed [`Tuning::stays_bytes`](crate::state::core::Tuning). In
 /// nanoseconds.
 const STAYS_NS: u64 = 60_000_000_000;
 /// A log time below this one does not come from a clock. In nanoseconds.

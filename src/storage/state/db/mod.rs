@@ -8,6 +8,7 @@
 //! first.
 
 pub mod dirs;
+pub mod journal;
 pub mod layout;
 pub mod meta;
 pub mod table_checksum;

@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 use quorate_machine::store::KeyVisitor;
 use quorate_machine::{Fault, KeyRange};
 
-use super::db::layout::KvCell;
-use super::db::{Db, Range, Table};
+use crate::state::db::layout::KvCell;
+use crate::state::db::{Db, Range, Table};
 
 /// Time between two keys from which on it is faster to seek the second one. Tests remember every range, to show that no result changes.
 const SLOW: Duration = Duration::from_micros(if cfg!(test) { 0 } else { 50 });

@@ -29,16 +29,16 @@ use std::time::Instant;
 
 use quorate_machine::{Fault, Position};
 
-use super::core::{ApplierState, Core};
-use super::db::layout::{
+use crate::state::core::{ApplierState, Core};
+use crate::state::db::layout::{
     IdKey, PAGE_ACCOUNTS, history_key, page_key, position, push_history, push_page_row,
 };
-use super::db::meta::{BalancesTally, Cut, IdsTally, Sealed, Sealing};
-use super::db::table_checksum::TableChecksum;
-use super::db::{DbBatch, Sst, Table, meta};
-use super::filter::Filter;
-use super::live::Live;
-use super::transfer_index::TransferIndex;
+use crate::state::db::meta::{BalancesTally, Cut, IdsTally, Sealed, Sealing};
+use crate::state::db::table_checksum::TableChecksum;
+use crate::state::db::{DbBatch, Sst, Table, meta};
+use crate::state::memory::filter::Filter;
+use crate::state::memory::live::Live;
+use crate::state::memory::transfer_index::TransferIndex;
 
 impl Core {
     /// Starts a seal if enough data has accumulated since the previous one began. If the previous seal is still running, does

@@ -9,8 +9,8 @@ use std::ops::Bound;
 
 use quorate_machine::{Fault, LEASE_ROWS};
 
-use super::db::layout::{parse_small_row_key, small_row_key};
-use super::db::{Db, Range, Table};
+use crate::state::db::layout::{parse_small_row_key, small_row_key};
+use crate::state::db::{Db, Range, Table};
 
 #[cfg(test)]
 mod tests;

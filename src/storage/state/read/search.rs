@@ -13,12 +13,12 @@ use quorate_machine::{
     Fault, Left, Position, Record, changed_pair_key, left_key, metadata, parse_changed_pair_key,
 };
 
-use super::closed::{ShortRow, ShortRows, after};
-use super::core::Core;
-use super::db::layout::{FIRST, journal_key};
-use super::db::{Range, Table};
-use super::journal::{Chunk, chunk_of};
-use super::read::{At, Order, TransferRow, View};
+use super::{At, Order, TransferRow, View};
+use crate::state::archive::rows::{ShortRow, ShortRows, after};
+use crate::state::core::Core;
+use crate::state::db::journal::{Chunk, chunk_of};
+use crate::state::db::layout::{FIRST, journal_key};
+use crate::state::db::{Range, Table};
 
 /// A list of journal positions that a search can follow.
 enum List<'a> {

@@ -23,15 +23,15 @@ use quorate_machine::{
     Past, Position, Record, Reply, RowChange, SmallRow, Store, agenda,
 };
 
-use super::cache::Held;
-use super::core::{ApplierState, Core, MARK_BYTES};
-use super::db::layout::{IdKey, KvCell};
-use super::db::meta::{AppliedRow, MembershipRow, Origin, Tallies};
-use super::db::{DbBatch, Table, meta, wait_for_disk};
-use super::handle::State;
-use super::journal::EntryRows;
 use super::key_scan::KeyScanner;
-use super::live::{Live, Overlay, Reach};
+use crate::state::core::{ApplierState, Core, MARK_BYTES};
+use crate::state::db::journal::EntryRows;
+use crate::state::db::layout::{IdKey, KvCell};
+use crate::state::db::meta::{AppliedRow, MembershipRow, Origin, Tallies};
+use crate::state::db::{DbBatch, Table, meta, wait_for_disk};
+use crate::state::handle::State;
+use crate::state::memory::cache::Held;
+use crate::state::memory::live::{Live, Overlay, Reach};
 use crate::{Kind, LogEntry};
 
 /// Approximate memory that an entry takes in the overlay in addition to its records, in bytes. Entries without records must count, too.
@@ -387,11 +387,11 @@ fn put_journal(batch: &mut DbBatch<'_>, overlay: &Overlay) -> u64 {
 
 /// Gives the state machine access to the state while it applies an entry. Recent data is in memory, and old data is in the
 /// tables.
-pub(super) struct Applier<'a> {
+pub(in crate::state) struct Applier<'a> {
     core: &'a Core,
     live: &'a mut Live,
     /// Journal records of this entry so far.
-    pub(super) rows: EntryRows,
+    pub(in crate::state) rows: EntryRows,
     /// Number of refused transfers in `rows`. This number never decreases, because refused transfers are never undone.
     refused: u64,
     /// Small rows that this entry has changed, with the number of the record and the old value.
@@ -401,7 +401,11 @@ pub(super) struct Applier<'a> {
 }
 
 impl<'a> Applier<'a> {
-    pub(super) fn new(core: &'a Core, live: &'a mut Live, rows: EntryRows) -> Applier<'a> {
+    pub(in crate::state) fn new(
+        core: &'a Core,
+        live: &'a mut Live,
+        rows: EntryRows,
+    ) -> Applier<'a> {
         Applier {
             core,
             live,

@@ -18,19 +18,19 @@ use quorate_machine::{
 
 use super::accounts::{ACCOUNTS_MAX, AccountState, Accounts, slot};
 use super::cache::{BoundedCache, Held};
-use super::core::Core;
-use super::db::layout::{
+use super::filter::Filter;
+use super::lease_rows::LeaseRows;
+use super::transfer_index::TransferIndex;
+use crate::state::core::Core;
+use crate::state::db::journal::EntryRows;
+use crate::state::db::layout::{
     ANSWERS_END, AccountFixed, FIRST, KvCell, LedgerFixed, account_id_key, answer_key,
     answer_order_key, answer_row, as_index, ledger_account_key, old_answer_row, parse_answer,
     parse_old_answer, parse_small_row_key, small_row_key,
 };
-use super::db::meta::{AnswersRow, Progress, Searchable, Tallies};
-use super::db::table_checksum::{Seed, TableChecksum};
-use super::db::{Db, DbBatch, Range, Table, table_checksum};
-use super::filter::Filter;
-use super::journal::EntryRows;
-use super::lease_rows::LeaseRows;
-use super::transfer_index::TransferIndex;
+use crate::state::db::meta::{AnswersRow, Progress, Searchable, Tallies};
+use crate::state::db::table_checksum::{Seed, TableChecksum};
+use crate::state::db::{Db, DbBatch, Range, Table, table_checksum};
 
 /// A ledger in memory.
 #[derive(Clone, Debug)]

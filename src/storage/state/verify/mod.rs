@@ -15,6 +15,11 @@
 //! Rows that follow from records which are gone are covered only by the table checksums. These are keys that were last written before the
 //! floor, and the ids and small rows of a period whose file is missing. The balances of such a period follow from its short rows.
 
+pub mod dump;
+pub mod journal_reader;
+pub mod scratch;
+pub mod scrub;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Debug, Display};
 use std::fs::File;
@@ -26,9 +31,10 @@ use quorate_machine::{
     metadata,
 };
 
-use super::accounts::slot;
-use super::closed::{Short, ShortRows, after, kept_answer};
+use super::archive::periods::{Folders, Period};
+use super::archive::rows::{Short, ShortRows, after, kept_answer};
 use super::core::{Loaded, StateOptions, Tuning};
+use super::db::journal::{Chunk, Trail};
 use super::db::layout::{
     AccountFixed, FIRST, IdKey, KEPT_ANSWERS, LedgerFixed, answer_order_key, as_index, history_key,
     is_pair_history, journal_key, parse_history, parse_history_key, parse_old_answer,
@@ -37,13 +43,12 @@ use super::db::layout::{
 use super::db::meta::Floor;
 use super::db::table_checksum::{Seed, TableChecksum};
 use super::db::{Db, Range, Table, table_checksum};
-use super::filter::{FilterSegment, stored_hashes};
 use super::handle::State;
-use super::journal::{Chunk, Trail};
-use super::journal_reader::{LedgerSummary, Summary};
-use super::live::{LedgerState, Live, Overlay, Reach};
-use super::load::{Stamps, load};
-use super::periods::{Folders, Period};
+use super::memory::accounts::slot;
+use super::memory::filter::{FilterSegment, stored_hashes};
+use super::memory::live::{LedgerState, Live, Overlay, Reach};
+use super::memory::load::{Stamps, load};
+use super::verify::journal_reader::{LedgerSummary, Summary};
 use crate::{LogId, OpenError};
 
 /// Maximum number of problems that the report describes. Further problems are only counted.

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use quorate_machine::{Fault, Record, Reply, Store};
 
-use super::apply::Applier;
-use super::core::{StateOptions, Tuning};
-use super::filter::Sizes;
-use super::handle::State;
-use super::journal::EntryRows;
 use super::journal_reader::Journaled;
+use crate::state::core::{StateOptions, Tuning};
+use crate::state::db::journal::EntryRows;
+use crate::state::handle::State;
+use crate::state::memory::filter::Sizes;
+use crate::state::write::apply::Applier;
 use crate::{Applied, LogEntry, LogId, OpenError};
 
 /// A state that is never opened again.
@@ -38,7 +38,7 @@ impl Scratch {
         Scratch::create_tuned(dir, tuning)
     }
 
-    pub(super) fn create_tuned(dir: &Path, tuning: Tuning) -> Result<Scratch, OpenError> {
+    pub(in crate::state) fn create_tuned(dir: &Path, tuning: Tuning) -> Result<Scratch, OpenError> {
         Ok(Scratch(State::open_tuned(
             &dir.join("state"),
             tuning,

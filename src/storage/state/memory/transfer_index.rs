@@ -14,7 +14,7 @@
 use hashbrown::HashTable;
 use quorate_machine::Position;
 
-use super::db::layout::as_index;
+use crate::state::db::layout::as_index;
 
 #[cfg(test)]
 mod tests;
@@ -51,7 +51,7 @@ impl TransferSlot {
 /// A pair in the metadata of a transfer.
 #[derive(Clone, Copy, Debug)]
 struct PairSlot {
-    /// Number of the history that the pair belongs to: see [`pair_history`](super::db::layout::pair_history).
+    /// Number of the history that the pair belongs to: see [`pair_history`](crate::state::db::layout::pair_history).
     history: u64,
     /// Slot of the transfer.
     slot: u32,

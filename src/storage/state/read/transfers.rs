@@ -9,16 +9,16 @@ use quorate_machine::{
     parse_hold_key, parse_metadata,
 };
 
-use super::closed::Found;
-use super::core::Core;
-use super::db::layout::{
+use super::{At, Order, StepRow, TransferRow, View, ledger_of};
+use crate::state::archive::rows::Found;
+use crate::state::core::Core;
+use crate::state::db::journal::Chunk;
+use crate::state::db::layout::{
     FIRST, history_key, is_pair_history, journal_key, parse_history, parse_history_key,
 };
-use super::db::{Range, Table};
-use super::journal::Chunk;
-use super::live::Live;
-use super::read::{At, Order, StepRow, TransferRow, View, ledger_of};
-use super::transfer_index::TransferIndex;
+use crate::state::db::{Range, Table};
+use crate::state::memory::live::Live;
+use crate::state::memory::transfer_index::TransferIndex;
 
 /// Maximum number of recent transfers that are followed backwards from the newest one to the position where a list begins. If the
 /// position is further away, the index of recent transfers is scanned from this position instead. The scan is fast, because on
@@ -183,7 +183,7 @@ impl View {
     }
 
     /// Returns the transfer at each of `positions`. Reads every account only once.
-    pub(super) fn rows(&self, positions: &[Position]) -> Result<Vec<TransferRow>, Fault> {
+    pub(in crate::state) fn rows(&self, positions: &[Position]) -> Result<Vec<TransferRow>, Fault> {
         let mut rows = Vec::with_capacity(positions.len());
         let mut accounts: BTreeMap<u64, AccountOfTransfer> = BTreeMap::new();
         self.core.records(positions, &mut |at, time_ns, found| {

@@ -10,9 +10,9 @@ use super::core::{Hook, StateOptions, Tuning};
 use super::db::layout::KvCell;
 use super::db::table_checksum::Seed;
 use super::db::{Table, dirs, meta};
-use super::filter::Sizes;
 use super::handle::State;
-use super::live;
+use super::memory::filter::Sizes;
+use super::memory::live;
 use crate::testing::commands;
 use crate::{Kind, LogEntry, directory};
 

@@ -8,8 +8,8 @@
 use quorate_machine::digest::Chain;
 use quorate_machine::{Fault, Position, Record};
 
-use super::db::layout::{as_index, journal_key, parse_journal_key, take};
-use super::db::{Db, Table};
+use super::layout::{as_index, journal_key, parse_journal_key, take};
+use super::{Db, Table};
 
 #[cfg(test)]
 mod tests;

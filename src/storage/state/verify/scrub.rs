@@ -16,12 +16,12 @@ use std::path::{Path, PathBuf};
 
 use quorate_machine::Fault;
 
-use super::core::Core;
-use super::db::dirs::is_unreadable;
-use super::db::{Range, Table, TableFile, table_checksum};
-use super::handle::State;
 use crate::file_check::check_slowly;
 use crate::snapshot::SnapshotManifest;
+use crate::state::core::Core;
+use crate::state::db::dirs::is_unreadable;
+use crate::state::db::{Range, Table, TableFile, table_checksum};
+use crate::state::handle::State;
 use crate::{Pace, snapshot};
 
 /// Number of bytes that are read between two calls of `pace`, which limits the read rate.

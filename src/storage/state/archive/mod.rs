@@ -1,0 +1,5 @@
+//! The old part of the journal, which moves to period files, and the rows that stay of it.
+
+pub mod archiver;
+pub mod periods;
+pub mod rows;
