@@ -21,9 +21,9 @@ use crate::core::error::no_turn;
 use crate::core::{
     Budget, ClientRequest, Limits, Permitted, ReadTerms, Result, Share, Turn, deadline,
 };
-use crate::hub::Hub;
 use crate::listener::Phase;
 use crate::streams::Quota;
+use crate::watch::hub::Hub;
 
 /// State that all handlers share.
 #[derive(Clone)]

@@ -1,13 +1,12 @@
 //! The list of all endpoints for clients.
 
 use crate::admin::{backup, cluster, faults, pages, replication, tokens, window};
-use crate::console;
 use crate::core::Limits;
-use crate::data::{
-    batch, changes, events, history, idempotency, kv, ledgers, statement, transactions, transfers,
-    txn,
-};
+use crate::kv::{keys, txn};
+use crate::ledger::{batch, changes, ledgers, statement, transactions, transfer_list, transfers};
 use crate::routes::Routes;
+use crate::watch::events;
+use crate::{console, idempotency};
 
 /// Returns all endpoints for clients. Their descriptions contain values from `limits`.
 pub fn routes(limits: &Limits) -> Routes {
@@ -16,9 +15,9 @@ pub fn routes(limits: &Limits) -> Routes {
         .merge(batch::routes(limits))
         .merge(transactions::routes())
         .merge(changes::routes())
-        .merge(history::routes())
+        .merge(transfer_list::routes())
         .merge(statement::routes())
-        .merge(kv::routes(limits))
+        .merge(keys::routes(limits))
         .merge(txn::routes())
         .merge(events::routes())
         .merge(idempotency::routes())

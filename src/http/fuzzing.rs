@@ -18,11 +18,12 @@ use crate::core::{
     BYTES, ClientRequest, JSON, LIMIT_MAX, READ_PARAMS, Range, choose_media, list_params,
     parse_duration, rfc3339, session_index_of,
 };
-use crate::data::kv::{etag, read_condition, write_condition};
-use crate::data::ledgers::new_account;
-use crate::data::{batch, changes, history, ledgers, transactions, transfers, txn};
 use crate::input::check_content;
 use crate::input::json::read_object;
+use crate::kv::keys::{etag, read_condition, write_condition};
+use crate::kv::txn;
+use crate::ledger::ledgers::new_account;
+use crate::ledger::{batch, changes, ledgers, transactions, transfer_list, transfers};
 use crate::service::request_id;
 use crate::service::site::check_host;
 use crate::{Limits, etcd, grpc};
@@ -158,7 +159,7 @@ fn cursor(bytes: &[u8]) {
     if end.len() > KEY_LEN_MAX {
         return;
     }
-    history::parse_cursor(end);
+    transfer_list::parse_cursor(end);
     let first = list("limit=1");
     let page = first.page(1, vec![(), ()], |()| end.to_owned(), |()| ());
     let cursor = page.next_cursor.expect("the list continues");
@@ -228,14 +229,15 @@ fn checks(call: &ClientRequest) {
 
 /// Reads the request as the list of transfers and the value of a key do.
 fn read(call: &ClientRequest) {
-    let mut params = call.params(&[&list_params(&history::FILTERS)[..], &["account"]].concat());
+    let mut params =
+        call.params(&[&list_params(&transfer_list::FILTERS)[..], &["account"]].concat());
     let terms = call.read_terms(&mut params);
     terms.of_raft();
     if let Some(target) = call.uri.path_and_query() {
         let forwarded = terms.forwarded(target);
         Uri::try_from(&forwarded).expect("a forwarded target is valid");
     }
-    let filter = history::filter(&mut params, |_| String::new());
+    let filter = transfer_list::filter(&mut params, |_| String::new());
     let wanted = params.metadata();
     assert!(metadata::pairs(&wanted).count() <= wanted.len());
     let range = Range::read(&mut params, "transfers", &[&format!("{filter:?}")]);

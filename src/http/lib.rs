@@ -6,7 +6,7 @@
 //! Every path that supports GET also supports HEAD. An OPTIONS request lists the methods of a path.
 //!
 //! Reads accept the parameters `consistency=leader|lease|follower` and `timeout`, and lists also accept `limit` and `cursor`.
-//! Writes accept `timeout`. A write with an `Idempotency-Key` is executed only once ([`data::idempotency`]). A request with an
+//! Writes accept `timeout`. A write with an `Idempotency-Key` is executed only once ([`ledger::idempotency`]). A request with an
 //! unknown parameter or field is refused, because a misspelt name could silently weaken a guarantee.
 //!
 //! # Folders
@@ -38,20 +38,22 @@ mod admin;
 mod app;
 mod console;
 mod core;
-mod data;
-mod doc;
 mod endpoints;
 mod etcd;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod grpc;
-mod hub;
+mod idempotency;
 mod input;
+mod kv;
+mod ledger;
 pub mod listener;
+mod openapi;
 pub mod peer;
 mod routes;
 mod service;
 mod streams;
+mod watch;
 
 pub use access::AccessRules;
 pub use app::App;

@@ -14,8 +14,8 @@ use crate::core::request::{IDEMPOTENCY_KEY, without_quotes};
 use crate::core::{
     ApiError, ClientRequest, Code, Matched, Repeat, Result, Rules, choose_media, deadline,
 };
-use crate::doc::Operation;
 use crate::input::check_content;
+use crate::openapi::Operation;
 
 /// Endpoints with their descriptions.
 #[derive(Default)]

@@ -46,7 +46,6 @@ use crate::core::{
     LENGTH_HEADER, Limits, NODE, Problem, REQUEST_ID, Repeat, Result, SERVED_BY, SERVER_TIMING,
     SESSION, Share, Turn, http_date, session_index_of, session_token, values,
 };
-use crate::hub::Hub;
 use crate::input::{discard_body, read_body};
 use crate::listener::{Endless, Phase, Refused, Remote};
 use crate::routes::Router;
@@ -54,6 +53,7 @@ use crate::service::admission::Admission;
 use crate::service::calls::Calls;
 use crate::service::gate::Gate;
 use crate::streams::Quota;
+use crate::watch::hub::Hub;
 use crate::{console, endpoints, etcd};
 
 const ROLE: HeaderName = HeaderName::from_static("quorate-role");

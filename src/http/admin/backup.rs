@@ -26,7 +26,7 @@ use crate::core::{
     Answer, ApiError, BYTES, ClientRequest, Code, INDEX, Permitted, Problem, READ_PARAMS,
     ReadTerms, Result, Rules,
 };
-use crate::doc::Operation;
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 const TAR: &str = "application/x-tar";

@@ -21,9 +21,9 @@ use utoipa::openapi::Object;
 use crate::access::{CHANGE_CLUSTER, Need};
 use crate::app::Shared;
 use crate::core::{Answer, ApiError, ClientRequest, Code, Place, Problem, Repeat, Result, Rules};
-use crate::doc::Operation;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 pub fn routes() -> Routes {

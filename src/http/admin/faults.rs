@@ -7,9 +7,9 @@ use serde_json::json;
 use crate::access::{ADMIN, READ_CLUSTER};
 use crate::app::Shared;
 use crate::core::{Answer, ApiError, ClientRequest, Code, Place, Repeat, Result, Rules};
-use crate::doc::Operation;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_long_object;
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 /// Maximum number of JSON values in a plan. A generated plan with thousands of links still gets an error that names the first wrong one.

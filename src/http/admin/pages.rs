@@ -23,8 +23,8 @@ use crate::core::{
     Answer, ApiError, ClientRequest, Code, JSON, Limits, Outcome, Params, Place, Result, Rules,
     TEXT, choose_media,
 };
-use crate::doc::{Operation, shared};
 use crate::listener::Phase;
+use crate::openapi::{Operation, shared};
 use crate::routes::Routes;
 
 pub fn routes() -> Routes {

@@ -14,7 +14,7 @@ use crate::access::READ_CLUSTER;
 use crate::admin::cluster::percent;
 use crate::app::{Shared, blocking};
 use crate::core::{Answer, ApiError, ClientRequest, Result, Rules};
-use crate::doc::Operation;
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 /// Maximum number of log entries that a member with the state `replicating` may lack. Under load, a few entries are always in

@@ -21,9 +21,9 @@ use crate::app::{Served, Shared};
 use crate::core::{
     Answer, ApiError, ClientRequest, Code, Problem, Repeat, Result, Rules, location, rfc3339,
 };
-use crate::doc::Operation;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 const TOKENS: &str = "/v1/tokens/";

@@ -20,9 +20,9 @@ use utoipa::openapi::Object;
 use crate::access::{BACKUP, CHANGE_CLUSTER, READ_CLUSTER};
 use crate::app::{Shared, blocking};
 use crate::core::{Answer, ApiError, BYTES, ClientRequest, Code, Repeat, Result, Rules, rfc3339};
-use crate::doc::Operation;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 /// Length of one piece of a file in an answer, in bytes.

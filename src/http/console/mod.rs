@@ -19,7 +19,7 @@ use quorate_client::api::schema;
 
 use crate::app::Shared;
 use crate::core::{Answer, ApiError, ClientRequest, Code, Result, Rules};
-use crate::doc::Operation;
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 const HTML: &str = "text/html";

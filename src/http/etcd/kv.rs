@@ -18,7 +18,7 @@ use crate::access::{Access, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::budget::SMALL_BYTES_MAX;
 use crate::core::{ApiError, ClientRequest, Code, Purpose, Result, Share, deadline};
-use crate::data::txn::is_large;
+use crate::kv::txn::is_large;
 
 /// Maximum size of the keys and values that a range holds in memory, in bytes.
 const RANGE_BYTES_MAX: usize = 64 << 20;

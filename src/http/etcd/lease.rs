@@ -12,7 +12,7 @@ use super::message::{
 use crate::access::{Access, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::{Answer, ClientRequest, Result};
-use crate::data::leases::{Keys, find_lease};
+use crate::kv::leases::{Keys, find_lease};
 
 /// Shortest time to live that etcd grants with its default settings, in seconds.
 const TTL_MIN: u64 = 2;

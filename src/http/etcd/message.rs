@@ -16,9 +16,9 @@ use crate::app::{Served, Shared, blocking};
 use crate::core::{
     Answer, ApiError, BodyLimit, ClientRequest, Code, Problem, Result, deadline, describe_refusal,
 };
-use crate::data::idempotency::Terms;
-use crate::data::key_commands;
+use crate::idempotency::Terms;
 use crate::input::json::{VALUES_MAX, check_limits, too_deep};
+use crate::kv::key_commands;
 
 pub const INVALID: u8 = 3;
 const NOT_FOUND: u8 = 5;

@@ -26,7 +26,7 @@ pub use message::{LEFT_OUT, render};
 
 use crate::access::{CHANGE_CLUSTER, Need, READ_KEYS, WRITE_KEYS};
 use crate::core::{BodyLimit, Repeat, Rules};
-use crate::doc::Operation;
+use crate::openapi::Operation;
 use crate::routes::{Handler, Routes};
 
 /// Marks a request that came through the listener for etcd's clients.

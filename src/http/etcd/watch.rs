@@ -14,9 +14,9 @@ use super::message::{
 use crate::access::{Access, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::{Answer, ClientRequest, JSON, Result};
-use crate::data::events::{Changes, Follower, Topic, end_of, endless};
-use crate::hub::Batch;
 use crate::streams::Holder;
+use crate::watch::events::{Changes, Follower, Topic, end_of, endless};
+use crate::watch::hub::Batch;
 
 /// Number of quiet intervals after which a client gets a notice of progress without having asked. An idle connection would be closed.
 const QUIET_MAX: u32 = 6;

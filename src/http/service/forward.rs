@@ -17,7 +17,7 @@ use crate::core::{
     ApiError, CONSISTENCY_HEADER, ClientRequest, Code, INDEX, LENGTH_HEADER, Problem, READ_PARAMS,
     ReadTerms, Result, SERVED_BY, add_forward, deadline,
 };
-use crate::data::kv::plain_tag;
+use crate::kv::keys::plain_tag;
 use crate::service::ClientService;
 
 /// Maximum number of attempts to serve a request. Three attempts are enough if the leader stops and another node takes over.

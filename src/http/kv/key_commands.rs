@@ -7,8 +7,8 @@ use quorate_raft::{WriteError, Written};
 
 use crate::app::{Shared, blocking};
 use crate::core::{ApiError, ClientRequest, Code, Result};
-use crate::data::idempotency::{Terms, write};
-use crate::data::leases;
+use crate::idempotency::{Terms, write};
+use crate::kv::leases;
 
 /// Writes `command` as [`write()`] does.
 pub async fn execute(

@@ -43,7 +43,7 @@ use crate::core::{
     ACKS, Answer, ApiError, ClientRequest, Code, Params, Place, Problems, READ_PARAMS, Result,
     Rules, created_status, describe_refusal, rfc3339,
 };
-use crate::doc::Operation;
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 /// Name of the header with the idempotency key, for texts.

@@ -28,15 +28,15 @@ use crate::core::{
     Answer, ApiError, BodyLimit, ClientRequest, Code, Place, Repeat, Result, Rules,
     ValidationErrors, created_status, location,
 };
-use crate::data::idempotency::{Terms, write};
-use crate::data::metadata::read_metadata;
-use crate::data::steps::{find_earlier_transfers, postings, read_earlier, several_postings};
-use crate::data::transfers::{
-    self, Draft, Transfer, check_seen, example as transfer_example, refused, show_as_made,
-};
-use crate::doc::Operation;
+use crate::idempotency::{Terms, write};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
+use crate::ledger::metadata::read_metadata;
+use crate::ledger::references::{find_earlier_transfers, postings, read_earlier, several_postings};
+use crate::ledger::transfers::{
+    self, Draft, Transfer, check_seen, example as transfer_example, refused, show_as_made,
+};
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 pub const TRANSACTIONS: &str = "/v1/transactions/";

@@ -15,7 +15,7 @@ use utoipa::openapi::{
 };
 
 use crate::core::JSON;
-use crate::doc::shared::{describe_fields, header, parameter};
+use crate::openapi::shared::{describe_fields, header, parameter};
 
 /// The description of one endpoint: its parameters, bodies and successful answers.
 pub struct Operation {

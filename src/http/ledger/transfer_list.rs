@@ -24,9 +24,9 @@ use crate::core::{
     Answer, ApiError, ClientRequest, Code, JSON, METADATA, Params, Permitted, Place, READ_PARAMS,
     Range, ReadTerms, Result, Rules, choose_media, list_params, rfc3339,
 };
-use crate::data::ledgers::{ACCOUNTS, check_ledger};
-use crate::data::transfers::{Transfer, is_seen, position, position_text};
-use crate::doc::Operation;
+use crate::ledger::ledgers::{ACCOUNTS, check_ledger};
+use crate::ledger::transfers::{Transfer, is_seen, position, position_text};
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 pub const CSV: &str = "text/csv";

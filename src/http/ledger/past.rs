@@ -7,7 +7,7 @@ use quorate_storage::state::At;
 
 use crate::app::{Shared, blocking};
 use crate::core::{Params, Permitted, ReadTerms, Result};
-use crate::doc::Operation;
+use crate::openapi::Operation;
 
 /// Names of the parameters that select a moment in the past.
 pub const MOMENT: [&str; 2] = ["at", "at_index"];

@@ -15,14 +15,14 @@ use crate::core::time::is_date;
 use crate::core::{
     Answer, ApiError, ClientRequest, Code, JSON, Params, Result, Rules, display, rfc3339,
 };
-use crate::data::history::{
+use crate::ledger::ledgers::{ACCOUNTS, decimal};
+use crate::ledger::metadata::metadata_pairs;
+use crate::ledger::past::{self, Moment};
+use crate::ledger::transfer_list::{
     Asked, CSV, Filter, Found, Layout, MADE, NDJSON, Scan, Search, Side, answer_stream, cursor,
     step,
 };
-use crate::data::ledgers::{ACCOUNTS, decimal};
-use crate::data::metadata::metadata_pairs;
-use crate::data::past::{self, Moment};
-use crate::doc::Operation;
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 pub fn routes() -> Routes {

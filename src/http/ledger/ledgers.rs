@@ -24,13 +24,13 @@ use crate::core::{
     Answer, ApiError, ClientRequest, Code, METADATA, Params, Permitted, READ_PARAMS, Range, Repeat,
     Result, Rules, display, list_params, rfc3339,
 };
-use crate::data::describe_differences;
-use crate::data::idempotency::write;
-use crate::data::metadata::{metadata_pairs, original_metadata, read_metadata, shown};
-use crate::data::past::{self, MOMENT, Past};
-use crate::doc::Operation;
+use crate::idempotency::write;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
+use crate::ledger::describe_differences;
+use crate::ledger::metadata::{metadata_pairs, original_metadata, read_metadata, shown};
+use crate::ledger::past::{self, MOMENT, Past};
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 const LEDGERS: &str = "/v1/ledgers/";

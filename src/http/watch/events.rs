@@ -33,14 +33,14 @@ use crate::core::{
     Answer, ApiError, ClientRequest, Code, JSON, Params, Place, Problem, Purpose, READ_PARAMS,
     Result, Rules, Turn, choose_media,
 };
-use crate::data::kv;
-use crate::data::ledgers::{Account, ledger_body};
-use crate::data::transfers::Transfer;
-use crate::doc::Operation;
-use crate::hub::{Batch, Interest, Notice, Subjects};
+use crate::kv::keys;
+use crate::ledger::ledgers::{Account, ledger_body};
+use crate::ledger::transfers::Transfer;
 use crate::listener::{Endless, Phase};
+use crate::openapi::Operation;
 use crate::routes::Routes;
 use crate::streams::{Holder, Lot};
+use crate::watch::hub::{Batch, Interest, Notice, Subjects};
 
 const EVENTS: &str = "text/event-stream";
 const MADE: &[&str] = &[JSON, EVENTS];
@@ -539,7 +539,7 @@ struct KeyLog {
 }
 
 async fn log(app: &Shared, call: &ClientRequest) -> Result {
-    let key = kv::key_after(call, "/v1/kv-history/")?.into_owned();
+    let key = keys::key_after(call, "/v1/kv-history/")?.into_owned();
     let mut params = call.params(&[&["limit"], READ_PARAMS].concat());
     let terms = call.read_terms(&mut params);
     let limit = params.digits("limit", 1..=LOG_MAX, "a number from 1 to 1000");

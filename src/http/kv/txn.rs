@@ -24,12 +24,12 @@ use crate::access::{READ_KEYS, WRITE_KEYS};
 use crate::app::Shared;
 use crate::core::budget::SMALL_BYTES_MAX;
 use crate::core::{Answer, ApiError, BodyLimit, ClientRequest, Code, Place, Repeat, Result, Rules};
-use crate::data::idempotency::Terms;
-use crate::data::key_commands::execute;
-use crate::data::leases::{Keys, find_lease};
-use crate::doc::Operation;
+use crate::idempotency::Terms;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
+use crate::kv::key_commands::execute;
+use crate::kv::leases::{Keys, find_lease};
+use crate::openapi::Operation;
 use crate::parse_duration;
 use crate::routes::Routes;
 

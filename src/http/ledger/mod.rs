@@ -1,21 +1,15 @@
-//! Endpoints for data: the ledger and the key-value store.
+//! Endpoints of the ledger.
 
 pub mod batch;
 pub mod changes;
-pub mod events;
-pub mod history;
-pub mod idempotency;
-pub mod key_commands;
-pub mod kv;
-pub mod leases;
 pub mod ledgers;
 pub mod metadata;
 pub mod past;
+pub mod references;
 pub mod statement;
-pub mod steps;
 pub mod transactions;
+pub mod transfer_list;
 pub mod transfers;
-pub mod txn;
 
 use std::fmt::Display;
 

@@ -16,14 +16,14 @@ use serde_json::json;
 use crate::access::WRITE_LEDGER;
 use crate::app::{Shared, blocking};
 use crate::core::{Answer, ApiError, ClientRequest, Code, Repeat, Result, Rules};
-use crate::data::idempotency::{Terms, write};
-use crate::data::ledgers::{ACCOUNTS, Account};
-use crate::data::steps::{postings, read_named};
-use crate::data::transactions::{TRANSACTIONS, Transaction};
-use crate::data::transfers::{TRANSFERS, Transfer, check_writable};
-use crate::doc::Operation;
+use crate::idempotency::{Terms, write};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
+use crate::ledger::ledgers::{ACCOUNTS, Account};
+use crate::ledger::references::{postings, read_named};
+use crate::ledger::transactions::{TRANSACTIONS, Transaction};
+use crate::ledger::transfers::{TRANSFERS, Transfer, check_writable};
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 /// A change of more postings than this counts as a large write.

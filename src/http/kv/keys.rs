@@ -30,10 +30,10 @@ use crate::core::{
     Place, Problem, Problems, READ_PARAMS, Range, ReadTerms, Repeat, Result, Rules, choose_media,
     list_params, mod_index_value,
 };
-use crate::data::idempotency::{Terms, WRITE_PARAMS, write};
-use crate::data::key_commands::execute;
-use crate::data::txn::{LEASE, TTL, lease_schema, parse_lease, parse_ttl, results, ttl_schema};
-use crate::doc::Operation;
+use crate::idempotency::{Terms, WRITE_PARAMS, write};
+use crate::kv::key_commands::execute;
+use crate::kv::txn::{LEASE, TTL, lease_schema, parse_lease, parse_ttl, results, ttl_schema};
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 const KV: &str = "/v1/kv/";

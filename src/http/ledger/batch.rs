@@ -24,15 +24,15 @@ use crate::core::{
     Answer, ApiError, BodyLimit, ClientRequest, Code, Limits, Place, Problem, Problems, Repeat,
     Result, Rules, ValidationErrors, too_many,
 };
-use crate::data::idempotency::{Terms, WRITE_PARAMS, write};
-use crate::data::steps::find_earlier_transfers;
-use crate::data::transactions::{self, OTHER_POSTINGS};
-use crate::data::transfers::{
-    Draft, Earlier, REFUSALS, REFUSED_EARLIER, TAKEN, example, find_earlier, find_units,
-};
-use crate::doc::Operation;
+use crate::idempotency::{Terms, WRITE_PARAMS, write};
 use crate::input::fields::{self, Fields};
 use crate::input::json::{Pairs, Value, read_list};
+use crate::ledger::references::find_earlier_transfers;
+use crate::ledger::transactions::{self, OTHER_POSTINGS};
+use crate::ledger::transfers::{
+    Draft, Earlier, REFUSALS, REFUSED_EARLIER, TAKEN, example, find_earlier, find_units,
+};
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 const TRANSFERS: &str = "POST /v1/transfers/batch";

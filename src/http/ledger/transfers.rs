@@ -31,11 +31,11 @@ use crate::core::{
     Answer, ApiError, ClientRequest, Code, Problem, Result, Rules, created_status, location,
     rfc3339,
 };
-use crate::data::describe_differences;
-use crate::data::idempotency::{Terms, write};
-use crate::data::metadata::{metadata_pairs, original_metadata, read_metadata, shown};
-use crate::doc::Operation;
+use crate::idempotency::{Terms, write};
 use crate::input::fields::Fields;
+use crate::ledger::describe_differences;
+use crate::ledger::metadata::{metadata_pairs, original_metadata, read_metadata, shown};
+use crate::openapi::Operation;
 use crate::routes::Routes;
 
 pub const TRANSFERS: &str = "/v1/transfers/";
