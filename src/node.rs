@@ -181,7 +181,7 @@ pub struct Node {
     pub etcd_addr: Option<SocketAddr>,
     /// Address of the peer listener.
     pub peer_addr: SocketAddr,
-    raft: quorate_raft::Client,
+    raft: quorate_raft::RaftHandle,
     client_phase: watch::Sender<Phase>,
     peer_phase: watch::Sender<Phase>,
     client_task: JoinHandle<()>,

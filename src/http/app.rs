@@ -29,7 +29,7 @@ use crate::watch::hub::Hub;
 #[derive(Clone)]
 pub struct App {
     /// Access to consensus and to the replicated state.
-    pub raft: quorate_raft::Client,
+    pub raft: quorate_raft::RaftHandle,
     /// Progress of this node's shutdown.
     pub phase: watch::Receiver<Phase>,
     /// Maximum time without contact with the leader. On the leader, maximum time without an acknowledgement by a majority. After

@@ -1,6 +1,6 @@
 //! The list of all endpoints for clients.
 
-use crate::admin::{backup, cluster, faults, pages, replication, tokens, window};
+use crate::admin::{backup, cluster, faults, pages, replication, retention, tokens};
 use crate::core::Limits;
 use crate::kv::{keys, txn};
 use crate::ledger::{batch, changes, ledgers, statement, transactions, transfer_list, transfers};
@@ -25,7 +25,7 @@ pub fn routes(limits: &Limits) -> Routes {
         .merge(replication::routes())
         .merge(tokens::routes())
         .merge(backup::routes())
-        .merge(window::routes())
+        .merge(retention::routes())
         .merge(pages::routes())
         .merge(console::routes())
 }

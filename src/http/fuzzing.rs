@@ -8,7 +8,7 @@ use quorate_machine::{
     NewLedger, Op, metadata,
 };
 use quorate_net::tls::names::Owner;
-use quorate_raft::History;
+use quorate_raft::Lineage;
 
 use crate::access::{AccessList, Grant, Tokens};
 use crate::admin::cluster::{read_addition, read_replacement};
@@ -220,7 +220,7 @@ fn checks(call: &ClientRequest) {
     let _ = choose_media(&call.headers, &[JSON, BYTES]);
     let _ = call.expect_json();
     let _ = session_index_of(call, || {
-        Some(History {
+        Some(Lineage {
             cluster: 1,
             epoch: 1,
         })

@@ -30,7 +30,7 @@ use quorate_machine::id::{KEY_LEN_MAX, is_key};
 use quorate_machine::idempotency::{RETENTION_NS, fingerprint};
 use quorate_machine::{Command, KeyedCommand, Rejection, Reply, TransferResult};
 use quorate_raft::Written;
-use quorate_storage::state::StoredAnswer;
+use quorate_storage::state::ReplyRow;
 use serde::Serialize;
 use serde_json::{Value, json};
 use utoipa::ToSchema;
@@ -208,7 +208,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     Ok(Answer::at(found.index, held).read(found.index, &permit))
 }
 
-fn held(key: String, answer: &StoredAnswer) -> Held {
+fn held(key: String, answer: &ReplyRow) -> Held {
     Held {
         key,
         written_index: Text(answer.index),
@@ -301,7 +301,7 @@ pub fn write<'c>(
 
 /// Waits until all voters have the write `written` on disk, but not longer than until `deadline`. Records the result in `call`.
 async fn wait_for_all(
-    raft: quorate_raft::Client,
+    raft: quorate_raft::RaftHandle,
     call: &ClientRequest,
     written: Written,
     deadline: Instant,

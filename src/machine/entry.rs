@@ -25,7 +25,7 @@ pub const RULES: u8 = 2;
 /// and the format of the state. Each command states the level that it needs ([`Command::level`]). A release that adds
 /// commands adds one to this number. An entry that names a higher level than the state has raises the level of the state
 /// ([`switch`]). A node that does not know this level cannot apply the entry, and must be upgraded first.
-pub const LEVEL: u8 = 4;
+pub const CLUSTER_VERSION: u8 = 4;
 /// Maximum size of an entry in bytes (4 MiB). The leader checks this limit before it proposes an entry. Decoding does
 /// not check it, because a committed entry must be applied even if it is larger.
 pub const ENTRY_LEN_MAX: usize = 4 << 20;
@@ -111,13 +111,13 @@ impl<'a> Entry<'a> {
             ));
         }
         let level = reader.u8("rules version")?;
-        if !(RULES..=LEVEL).contains(&level) {
+        if !(RULES..=CLUSTER_VERSION).contains(&level) {
             let remedy = match level > RULES {
                 true => "run a newer version of Quorate",
                 false => "no release wrote such an entry",
             };
             return Err(format!(
-                "entry needs rules version {level}, but this node supports version {LEVEL}: {remedy}"
+                "entry needs rules version {level}, but this node supports version {CLUSTER_VERSION}: {remedy}"
             ));
         }
         if reader.u16("reserved")? != 0 {

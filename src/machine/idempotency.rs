@@ -28,7 +28,7 @@ use super::entry;
 use super::id::{self, FINGERPRINT_LEN};
 use super::record::{Position, Record};
 use super::reply::{Rejection, Replayed, Reply};
-use super::store::{Fault, OldAnswer, Store};
+use super::store::{Fault, OldReply, Store};
 use crate::mutants::{self, Mutant};
 
 /// Minimum lifetime of a key, in nanoseconds of log time (24 hours).
@@ -75,7 +75,7 @@ impl<'a> KeyedCommand<'a> {
 
 /// Record of a command with an idempotency key that was executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AnswerRecord<'a> {
+pub struct ReplyRecord<'a> {
     /// The idempotency key: see [`super::id::is_key`].
     pub key: &'a str,
     /// Fingerprint of the request.
@@ -86,7 +86,7 @@ pub struct AnswerRecord<'a> {
     pub reply: &'a [u8],
 }
 
-impl<'a> AnswerRecord<'a> {
+impl<'a> ReplyRecord<'a> {
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
         out.push(key_len(self.key));
         out.extend_from_slice(&self.time_ns.to_le_bytes());
@@ -95,9 +95,9 @@ impl<'a> AnswerRecord<'a> {
         out.extend_from_slice(self.reply);
     }
 
-    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<AnswerRecord<'a>, String> {
+    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<ReplyRecord<'a>, String> {
         let key_len = reader.u8("key length")?;
-        Ok(AnswerRecord {
+        Ok(ReplyRecord {
             time_ns: reader.u64("log time")?,
             fingerprint: *reader.array("fingerprint")?,
             key: reader.key(key_len.into())?,
@@ -111,7 +111,7 @@ impl<'a> AnswerRecord<'a> {
 pub struct ForgottenRecord<'a> {
     /// The key.
     pub key: &'a str,
-    /// Position of the [`AnswerRecord`] with the reply for this key.
+    /// Position of the [`ReplyRecord`] with the reply for this key.
     pub at: Position,
 }
 
@@ -193,7 +193,7 @@ pub(super) fn forget<S: Store>(store: &mut S, time_ns: u64, commands: u32) -> Re
     let until_ns = time_ns.saturating_sub(lifetime_ns());
     let max = FORGET_MIN.saturating_add(commands);
     for old in store.oldest_answers(until_ns, max)? {
-        let OldAnswer { key, at, .. } = &old;
+        let OldReply { key, at, .. } = &old;
         store.append(&Record::AnswerForgotten(ForgottenRecord { key, at: *at }))?;
     }
     Ok(())
@@ -238,7 +238,7 @@ pub(super) fn remember<S: Store>(
     time_ns: u64,
     reply: &Reply,
 ) -> Result<(), Fault> {
-    store.append(&Record::Answered(AnswerRecord {
+    store.append(&Record::Answered(ReplyRecord {
         key: once.key,
         fingerprint: once.fingerprint,
         time_ns,

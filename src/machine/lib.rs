@@ -37,8 +37,10 @@ pub mod text;
 
 pub use apply::{Outcome, apply, apply_in_term};
 pub use commands::*;
-pub use idempotency::{AnswerRecord, ForgottenRecord, KeyedCommand};
+pub use idempotency::{ForgottenRecord, KeyedCommand, ReplyRecord};
 pub use memory::Memory;
 pub use record::{Position, Record};
 pub use reply::{Exceeded, Rejection, Replayed, Reply, TransferResult};
-pub use store::{Account, Answer, Archived, Fault, Ledger, OldAnswer, RowChange, SmallRow, Store};
+pub use store::{
+    Account, Archived, AuxiliaryRow, Fault, Ledger, OldReply, RowChange, Store, StoredReply,
+};

@@ -14,14 +14,14 @@ use std::ops::Bound;
 use bytes::Bytes;
 
 use super::apply::{Outcome, apply_in_term};
-use super::commands::agenda::Upcoming;
 use super::commands::{Balance, KeyRange, KvMeta, StepRecord};
 use super::digest;
 use super::id::{AccountNumber, LedgerNumber};
 use super::record::{Position, Record};
 use super::store::{
-    self, Account, Answer, Fault, Ledger, OldAnswer, RowChange, Side, SmallRow, Store,
+    self, Account, AuxiliaryRow, Fault, Ledger, OldReply, RowChange, Side, Store, StoredReply,
 };
+use crate::commands::timers::Upcoming;
 use crate::mutants::{self, Mutant};
 
 /// A [`Store`] in memory. A clone is an independent copy. If two stores are equal, they have the same state and the
@@ -37,7 +37,7 @@ pub struct Memory {
     transfers: BTreeMap<String, Position>,
     kv: BTreeMap<String, (KvMeta, Bytes)>,
     /// References to the stored answers, by idempotency key.
-    answers: BTreeMap<String, Answer>,
+    answers: BTreeMap<String, StoredReply>,
     /// Idempotency keys by the position of their answer, the oldest first.
     answer_order: BTreeMap<Position, String>,
     rows: BTreeMap<Vec<u8>, Vec<u8>>,
@@ -340,7 +340,7 @@ impl Memory {
                 self.each_side(record, store::post);
             }
             Record::Answered(new) => {
-                let answer = Answer {
+                let answer = StoredReply {
                     at: position,
                     time_ns: new.time_ns,
                     fingerprint: new.fingerprint,
@@ -446,7 +446,7 @@ impl Store for Memory {
         Ok(keys.map(|(key, (meta, _))| (key.clone(), *meta)).collect())
     }
 
-    fn find_answer(&mut self, key: &str) -> Result<Option<Answer>, Fault> {
+    fn find_answer(&mut self, key: &str) -> Result<Option<StoredReply>, Fault> {
         Ok(self.answers.get(key).copied())
     }
 
@@ -462,9 +462,9 @@ impl Store for Memory {
         Ok(oldest.map(|(_, key)| self.answers[key].time_ns))
     }
 
-    fn oldest_answers(&mut self, until_ns: u64, max: u32) -> Result<Vec<OldAnswer>, Fault> {
+    fn oldest_answers(&mut self, until_ns: u64, max: u32) -> Result<Vec<OldReply>, Fault> {
         let max = usize::try_from(max).expect("a usize has 32 bits");
-        let in_order = self.answer_order.iter().map(|(at, key)| OldAnswer {
+        let in_order = self.answer_order.iter().map(|(at, key)| OldReply {
             at: *at,
             time_ns: self.answers[key].time_ns,
             key: key.clone(),
@@ -483,7 +483,7 @@ impl Store for Memory {
         &mut self.upcoming
     }
 
-    fn rows(&mut self, from: &[u8], to: &[u8], max: usize) -> Result<Vec<SmallRow>, Fault> {
+    fn rows(&mut self, from: &[u8], to: &[u8], max: usize) -> Result<Vec<AuxiliaryRow>, Fault> {
         let range = (Bound::Included(from), Bound::Excluded(to));
         let rows = self.rows.range::<[u8], _>(range).take(max);
         Ok(rows

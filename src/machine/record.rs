@@ -35,10 +35,11 @@ use serde::{Deserialize, Serialize};
 use super::bytes::{Reader, push, utf8};
 use super::commands::{
     AccountRecord, ChangeRecord, EndedRecord, KvPutRecord, LedgerRecord, ModIndex, StepRecord,
-    TransferRecord, Window, agenda, cut_key,
+    TransferRecord, Window, cut_key,
 };
-use super::idempotency::{AnswerRecord, ForgottenRecord};
+use super::idempotency::{ForgottenRecord, ReplyRecord};
 use super::store::{self, RowChange, Side};
+use crate::commands::timers;
 
 /// Position of a record in the journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -86,7 +87,7 @@ pub enum Record<'a> {
     /// An account or a transfer was changed, or an account was created with metadata.
     Changed(ChangeRecord<'a>),
     /// A command with an idempotency key was executed. The records of its changes precede this one.
-    Answered(AnswerRecord<'a>),
+    Answered(ReplyRecord<'a>),
     /// The oldest idempotency key had expired and was removed.
     AnswerForgotten(ForgottenRecord<'a>),
     /// The cluster stood still while a lease existed.
@@ -212,7 +213,7 @@ impl<'a> Record<'a> {
             Record::Step(step) => step.rows(at),
             Record::Ended(ended) => ended.rows(),
             Record::Changed(change) => change.rows(),
-            Record::StoodStill { total_ns } => vec![agenda::standstill_row(*total_ns)],
+            Record::StoodStill { total_ns } => vec![timers::standstill_row(*total_ns)],
             Record::Window(window) => vec![window.row()],
             Record::Cut { last } => vec![(cut_key(*last), Some(Vec::new()))],
         }
@@ -251,7 +252,7 @@ impl<'a> Record<'a> {
             ROW_REMOVED => Record::Row(reader.remainder(), None),
             LEDGER => Record::LedgerCreated(LedgerRecord::decode(&mut reader)?),
             ACCOUNT => Record::AccountCreated(AccountRecord::decode(&mut reader)?),
-            ANSWERED => Record::Answered(AnswerRecord::decode(&mut reader)?),
+            ANSWERED => Record::Answered(ReplyRecord::decode(&mut reader)?),
             FORGOTTEN => Record::AnswerForgotten(ForgottenRecord::decode(&mut reader)?),
             STOOD_STILL => {
                 let total_ns = reader.u64("total time")?;

@@ -6,10 +6,10 @@
 
 use bytes::Bytes;
 
-use super::commands::agenda::Upcoming;
 use super::commands::{Balance, KeyRange, KvMeta, Limits, NewTransfer, Past, TransferRecord};
 use super::id::{AccountNumber, LedgerNumber};
 use super::record::{Position, Record};
+use crate::commands::timers::Upcoming;
 use crate::mutants::{self, Mutant};
 
 /// A fault after which this node cannot continue: I/O has failed, or stored bytes are invalid. A client request never
@@ -135,7 +135,7 @@ impl Account {
 
 /// Metadata of the answer that is stored under an idempotency key. The answer itself is in the journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct StoredReply {
     /// Position of the record that holds the answer.
     pub at: Position,
     /// Log time of the entry with the answer, in nanoseconds since 1970.
@@ -146,7 +146,7 @@ pub struct Answer {
 
 /// Metadata of a stored answer, with its idempotency key. [`Store::oldest_answers`] returns this type.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OldAnswer {
+pub struct OldReply {
     /// Position of the record that holds the answer.
     pub at: Position,
     /// Log time of the entry with the answer, in nanoseconds since 1970.
@@ -156,7 +156,7 @@ pub struct OldAnswer {
 }
 
 /// Key and value of a small row.
-pub type SmallRow = (Vec<u8>, Vec<u8>);
+pub type AuxiliaryRow = (Vec<u8>, Vec<u8>);
 
 /// Key and new value of a small row that changes. The value is `None` if the row is removed.
 pub type RowChange = (Vec<u8>, Option<Vec<u8>>);
@@ -178,7 +178,7 @@ pub type KeyVisitor<'a> = dyn FnMut(&str, KvMeta, usize) -> bool + 'a;
 /// | transfer | maps its id to its position; if posted, updates both balances and the ledger's totals by [`post`] |
 /// | key written | sets the key's value and [`KvMeta`] |
 /// | key removed | removes the key |
-/// | answered | adds the [`Answer`] under its idempotency key, as the newest |
+/// | answered | adds the [`StoredReply`] under its idempotency key, as the newest |
 /// | answer forgotten | removes the oldest answer |
 /// | step | the same as a transfer if it moves money, otherwise only maps its id to its position; changes the small rows in [`Record::rows`] |
 /// | any other record | sets and removes the small rows in [`Record::rows`] |
@@ -249,7 +249,7 @@ pub trait Store {
     }
 
     /// Returns the stored answer for an idempotency key.
-    fn find_answer(&mut self, key: &str) -> Result<Option<Answer>, Fault>;
+    fn find_answer(&mut self, key: &str) -> Result<Option<StoredReply>, Fault>;
     /// Returns the number of stored answers.
     fn answer_count(&self) -> u64;
     /// Returns the log time of the oldest stored answer. This is called for every entry, so it should not read from the
@@ -257,13 +257,13 @@ pub trait Store {
     fn oldest_answer_ns(&mut self) -> Result<Option<u64>, Fault>;
     /// Returns the stored answers whose log time is not later than `until_ns`, the oldest first, but at most `max` of
     /// them.
-    fn oldest_answers(&mut self, until_ns: u64, max: u32) -> Result<Vec<OldAnswer>, Fault>;
+    fn oldest_answers(&mut self, until_ns: u64, max: u32) -> Result<Vec<OldReply>, Fault>;
 
     /// Returns the value of the small row with this key.
     fn row(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault>;
     /// Returns the small rows with keys from `from` (inclusive) to `to` (exclusive), in the order of their keys, but at
     /// most `max` of them.
-    fn rows(&mut self, from: &[u8], to: &[u8], max: usize) -> Result<Vec<SmallRow>, Fault>;
+    fn rows(&mut self, from: &[u8], to: &[u8], max: usize) -> Result<Vec<AuxiliaryRow>, Fault>;
 
     /// Returns the times before which no item of the agenda is due. The store keeps them in memory, and calls
     /// [`Upcoming::note`] for each small row that a record sets.

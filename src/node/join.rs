@@ -37,7 +37,7 @@ const CHANGE_MAX: Duration = Duration::from_secs(10);
 
 /// A node that forms or joins a cluster.
 pub(super) struct Join {
-    pub(super) raft: quorate_raft::Client,
+    pub(super) raft: quorate_raft::RaftHandle,
     pub(super) dir: Arc<DataDir>,
     pub(super) id: u64,
     pub(super) hosts: HostList,
@@ -78,7 +78,7 @@ fn wait(what: impl Into<String>) -> Round {
 impl Join {
     /// Returns the progress at the start. It is `None` if the node belongs to a cluster.
     pub(super) fn begin(
-        raft: &quorate_raft::Client,
+        raft: &quorate_raft::RaftHandle,
         hosts: &HostList,
         me: &Member,
     ) -> Option<Joining> {

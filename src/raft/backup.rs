@@ -12,8 +12,8 @@ use quorate_storage::backup;
 use quorate_storage::state::PeriodFiles;
 use tokio::sync::OwnedMutexGuard;
 
-use crate::client::Client;
 use crate::core::{DiskLevel, blocking, epoch};
+use crate::handle::RaftHandle;
 use crate::health::Space;
 use crate::store::{SnapshotData, meta_of};
 
@@ -86,7 +86,7 @@ impl<W: Write> Write for Watching<'_, W> {
     }
 }
 
-impl Client {
+impl RaftHandle {
     /// Makes a backup of everything that this node has applied so far, with these period `files`. The backup reads the whole state while the node continues
     /// to serve requests.
     ///

@@ -13,13 +13,13 @@
 //! | `maintenance`, `recovery` | background tasks of a running node; repair, restore and other steps before consensus starts |
 
 mod backup;
-mod client;
 mod core;
 #[cfg(any(test, feature = "testing"))]
 #[allow(clippy::unwrap_used, missing_docs, reason = "only tests use it")]
 mod fixtures;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
+mod handle;
 mod health;
 mod maintenance;
 mod members;
@@ -37,7 +37,7 @@ mod write;
 pub mod sim;
 
 pub use core::api::{
-    Agreement, Changed, Consistency, DiskLevel, DiskSpace, Dispute, History, Initialized, Member,
+    Agreement, Changed, Consistency, DiskLevel, DiskSpace, Dispute, Initialized, Lineage, Member,
     MemberChange, MemberError, MemberStatus, NodeDigest, Progress, Role, Standing, Status,
     Transferred, WriteError, WriteStages, Written,
 };
@@ -55,7 +55,7 @@ pub use wire::{
 };
 
 pub use backup::{Backup, BackupError};
-pub use client::Client;
+pub use handle::RaftHandle;
 pub use recovery::recover::{Remains, Restored, restore};
 pub use start::start;
 

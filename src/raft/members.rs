@@ -97,7 +97,7 @@ impl Members {
         }
     }
 
-    /// See [`crate::client::Client::change_members`].
+    /// See [`crate::handle::RaftHandle::change_members`].
     pub async fn change(
         &self,
         mut change: MemberChange,

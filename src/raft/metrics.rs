@@ -10,16 +10,16 @@ use quorate_net::tls::names::RENEWAL;
 use quorate_storage::state;
 use quorate_storage::state::State;
 
-use crate::client::Client;
 use crate::core::{
     Agreement, Consistency, DiskLevel, MemberStatus, Metrics, PeerStats, Progress, Role,
     SnapshotStats, Status,
 };
+use crate::handle::RaftHandle;
 
 /// States of the replication from the leader to another member.
 const PEER_STATES: [&str; 3] = ["replicating", "snapshot", "unreachable"];
 
-impl Client {
+impl RaftHandle {
     /// Returns the metrics of this node. A node that has not answered for longer than `silence_max` counts as unreachable.
     /// `certificate_left` is the time until the certificate of this node expires. This reads files, so it must not run on an async
     /// thread.

@@ -129,7 +129,7 @@ pub fn new(
 }
 
 impl Barriers {
-    /// See [`crate::client::Client::read`].
+    /// See [`crate::handle::RaftHandle::read`].
     pub async fn read(&self, level: ReadLevel, deadline: Instant) -> Result<Permit, ReadError> {
         self.recovered(deadline).await?;
         let queue = match level {
@@ -140,7 +140,7 @@ impl Barriers {
         reads::ask(queue, deadline, Waiter::View).await
     }
 
-    /// See [`crate::client::Client::read_with`].
+    /// See [`crate::handle::RaftHandle::read_with`].
     pub async fn read_with(&self, terms: &ReadTerms) -> Result<Permit, ReadError> {
         let &ReadTerms {
             level,
@@ -168,7 +168,7 @@ impl Barriers {
         Ok(permit)
     }
 
-    /// See [`crate::client::Client::permit_any`].
+    /// See [`crate::handle::RaftHandle::permit_any`].
     pub fn permit_any(&self) -> Permit {
         Permit::replica(self.freshness.proofs())
     }
@@ -197,7 +197,7 @@ impl Barriers {
         contact::leader(&self.raft.metrics().borrow_watched())
     }
 
-    /// See [`crate::client::Client::wait_applied`].
+    /// See [`crate::handle::RaftHandle::wait_applied`].
     pub async fn wait_applied(&self, index: u64, deadline: Instant) -> bool {
         if self.applied_index() >= index {
             return true;

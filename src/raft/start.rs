@@ -21,16 +21,16 @@ use quorate_storage::state::{State, StateOptions};
 use quorate_storage::watch;
 use tokio::time::Instant;
 
-use crate::client::{Client, Node};
 use crate::core::{FaultAction, Faults, Member, Options, RaftMetrics, Types, faults, times};
+use crate::handle::{Node, RaftHandle};
 use crate::health::disk_space::wait_for_start;
 use crate::health::{
     BootHistory, Clocks, Gate, LastContact, LogClock, PeerContext, PeerHealth, Space, contact,
     vote_gate,
 };
 use crate::maintenance::consistency_check::{Compared, Comparer};
-use crate::maintenance::history::Closer;
 use crate::maintenance::log_compactor::LogCompactor;
+use crate::maintenance::retention::Closer;
 use crate::maintenance::scrub::{ScrubCounters, Scrubber};
 use crate::maintenance::watchdog;
 use crate::members::Members;
@@ -62,7 +62,7 @@ pub async fn start(
     me: Member,
     tls: Option<NodeTls>,
     stage: &tokio::sync::watch::Sender<&'static str>,
-) -> anyhow::Result<(Client, Peer)> {
+) -> anyhow::Result<(RaftHandle, Peer)> {
     let started = Instant::now();
     let space = Space::of_dir(options.space, dir.path());
     let vitals = PeerHealth::new(Clocks::system(), space, BootHistory::kept(&dir));
@@ -105,7 +105,7 @@ pub async fn start(
 }
 
 /// Starts the tasks that keep the journal within its window and look for background errors. Only a state on the disk needs them.
-fn tend_database(client: &Client, options: Options) {
+fn tend_database(client: &RaftHandle, options: Options) {
     let node = &client.node;
     let closer = Closer {
         state: node.state.clone(),
@@ -161,7 +161,7 @@ impl Guards {
 pub async fn assemble<S, N>(
     parts: Parts<S>,
     network: impl FnOnce(Arc<PeerContext>) -> N,
-) -> anyhow::Result<(Client<S>, Arc<PeerContext>)>
+) -> anyhow::Result<(RaftHandle<S>, Arc<PeerContext>)>
 where
     S: StateStore + Clone,
     N: RaftNetworkFactory<Types>,
@@ -349,7 +349,7 @@ where
     };
     node.raft.run();
     let node = Arc::new(node);
-    Ok((Client { node }, context))
+    Ok((RaftHandle { node }, context))
 }
 
 /// Opens the snapshots beside the state. They must be on the same file system as the state, because checkpoints consist of hard

@@ -1,10 +1,21 @@
 //! The released paths below `quorate::machine`.
 
 pub use self::commands::*;
+#[doc(hidden)]
+#[deprecated(note = "renamed to `quorate_machine::AuxiliaryRow`")]
+pub use quorate_machine::AuxiliaryRow as SmallRow;
+#[doc(hidden)]
+#[deprecated(note = "renamed to `quorate_machine::OldReply`")]
+pub use quorate_machine::OldReply as OldAnswer;
+#[doc(hidden)]
+#[deprecated(note = "renamed to `quorate_machine::ReplyRecord`")]
+pub use quorate_machine::ReplyRecord as AnswerRecord;
+#[doc(hidden)]
+#[deprecated(note = "renamed to `quorate_machine::StoredReply`")]
+pub use quorate_machine::StoredReply as Answer;
 pub use quorate_machine::{
-    Account, Answer, AnswerRecord, Archived, Exceeded, Fault, ForgottenRecord, KeyedCommand,
-    Ledger, Memory, OldAnswer, Outcome, Position, Record, Rejection, Replayed, Reply, RowChange,
-    SmallRow, Store, TransferResult, apply,
+    Account, Archived, Exceeded, Fault, ForgottenRecord, KeyedCommand, Ledger, Memory, Outcome,
+    Position, Record, Rejection, Replayed, Reply, RowChange, Store, TransferResult, apply,
 };
 
 pub mod commands {
@@ -22,7 +33,7 @@ pub mod commands {
     };
 
     pub mod agenda {
-        pub use quorate_machine::commands::agenda::{
+        pub use quorate_machine::commands::timers::{
             Clock, GAP_MAX_NS, Item, STANDSTILL, Upcoming, next_due, now, parse_standstill,
         };
     }
@@ -41,8 +52,11 @@ pub mod digest {
 }
 
 pub mod entry {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `quorate_machine::entry::CLUSTER_VERSION`")]
+    pub use quorate_machine::entry::CLUSTER_VERSION as LEVEL;
     pub use quorate_machine::entry::{
-        ENTRY_LEN_MAX, Entry, FORMAT, HEADER_LEN, LEVEL, RULES, assemble, encode_command, switch,
+        ENTRY_LEN_MAX, Entry, FORMAT, HEADER_LEN, RULES, assemble, encode_command, switch,
         write_header,
     };
 }
@@ -56,9 +70,11 @@ pub mod id {
 }
 
 pub mod idempotency {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `quorate_machine::idempotency::ReplyRecord`")]
+    pub use quorate_machine::idempotency::ReplyRecord as AnswerRecord;
     pub use quorate_machine::idempotency::{
-        AnswerRecord, FORGET_MIN, ForgottenRecord, KEYS_MAX, KeyedCommand, RETENTION_NS,
-        fingerprint,
+        FORGET_MIN, ForgottenRecord, KEYS_MAX, KeyedCommand, RETENTION_NS, fingerprint,
     };
 }
 
@@ -88,9 +104,17 @@ pub mod reply {
 }
 
 pub mod store {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `quorate_machine::store::AuxiliaryRow`")]
+    pub use quorate_machine::store::AuxiliaryRow as SmallRow;
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `quorate_machine::store::OldReply`")]
+    pub use quorate_machine::store::OldReply as OldAnswer;
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `quorate_machine::store::StoredReply`")]
+    pub use quorate_machine::store::StoredReply as Answer;
     pub use quorate_machine::store::{
-        Account, Answer, Archived, CLOSED, Fault, HAS_CHANGES, HAS_METADATA, HELD, Ledger,
-        OldAnswer, RowChange, Side, SmallRow, Store, mark_key, mark_range, parse_mark, post, sides,
-        unpost,
+        Account, Archived, CLOSED, Fault, HAS_CHANGES, HAS_METADATA, HELD, Ledger, RowChange, Side,
+        Store, mark_key, mark_range, parse_mark, post, sides, unpost,
     };
 }

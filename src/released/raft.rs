@@ -1,19 +1,33 @@
 //! The released paths below `quorate::raft`.
 
+#[doc(hidden)]
+#[deprecated(note = "renamed to `quorate_raft::Lineage`")]
+pub use quorate_raft::Lineage as History;
+#[doc(hidden)]
+#[deprecated(note = "renamed to `quorate_raft::RaftHandle`")]
+pub use quorate_raft::RaftHandle as Client;
 pub use quorate_raft::{
-    Agreement, Backup, BackupError, CALL_LEN_MAX, Call, Changed, Client, Consistency, DiskLevel,
-    DiskSpace, Dispute, History, Initialized, LEASE_READ_FRACTION, Member, MemberChange,
-    MemberError, MemberStatus, Metrics, NodeDigest, Options, Peer, PeerError, Permit, Progress,
-    ReadError, ReadLevel, ReadTerms, Remains, Restored, Role, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL,
-    STREAM_PATH, STREAM_PROTOCOL, ScrubOptions, SnapshotOptions, SpaceOptions, Standing,
-    StateStore, Status, Transferred, VOTE_GATE_FACTOR, WriteError, WriteStages, Written, restore,
-    rows, silence_max, start,
+    Agreement, Backup, BackupError, CALL_LEN_MAX, Call, Changed, Consistency, DiskLevel, DiskSpace,
+    Dispute, Initialized, LEASE_READ_FRACTION, Member, MemberChange, MemberError, MemberStatus,
+    Metrics, NodeDigest, Options, Peer, PeerError, Permit, Progress, ReadError, ReadLevel,
+    ReadTerms, Remains, Restored, Role, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, STREAM_PATH,
+    STREAM_PROTOCOL, ScrubOptions, SnapshotOptions, SpaceOptions, Standing, StateStore, Status,
+    Transferred, VOTE_GATE_FACTOR, WriteError, WriteStages, Written, restore, rows, silence_max,
+    start,
 };
 pub use quorate_storage::histogram::Histogram;
+#[doc(hidden)]
+#[deprecated(note = "renamed to `quorate_storage::state::ReplyRow`")]
+pub use quorate_storage::state::ReplyRow as StoredAnswer;
+#[doc(hidden)]
+#[deprecated(note = "renamed to `quorate_storage::state::Retention`")]
+pub use quorate_storage::state::Retention as JournalHistory;
+#[doc(hidden)]
+#[deprecated(note = "renamed to `quorate_storage::state::StateChange`")]
+pub use quorate_storage::state::StateChange as Happened;
 pub use quorate_storage::state::{
-    AccountRow, At, Happened, History as JournalHistory, KeyChange, KvPage, KvRow, LeaseRow,
-    LedgerRow, Order, Part, Period, PeriodFiles, Query, StepRow, StoredAnswer, TransferRow,
-    TrialBalance, View, When,
+    AccountRow, At, KeyChange, KvPage, KvRow, LeaseRow, LedgerRow, Order, Part, Period,
+    PeriodFiles, Query, StepRow, TransferRow, TrialBalance, View, When,
 };
 
 pub mod types {

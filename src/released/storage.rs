@@ -55,11 +55,23 @@ pub mod snapshot {
 }
 
 pub mod state {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `quorate_storage::state::ReplyRow`")]
+    pub use quorate_storage::state::ReplyRow as StoredAnswer;
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `quorate_storage::state::Retention`")]
+    pub use quorate_storage::state::Retention as History;
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `quorate_storage::state::StateChange`")]
+    pub use quorate_storage::state::StateChange as Happened;
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `quorate_storage::state::StateChanges`")]
+    pub use quorate_storage::state::StateChanges as Happenings;
     pub use quorate_storage::state::{
-        AccountRow, Applied, At, Happened, Happenings, History, KeyChange, KeyLog, KvPage, KvRow,
-        LeaseRow, LedgerRow, LedgerSummary, Order, Pace, Part, Period, PeriodFiles, Query,
-        Recalled, State, StateOptions, Stats, StepRow, StoredAnswer, Summary, TransferRow,
-        TrialBalance, Unusable, VerifyReport, View, When,
+        AccountRow, Applied, At, KeyChange, KeyLog, KvPage, KvRow, LeaseRow, LedgerRow,
+        LedgerSummary, Order, Pace, Part, Period, PeriodFiles, Query, Recalled, State,
+        StateOptions, Stats, StepRow, Summary, TransferRow, TrialBalance, Unusable, VerifyReport,
+        View, When,
     };
 }
 

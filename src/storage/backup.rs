@@ -15,7 +15,7 @@
 //! path outside the target directory. [`check`] verifies that the state itself is valid: it replays the journal and compares
 //! the result with the stored state, the manifest and the summary. The check needs no running cluster.
 //!
-//! The manifest is a text ([`super::sealed_text`]) like that of a snapshot:
+//! The manifest is a text ([`crate::checksummed`]) like that of a snapshot:
 //!
 //! ```text
 //! quorate-backup 1
@@ -44,10 +44,10 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 
-use super::sealed_text::{TextFormat, applied_lines, file_lines};
 use super::snapshot::{FileEntry, SnapshotManifest, damaged, state_dir};
 use super::state::State;
 use super::{Applied, OpenError};
+use crate::checksummed::{TextFormat, applied_lines, file_lines};
 
 /// Format of the manifest. Its version is that of the whole backup, which includes the order of the files.
 const TEXT: TextFormat = TextFormat::of_manifest("quorate-backup", 1);

@@ -5,7 +5,7 @@ use std::io::{self, Read as _};
 use std::path::Path;
 
 use super::Pace;
-use super::sealed_text::FileEntry;
+use crate::checksummed::FileEntry;
 
 /// Number of bytes that a background check reads between two calls of `pace`.
 const SLOW_LEN: usize = 256 << 10;

@@ -26,8 +26,8 @@ pub use restoring::Restoring;
 use super::audit::Audit;
 use super::directory::{LOG, found};
 use super::log::disk::{Disk, RealDisk};
-use super::sealed_text::{self, ABSENT, TextFormat, exact, log_id_text};
 use super::{LogId, crash, directory, io_error, log};
+use crate::checksummed::{self, ABSENT, TextFormat, exact, log_id_text};
 
 /// Version of the layout of a data directory.
 ///
@@ -225,7 +225,7 @@ impl DataDir {
     pub fn set_joining(&self, joining: bool) -> io::Result<()> {
         let disk = RealDisk::new(&self.path);
         match joining {
-            true => sealed_text::replace(&disk, JOINING, &[]),
+            true => checksummed::replace(&disk, JOINING, &[]),
             false => disk.remove(JOINING).and_then(|()| disk.sync_dir()),
         }
     }
@@ -534,7 +534,7 @@ fn decode(bytes: &[u8]) -> Result<Identity, String> {
 }
 
 fn read<D: Disk>(path: &Path, disk: &D) -> Result<Identity, OpenError> {
-    let bytes = sealed_text::read(disk, IDENTITY).map_err(io_error(path))?;
+    let bytes = checksummed::read(disk, IDENTITY).map_err(io_error(path))?;
     decode(&bytes.unwrap_or_default()).map_err(|reason| {
         OpenError(format!(
             "cannot use the identity file {}: {reason}. Do not create a new one. Restore the correct file from a copy, or set \
@@ -546,7 +546,7 @@ fn read<D: Disk>(path: &Path, disk: &D) -> Result<Identity, OpenError> {
 
 /// Writes the identity file. After a crash, it holds either the old or the new identity.
 fn write<D: Disk>(disk: &D, identity: &Identity) -> io::Result<()> {
-    let new = sealed_text::write_beside(disk, IDENTITY, encode(identity).as_bytes())?;
+    let new = checksummed::write_beside(disk, IDENTITY, encode(identity).as_bytes())?;
     crash::at("identity:written");
     disk.rename(&new, IDENTITY)?;
     crash::at("identity:renamed");

@@ -19,6 +19,7 @@
 
 pub mod audit;
 pub mod backup;
+mod checksummed;
 pub mod clock;
 pub mod crash;
 pub mod directory;
@@ -29,7 +30,6 @@ pub mod fuzzing;
 pub mod histogram;
 pub mod identity;
 pub mod log;
-mod sealed_text;
 #[cfg(feature = "simulation")]
 pub(crate) mod sim;
 pub mod snapshot;

@@ -11,7 +11,7 @@
 //! later entries. A node that receives a snapshot collects the files in a staging directory (see [`Staging`]). The node installs
 //! the snapshot only if every file matches its hash in the manifest.
 //!
-//! The manifest is a text ([`super::sealed_text`]):
+//! The manifest is a text ([`crate::checksummed`]):
 //!
 //! ```text
 //! quorate-snapshot 1
@@ -30,7 +30,7 @@ mod staging;
 #[cfg(test)]
 mod tests;
 
-pub use super::sealed_text::FileEntry;
+pub use crate::checksummed::FileEntry;
 pub use staging::{Missing, Staging};
 
 use std::fs::{self, File};
@@ -46,8 +46,8 @@ use quorate_machine::mutants::{self, Mutant};
 use super::directory::sync as sync_dir;
 use super::file_check::{check_file, check_size};
 use super::log::disk::{Disk as _, RealDisk};
-use super::sealed_text::{self, ABSENT, TextFormat, applied_lines, file_lines, log_id_text};
 use super::{Applied, LogId, crash, directory};
+use crate::checksummed::{self, ABSENT, TextFormat, applied_lines, file_lines, log_id_text};
 use crate::state::State;
 
 const MANIFEST: &str = "manifest";
@@ -375,7 +375,7 @@ fn names(dir: &Path) -> io::Result<Vec<String>> {
 fn finish(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> {
     sync_dir(&state_dir(dir))?;
     let disk = RealDisk::new(dir);
-    let new = sealed_text::write_beside(&disk, MANIFEST, manifest.encode().as_bytes())?;
+    let new = checksummed::write_beside(&disk, MANIFEST, manifest.encode().as_bytes())?;
     crash::at("manifest:written");
     disk.rename(&new, MANIFEST)?;
     crash::at("manifest:renamed");
@@ -393,7 +393,7 @@ fn finish(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> {
 /// If the disk fails.
 pub fn note_log(dir: &Path, last: Option<LogId>) -> io::Result<()> {
     let text = OVER_TEXT.seal(1, &format!("last {}\n", log_id_text(last)));
-    sealed_text::replace(&RealDisk::new(dir), OVER, text.as_bytes())
+    checksummed::replace(&RealDisk::new(dir), OVER, text.as_bytes())
 }
 
 /// Returns whether [`note_log`] has recorded `last` for the snapshot in `dir`. Returns false if there is no valid record, because

@@ -5,10 +5,10 @@ use proptest::prelude::*;
 use quorate_machine::entry::{self, Entry};
 use quorate_machine::idempotency::fingerprint;
 use quorate_machine::{
-    AccountRecord, AccountRef, AnswerRecord, Balance, Change, ChangeOf, ChangeRecord, Changed,
-    Command, EndedRecord, Expect, ForgottenRecord, KEY_LEN_MAX, KeyedCommand, KvDelete, KvMeta,
-    KvPut, KvPutRecord, LedgerRecord, Limits, Memory, ModIndex, NewAccount, NewLedger, NewTransfer,
-    Position, Record, Step, StepRecord, TransferRecord,
+    AccountRecord, AccountRef, Balance, Change, ChangeOf, ChangeRecord, Changed, Command,
+    EndedRecord, Expect, ForgottenRecord, KEY_LEN_MAX, KeyedCommand, KvDelete, KvMeta, KvPut,
+    KvPutRecord, LedgerRecord, Limits, Memory, ModIndex, NewAccount, NewLedger, NewTransfer,
+    Position, Record, ReplyRecord, Step, StepRecord, TransferRecord,
 };
 
 use crate::draw::for_all;
@@ -235,7 +235,7 @@ fn records<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Record<'a>> {
             code: numbers.code,
             limits: limits(numbers.small[2]),
         }),
-        Record::Answered(AnswerRecord {
+        Record::Answered(ReplyRecord {
             key: &ids[3],
             fingerprint: [numbers.small[3]; 32],
             time_ns: numbers.account[3],

@@ -24,9 +24,9 @@ use std::path::{Path, PathBuf};
 use quorate_machine::idempotency::fingerprint;
 use quorate_machine::reply::{Existence, fields};
 use quorate_machine::{
-    AccountRecord, AccountRef, AnswerRecord, Balance, ChangeOf, Command, Expect, ForgottenRecord,
-    KeyedCommand, KvDelete, KvMeta, KvPut, KvPutRecord, LedgerRecord, Limits, METADATA_LEN_MAX,
-    Memory, ModIndex, NewAccount, NewLedger, NewTransfer, Record, Rejection, Reply, Step, Store,
+    AccountRecord, AccountRef, Balance, ChangeOf, Command, Expect, ForgottenRecord, KeyedCommand,
+    KvDelete, KvMeta, KvPut, KvPutRecord, LedgerRecord, Limits, METADATA_LEN_MAX, Memory, ModIndex,
+    NewAccount, NewLedger, NewTransfer, Record, Rejection, Reply, ReplyRecord, Step, Store,
     TransferRecord, TransferResult, entry,
 };
 
@@ -433,7 +433,7 @@ fn show_record(record: &Record<'_>) -> String {
                 limits.to_bits()
             )
         }
-        Record::Answered(AnswerRecord {
+        Record::Answered(ReplyRecord {
             key,
             fingerprint,
             time_ns,

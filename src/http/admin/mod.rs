@@ -5,5 +5,5 @@ pub mod cluster;
 pub mod faults;
 pub mod pages;
 pub mod replication;
+pub mod retention;
 pub mod tokens;
-pub mod window;

@@ -11,7 +11,7 @@ use percent_encoding::percent_decode_str;
 use quorate_client::Session;
 use quorate_client::answer::parsed;
 use quorate_client::session::SESSION_HEADER;
-use quorate_raft::{History, ReadError, ReadLevel};
+use quorate_raft::{Lineage, ReadError, ReadLevel};
 
 use crate::core::error::{ApiError, Code, Place, Problem, Problems, Result};
 use crate::core::headers::{APPLIED, INDEX, Piece, REQUESTED, STALENESS, join_pieces};
@@ -255,7 +255,7 @@ pub const SESSION: HeaderName = HeaderName::from_static(SESSION_HEADER);
 /// a cluster yet, or if this node has not reached the epoch in the token.
 pub fn session_index_of(
     call: &ClientRequest,
-    history: impl FnOnce() -> Option<History>,
+    history: impl FnOnce() -> Option<Lineage>,
 ) -> Result<u64> {
     let mut problems = Problems::default();
     let text = call.header(SESSION_HEADER, &mut problems);
@@ -287,14 +287,14 @@ pub fn session_index_of(
 }
 
 /// Returns the session token of an answer. `index` is the highest log index that the client has seen, including this answer.
-pub fn session_token(history: History, index: u64) -> HeaderValue {
+pub fn session_token(history: Lineage, index: u64) -> HeaderValue {
     thread_local! {
         /// The last history, and the tokens of this history without the index at their end.
-        static LAST: RefCell<Option<(History, String)>> = const { RefCell::new(None) };
+        static LAST: RefCell<Option<(Lineage, String)>> = const { RefCell::new(None) };
     }
     LAST.with_borrow_mut(|last| {
         if last.as_ref().is_none_or(|(known, _)| *known != history) {
-            let History { cluster, epoch } = history;
+            let Lineage { cluster, epoch } = history;
             let token = Session {
                 cluster,
                 epoch,

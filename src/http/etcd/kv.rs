@@ -502,7 +502,7 @@ fn compare(message: Message<'_>) -> Result<Compare> {
 #[cfg(feature = "fuzzing")]
 pub fn txn_ops(message: &serde_json::Value) -> Option<Vec<Op>> {
     let request = Request::txn(Message(message), OPS_MAX).ok()?;
-    Some(request.ops(quorate_machine::entry::LEVEL, &mut Vec::new()))
+    Some(request.ops(quorate_machine::entry::CLUSTER_VERSION, &mut Vec::new()))
 }
 
 pub async fn put(app: &Shared, call: &ClientRequest) -> Result {

@@ -5,11 +5,11 @@
 //!
 //! - the scheduling delay of the threads that serve clients ([`Lag`])
 //! - the number of writes in progress
-//! - the length of the queue of writes ([`quorate_raft::Client::check_room`])
+//! - the length of the queue of writes ([`quorate_raft::RaftHandle::check_room`])
 //!
 //! Most of the work on a refused request is reading its body. The scheduling delay is therefore checked before the body is read.
 //! For a large body, the queue is also checked at this time. A large body that has arrived waits for its turn before it is parsed
-//! ([`quorate_raft::Client::wait_for_turn`]).
+//! ([`quorate_raft::RaftHandle::wait_for_turn`]).
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -29,13 +29,13 @@ const SHED_LEN_MIN: u64 = 16 << 10;
 /// Decides whether a request is accepted or refused.
 pub struct Admission {
     limits: Arc<Limits>,
-    raft: quorate_raft::Client,
+    raft: quorate_raft::RaftHandle,
     writes: Semaphore,
     lag: Lag,
 }
 
 impl Admission {
-    pub fn new(limits: Arc<Limits>, raft: quorate_raft::Client) -> Admission {
+    pub fn new(limits: Arc<Limits>, raft: quorate_raft::RaftHandle) -> Admission {
         Admission {
             writes: Semaphore::new(limits.writes_max),
             lag: Lag::new(),

@@ -1,4 +1,4 @@
-//! The audit log, with one line for each administrative request and its answer. See [`quorate_raft::Client::audit`].
+//! The audit log, with one line for each administrative request and its answer. See [`quorate_raft::RaftHandle::audit`].
 //!
 //! An administrative request changes the cluster or downloads a backup. Backups are included because they contain all data of the
 //! cluster. If a node forwards an administrative request, both nodes write a line with the same `request_id`. The line of the
@@ -26,7 +26,7 @@ const TOLD: [&str; 4] = ["code", "outcome", "result", "membership_index"];
 
 /// Writes the line for `call` and its `response` to the audit log. Returns the response unchanged.
 pub async fn note(
-    raft: &quorate_raft::Client,
+    raft: &quorate_raft::RaftHandle,
     call: &ClientRequest,
     response: Response,
 ) -> Response {

@@ -31,7 +31,7 @@ const ADMIN: &str = "admin";
 
 /// Checks the senders of requests. It keeps a copy of the access list.
 pub struct Gate {
-    raft: quorate_raft::Client,
+    raft: quorate_raft::RaftHandle,
     rules: AccessRules,
     urls: Vec<String>,
     failures: Failures,
@@ -40,7 +40,7 @@ pub struct Gate {
 
 impl Gate {
     /// Creates the checks for a node with these `rules`. `urls` are the client URLs in its settings.
-    pub fn new(raft: quorate_raft::Client, rules: AccessRules, urls: Vec<String>) -> Gate {
+    pub fn new(raft: quorate_raft::RaftHandle, rules: AccessRules, urls: Vec<String>) -> Gate {
         Gate {
             raft,
             rules,

@@ -108,7 +108,11 @@ fn is_of_this_machine(host: &str) -> bool {
 const REMEMBERED: &str = "600";
 
 /// Adds the permission to read this answer, if `origin` is the site of a member.
-pub fn permit_origin(origin: &HeaderValue, raft: &quorate_raft::Client, headers: &mut HeaderMap) {
+pub fn permit_origin(
+    origin: &HeaderValue,
+    raft: &quorate_raft::RaftHandle,
+    headers: &mut HeaderMap,
+) {
     // A cache must not show the answer for one site to another.
     headers.append(header::VARY, HeaderValue::from_static("Origin"));
     let Some(site) = origin.to_str().ok().and_then(Site::parse) else {

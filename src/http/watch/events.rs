@@ -18,7 +18,7 @@ use quorate_client::api::schema;
 use quorate_machine::id::is_digits;
 use quorate_machine::{Fault, KeyRange, KvRow, Position, Step};
 use quorate_raft::ReadLevel;
-use quorate_storage::state::{Happened, KeyChange, TransferRow, View};
+use quorate_storage::state::{KeyChange, StateChange, TransferRow, View};
 use serde::Serialize;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
@@ -551,7 +551,7 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
     let found =
         blocking(move || view.kv_log(&key, limit.unwrap_or(LOG_MAX / 10), bytes_max)).await?;
     let (changes, since) = found.value;
-    let event = |(at, change)| Event::new(&notice((at, Happened::Key(change))), None);
+    let event = |(at, change)| Event::new(&notice((at, StateChange::Key(change))), None);
     let log = KeyLog {
         events: changes.into_iter().map(event).collect(),
         since: since.to_string(),
@@ -585,14 +585,14 @@ async fn read_batch(view: View, is_of_keys: bool, after: u64, subjects: Subjects
     })
 }
 
-fn notice((at, happened): (Position, Happened)) -> Notice {
+fn notice((at, happened): (Position, StateChange)) -> Notice {
     let of_transfer = |name, row: TransferRow| {
         let ledger = row.ledger.clone().unwrap_or_default();
         (name, ledger, to_raw_value(&Transfer::from(row)))
     };
     let mut change = None;
     let (name, subject, data) = match happened {
-        Happened::Key(of_key) => {
+        StateChange::Key(of_key) => {
             let name = if of_key.new.is_some() {
                 "put"
             } else {
@@ -601,26 +601,26 @@ fn notice((at, happened): (Position, Happened)) -> Notice {
             let of_key = change.insert(Arc::new(of_key));
             (name, of_key.key.clone(), key_data(of_key, None))
         }
-        Happened::Ledger(row) => ("ledger", row.id.clone(), to_raw_value(&ledger_body(row))),
-        Happened::Account(row) => (
+        StateChange::Ledger(row) => ("ledger", row.id.clone(), to_raw_value(&ledger_body(row))),
+        StateChange::Account(row) => (
             "account",
             row.ledger.clone(),
             to_raw_value(&Account::from(row)),
         ),
-        Happened::AccountChanged(row) => (
+        StateChange::AccountChanged(row) => (
             "account_changed",
             row.ledger.clone(),
             to_raw_value(&Account::from(row)),
         ),
-        Happened::Transfer(row) => match row.step.as_ref().map(|step| step.step) {
+        StateChange::Transfer(row) => match row.step.as_ref().map(|step| step.step) {
             None | Some(Step::Transfer) => of_transfer("transfer", row),
             Some(Step::Hold { .. }) => of_transfer("hold", row),
             Some(Step::Capture { .. }) => of_transfer("capture", row),
             Some(Step::Void { .. }) => of_transfer("void", row),
             Some(Step::Refund { .. }) => of_transfer("refund", row),
         },
-        Happened::TransferChanged(row) => of_transfer("transfer_changed", row),
-        Happened::Expired(row) => of_transfer("expired", row),
+        StateChange::TransferChanged(row) => of_transfer("transfer_changed", row),
+        StateChange::Expired(row) => of_transfer("expired", row),
     };
     Notice {
         at,

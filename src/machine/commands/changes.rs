@@ -47,7 +47,7 @@ use std::collections::BTreeMap;
 use std::iter::once;
 
 use super::Past;
-use super::steps::{parse_position, position_bytes};
+use super::holds::{parse_position, position_bytes};
 use super::transfers::{METADATA_LEN_MAX, METADATA_PAIRS_MAX, account};
 use crate::bytes::Reader;
 use crate::id::{self, AccountNumber};

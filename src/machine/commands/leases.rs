@@ -1,6 +1,6 @@
 //! Leases: the keys of a lease are removed unless its owner renews it in time.
 //!
-//! Leases end on lease time (see [`agenda`]), so an outage of the cluster does not end them. A renewal changes only the row of the lease.
+//! Leases end on lease time (see [`timers`]), so an outage of the cluster does not end them. A renewal changes only the row of the lease.
 //! Its item in the agenda comes up too early, and is then filed again.
 //!
 //! | key | value |
@@ -10,16 +10,16 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::agenda::{self, Clock, GAP_MAX_NS, Item};
 use super::revisions::{RECORDS_MAX, Reviser};
-use super::{Done, KeyRange, LEASES_MAX, ModIndex, Owner, Sender, level, work};
+use super::timers::{self, Clock, GAP_MAX_NS, Item};
+use super::{Done, KeyRange, LEASES_MAX, ModIndex, Owner, Sender, cluster_version, work};
 use crate::mutants::{self, Mutant};
 use crate::{Fault, Rejection, Store};
 
 /// Kind of the items of leases in the agenda.
 pub(super) const LEASE: u8 = 10;
 /// The beginnings of the keys of all small rows that belong to leases.
-pub const LEASE_ROWS: [&[u8]; 3] = [&agenda::LEASE_ITEMS, b"e", b"k"];
+pub const LEASE_ROWS: [&[u8]; 3] = [&timers::LEASE_ITEMS, b"e", b"k"];
 /// Maximum time to live of a lease, in seconds.
 pub const TTL_MAX: u64 = 9_000_000_000;
 /// Time by which a lease outlives its time to live, in nanoseconds. The entry with a renewal that was sent in time can be one gap later,
@@ -177,7 +177,7 @@ pub(super) fn grant<S: Store>(
         }
         *count = count.saturating_add(1);
     }
-    let ends_ns = ends_ns(ttl, agenda::now(store, Clock::Lease, reviser.time_ns)?);
+    let ends_ns = ends_ns(ttl, timers::now(store, Clock::Lease, reviser.time_ns)?);
     let lease = Lease {
         ttl,
         ends_ns,
@@ -199,7 +199,7 @@ pub(super) fn renew<S: Store>(
     let Some(mut lease) = Lease::find(store, id, sender)? else {
         return Ok(Err(Rejection::LeaseNotFound));
     };
-    lease.ends_ns = ends_ns(lease.ttl, agenda::now(store, Clock::Lease, time_ns)?);
+    lease.ends_ns = ends_ns(lease.ttl, timers::now(store, Clock::Lease, time_ns)?);
     set(store, id, Some(lease))?;
     Ok(Ok(Done::Lease { id, ttl: lease.ttl }))
 }
@@ -214,10 +214,10 @@ pub(super) fn revoke<S: Store>(
     let Some(lease) = Lease::find(store, id, sender)? else {
         return Ok(Err(Rejection::LeaseNotFound));
     };
-    let now_ns = agenda::now(store, Clock::Lease, reviser.time_ns)?;
+    let now_ns = timers::now(store, Clock::Lease, reviser.time_ns)?;
     end(store, reviser, id, lease, now_ns)?;
     let mut results = vec![Done::Lease { id, ttl: lease.ttl }];
-    if level::of(store)? >= 4 && store.row(&lease_key(id))?.is_some() {
+    if cluster_version::of(store)? >= 4 && store.row(&lease_key(id))?.is_some() {
         results.push(Done::KeysLeft);
     }
     Ok(Ok(results))
@@ -248,7 +248,7 @@ fn end<S: Store>(
     lease: Lease,
     now_ns: u64,
 ) -> Result<(), Fault> {
-    let is_level_4 = level::of(store)? >= 4;
+    let is_level_4 = cluster_version::of(store)? >= 4;
     let work_max = if is_level_4 {
         work::ENDINGS_MAX
     } else {
@@ -280,7 +280,7 @@ fn end<S: Store>(
     if keys.len() < rows.len() {
         // A client may wait for the last key, so the rest comes before other leases that are due.
         let first_ns = if is_level_4 {
-            agenda::first(store, Clock::Lease)?
+            timers::first(store, Clock::Lease)?
         } else {
             None
         };

@@ -27,31 +27,31 @@
 #![deny(clippy::arithmetic_side_effects, clippy::float_arithmetic)]
 
 mod accounts;
-pub mod agenda;
 mod changes;
-mod history;
+pub(super) mod cluster_version;
+mod holds;
 mod keys;
 mod leases;
 mod ledgers;
-pub(super) mod level;
 mod owners;
+mod retention;
 mod revisions;
 mod selection;
-mod steps;
+pub mod timers;
 mod transfers;
 mod txn;
 mod work;
 
 pub use accounts::*;
 pub use changes::*;
-pub use history::*;
+pub use holds::*;
 pub use keys::*;
 pub use leases::*;
 pub use ledgers::*;
 pub use owners::*;
+pub use retention::*;
 pub use revisions::*;
 pub use selection::*;
-pub use steps::*;
 pub use transfers::*;
 pub use txn::*;
 pub use work::{Effort, TXN_WORK_MAX};
@@ -220,7 +220,7 @@ impl<'a> Command<'a> {
         Ok(reply)
     }
 
-    /// Returns the level that the cluster must have for this command: see [`entry::LEVEL`].
+    /// Returns the level that the cluster must have for this command: see [`entry::CLUSTER_VERSION`].
     pub fn level(&self) -> u8 {
         match self {
             Command::Keyed(once) => once.command.level(),

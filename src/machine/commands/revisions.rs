@@ -19,7 +19,7 @@ use super::owners::LeaseCounts;
 use super::work::Work;
 use super::{KvMeta, KvPutRecord, ModIndex, Revisions, leases};
 use crate::mutants::{self, Mutant};
-use crate::{Fault, Record, Rejection, SmallRow, Store};
+use crate::{AuxiliaryRow, Fault, Record, Rejection, Store};
 
 /// Key of the small row with the [`Counter`].
 pub const COUNTER_KEY: &[u8] = b"r";
@@ -150,7 +150,7 @@ pub fn revision_key(revision: u64) -> Vec<u8> {
 }
 
 /// Returns the revision and the log index of a mark.
-pub fn parse_revision((key, value): &SmallRow) -> Option<(u64, u64)> {
+pub fn parse_revision((key, value): &AuxiliaryRow) -> Option<(u64, u64)> {
     let revision = u64::from_be_bytes(*key.last_chunk()?);
     Some((revision, u64::from_le_bytes(*value.first_chunk()?)))
 }

@@ -94,8 +94,8 @@
 
 pub mod refusal;
 
+use super::holds::{self, Plan, STEP_LEN, Step, StepRecord};
 use super::ledgers::bit;
-use super::steps::{self, Plan, STEP_LEN, Step, StepRecord};
 use super::{Balance, Past};
 use crate::bytes::{Reader, fixed};
 use crate::id::{self, AccountNumber, LedgerNumber};
@@ -465,7 +465,7 @@ fn decide<'a, S: Store>(
     if transfer.step == Step::Transfer && marks == 0 {
         return Ok(settle(transfer, numbers, accounts, totals, None));
     }
-    Ok(match steps::plan(store, transfer, numbers, time_ns)? {
+    Ok(match holds::plan(store, transfer, numbers, time_ns)? {
         Ok(plan) => settle(transfer, numbers, accounts, totals, Some(plan)),
         Err(rejection) => Verdict::Refuse(rejection),
     })
@@ -577,8 +577,8 @@ fn remember<S: Store>(
         ..transfer.record()
     };
     let pending = [
-        steps::pending(store, debit)?,
-        steps::pending(store, credit)?,
+        holds::pending(store, debit)?,
+        holds::pending(store, credit)?,
     ];
     let is_plain = transfer.step == Step::Transfer && pending == [Balance::default(); 2];
     store.append(&match is_plain {
@@ -648,7 +648,7 @@ pub(super) fn compare<S: Store>(
     let amount = if past.all { 0 } else { past.amount };
     let fields = bit(!debit, fields::DEBIT_ACCOUNT)
         | bit(!credit, fields::CREDIT_ACCOUNT)
-        | steps::differences(transfer.step, past.step)
+        | holds::differences(transfer.step, past.step)
         | bit(amount != transfer.amount, fields::AMOUNT)
         | bit(past.code != transfer.code, fields::CODE)
         | bit(

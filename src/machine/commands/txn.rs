@@ -20,7 +20,7 @@ use super::revisions::Reviser;
 use super::work::Allowance;
 use super::{
     ACCESS_KEY, Effort, KEY_LEN_MAX, KeyRange, KvRow, ModIndex, Selection, Sender, VALUE_LEN_MAX,
-    level,
+    cluster_version,
 };
 use crate::bytes::Reader;
 use crate::{Fault, Rejection, Reply, Store};
@@ -351,7 +351,7 @@ impl KeyCommand {
         let results = match *self {
             KeyCommand::Txn(ref ops) => {
                 let counter = *counter;
-                let allowance = if level::of(store)? >= 4 {
+                let allowance = if cluster_version::of(store)? >= 4 {
                     reviser.work.allow(effort)
                 } else {
                     Allowance::UNLIMITED

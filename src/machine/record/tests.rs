@@ -67,7 +67,7 @@ fn the_layout_of_every_record_is_fixed() {
             b"\x04\x01\x05\0\x09\0\0\0\x08\0\0\0\0\0\0\0\x07\0\0\0alice",
         ),
         (
-            Record::Answered(AnswerRecord { key: "a b", fingerprint: *b"0123456789abcdef0123456789ABCDEF", time_ns: 7, reply: b"r\xff" }),
+            Record::Answered(ReplyRecord { key: "a b", fingerprint: *b"0123456789abcdef0123456789ABCDEF", time_ns: 7, reply: b"r\xff" }),
             b"\x06\x03\x07\0\0\0\0\0\0\x000123456789abcdef0123456789ABCDEFa br\xff",
         ),
         (

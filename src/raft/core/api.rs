@@ -165,7 +165,7 @@ impl MemberStatus {
 /// Identifies the history of a cluster. A restore or a recovery begins a new history, which can lack some writes that were
 /// acknowledged earlier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct History {
+pub struct Lineage {
     /// First four bytes of the cluster id.
     pub cluster: u32,
     /// Epoch of the cluster.
@@ -186,7 +186,7 @@ pub struct Standing {
     /// Last log index that this node knows to be committed.
     pub committed_index: Option<u64>,
     /// History of the cluster; `None` if this node belongs to no cluster yet.
-    pub history: Option<History>,
+    pub history: Option<Lineage>,
 }
 
 /// This node's view of itself and of the cluster. Reading it does not slow down consensus.

@@ -12,7 +12,7 @@ pub mod times;
 pub mod types;
 
 pub use api::{
-    Agreement, Changed, Consistency, DiskLevel, DiskSpace, Dispute, History, Initialized, Member,
+    Agreement, Changed, Consistency, DiskLevel, DiskSpace, Dispute, Initialized, Lineage, Member,
     MemberChange, MemberError, MemberStatus, NodeDigest, Progress, Role, ScrubStats, Standing,
     Status, Transferred, WriteError, WriteStages, Written,
 };

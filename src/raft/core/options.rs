@@ -56,7 +56,7 @@ pub struct Options {
     /// Maximum difference at which two clocks still count as agreeing.
     pub clock_tolerance: Duration,
     /// Interval at which a leader checks whether something ends by itself, such as an idempotency key. Leases need a quarter of a
-    /// second: see [`quorate_machine::agenda`].
+    /// second: see [`quorate_machine::timers`].
     pub tick: Duration,
     /// Minimum time for which entries that are too old for the journal are collected before the leader cuts them.
     pub cut_every: Duration,
@@ -146,7 +146,7 @@ impl Default for Options {
             tick: Duration::from_millis(250),
             cut_every: Duration::from_secs(3600),
             history_dirs: None,
-            level: entry::LEVEL,
+            level: entry::CLUSTER_VERSION,
             snapshots: SnapshotOptions::default(),
             space: SpaceOptions::default(),
             scrub: ScrubOptions::default(),

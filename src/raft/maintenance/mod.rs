@@ -1,7 +1,7 @@
 //! Background tasks that run as long as the node: they compare states, check files, shorten the log, and watch for faults.
 
 pub mod consistency_check;
-pub mod history;
 pub mod log_compactor;
+pub mod retention;
 pub mod scrub;
 pub mod watchdog;

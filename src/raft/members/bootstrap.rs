@@ -31,7 +31,7 @@ struct Found {
 }
 
 impl Members {
-    /// See [`crate::client::Client::initialize`].
+    /// See [`crate::handle::RaftHandle::initialize`].
     pub async fn initialize(
         &self,
         members: BTreeMap<u64, Member>,

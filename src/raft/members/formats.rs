@@ -1,7 +1,7 @@
 //! Formats that all members must know before the cluster uses them. A node of an older release cannot read a membership with
 //! permanent replicas, and cannot apply newer commands. It would stop.
 //!
-//! The commands that a cluster may use follow from its level ([`entry::LEVEL`]). The leader raises the level a day after all
+//! The commands that a cluster may use follow from its level ([`entry::CLUSTER_VERSION`]). The leader raises the level a day after all
 //! members know a higher one, or earlier if an operator finishes the upgrade. Until then, each node can return to its old version.
 
 use std::time::Duration;

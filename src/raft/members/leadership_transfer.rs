@@ -57,7 +57,7 @@ impl HandOver {
         }
     }
 
-    /// See [`crate::client::Client::hand_over`].
+    /// See [`crate::handle::RaftHandle::hand_over`].
     pub async fn stop(&self, deadline: Instant) -> Result<(), MemberError> {
         // The flag is set first. Otherwise, another stopping node could still transfer its leadership to this one.
         self.context.stopping.store(true, Ordering::SeqCst);
@@ -72,7 +72,7 @@ impl HandOver {
         }
     }
 
-    /// See [`crate::client::Client::transfer`].
+    /// See [`crate::handle::RaftHandle::transfer`].
     pub async fn transfer(
         &self,
         to: Option<u64>,

@@ -8,8 +8,8 @@ use quorate_machine::{
 };
 use quorate_storage::now;
 
-use crate::client::Client;
 use crate::core::{ReadError, ReadLevel, WriteError, Written};
+use crate::handle::RaftHandle;
 use crate::sim::state::MemoryState;
 
 /// Value of a key, with the write that set it.
@@ -82,7 +82,7 @@ pub enum Said {
 pub type Slot = Arc<Mutex<Option<Said>>>;
 
 /// Sends a request and gives up after `patience`.
-pub(crate) async fn answer(client: &Client<MemoryState>, ask: Ask, patience: Duration) -> Said {
+pub(crate) async fn answer(client: &RaftHandle<MemoryState>, ask: Ask, patience: Duration) -> Said {
     let deadline = now() + patience;
     match ask {
         Ask::Read { level, key } => match client.read(level, deadline).await {

@@ -36,8 +36,8 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
-use crate::client::Client;
 use crate::core::{Options, Role};
+use crate::handle::RaftHandle;
 use crate::peer::Peer;
 use crate::sim::dice::Dice;
 use crate::sim::invariants::Invariants;
@@ -217,7 +217,7 @@ impl World {
         self.nodes.get(&id)?.running.as_ref()
     }
 
-    fn client(&self, id: u64) -> Option<Client<MemoryState>> {
+    fn client(&self, id: u64) -> Option<RaftHandle<MemoryState>> {
         Some(self.running(id)?.client.clone())
     }
 

@@ -12,8 +12,8 @@ use quorate_storage::log::model::ModelDisk;
 use tokio::runtime;
 use tokio::time::Instant;
 
-use crate::client::Client;
 use crate::core::{Member, Options};
+use crate::handle::RaftHandle;
 use crate::health::{BootHistory, Clocks, PeerHealth, Space};
 use crate::network::{Network, unary_calls};
 use crate::peer::Peer;
@@ -62,7 +62,7 @@ pub(crate) struct Running {
     began: Instant,
     /// Time since the start of the process, by its own clock.
     elapsed_ns: u64,
-    pub(crate) client: Client<MemoryState>,
+    pub(crate) client: RaftHandle<MemoryState>,
     pub(crate) state: MemoryState,
     pub(crate) drive: Arc<Drive>,
     dir: Arc<DataDir>,

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use quorate_machine::memory::Memory;
-use quorate_machine::{Fault, Reply, Store, agenda, entry};
+use quorate_machine::{Fault, Reply, Store, entry, timers};
 use quorate_storage::snapshot::SnapshotManifest;
 use quorate_storage::state::{Applied, Pace};
 use quorate_storage::{Kind, LogEntry, LogId, sim, watch};
@@ -127,7 +127,7 @@ impl StateStore for MemoryState {
 
     /// Upgrades are not simulated.
     fn level(&self) -> u8 {
-        entry::LEVEL
+        entry::CLUSTER_VERSION
     }
 
     fn apply(&self, entries: &[LogEntry]) -> Result<Vec<Vec<Reply>>, Fault> {
@@ -153,7 +153,7 @@ impl StateStore for MemoryState {
     fn next_due(&self) -> Result<Option<u64>, Fault> {
         let mut inner = self.lock();
         let time_ns = inner.now.memory.time_ns();
-        agenda::next_due(&mut inner.now.memory, time_ns)
+        timers::next_due(&mut inner.now.memory, time_ns)
     }
 
     fn durable(&self) -> Option<LogId> {

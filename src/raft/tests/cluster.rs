@@ -15,9 +15,9 @@ use quorate_storage::log::Log;
 use quorate_storage::log::model::ModelDisk;
 use quorate_storage::state::State;
 
-use crate::client::Client;
 use crate::core::{Initialized, Member, Options, SnapshotOptions, WriteError, Written};
 use crate::fixtures::{log_options, state_options};
+use crate::handle::RaftHandle;
 use crate::health::{BootHistory, Clocks, PeerContext, PeerHealth, Space};
 use crate::recovery::repair::Opening;
 use crate::start;
@@ -72,7 +72,7 @@ pub(crate) fn short_log() -> Options {
 
 /// A node that runs.
 pub(crate) struct TestNode {
-    pub(crate) client: Client,
+    pub(crate) client: RaftHandle,
     pub(crate) context: Arc<PeerContext>,
     pub(crate) disk: ModelDisk,
     pub(crate) faults: Arc<Mutex<Vec<String>>>,
@@ -159,7 +159,7 @@ impl Cluster {
             .collect()
     }
 
-    pub(crate) fn client(&self, id: u64) -> &Client {
+    pub(crate) fn client(&self, id: u64) -> &RaftHandle {
         &self.nodes[&id].client
     }
 
@@ -335,7 +335,7 @@ impl Cluster {
     }
 
     /// A client of each running node.
-    pub(crate) fn clients(&self) -> Vec<Client> {
+    pub(crate) fn clients(&self) -> Vec<RaftHandle> {
         self.nodes
             .values()
             .map(|node| node.client.clone())
@@ -373,7 +373,7 @@ impl Cluster {
 
 /// Writes a key through `client`.
 pub(crate) fn put(
-    client: &Client,
+    client: &RaftHandle,
     key: &str,
     value: &str,
     deadline: Instant,
@@ -383,7 +383,7 @@ pub(crate) fn put(
 
 /// Writes a key through whichever of `clients` leads, and again until it is written: where a test fills
 /// the disk, a slow one makes leaders change. A value put twice is the value put once.
-pub(crate) async fn put_by_any(clients: &[Client], key: &str, value: &str) -> Written {
+pub(crate) async fn put_by_any(clients: &[RaftHandle], key: &str, value: &str) -> Written {
     let deadline = soon();
     let mut last = None;
     loop {

@@ -3,8 +3,8 @@
 use quorate_storage::state::PeriodFiles;
 
 use crate::backup::BackupError;
-use crate::client::Client;
 use crate::core::{Agreement, WriteError, reads};
+use crate::handle::RaftHandle;
 use crate::tests::cluster::{Cluster, eventually, put, put_by_any, soon, until};
 use crate::tests::members::{change, remove};
 
@@ -13,7 +13,7 @@ impl Cluster {
     async fn falsify(&self, id: u64) {
         self.converge().await;
         self.nodes[&id].state().falsify();
-        let clients: Vec<Client> = self.clients();
+        let clients: Vec<RaftHandle> = self.clients();
         put_by_any(&clients, "falsified", "1").await;
     }
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::client::Client;
 use crate::core::{Changed, MemberChange, MemberError};
+use crate::handle::RaftHandle;
 use crate::members::Members;
 use crate::network::unary::UnaryCall;
 use crate::tests::cluster::{Cluster, soon};
@@ -33,7 +33,7 @@ fn new_node() -> HelloResponse {
 }
 
 /// Whoever is asked says `hello`, and agrees to everything; before that, `client` removes node 4, if one is given.
-fn says(hello: HelloResponse, client: Option<Client>) -> UnaryCall {
+fn says(hello: HelloResponse, client: Option<RaftHandle>) -> UnaryCall {
     Arc::new(move |_, call, _| {
         let (hello, client) = (hello.clone(), client.clone());
         Box::pin(async move {

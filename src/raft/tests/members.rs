@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{ChangeMembers, EntryPayload};
 
-use crate::client::Client;
 use crate::core::{Changed, Member, MemberChange, MemberError, RaftMembership, api};
+use crate::handle::RaftHandle;
 use crate::start::Guards;
 use crate::tests::cluster::{Cluster, eventually, fast, put_by_any, soon, until};
 use crate::tests::net;
@@ -40,7 +40,7 @@ fn replace(old: u64, new: u64) -> MemberChange {
 
 /// Asks whoever leads, until somebody says yes or a no that stays.
 pub(crate) async fn change(
-    clients: &[Client],
+    clients: &[RaftHandle],
     change: MemberChange,
 ) -> Result<Changed, MemberError> {
     let deadline = soon();
@@ -166,7 +166,7 @@ async fn a_leader_that_is_removed_while_it_is_cut_off_learns_of_it() {
     for id in &rest {
         cluster.net.cut(leader, *id);
     }
-    let others: Vec<Client> = rest.iter().map(|id| cluster.client(*id).clone()).collect();
+    let others: Vec<RaftHandle> = rest.iter().map(|id| cluster.client(*id).clone()).collect();
     change(&others, remove(leader)).await.unwrap();
     cluster.net.heal();
     wait_removed(&cluster, leader).await;
@@ -296,7 +296,7 @@ async fn a_deposed_leader_confirms_no_change() {
     for other in 2..=5 {
         cluster.net.cut(1, other);
     }
-    let clients: Vec<Client> = (2..=5).map(|id| cluster.client(id).clone()).collect();
+    let clients: Vec<RaftHandle> = (2..=5).map(|id| cluster.client(id).clone()).collect();
     let demote = MemberChange::Demote {
         id: 5,
         force: false,

@@ -2,8 +2,8 @@
 
 use quorate_storage::snapshot;
 
-use crate::client::Client;
 use crate::core::{Options, SnapshotStats};
+use crate::handle::RaftHandle;
 use crate::start::Guards;
 use crate::tests::cluster::{
     Cluster, TestNode, eventually, put, put_by_any, short_log, soon, until,
@@ -31,7 +31,7 @@ impl TestNode {
 }
 
 /// Writes `count` large values under keys that begin with `name`.
-async fn fill(clients: &[Client], name: &str, count: usize) {
+async fn fill(clients: &[RaftHandle], name: &str, count: usize) {
     let value = "v".repeat(VALUE);
     for number in 0..count {
         put_by_any(clients, &format!("{name}-{number}"), &value).await;

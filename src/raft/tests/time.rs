@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use quorate_machine::idempotency::{RETENTION_NS, fingerprint};
 use quorate_machine::{Command, KeyedCommand, Reply, testing};
 
-use crate::client::Client;
 use crate::core::{Options, WriteError, Written};
+use crate::handle::RaftHandle;
 use crate::start::Guards;
 use crate::tests::cluster::{Cluster, eventually, fast, soon};
 
@@ -21,11 +21,11 @@ fn ticking() -> Options {
 }
 
 /// Writes `value` to a key of the store, under the idempotency key `key`.
-async fn put_once(client: &Client, key: &str, value: &str) -> Written {
+async fn put_once(client: &RaftHandle, key: &str, value: &str) -> Written {
     try_once(client, key, value).await.unwrap()
 }
 
-async fn try_once(client: &Client, key: &str, value: &str) -> Result<Written, WriteError> {
+async fn try_once(client: &RaftHandle, key: &str, value: &str) -> Result<Written, WriteError> {
     let put = testing::put("a", value.as_bytes());
     let once = Command::Keyed(KeyedCommand {
         key,
@@ -35,7 +35,7 @@ async fn try_once(client: &Client, key: &str, value: &str) -> Result<Written, Wr
     client.write(&once, soon()).await
 }
 
-fn holds(client: &Client, key: &str) -> bool {
+fn holds(client: &RaftHandle, key: &str) -> bool {
     client.view().answer(key).unwrap().value.is_some()
 }
 

@@ -14,7 +14,7 @@ const GRANT: Command<'_> = Command::Keys(KeyCommand::Grant { id: 0, ttl: 1 });
 
 fn newer() -> Options {
     Options {
-        level: entry::LEVEL,
+        level: entry::CLUSTER_VERSION,
         tick: Duration::from_millis(20),
         ..fast()
     }
@@ -72,7 +72,7 @@ async fn new_commands_wait_until_every_node_knows_them() {
     assert_eq!(cluster.nodes[&leader].state().level(), entry::RULES);
     for _ in 0..2 {
         let level = cluster.client(leader).finish_upgrade(soon()).await;
-        assert_eq!(level.unwrap(), entry::LEVEL);
+        assert_eq!(level.unwrap(), entry::CLUSTER_VERSION);
     }
     cluster.client(leader).write(&GRANT, soon()).await.unwrap();
     eventually("nothing is pending", || told().is_none()).await;
@@ -117,7 +117,7 @@ async fn a_new_cluster_uses_what_all_its_nodes_know() {
     assert_eq!(formed.unwrap(), Initialized::Formed);
     let leader = cluster.leader().await;
     eventually("the level is raised", || {
-        cluster.nodes[&leader].state().level() == entry::LEVEL
+        cluster.nodes[&leader].state().level() == entry::CLUSTER_VERSION
     })
     .await;
     cluster.client(leader).write(&GRANT, soon()).await.unwrap();

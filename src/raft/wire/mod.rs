@@ -207,7 +207,7 @@ pub enum Call {
     ReadIndex,
     /// Asks a node for the newest format of memberships that it can read.
     MembershipFormat,
-    /// Asks a node for the highest level that it knows: see [`quorate_machine::entry::LEVEL`].
+    /// Asks a node for the highest level that it knows: see [`quorate_machine::entry::CLUSTER_VERSION`].
     Level,
     /// Asks a node for the digests of its state at certain log indexes.
     Marks,

@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 
 use super::DataDir;
+use crate::checksummed::{self, TextFormat, Words, exact};
 use crate::log::disk::{Disk, RealDisk};
-use crate::sealed_text::{self, TextFormat, Words, exact};
 
 const BOOT: &str = "boot";
 const BOOT_TEXT: TextFormat = TextFormat::of_record("quorate start", 1);
@@ -41,10 +41,10 @@ pub type Starts = BTreeMap<u64, ([u8; 16], Boot)>;
 /// If the file cannot be read or written. The returned text describes the reason.
 pub fn next<D: Disk>(disk: &D) -> Result<Boot, String> {
     let failed = |error: io::Error| error.to_string();
-    let number = match sealed_text::read(disk, BOOT).map_err(failed)? {
+    let number = match checksummed::read(disk, BOOT).map_err(failed)? {
         None => {
             let slots = [encode_boot(0), encode_boot(1)].concat();
-            sealed_text::replace(disk, BOOT, &slots).map_err(failed)?;
+            checksummed::replace(disk, BOOT, &slots).map_err(failed)?;
             1
         }
         Some(bytes) => {
@@ -126,7 +126,7 @@ impl DataDir {
 /// Reads the file with the latest known starts. If the file does not exist, the result is empty. If the file cannot be used,
 /// `Err` holds the reason.
 pub fn read_starts<D: Disk>(disk: &D) -> Result<Starts, String> {
-    let bytes = sealed_text::read(disk, STARTS).map_err(|error| error.to_string())?;
+    let bytes = checksummed::read(disk, STARTS).map_err(|error| error.to_string())?;
     let Some(bytes) = bytes else {
         return Ok(Starts::new());
     };
@@ -136,7 +136,7 @@ pub fn read_starts<D: Disk>(disk: &D) -> Result<Starts, String> {
 }
 
 pub fn write_starts<D: Disk>(disk: &D, starts: &Starts) -> io::Result<()> {
-    sealed_text::replace(disk, STARTS, encode_starts(starts).as_bytes())
+    checksummed::replace(disk, STARTS, encode_starts(starts).as_bytes())
 }
 
 fn encode_starts(starts: &Starts) -> String {

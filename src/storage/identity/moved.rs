@@ -12,8 +12,8 @@ use std::path::Path;
 use parking_lot::Mutex;
 
 use super::{DataDir, OpenError};
+use crate::checksummed::{self, TextFormat, Words, exact};
 use crate::log::disk::{Disk, RealDisk};
-use crate::sealed_text::{self, TextFormat, Words, exact};
 
 const MOVED: &str = "moved";
 const TEXT: TextFormat = TextFormat::of_record("quorate members moved", 1);
@@ -77,7 +77,7 @@ impl DataDir {
 }
 
 pub fn read<D: Disk>(disk: &D) -> Result<Vec<Moved>, String> {
-    let bytes = sealed_text::read(disk, MOVED).map_err(|error| error.to_string())?;
+    let bytes = checksummed::read(disk, MOVED).map_err(|error| error.to_string())?;
     let Some(bytes) = bytes else {
         return Ok(Vec::new());
     };
@@ -87,7 +87,7 @@ pub fn read<D: Disk>(disk: &D) -> Result<Vec<Moved>, String> {
 
 fn write<D: Disk>(disk: &D, moved: &[Moved]) -> io::Result<()> {
     if !moved.is_empty() {
-        return sealed_text::replace(disk, MOVED, encode(moved).as_bytes());
+        return checksummed::replace(disk, MOVED, encode(moved).as_bytes());
     }
     disk.remove(MOVED)?;
     disk.sync_dir()

@@ -6,9 +6,9 @@ use super::read::read_at;
 use super::record::{BLOCK, BLOCK_LEN, Chain, Encoder, Group, Head, Position, Reader, tag};
 use super::scan::{segment_name, verify_on};
 use super::shape::{LogOptions, LogState, Shape};
+use super::sync_mark;
+use super::sync_mark::{Witness, WitnessFile};
 use super::wal::Wal;
-use super::witness;
-use super::witness::{Witness, WitnessFile};
 
 const UUID: &str = "fuzzing";
 
@@ -61,7 +61,7 @@ pub(crate) fn blocks(bytes: &[u8]) {
     let disk = disk(&head, head.encode());
     let (name, length) = match selected {
         b'0' => (segment_name(1), BLOCK_LEN),
-        _ => (witness::NAME.to_owned(), 512),
+        _ => (sync_mark::NAME.to_owned(), 512),
     };
     disk.damage(&name, |file| {
         // The content follows the magic bytes and the format version.
@@ -70,7 +70,7 @@ pub(crate) fn blocks(bytes: &[u8]) {
         file[12..12 + content.len()].copy_from_slice(content);
         let crc = crc32c::crc32c(&file[..end]);
         file[end..length].copy_from_slice(&crc.to_le_bytes());
-        if name == witness::NAME {
+        if name == sync_mark::NAME {
             file.copy_within(..BLOCK_LEN, BLOCK_LEN);
         }
     });

@@ -28,10 +28,10 @@ mod scan;
 mod scrub;
 mod shape;
 mod shared;
+mod sync_mark;
 #[cfg(test)]
 pub(crate) mod tests;
 mod wal;
-mod witness;
 mod writer;
 
 use std::collections::BTreeMap;
@@ -58,7 +58,7 @@ use super::histogram::Counted;
 use crate::OpenError;
 
 /// Name of the witness file. This file exists in every directory where a log was ever opened.
-pub(crate) const WITNESS: &str = witness::NAME;
+pub(crate) const WITNESS: &str = sync_mark::NAME;
 
 /// Handle to the log. All clones refer to the same log. Dropping the last clone closes the log, as [`Log::close`] does.
 #[derive(Clone)]

@@ -16,8 +16,8 @@ use super::record::{
     BLOCK, BLOCK_LEN, Chain, Head, Position, Record, find_group, read_record, tag, trim_zeros,
 };
 use super::shape::{LogState, Op, Shape};
-use super::witness;
-use super::witness::Witness;
+use super::sync_mark;
+use super::sync_mark::Witness;
 use crate::OpenError;
 
 /// Name of the file that marks a log as fresh: no log was ever opened in the directory. All other files in such a directory may
@@ -103,11 +103,11 @@ pub struct Scan {
 /// Reads the log on `disk`. If `uuid` is given, the log must belong to that node.
 pub fn scan<D: Disk>(disk: &D, uuid: Option<&str>) -> Result<Scan, OpenError> {
     let numbers = segment_numbers(disk)?;
-    let (witness, slot) = witness::load(disk)
-        .map_err(|reason| refusal(format_args!("file {}: {reason}", witness::NAME)))?;
+    let (witness, slot) = sync_mark::load(disk)
+        .map_err(|reason| refusal(format_args!("file {}: {reason}", sync_mark::NAME)))?;
     let uuid = uuid.unwrap_or(&witness.uuid).to_owned();
     if witness.uuid != uuid {
-        return Err(foreign(witness::NAME, &witness.uuid, &uuid));
+        return Err(foreign(sync_mark::NAME, &witness.uuid, &uuid));
     }
     check_present(&numbers, &witness)?;
     let mut scan = Scan {

@@ -18,8 +18,8 @@ use super::scan::{
     FRESH, Index, LogSegment, NEXT, Place, SPARE, Scan, TAIL, is_fresh, scan, segment_name,
 };
 use super::shape::{LogOptions, LogState, Op, Shape};
-use super::witness;
-use super::witness::{Witness, WitnessFile};
+use super::sync_mark;
+use super::sync_mark::{Witness, WitnessFile};
 use crate::{OpenError, crash};
 
 /// The log, open for writing.
@@ -549,7 +549,7 @@ fn create<D: Disk>(disk: &D, uuid: &str, options: &LogOptions) -> io::Result<()>
         disk.create(FRESH)?;
         disk.sync_dir()?;
     }
-    for name in [segment_name(1).as_str(), witness::NAME, SPARE, NEXT, TAIL] {
+    for name in [segment_name(1).as_str(), sync_mark::NAME, SPARE, NEXT, TAIL] {
         disk.remove(name)?;
     }
     let head = Head {

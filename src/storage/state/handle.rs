@@ -145,7 +145,7 @@ impl State {
         *self.core().folders.others.lock() = folders;
     }
 
-    /// Returns the level of the cluster as of the last applied entry: see [`entry::LEVEL`].
+    /// Returns the level of the cluster as of the last applied entry: see [`entry::CLUSTER_VERSION`].
     pub fn level(&self) -> u8 {
         self.core().level.load(Ordering::Acquire)
     }

@@ -36,15 +36,15 @@ mod write;
 mod tests;
 
 pub use self::core::{StateOptions, Stats};
-pub use archive::archiver::History;
+pub use archive::archiver::Retention;
 pub use archive::periods::{Period, PeriodFiles};
 pub use db::dirs::Unusable;
 pub use handle::State;
-pub use read::changes::{Happened, Happenings};
+pub use read::changes::{StateChange, StateChanges};
 pub use read::keys::{KeyChange, KeyLog, KvPage, LeaseRow, Recalled, When};
 pub use read::search::{Part, Query};
 pub use read::{
-    AccountRow, At, LedgerRow, Order, StepRow, StoredAnswer, TransferRow, TrialBalance, View,
+    AccountRow, At, LedgerRow, Order, ReplyRow, StepRow, TransferRow, TrialBalance, View,
 };
 pub use verify::VerifyReport;
 pub use verify::journal_reader::{LedgerSummary, Summary};

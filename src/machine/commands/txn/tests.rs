@@ -8,8 +8,8 @@ use super::*;
 use crate::commands::revisions::RECORDS_MAX;
 use crate::testing::{delete, put};
 use crate::{
-    COPIED_LEN_MAX, Command, KeyedCommand, LEASES_MAX, Memory, OtherLeases, Owner, Record, agenda,
-    entry,
+    COPIED_LEN_MAX, Command, KeyedCommand, LEASES_MAX, Memory, OtherLeases, Owner, Record, entry,
+    timers,
 };
 
 const SECOND_NS: u64 = 1_000_000_000;
@@ -23,7 +23,7 @@ struct Keys {
 
 impl Keys {
     fn new() -> Keys {
-        Keys::at_level(entry::LEVEL)
+        Keys::at_level(entry::CLUSTER_VERSION)
     }
 
     fn at_level(level: u8) -> Keys {
@@ -60,7 +60,7 @@ impl Keys {
     fn idle(&mut self, millis: u64) {
         let end_ns = self.now_ns + millis * 1_000_000;
         let mut last_ns = self.memory.time_ns();
-        while let Some(due_ns) = agenda::next_due(&mut self.memory, last_ns)
+        while let Some(due_ns) = timers::next_due(&mut self.memory, last_ns)
             .unwrap()
             .filter(|due| *due <= end_ns)
         {
@@ -212,7 +212,7 @@ fn a_lease_outlives_its_ttl_and_every_outage() {
         Err(Rejection::LeaseNotFound)
     );
     assert_eq!(keys.run(KeyCommand::Txn(vec![])), Ok((4, vec![])));
-    assert_eq!(agenda::next_due(&mut keys.memory, 0).unwrap(), None);
+    assert_eq!(timers::next_due(&mut keys.memory, 0).unwrap(), None);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::log::scan::verify_on;
-use crate::log::{shape, witness};
+use crate::log::{shape, sync_mark};
 
 /// Checks that the log on `disk` holds everything acknowledged and nothing that was never written, that it can go on, and
 /// that a power cut then takes nothing more.
@@ -56,7 +56,7 @@ fn a_kill_anywhere_takes_nothing_acknowledged_and_the_witness_is_exact() {
         let truth = live(&disk, &life());
         let killed = disk.after_kill();
         if truth.acknowledged > 0 {
-            let (seen, _) = witness::load(&killed).unwrap();
+            let (seen, _) = sync_mark::load(&killed).unwrap();
             let told: Vec<_> = truth.states[truth.acknowledged..]
                 .iter()
                 .map(|(shape, _)| shape.state)

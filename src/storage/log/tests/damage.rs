@@ -300,7 +300,7 @@ fn an_unfinished_creation_is_begun_again_but_a_used_log_is_not_fresh() {
 fn old_slots_of_the_witness_never_name_a_segment_that_was_removed() {
     let disk = ModelDisk::new();
     live(&disk, &life());
-    let named = super::super::witness::load(&disk.after_power_cut(&[], &[]))
+    let named = crate::log::sync_mark::load(&disk.after_power_cut(&[], &[]))
         .unwrap()
         .0
         .position

@@ -3,7 +3,7 @@
 use super::*;
 use crate::log::disk::Disk;
 use crate::log::scan::scan;
-use crate::log::witness;
+use crate::log::sync_mark;
 
 /// A log of a few entries in two segments.
 fn short_life() -> Vec<Step> {
@@ -69,7 +69,7 @@ fn after_a_power_cut_a_flipped_bit_before_the_last_group_is_refused_though_the_w
         .collect();
     let truth = live(&disk, &steps);
     let cut = disk.after_power_cut(&[], &[]);
-    assert_eq!(witness::load(&cut).unwrap().0.state.last, None);
+    assert_eq!(sync_mark::load(&cut).unwrap().0.state.last, None);
     let wanted = truth.states.last().unwrap();
     let name = "0000000001.log";
     for bit in 0..4 * 4096 * 8 {

@@ -104,7 +104,7 @@ fn changes_without_a_waiter_are_written_while_nothing_else_happens() {
     let log = Log::start(disk.clone(), UUID, options()).unwrap();
     log.append(vec![entry(1, 0, 10), entry(1, 1, 10)], done());
     let witness = || {
-        super::super::witness::load(&disk.after_power_cut(&[], &[]))
+        crate::log::sync_mark::load(&disk.after_power_cut(&[], &[]))
             .unwrap()
             .0
     };

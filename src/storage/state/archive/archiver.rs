@@ -55,7 +55,7 @@ const NICE: i32 = 10;
 
 /// The window of the journal, and how far a node has closed it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct History {
+pub struct Retention {
     /// Log index of the state that these values describe.
     pub index: u64,
     /// Limits of the journal.
@@ -70,7 +70,7 @@ pub struct History {
     pub journal_bytes: u64,
 }
 
-impl History {
+impl Retention {
     /// Returns the number of bytes by which the journal exceeds its window.
     pub fn backlog_bytes(&self) -> u64 {
         match self.window.age_ns {
@@ -82,7 +82,7 @@ impl History {
 
 impl View {
     /// Returns the window of the journal, and how far this node has closed it.
-    pub fn history(&self) -> Result<History, Fault> {
+    pub fn history(&self) -> Result<Retention, Fault> {
         let core = &self.core;
         let floor = *core.floor.lock();
         let in_table =
@@ -92,7 +92,7 @@ impl View {
         let journal_bytes = in_table + recent.map(|rows| rows.bytes() as u64).sum::<u64>();
         let [from, to] = cuts_after(floor.index);
         let next = core.small_rows(&live, &from, &to, 1)?;
-        Ok(History {
+        Ok(Retention {
             index: live.index,
             window: Window::of(core.small_row(&live, WINDOW_KEY)?.as_deref())?,
             floor: floor.index,
@@ -138,7 +138,7 @@ impl State {
         is_short: bool,
     ) -> Result<Option<u64>, Fault> {
         let view = self.view();
-        let History {
+        let Retention {
             index,
             window,
             floor,

@@ -18,8 +18,8 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Archived, Balance, Fault, Position, Record, TransferRecord};
 use serde::{Deserialize, Serialize};
 
+use crate::checksummed::FileEntry;
 use crate::file_check::{check_slowly, damaged};
-use crate::sealed_text::FileEntry;
 use crate::state::db::layout::{FIRST, as_index};
 use crate::state::db::{Db, Range, Table, meta};
 use crate::{Pace, directory};

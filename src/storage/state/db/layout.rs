@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use quorate_machine::{
-    Account, Answer, Balance, KvMeta, Limits, ModIndex, OldAnswer, Position, Revisions,
+    Account, Balance, KvMeta, Limits, ModIndex, OldReply, Position, Revisions, StoredReply,
 };
 
 /// Number of accounts in one page of balances.
@@ -126,15 +126,15 @@ pub fn answer_key(key: &str) -> Vec<u8> {
 }
 
 /// Encodes the value of the row at [`answer_key`]: journal position, log time (u64), and fingerprint of the request.
-pub fn answer_row(answer: &Answer) -> [u8; 52] {
+pub fn answer_row(answer: &StoredReply) -> [u8; 52] {
     let time = answer.time_ns.to_le_bytes();
     join([&position(answer.at), &time, &answer.fingerprint])
 }
 
 /// Parses a value that [`answer_row`] has encoded.
-pub fn parse_answer(row: &[u8]) -> Option<Answer> {
+pub fn parse_answer(row: &[u8]) -> Option<StoredReply> {
     let mut rest = row;
-    let answer = Answer {
+    let answer = StoredReply {
         at: take_position(&mut rest)?,
         time_ns: take_u64(&mut rest)?,
         fingerprint: *take(&mut rest)?,
@@ -149,15 +149,15 @@ pub fn answer_order_key(at: Position) -> [u8; 13] {
 }
 
 /// Encodes the value of the row at [`answer_order_key`]: log time (u64) and idempotency key.
-pub fn old_answer_row(answer: &OldAnswer) -> Vec<u8> {
+pub fn old_answer_row(answer: &OldReply) -> Vec<u8> {
     [&answer.time_ns.to_le_bytes(), answer.key.as_bytes()].concat()
 }
 
 /// Parses a key that [`answer_order_key`] has encoded, and a value that [`old_answer_row`] has encoded.
-pub fn parse_old_answer(key: &[u8], row: &[u8]) -> Option<OldAnswer> {
+pub fn parse_old_answer(key: &[u8], row: &[u8]) -> Option<OldReply> {
     let mut at = key.strip_prefix(b"o")?;
     let mut rest = row;
-    let answer = OldAnswer {
+    let answer = OldReply {
         at: Position {
             index: u64::from_be_bytes(*take(&mut at)?),
             record: u32::from_be_bytes(*take(&mut at)?),

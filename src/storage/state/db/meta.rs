@@ -11,8 +11,8 @@ use super::{Db, DbBatch, Table};
 use crate::LogId;
 
 /// Newest version of the format of the tables that this program can read. The version is one more than the level of the cluster
-/// ([`entry::LEVEL`]), so a program that does not know this level refuses the database.
-pub const FORMAT: u32 = format(entry::LEVEL);
+/// ([`entry::CLUSTER_VERSION`]), so a program that does not know this level refuses the database.
+pub const FORMAT: u32 = format(entry::CLUSTER_VERSION);
 
 /// Returns the version of the format at this level of the cluster. The first release wrote version 3, at level 2.
 pub const fn format(level: u8) -> u32 {
@@ -21,7 +21,7 @@ pub const fn format(level: u8) -> u32 {
 
 /// Returns the level of a cluster whose state has this version of the format, or `None` if this program cannot read it.
 pub fn level(format: u32) -> Option<u8> {
-    (entry::RULES..=entry::LEVEL).find(|level| self::format(*level) == format)
+    (entry::RULES..=entry::CLUSTER_VERSION).find(|level| self::format(*level) == format)
 }
 
 /// Returns the reason why a database of version `format` is refused, and the remedy.

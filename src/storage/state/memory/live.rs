@@ -7,13 +7,13 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_machine::agenda::Upcoming;
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::store::Side;
+use quorate_machine::timers::Upcoming;
 use quorate_machine::{
-    ACCESS_KEY, Account, Answer, AnswerRecord, Balance, Fault, ForgottenRecord, KvPutRecord,
-    Ledger, ModIndex, OldAnswer, Position, Record, RowChange, SmallRow, TransferRecord, metadata,
-    store,
+    ACCESS_KEY, Account, AuxiliaryRow, Balance, Fault, ForgottenRecord, KvPutRecord, Ledger,
+    ModIndex, OldReply, Position, Record, ReplyRecord, RowChange, StoredReply, TransferRecord,
+    metadata, store,
 };
 
 use super::accounts::{ACCOUNTS_MAX, AccountState, Accounts, slot};
@@ -498,18 +498,18 @@ pub struct Answers {
 #[derive(Debug, Default)]
 pub struct AnswersOverlay {
     /// Answers by idempotency key. `None` if the answer was removed.
-    pub by_key: BTreeMap<String, Option<Answer>>,
+    pub by_key: BTreeMap<String, Option<StoredReply>>,
     /// Answers by journal position. `None` if the answer was removed.
-    pub in_order: BTreeMap<Position, Option<OldAnswer>>,
+    pub in_order: BTreeMap<Position, Option<OldReply>>,
 }
 
 impl AnswersOverlay {
     /// Approximate memory that one answer takes in the overlay, in bytes, without its idempotency key.
-    const ANSWER_BYTES: usize = 2 * (size_of::<OldAnswer>() + size_of::<Answer>());
+    const ANSWER_BYTES: usize = 2 * (size_of::<OldReply>() + size_of::<StoredReply>());
 }
 
 impl Live {
-    fn add_answer(&mut self, answer: &AnswerRecord<'_>, at: Position) {
+    fn add_answer(&mut self, answer: &ReplyRecord<'_>, at: Position) {
         let (answers, overlay) = (&mut self.answers, &mut self.overlay);
         let (key, time_ns) = (answer.key.to_owned(), answer.time_ns);
         if answers.row.count == 0 {
@@ -520,13 +520,13 @@ impl Live {
             overlay.tallies.answers.add(row);
         }
         overlay.bytes += 2 * key.len() + AnswersOverlay::ANSWER_BYTES;
-        let answer = Answer {
+        let answer = StoredReply {
             at,
             time_ns,
             fingerprint: answer.fingerprint,
         };
         overlay.answers.by_key.insert(key.clone(), Some(answer));
-        let old = OldAnswer { at, time_ns, key };
+        let old = OldReply { at, time_ns, key };
         overlay.answers.in_order.insert(at, Some(old));
     }
 
@@ -585,7 +585,7 @@ impl Live {
 
 impl Core {
     /// Returns the stored answer for the idempotency key `key`, from `live` or the tables.
-    pub fn find_answer(&self, live: &Live, key: &str) -> Result<Option<Answer>, Fault> {
+    pub fn find_answer(&self, live: &Live, key: &str) -> Result<Option<StoredReply>, Fault> {
         if let Some(answer) = live.overlay.answers.by_key.get(key) {
             return Ok(*answer);
         }
@@ -596,7 +596,7 @@ impl Core {
         row.map(|row| self.parse_answer(key, &row)).transpose()
     }
 
-    pub fn parse_answer(&self, key: &str, row: &[u8]) -> Result<Answer, Fault> {
+    pub fn parse_answer(&self, key: &str, row: &[u8]) -> Result<StoredReply, Fault> {
         let parsed = parse_answer(row);
         self.db
             .intact(Table::KeyedCommand, format_args!("of {key:?}"), parsed)
@@ -610,7 +610,7 @@ impl Core {
         live: &Live,
         until_ns: u64,
         max: u32,
-    ) -> Result<Vec<OldAnswer>, Fault> {
+    ) -> Result<Vec<OldReply>, Fault> {
         let max = as_index(max);
         let mut oldest = Vec::new();
         let forgotten = live.answers.row.forgotten;
@@ -710,7 +710,7 @@ impl Core {
         from: &[u8],
         to: &[u8],
         max: usize,
-    ) -> Result<Vec<SmallRow>, Fault> {
+    ) -> Result<Vec<AuxiliaryRow>, Fault> {
         self.small_rows_in(live, [from, to], false, max)
     }
 
@@ -721,7 +721,7 @@ impl Core {
         [from, to]: [&[u8]; 2],
         is_reversed: bool,
         max: usize,
-    ) -> Result<Vec<SmallRow>, Fault> {
+    ) -> Result<Vec<AuxiliaryRow>, Fault> {
         let newer = &live.overlay.rows;
         // A client can ask for a range that begins after its end. The map would panic.
         let to = to.max(from);

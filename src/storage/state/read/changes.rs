@@ -23,7 +23,7 @@ const PART_BYTES: usize = 256 << 10;
 
 /// A change of the state. Ledgers, accounts and transfers are as they are when the change is read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Happened {
+pub enum StateChange {
     /// A key was written or removed.
     Key(KeyChange),
     /// A ledger was created.
@@ -41,7 +41,7 @@ pub enum Happened {
 }
 
 /// The changes of consecutive entries with the positions of their records. The log index is that of the last of these entries.
-pub type Happenings = At<Vec<(Position, Happened)>>;
+pub type StateChanges = At<Vec<(Position, StateChange)>>;
 
 /// Function that receives the records of the journal.
 pub type Each<'a> = dyn FnMut(Position, Record<'_>) -> Result<(), Fault> + 'a;
@@ -49,9 +49,9 @@ pub type Each<'a> = dyn FnMut(Position, Record<'_>) -> Result<(), Fault> + 'a;
 impl View {
     /// Returns the next changes of keys after the entry at `index`, or `None` if this node has closed the next entry. This call may wait
     /// for the disk.
-    pub fn key_changes(&self, index: u64) -> Result<Option<Happenings>, Fault> {
+    pub fn key_changes(&self, index: u64) -> Result<Option<StateChanges>, Fault> {
         let mut value = Vec::new();
-        let mut each = |at, change| value.push((at, Happened::Key(change)));
+        let mut each = |at, change| value.push((at, StateChange::Key(change)));
         let last = self.next_changes([index, u64::MAX], &KeyRange::prefix(""), &mut each)?;
         Ok(last.map(|index| At { index, value }))
     }
@@ -60,7 +60,7 @@ impl View {
     ///
     /// # Errors
     /// Also if the next changes are in a period file that this node cannot reach.
-    pub fn ledger_changes(&self, index: u64) -> Result<Happenings, Fault> {
+    pub fn ledger_changes(&self, index: u64) -> Result<StateChanges, Fault> {
         self.changes_of_ledgers(index, None)
     }
 
@@ -69,7 +69,7 @@ impl View {
         &self,
         index: u64,
         only: Option<&BTreeSet<String>>,
-    ) -> Result<Happenings, Fault> {
+    ) -> Result<StateChanges, Fault> {
         let is_wanted = |ledger| {
             let Some(only) = only else { return Ok(true) };
             let live = self.core.read()?;
@@ -113,26 +113,26 @@ impl View {
             if let Some(archived) = row.archived {
                 return Err((*archived).into());
             }
-            value.push((row.position, Happened::Transfer(row)));
+            value.push((row.position, StateChange::Transfer(row)));
         }
         value.sort_by_key(|(at, _)| *at);
         Ok(At { index, value })
     }
 
     /// Returns the change of the ledger in a record that is not a transfer.
-    fn happened(&self, record: &Record<'_>) -> Result<Option<Happened>, Fault> {
+    fn happened(&self, record: &Record<'_>) -> Result<Option<StateChange>, Fault> {
         let transfer = |at| self.rows(&[at]).map(|mut rows| rows.pop());
         Ok(match *record {
-            Record::LedgerCreated(new) => self.ledger(new.id)?.value.map(Happened::Ledger),
-            Record::AccountCreated(new) => self.account(new.id)?.value.map(Happened::Account),
-            Record::Ended(ended) => transfer(ended.hold)?.map(Happened::Expired),
+            Record::LedgerCreated(new) => self.ledger(new.id)?.value.map(StateChange::Ledger),
+            Record::AccountCreated(new) => self.account(new.id)?.value.map(StateChange::Account),
+            Record::Ended(ended) => transfer(ended.hold)?.map(StateChange::Expired),
             Record::Changed(change) => match change.of {
                 // The change that creates the account already shows its metadata.
                 Changed::Account { is_new: true, .. } => None,
                 Changed::Account { id, .. } => {
-                    self.account(id)?.value.map(Happened::AccountChanged)
+                    self.account(id)?.value.map(StateChange::AccountChanged)
                 }
-                Changed::Transfer { at, .. } => transfer(at)?.map(Happened::TransferChanged),
+                Changed::Transfer { at, .. } => transfer(at)?.map(StateChange::TransferChanged),
             },
             _ => None,
         })

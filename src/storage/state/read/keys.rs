@@ -9,7 +9,7 @@ use std::ops::{Bound, Deref};
 use bytes::Bytes;
 use quorate_machine::{
     ACCESS_KEY, COUNTER_KEY, Counter, Fault, KeyRange, KvPutRecord, KvRow, Lease, ModIndex,
-    Position, Record, Rejection, agenda, lease_key, lease_keys, parse_revision, revision_key,
+    Position, Record, Rejection, lease_key, lease_keys, parse_revision, revision_key, timers,
 };
 
 use super::{At, View};
@@ -416,8 +416,8 @@ impl View {
         else {
             return Ok(live.at(None));
         };
-        let standstill = core.small_row(&live, agenda::STANDSTILL)?;
-        let now_ns = time_ns.saturating_sub(agenda::parse_standstill(standstill));
+        let standstill = core.small_row(&live, timers::STANDSTILL)?;
+        let now_ns = time_ns.saturating_sub(timers::parse_standstill(standstill));
         let found = live.at(Some(LeaseRow {
             ttl: lease.ttl,
             // The state can be one entry ahead of the time.

@@ -18,7 +18,7 @@ use std::sync::atomic::Ordering;
 use quorate_machine::id::FINGERPRINT_LEN;
 use quorate_machine::store::{CLOSED, HAS_METADATA, HELD, mark_key};
 use quorate_machine::{
-    Account, AnswerRecord, Archived, Balance, Fault, Left, Limits, Position, Record, Reply, Step,
+    Account, Archived, Balance, Fault, Left, Limits, Position, Record, Reply, ReplyRecord, Step,
     account_pair_key, parse_metadata, parse_pending,
 };
 
@@ -354,7 +354,7 @@ impl TransferRow {
 
 /// Stored answer to a command with an idempotency key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StoredAnswer {
+pub struct ReplyRow {
     /// Log index of the entry with the answered command.
     pub index: u64,
     /// Log time of the entry with the answered command, in nanoseconds since 1970.
@@ -670,7 +670,7 @@ fn list_tables(core: &Core, wanted: Wanted<'_>) -> Result<Listed, Fault> {
 
 impl View {
     /// Returns the stored answer for an idempotency key.
-    pub fn answer(&self, key: &str) -> Result<At<Option<StoredAnswer>>, Fault> {
+    pub fn answer(&self, key: &str) -> Result<At<Option<ReplyRow>>, Fault> {
         let core = &self.core;
         let (index, found) = {
             let live = core.read()?;
@@ -705,10 +705,10 @@ impl View {
             return self.answer(key);
         }
         let record = record.unwrap_or_default();
-        let Ok(Record::Answered(AnswerRecord { reply, .. })) = Record::decode(&record) else {
+        let Ok(Record::Answered(ReplyRecord { reply, .. })) = Record::decode(&record) else {
             return Err(damaged(format!("no answer to {key:?} at {at:?}")));
         };
-        let value = Some(StoredAnswer {
+        let value = Some(ReplyRow {
             index: at.index,
             time_ns: answer.time_ns,
             fingerprint: answer.fingerprint,

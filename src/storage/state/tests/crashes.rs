@@ -91,7 +91,7 @@ fn check_restart(root: &Path, tuning: Tuning, entries: &[LogEntry], last: &str, 
     assert_eq!(report.applied.map(|id| id.index), applied, "{what}");
     let is_raised = applied.is_some_and(|applied| applied >= 9);
     let level = match is_raised {
-        true => entry::LEVEL,
+        true => entry::CLUSTER_VERSION,
         false => entry::RULES,
     };
     assert_eq!(state.level(), level, "{what}");

@@ -132,7 +132,7 @@ fn a_watch_begins_shortly_before_its_revision_however_far_the_mark_is() {
         open(&dir.path().join("state"), small(false), None),
         Memory::new(),
     );
-    apply(&state, &mut memory, entry::switch(entry::LEVEL));
+    apply(&state, &mut memory, entry::switch(entry::CLUSTER_VERSION));
     // The entry at each index has that revision, up to a long stretch without keys.
     for index in 2..=400 {
         let commands = Vec::from_iter((!(300..390).contains(&index)).then(|| put("a", b"")));
@@ -174,7 +174,7 @@ fn every_state_since_the_oldest_mark_can_be_read_through_cuts_and_restarts() {
             &mut memory,
             entry::assemble(&[put("a", b"old"), put("c", b"old")], 0),
         );
-        apply(&state, &mut memory, entry::switch(entry::LEVEL));
+        apply(&state, &mut memory, entry::switch(entry::CLUSTER_VERSION));
         for index in 3..=300 {
             let commands: Vec<_> = (0..=random.below(3))
                 .map(|_| command(&mut random, index))
@@ -232,7 +232,7 @@ fn few_rows_of_leases_are_written_at_a_time() {
     let (dir, mut memory) = (unsynced_dir(), Memory::new());
     let tuning = Tuning::new(StateOptions::default());
     let state = open(&dir.path().join("state"), tuning, None);
-    apply(&state, &mut memory, entry::switch(entry::LEVEL));
+    apply(&state, &mut memory, entry::switch(entry::CLUSTER_VERSION));
     let mut most = 0;
     for index in 2..200 {
         let grant = Command::Keys(KeyCommand::Grant { id: index, ttl: 9 });
@@ -252,7 +252,7 @@ fn a_large_value_that_has_left_the_journal_gives_an_error_and_no_other_value() {
         Memory::new(),
     );
     let values = [COPIED_LEN_MAX, COPIED_LEN_MAX + 1].map(|len| vec![7; len]);
-    apply(&state, &mut memory, entry::switch(entry::LEVEL));
+    apply(&state, &mut memory, entry::switch(entry::CLUSTER_VERSION));
     let steps: [&[Command<'_>]; 4] = [
         &[put("copied", &values[0]), put("large", &values[1])],
         &[],

@@ -508,7 +508,7 @@ fn a_hot_account_and_hot_metadata_are_listed_by_scanning() {
     unsealed.seal_journal_bytes = u64::MAX;
     let mut entries = Workload::new(41).entries(3);
     entries.push(LogEntry {
-        body: entry::switch(entry::LEVEL).into(),
+        body: entry::switch(entry::CLUSTER_VERSION).into(),
         ..commands(3, &[])
     });
     entries.extend((4..34).map(|index| transfers(index, 200)));

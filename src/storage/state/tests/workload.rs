@@ -95,7 +95,7 @@ impl Workload {
     fn entry(&mut self, index: u64) -> LogEntry {
         let (kind, body) = match (index, self.below(20)) {
             (2, _) => (Kind::Commands, self.setup(index)),
-            (9, _) => (Kind::Commands, entry::switch(entry::LEVEL)),
+            (9, _) => (Kind::Commands, entry::switch(entry::CLUSTER_VERSION)),
             (1, _) | (3.., 0) => (Kind::Blank, Vec::new()),
             (0, _) | (_, 1) => (
                 Kind::Membership,

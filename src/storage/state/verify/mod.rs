@@ -27,7 +27,7 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use quorate_machine::{
-    Account, AccountRecord, Fault, LedgerRecord, OldAnswer, Past, Position, Record, TransferRecord,
+    Account, AccountRecord, Fault, LedgerRecord, OldReply, Past, Position, Record, TransferRecord,
     metadata,
 };
 
@@ -702,7 +702,7 @@ impl<'a> Rebuilt<'a> {
             .db
             .rows(Table::KeyedCommand, Range::whole(&from).to(&to), None);
         while let Some((key, value)) = rows.next()? {
-            let Some(OldAnswer { at, key, .. }) = parse_old_answer(key, value) else {
+            let Some(OldReply { at, key, .. }) = parse_old_answer(key, value) else {
                 // The table checksum reports this row.
                 continue;
             };

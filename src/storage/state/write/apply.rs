@@ -14,13 +14,13 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use quorate_machine::agenda::Upcoming;
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::store::KeyVisitor;
+use quorate_machine::timers::Upcoming;
 use quorate_machine::{
-    Account, AccountRef, Answer, Fault, KeyRange, KvMeta, Ledger, NewTransfer, OldAnswer, Outcome,
-    Past, Position, Record, Reply, RowChange, SmallRow, Store, agenda,
+    Account, AccountRef, AuxiliaryRow, Fault, KeyRange, KvMeta, Ledger, NewTransfer, OldReply,
+    Outcome, Past, Position, Record, Reply, RowChange, Store, StoredReply, timers,
 };
 
 use super::key_scan::KeyScanner;
@@ -37,7 +37,7 @@ use crate::{Kind, LogEntry};
 /// Approximate memory that an entry takes in the overlay in addition to its records, in bytes. Entries without records must count, too.
 const ENTRY_BYTES: usize = 128;
 
-/// Level of the cluster from which on transfers can be found by their metadata: see [`entry::LEVEL`](quorate_machine::entry::LEVEL).
+/// Level of the cluster from which on transfers can be found by their metadata: see [`entry::CLUSTER_VERSION`](quorate_machine::entry::CLUSTER_VERSION).
 const SEARCH_LEVEL: u8 = 3;
 
 impl State {
@@ -94,7 +94,7 @@ impl State {
             return Ok(None);
         };
         let mut applier = Applier::new(&core, &mut live, EntryRows::default());
-        agenda::next_due(&mut applier, time_ns)
+        timers::next_due(&mut applier, time_ns)
     }
 }
 
@@ -587,7 +587,7 @@ impl Store for Applier<'_> {
         Ok(())
     }
 
-    fn find_answer(&mut self, key: &str) -> Result<Option<Answer>, Fault> {
+    fn find_answer(&mut self, key: &str) -> Result<Option<StoredReply>, Fault> {
         self.core.find_answer(self.live, key)
     }
 
@@ -604,7 +604,7 @@ impl Store for Applier<'_> {
         Ok(live.answers.oldest_ns)
     }
 
-    fn oldest_answers(&mut self, until_ns: u64, max: u32) -> Result<Vec<OldAnswer>, Fault> {
+    fn oldest_answers(&mut self, until_ns: u64, max: u32) -> Result<Vec<OldReply>, Fault> {
         wait_for_disk(|| self.core.oldest_answers(self.live, until_ns, max))
     }
 
@@ -621,7 +621,7 @@ impl Store for Applier<'_> {
         &mut self.live.upcoming
     }
 
-    fn rows(&mut self, from: &[u8], to: &[u8], max: usize) -> Result<Vec<SmallRow>, Fault> {
+    fn rows(&mut self, from: &[u8], to: &[u8], max: usize) -> Result<Vec<AuxiliaryRow>, Fault> {
         let rows = self.core.small_rows(self.live, from, to, max)?;
         for (key, value) in &rows {
             self.live.overlay.keep_row(key, Some(value));

@@ -289,7 +289,7 @@ pub(super) const CASES: &[Case] = &[
     case(
         Mutant::StandstillTwice,
         By::Test(
-            "machine::commands::agenda::tests::a_lease_does_not_end_while_the_cluster_stands_still",
+            "machine::commands::timers::tests::a_lease_does_not_end_while_the_cluster_stands_still",
         ),
         &[FAILED],
     ),

@@ -18,7 +18,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::{Reviser, leases, level, steps};
+use super::{Reviser, cluster_version, holds, leases};
 use crate::idempotency::{self, FORGET_MIN};
 use crate::mutants::{self, Mutant};
 use crate::{Fault, Record, RowChange, Store};
@@ -168,7 +168,7 @@ pub(super) fn first<S: Store>(store: &mut S, clock: Clock) -> Result<Option<u64>
 fn is_new_clock<S: Store>(store: &mut S, term: u64) -> Result<bool, Fault> {
     match store.row(CLOCK_TERM)? {
         Some(row) => Ok(row != term.to_le_bytes()),
-        None => Ok(level::of(store)? >= 4),
+        None => Ok(cluster_version::of(store)? >= 4),
     }
 }
 
@@ -264,7 +264,7 @@ fn end<S: Store>(
     now_ns: u64,
 ) -> Result<(), Fault> {
     match item.kind {
-        steps::HOLD => steps::expire(store, item),
+        holds::HOLD => holds::expire(store, item),
         leases::LEASE => leases::expire(store, reviser, item, now_ns),
         kind => Err(Fault::new(format!("unknown kind {kind} in the agenda"))),
     }

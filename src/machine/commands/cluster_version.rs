@@ -1,4 +1,4 @@
-//! The level of the cluster, for the rules that depend on it: see [`crate::entry::LEVEL`].
+//! The level of the cluster, for the rules that depend on it: see [`crate::entry::CLUSTER_VERSION`].
 //!
 //! Level 3 only added commands. Level 4 also changes the rules of older commands, so from there on the state records its level.
 //!

@@ -11,7 +11,7 @@ use futures_util::stream;
 use quorate_client::api::schema;
 use quorate_client::api::text::Text;
 use quorate_machine::{Command, Fault, Window};
-use quorate_storage::state::{History as JournalHistory, Period};
+use quorate_storage::state::{Period, Retention};
 use serde::Serialize;
 use serde_json::json;
 use utoipa::ToSchema;
@@ -128,8 +128,8 @@ struct History {
     index: Text<u64>,
 }
 
-impl From<JournalHistory> for History {
-    fn from(history: JournalHistory) -> History {
+impl From<Retention> for History {
+    fn from(history: Retention) -> History {
         let Window {
             age_ns,
             entries,
@@ -216,7 +216,7 @@ async fn set(app: &Shared, call: &ClientRequest) -> Result {
     let written = app.raft.write(&Command::Window(window), deadline).await?;
     let (view, index) = (app.raft.view(), written.index);
     let history = blocking(move || view.history()).await?;
-    let history = JournalHistory {
+    let history = Retention {
         window,
         index,
         ..history

@@ -17,7 +17,7 @@ use quorate_storage::{export, now, state, watch};
 use tokio::time::timeout_at;
 
 use crate::core::{
-    Changed, Consistency, Faults, History, Initialized, Member, MemberChange, MemberError,
+    Changed, Consistency, Faults, Initialized, Lineage, Member, MemberChange, MemberError,
     MemberStatus, Permit, RaftMetrics, ReadError, ReadLevel, ReadTerms, Role, Standing, Status,
     Transferred, Types, WriteError, Written, blocking, epoch, next_id,
 };
@@ -42,13 +42,13 @@ const CLOSE_MAX: Duration = Duration::from_secs(10);
 const PASS_MAX: Duration = Duration::from_secs(1);
 
 /// Handle to the consensus layer of this node. All clones refer to the same node.
-pub struct Client<S = State> {
+pub struct RaftHandle<S = State> {
     pub(crate) node: Arc<Node<S>>,
 }
 
-impl<S> Clone for Client<S> {
-    fn clone(&self) -> Client<S> {
-        Client {
+impl<S> Clone for RaftHandle<S> {
+    fn clone(&self) -> RaftHandle<S> {
+        RaftHandle {
             node: self.node.clone(),
         }
     }
@@ -74,7 +74,7 @@ pub struct Node<S> {
     pub contact: LastContact,
     /// Reason why this node is not a member of the cluster, once that is certain.
     pub removed: Arc<OnceLock<String>>,
-    /// First four bytes of the cluster id ([`History::cluster`]). They are stored here when they are first needed.
+    /// First four bytes of the cluster id ([`Lineage::cluster`]). They are stored here when they are first needed.
     pub cluster: OnceLock<u32>,
     pub scrubbed: ScrubCounters,
     pub compared: Compared,
@@ -82,7 +82,7 @@ pub struct Node<S> {
     pub backups: Arc<tokio::sync::Mutex<()>>,
 }
 
-impl<S: StateStore + Clone> Client<S> {
+impl<S: StateStore + Clone> RaftHandle<S> {
     /// Writes `command`. Returns its reply once the command is committed and this node has applied it.
     ///
     /// This is not an `async fn`, so that the command is encoded and queued during the call itself. The caller can therefore drop
@@ -121,7 +121,7 @@ impl<S: StateStore + Clone> Client<S> {
     /// node forwards the command.
     ///
     /// # Errors
-    /// The same errors that [`Client::write`] returns for a command that is certainly not applied.
+    /// The same errors that [`RaftHandle::write`] returns for a command that is certainly not applied.
     pub fn check_room(&self, bytes: usize, deadline: Instant) -> Result<(), WriteError> {
         match self.node.check_may_write() {
             Ok(()) => {
@@ -137,7 +137,7 @@ impl<S: StateStore + Clone> Client<S> {
     /// that is not the leader has no commands, so it does not wait.
     ///
     /// # Errors
-    /// Those of [`Client::check_room`]. The command is also refused if its turn does not come in time.
+    /// Those of [`RaftHandle::check_room`]. The command is also refused if its turn does not come in time.
     pub async fn wait_for_turn(&self, bytes: usize, deadline: Instant) -> Result<(), WriteError> {
         self.check_room(bytes, deadline)?;
         match self.node.check_may_write() {
@@ -146,7 +146,7 @@ impl<S: StateStore + Clone> Client<S> {
         }
     }
 
-    /// Waits until a read at `level` may use [`Client::view`]. The permit names the consistency level of the read, which is the
+    /// Waits until a read at `level` may use [`RaftHandle::view`]. The permit names the consistency level of the read, which is the
     /// requested level or a stronger one.
     ///
     /// # Errors
@@ -158,7 +158,7 @@ impl<S: StateStore + Clone> Client<S> {
         result
     }
 
-    /// Waits until [`Client::view`] may serve a read that meets `terms`. The consistency level of the permit is never weaker than
+    /// Waits until [`RaftHandle::view`] may serve a read that meets `terms`. The consistency level of the permit is never weaker than
     /// the requested one.
     ///
     /// # Errors
@@ -170,7 +170,7 @@ impl<S: StateStore + Clone> Client<S> {
         result
     }
 
-    /// Returns the level of the cluster as of the last entry that this node has applied: see [`entry::LEVEL`].
+    /// Returns the level of the cluster as of the last entry that this node has applied: see [`entry::CLUSTER_VERSION`].
     pub fn level(&self) -> u8 {
         self.node.state.level()
     }
@@ -387,7 +387,7 @@ impl<S: StateStore + Clone> Client<S> {
     }
 }
 
-impl Client {
+impl RaftHandle {
     /// Returns whether this node has received an entry of a cluster. The first entry contains the members.
     pub fn has_entries(&self) -> bool {
         self.node.log.state().last.is_some()
@@ -506,7 +506,7 @@ impl<S: StateStore + Clone> Node<S> {
     }
 
     /// Returns the history of the cluster. `epoch` is the epoch of the cluster, or zero if there is no cluster.
-    fn history(&self, epoch: u64) -> Option<History> {
+    fn history(&self, epoch: u64) -> Option<Lineage> {
         if epoch == 0 {
             return None;
         }
@@ -516,7 +516,7 @@ impl<S: StateStore + Clone> Node<S> {
             let id = wire::known_id(&id).unwrap_or_default();
             u32::from_be_bytes([id[0], id[1], id[2], id[3]])
         });
-        Some(History { cluster, epoch })
+        Some(Lineage { cluster, epoch })
     }
 
     fn members_in(&self, metrics: &RaftMetrics) -> Vec<MemberStatus> {

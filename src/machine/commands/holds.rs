@@ -40,7 +40,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::agenda::{Clock, Item};
+use super::timers::{Clock, Item};
 use super::transfers::account;
 use super::{Balance, NewTransfer, TransferRecord};
 use crate::bytes::{Reader, fixed};
