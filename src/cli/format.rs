@@ -3,11 +3,13 @@
 
 use std::fmt::Write as _;
 use std::io::IsTerminal as _;
+use std::num::NonZeroU64;
 
 use clap::{Args, ValueEnum};
-use quorate_client::{Answer, Ask};
+use quorate_client::{Answer, Ask, Error};
 use quorate_interchange::record;
 use quorate_server::decimal;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::Global;
@@ -40,6 +42,63 @@ pub fn tell(format: Format, text: &str, value: &Value) {
         Format::Table => print(text),
         _ => show(format, value),
     }
+}
+
+/// Decodes the body of a response.
+pub fn decode<T: DeserializeOwned>(answer: &Answer) -> Result<T> {
+    serde_json::from_slice(&answer.body).map_err(|why| Error::Protocol(why.to_string()).into())
+}
+
+/// Prints all fields of a response, also those that this version does not know.
+pub fn print_body(format: Format, answer: &Answer) {
+    match format {
+        // The body is printed unchanged, so that the fields keep their order.
+        Format::Json | Format::Jsonl => print(&format!("{}\n", answer.text().trim_end())),
+        Format::Table | Format::Csv => show(format, &answer.json()),
+    }
+}
+
+/// Prints a response. If the format is a table, `text` describes the decoded body.
+///
+/// A body that is not a `T` is printed with all its fields, because a write that has succeeded must
+/// not end as a failure.
+pub fn print_record<T: DeserializeOwned>(
+    format: Format,
+    answer: &Answer,
+    text: impl FnOnce(&T) -> String,
+) {
+    if format == Format::Table
+        && let Ok(record) = decode(answer)
+    {
+        print(&text(&record));
+    } else {
+        print_body(format, answer);
+    }
+}
+
+/// Returns one line for each label whose value is not empty. The values are aligned.
+pub fn record_lines(lines: &[(&str, String)]) -> String {
+    let present = lines.iter().filter(|(_, value)| !value.is_empty());
+    let rows = present.map(|(label, value)| ((*label).to_owned(), value.clone()));
+    labelled(&rows.collect::<Vec<_>>())
+}
+
+/// Returns `value` as text, which is empty for `None`.
+pub fn optional(value: Option<impl ToString>) -> String {
+    value.map_or_else(String::new, |value| value.to_string())
+}
+
+/// Returns `number` as text, which is empty for 0.
+pub fn nonzero(number: impl Into<u64>) -> String {
+    optional(NonZeroU64::new(number.into()))
+}
+
+/// A column of a table: its heading, and the function that returns its cell in a row.
+pub type Column<T> = (&'static str, fn(&T) -> String);
+
+/// Formats `rows` as a table. An empty cell becomes `-`, and a long one is shortened.
+pub fn tabulate<T>(columns: &[Column<T>], rows: &[T]) -> String {
+    Table::default().part(columns, rows)
 }
 
 /// Returns one JSON value as text in the given format.
@@ -156,7 +215,11 @@ pub fn table_of<T: AsRef<str>>(columns: &[(T, T)], rows: &[Value]) -> String {
 }
 
 /// Returns `text` on one line, with control characters escaped. Text longer than [`CELL_MAX`] is shortened.
+/// Empty text becomes `-`.
 fn one_line(text: &str) -> String {
+    if text.is_empty() {
+        return "-".to_owned();
+    }
     let visible = text.chars().flat_map(|c| match c.is_control() {
         true => c.escape_default().collect::<Vec<_>>(),
         false => vec![c],
@@ -181,6 +244,13 @@ pub struct Table {
 }
 
 impl Table {
+    /// Returns `rows` as lines. The first call also returns the headings.
+    pub fn part<T>(&mut self, columns: &[Column<T>], rows: &[T]) -> String {
+        let heading: Vec<_> = columns.iter().map(|(heading, _)| *heading).collect();
+        let cells = |row| columns.iter().map(|(_, of)| one_line(&of(row))).collect();
+        self.rows(&heading, &rows.iter().map(cells).collect::<Vec<_>>())
+    }
+
     /// Returns `rows` as lines. `columns` contains the heading of each column and the JSON pointer to its values. The
     /// first call also returns the headings.
     fn rows_of<T: AsRef<str>>(&mut self, columns: &[(T, T)], rows: &[Value]) -> String {
