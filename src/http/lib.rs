@@ -48,6 +48,7 @@ mod input;
 mod kv;
 mod ledger;
 pub mod listener;
+mod meter;
 mod openapi;
 pub mod peer;
 mod routes;

@@ -9,12 +9,13 @@ use axum::http::{HeaderValue, Method, header};
 use quorate_machine::id::is_key;
 use quorate_raft::{ReadError, ReadLevel};
 
-use crate::app::{Endpoint, Meter, Shared, blocking};
+use crate::app::{Shared, blocking};
 use crate::core::request::{IDEMPOTENCY_KEY, without_quotes};
 use crate::core::{
     ApiError, ClientRequest, Code, Matched, Repeat, Result, Rules, choose_media, deadline,
 };
 use crate::input::check_content;
+use crate::meter::Meter;
 use crate::openapi::Operation;
 
 /// Endpoints with their descriptions.
@@ -105,14 +106,14 @@ impl Routes {
 
     /// Returns the router that serves the endpoints, and the counters of the requests to them.
     pub fn into_router(self) -> (Router, Meter) {
+        let meter = Meter::new(self.0.iter().map(|route| (&route.method, route.path)));
         let mut methods: Vec<(Method, Paths)> = Vec::new();
-        let (mut targets, mut endpoints) = (Vec::new(), Vec::new());
+        let mut targets = Vec::new();
         for route in self.0 {
             let matched = Matched {
                 place: targets.len(),
                 rules: route.rules,
             };
-            endpoints.push(Endpoint::new(route.method.as_str(), route.path));
             targets.push(Target {
                 handler: route.handler,
                 made: route.operation.made(),
@@ -125,7 +126,7 @@ impl Routes {
             let added = methods[place].1.insert(route.path, matched);
             added.expect("no request matches two paths equally well");
         }
-        (Router { methods, targets }, Meter::new(endpoints))
+        (Router { methods, targets }, meter)
     }
 }
 

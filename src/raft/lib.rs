@@ -44,7 +44,6 @@ pub use core::api::{
 pub use core::blocking::run as run_blocking;
 pub use core::options::{Options, ScrubOptions, SnapshotOptions, SpaceOptions};
 pub use core::reads::{Permit, ReadError, ReadLevel, ReadTerms};
-pub use core::stats::{Metrics, rows};
 pub use core::times::{LEASE_READ_FRACTION, VOTE_GATE_FACTOR, silence_max};
 pub use core::types;
 

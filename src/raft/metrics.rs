@@ -7,14 +7,13 @@ use std::time::Duration;
 
 use quorate_machine::Fault;
 use quorate_net::tls::names::RENEWAL;
+use quorate_storage::metrics::Metrics;
 use quorate_storage::state;
 use quorate_storage::state::State;
 
-use crate::core::{
-    Agreement, Consistency, DiskLevel, MemberStatus, Metrics, PeerStats, Progress, Role,
-    SnapshotStats, Status,
-};
+use crate::core::{Agreement, Consistency, DiskLevel, MemberStatus, Progress, Role, Status};
 use crate::handle::RaftHandle;
+use crate::store::Snapshots;
 
 /// States of the replication from the leader to another member.
 const PEER_STATES: [&str; 3] = ["replicating", "snapshot", "unreachable"];
@@ -36,11 +35,12 @@ impl RaftHandle {
         of_node(&mut page, &status, silence_max);
         let log_bytes_after = |index| self.log_bytes_after(index);
         of_replication(&mut page, &status, silence_max, log_bytes_after);
-        of_peers(&mut page, &status, &self.node.vitals.counters.peers.read());
-        self.node.vitals.counters.show(&mut page);
+        let counters = &self.node.vitals.counters;
+        counters.peers.show(&mut page, &status.members);
+        counters.show(&mut page);
         self.of_log(&mut page);
         of_apply(&mut page, &self.node.state.stats());
-        of_snapshots(&mut page, &self.node.snapshots.stats());
+        of_snapshots(&mut page, &self.node.snapshots);
         let unbalanced = self.of_state(&mut page)?;
         let alarms = Alarms {
             no_leader: status.leader_missing(silence_max).is_some(),
@@ -160,23 +160,7 @@ impl RaftHandle {
     /// Adds metrics of the searches for damage, and of the comparison `seen` with the other nodes. Returns whether the data directory
     /// contains a damaged state, if that is known.
     fn of_damage(&self, page: &mut Metrics, seen: &Consistency) -> Option<bool> {
-        let scrub = self.node.scrubbed.lock().clone();
-        page.value(
-            "quorate_scrub_rounds_total",
-            "Complete checks of state and log that found no damage.",
-            scrub.rounds,
-        );
-        page.series(
-            "quorate_scrub_bytes_total",
-            "Bytes read to check the log, and the state with the snapshot, for damage.",
-            ["part"],
-            [(["state"], scrub.state_bytes), (["log"], scrub.log_bytes)],
-        );
-        page.value(
-            "quorate_scrub_findings_total",
-            "Damaged files found. The node stops if its state or log is damaged.",
-            scrub.findings,
-        );
+        self.node.scrubbed.show(page);
         let results = Agreement::ALL.map(|agreement| {
             let nodes = seen.nodes.values();
             let count = nodes.filter(|node| node.agreement == agreement).count();
@@ -393,30 +377,6 @@ fn of_replication(
     );
 }
 
-/// Adds metrics of the traffic between this node and each other member. All nodes report these metrics, not only the leader.
-fn of_peers(page: &mut Metrics, status: &Status, peers: &[PeerStats]) {
-    // Former members are left out. Otherwise, their metrics would remain until this node restarts.
-    let is_member = |id| status.members.iter().any(|member| member.id == id);
-    let peers = || peers.iter().filter(|peer| is_member(peer.peer));
-    let asked = peers().filter(|peer| peer.heartbeats.count > 0);
-    page.histogram(
-        "quorate_peer_rtt_seconds",
-        "On the current leader and earlier ones, time until a peer answered a heartbeat.",
-        ["peer"],
-        asked.map(|peer| ([peer.peer], peer.heartbeats.clone())),
-    );
-    let bytes = peers().flat_map(|peer| {
-        [("out", peer.sent_bytes), ("in", peer.received_bytes)]
-            .map(|(direction, bytes)| ([peer.peer.to_string(), direction.to_owned()], bytes))
-    });
-    page.series(
-        "quorate_peer_bytes_total",
-        "Bytes of the log sent to a peer and received from it, without snapshots.",
-        ["peer", "direction"],
-        bytes,
-    );
-}
-
 fn of_apply(page: &mut Metrics, apply: &state::Stats) {
     page.value(
         "quorate_apply_entries_total",
@@ -460,51 +420,24 @@ fn of_apply(page: &mut Metrics, apply: &state::Stats) {
     );
 }
 
-fn of_snapshots(page: &mut Metrics, stats: &SnapshotStats) {
-    page.value(
-        "quorate_snapshots_made_total",
-        "Snapshots made.",
-        stats.made,
-    );
-    page.value(
-        "quorate_snapshots_failed_total",
-        "Failed attempts to make a snapshot. The log grows until an attempt succeeds.",
-        stats.failed,
-    );
-    page.value(
-        "quorate_snapshots_installed_total",
-        "Snapshots from other nodes that replaced the state of this node.",
-        stats.installed,
-    );
-    page.value(
-        "quorate_snapshot_seconds_total",
-        "Time spent on making snapshots, in the background.",
-        stats.took,
-    );
-    page.value(
-        "quorate_snapshot_last_seconds",
-        "Time spent on making the last snapshot.",
-        stats.last_took,
-    );
+fn of_snapshots(page: &mut Metrics, snapshots: &Snapshots) {
+    snapshots.counters().show(page);
     page.value(
         "quorate_snapshot_index",
         "Index of the last log entry in the current snapshot.",
-        stats.index,
+        snapshots.last().map(|last| last.index),
     );
     page.value(
         "quorate_snapshot_bytes",
         "Size of the files of the current snapshot. It shares most of them with the state.",
-        stats.bytes,
+        snapshots.bytes(),
     );
-    page.series(
-        "quorate_snapshot_transfer_bytes_total",
-        "Bytes of snapshots sent and received.",
-        ["direction"],
-        [(["out"], stats.sent_bytes), (["in"], stats.received_bytes)],
-    );
+    let transfers = snapshots.transfers();
+    page.add([&transfers.bytes().sent, &transfers.bytes().received]);
+    let (sending, receiving) = (transfers.sending(), transfers.receiving());
     let running = |bytes: fn(&Progress) -> u64| {
-        let sending = stats.sending.iter().map(|transfer| ("out", transfer));
-        let receiving = stats.receiving.iter().map(|transfer| ("in", transfer));
+        let sending = sending.iter().map(|transfer| ("out", transfer));
+        let receiving = receiving.iter().map(|transfer| ("in", transfer));
         let transfers = sending.chain(receiving);
         transfers.map(move |(direction, transfer)| {
             (

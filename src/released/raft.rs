@@ -1,5 +1,8 @@
 //! The released paths below `quorate::raft`.
 
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+
 #[doc(hidden)]
 #[deprecated(note = "renamed to `quorate_raft::Lineage`")]
 pub use quorate_raft::Lineage as History;
@@ -9,13 +12,13 @@ pub use quorate_raft::RaftHandle as Client;
 pub use quorate_raft::{
     Agreement, Backup, BackupError, CALL_LEN_MAX, Call, Changed, Consistency, DiskLevel, DiskSpace,
     Dispute, Initialized, LEASE_READ_FRACTION, Member, MemberChange, MemberError, MemberStatus,
-    Metrics, NodeDigest, Options, Peer, PeerError, Permit, Progress, ReadError, ReadLevel,
-    ReadTerms, Remains, Restored, Role, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, STREAM_PATH,
-    STREAM_PROTOCOL, ScrubOptions, SnapshotOptions, SpaceOptions, Standing, StateStore, Status,
-    Transferred, VOTE_GATE_FACTOR, WriteError, WriteStages, Written, restore, rows, silence_max,
-    start,
+    NodeDigest, Options, Peer, PeerError, Permit, Progress, ReadError, ReadLevel, ReadTerms,
+    Remains, Restored, Role, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, STREAM_PATH, STREAM_PROTOCOL,
+    ScrubOptions, SnapshotOptions, SpaceOptions, Standing, StateStore, Status, Transferred,
+    VOTE_GATE_FACTOR, WriteError, WriteStages, Written, restore, silence_max, start,
 };
 pub use quorate_storage::histogram::Histogram;
+pub use quorate_storage::metrics::Metrics;
 #[doc(hidden)]
 #[deprecated(note = "renamed to `quorate_storage::state::ReplyRow`")]
 pub use quorate_storage::state::ReplyRow as StoredAnswer;
@@ -29,6 +32,15 @@ pub use quorate_storage::state::{
     AccountRow, At, KeyChange, KvPage, KvRow, LeaseRow, LedgerRow, Order, Part, Period,
     PeriodFiles, Query, StepRow, TransferRow, TrialBalance, View, When,
 };
+
+/// Returns a row for each of `counters`. The elements of `names` are the values of their label.
+pub fn rows<const N: usize>(
+    names: [&'static str; N],
+    counters: &[AtomicU64; N],
+) -> impl Iterator<Item = ([&'static str; 1], u64)> {
+    let counts = counters.iter().map(|counter| counter.load(Relaxed));
+    names.map(|name| [name]).into_iter().zip(counts)
+}
 
 pub mod types {
     pub use quorate_raft::types::{Commands, Replies, Runtime, Types};

@@ -1,7 +1,9 @@
-//! Histograms for the durations of frequent events. Recording a duration takes only two atomic additions.
+//! Histograms for the durations of frequent events. Recording a duration takes no lock.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
+
+use prometheus::HistogramOpts;
+use prometheus::core::Metric;
 
 use super::nanos;
 
@@ -12,10 +14,10 @@ pub const BOUNDS_US: [u64; 16] = [
 ];
 
 /// Histogram of durations. Several threads can use it at the same time.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Histogram {
-    classes: [AtomicU64; BOUNDS_US.len() + 1],
-    sum_ns: AtomicU64,
+    /// Whole nanoseconds add up without rounding, which fractions of a second do not.
+    nanos: prometheus::Histogram,
 }
 
 /// The content of a histogram at one point in time.
@@ -29,29 +31,34 @@ pub struct Counted {
     pub sum: Duration,
 }
 
+impl Default for Histogram {
+    fn default() -> Histogram {
+        let bounds = BOUNDS_US.map(|micros| (micros * 1000) as f64);
+        // The page of metrics shows the content in seconds, under a name that its caller gives.
+        let options = HistogramOpts::new("nanoseconds", "Durations.").buckets(bounds.into());
+        let nanos = prometheus::Histogram::with_opts(options).expect("the bounds increase");
+        Histogram { nanos }
+    }
+}
+
 impl Histogram {
     /// Adds a duration to the histogram.
+    #[inline]
     pub fn record(&self, duration: Duration) {
-        let micros = duration.as_nanos().div_ceil(1000);
-        let class = BOUNDS_US.partition_point(|bound| u128::from(*bound) < micros);
-        // Relaxed: the numbers are for monitoring only, where a small delay does not matter.
-        self.classes[class].fetch_add(1, Relaxed);
-        self.sum_ns.fetch_add(nanos(duration), Relaxed);
+        self.nanos.observe(nanos(duration) as f64);
     }
 
     /// Returns the current content of the histogram.
+    #[allow(clippy::cast_possible_truncation, reason = "the sum is whole")]
     pub fn read(&self) -> Counted {
-        let mut counted = Counted {
-            sum: Duration::from_nanos(self.sum_ns.load(Relaxed)),
-            ..Counted::default()
-        };
-        for (place, class) in self.classes.iter().enumerate() {
-            counted.count += class.load(Relaxed);
-            if let Some(up_to) = counted.up_to.get_mut(place) {
-                *up_to = counted.count;
-            }
+        let series = self.nanos.metric();
+        let histogram = series.get_histogram();
+        let buckets = histogram.get_bucket();
+        Counted {
+            up_to: std::array::from_fn(|bucket| buckets[bucket].cumulative_count()),
+            count: histogram.get_sample_count(),
+            sum: Duration::from_nanos(histogram.get_sample_sum() as u64),
         }
-        counted
     }
 }
 

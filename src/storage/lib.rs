@@ -30,6 +30,7 @@ pub mod fuzzing;
 pub mod histogram;
 pub mod identity;
 pub mod log;
+pub mod metrics;
 #[cfg(feature = "simulation")]
 pub(crate) mod sim;
 pub mod snapshot;

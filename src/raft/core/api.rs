@@ -515,16 +515,3 @@ pub struct DiskSpace {
     /// Level that follows from the free space.
     pub room: DiskLevel,
 }
-
-/// Counters of a node's scrubbing since the node started.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ScrubStats {
-    /// Completed rounds.
-    pub rounds: u64,
-    /// Bytes that were read from the state and from the snapshot.
-    pub state_bytes: u64,
-    /// Bytes that were read from the log.
-    pub log_bytes: u64,
-    /// Problems found, such as damaged files.
-    pub findings: u64,
-}

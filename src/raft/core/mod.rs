@@ -13,15 +13,15 @@ pub mod types;
 
 pub use api::{
     Agreement, Changed, Consistency, DiskLevel, DiskSpace, Dispute, Initialized, Lineage, Member,
-    MemberChange, MemberError, MemberStatus, NodeDigest, Progress, Role, ScrubStats, Standing,
-    Status, Transferred, WriteError, WriteStages, Written,
+    MemberChange, MemberError, MemberStatus, NodeDigest, Progress, Role, Standing, Status,
+    Transferred, WriteError, WriteStages, Written,
 };
 pub use convert::MEMBERSHIP_FORMAT;
 pub use faults::{FaultAction, Faults, stops_for};
-pub use monitoring::{FlushTimes, Line, Noise, PeerStats, Traffic};
+pub use monitoring::{FlushTimes, Line, Noise, Traffic};
 pub use options::{Options, ScrubOptions, SnapshotOptions, SpaceOptions};
 pub use reads::{Permit, Proofs, ReadError, ReadLevel, ReadQueue, ReadTerms, Request, Waiter};
-pub use stats::{Counters, Metrics, SnapshotStats};
+pub use stats::Counters;
 pub use types::{Commands, Types};
 pub(crate) use types::{
     LEAP_MAX, RaftEntry, RaftLeaderId, RaftLogId, RaftMembership, RaftMetrics, RaftSnapshotMeta,

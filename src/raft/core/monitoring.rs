@@ -8,42 +8,33 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use quorate_storage::histogram::{Counted, Histogram};
+use quorate_storage::histogram::Histogram;
+use quorate_storage::metrics::{CounterFamily, IntCounter, Metrics};
 use quorate_storage::{nanos, now};
+
+use crate::core::MemberStatus;
 
 /// Traffic counters by node id of the peer.
 #[derive(Debug, Default)]
 pub struct Traffic(Mutex<BTreeMap<u64, Arc<Line>>>);
 
 /// Traffic counters for one peer.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Line {
     /// Round-trip times of answered heartbeats.
     heartbeats: Histogram,
     /// Round-trip time of the last answered heartbeat, in nanoseconds. Zero if there is none.
     last_ns: AtomicU64,
-    sent: AtomicU64,
-    received: AtomicU64,
-}
-
-/// Traffic between this node and a peer since this node started.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PeerStats {
-    /// Node id of the peer.
-    pub peer: u64,
-    /// Round-trip times of the heartbeats that the peer answered.
-    pub heartbeats: Counted,
-    /// Bytes of append requests that this node sent to the peer on streams. Snapshots and heartbeats are not included.
-    pub sent_bytes: u64,
-    /// Bytes of append requests that this node received from the peer on streams.
-    pub received_bytes: u64,
+    sent: IntCounter,
+    received: IntCounter,
 }
 
 impl Traffic {
     /// Returns the counters for `peer`. A caller that counts often should keep the returned value, because each call takes a
     /// lock.
     pub fn with(&self, peer: u64) -> Arc<Line> {
-        Arc::clone(self.0.lock().entry(peer).or_default())
+        let create = || Arc::new(Line::new(peer));
+        Arc::clone(self.0.lock().entry(peer).or_insert_with(create))
     }
 
     /// Returns the round-trip time of the last heartbeat that `peer` answered.
@@ -52,20 +43,40 @@ impl Traffic {
         (last_ns > 0).then(|| Duration::from_nanos(last_ns))
     }
 
-    /// Returns the traffic with each peer since this node started.
-    pub fn read(&self) -> Vec<PeerStats> {
-        let lines = self.0.lock();
-        let stats = lines.iter().map(|(peer, line)| PeerStats {
-            peer: *peer,
-            heartbeats: line.heartbeats.read(),
-            sent_bytes: line.sent.load(Relaxed),
-            received_bytes: line.received.load(Relaxed),
-        });
-        stats.collect()
+    /// Adds the traffic with each member to `page`. Former members are left out, because their
+    /// series would otherwise remain until this node restarts.
+    pub fn show(&self, page: &mut Metrics, members: &[MemberStatus]) {
+        let mut lines = self.0.lock().clone();
+        lines.retain(|peer, _| members.iter().any(|member| member.id == *peer));
+        let round_trips = lines
+            .iter()
+            .map(|(peer, line)| ([peer], line.heartbeats.read()));
+        page.histogram(
+            "quorate_peer_rtt_seconds",
+            "On the current leader and earlier ones, time until a peer answered a heartbeat.",
+            ["peer"],
+            round_trips.filter(|(_, counted)| counted.count > 0),
+        );
+        page.add(lines.values().flat_map(|line| [&line.sent, &line.received]));
     }
 }
 
 impl Line {
+    fn new(peer: u64) -> Line {
+        let mut bytes = CounterFamily::new(
+            "quorate_peer_bytes_total",
+            "Bytes of the log sent to a peer and received from it, without snapshots.",
+            ["peer", "direction"],
+        );
+        let peer = peer.to_string();
+        Line {
+            heartbeats: Histogram::default(),
+            last_ns: AtomicU64::new(0),
+            sent: bytes.create([&peer, "out"]),
+            received: bytes.create([&peer, "in"]),
+        }
+    }
+
     /// Counts a heartbeat that the peer answered after `time`.
     pub fn answered(&self, time: Duration) {
         self.heartbeats.record(time);
@@ -74,12 +85,12 @@ impl Line {
 
     /// Counts the bytes of an append request that is sent to the peer.
     pub fn sent(&self, bytes: usize) {
-        self.sent.fetch_add(bytes as u64, Relaxed);
+        self.sent.inc_by(bytes as u64);
     }
 
     /// Counts the bytes of an append request that was received from the peer.
     pub fn received(&self, bytes: usize) {
-        self.received.fetch_add(bytes as u64, Relaxed);
+        self.received.inc_by(bytes as u64);
     }
 }
 

@@ -1,142 +1,12 @@
-//! Counters of a node, and the text format in which it reports its metrics.
-
-use std::fmt::Display;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
+//! Counters of the writes, reads and elections of a node, and the names that serve as their labels.
 
 use quorate_storage::Vote;
-use quorate_storage::histogram::{BOUNDS_US, Counted, Histogram};
+use quorate_storage::histogram::Histogram;
+use quorate_storage::metrics::{CounterFamily, IntCounter, Metrics, counter};
 
 use crate::core::{
-    Agreement, FlushTimes, Permit, Progress, ReadError, ReadLevel, Role, Traffic, WriteError,
-    Written,
+    Agreement, FlushTimes, Permit, ReadError, ReadLevel, Role, Traffic, WriteError, Written,
 };
-
-/// A page of metrics in the text format of Prometheus. A metric has a name, a help text, a type and one or more series, which differ
-/// in the values of their labels. A metric without any series is left out.
-#[derive(Debug, Default)]
-pub struct Metrics(String);
-
-/// The value of a series. Without a value, the series is left out.
-pub trait Value {
-    /// Returns the value as a decimal number.
-    fn text(self) -> Option<String>;
-}
-
-impl Value for u64 {
-    fn text(self) -> Option<String> {
-        Some(self.to_string())
-    }
-}
-
-impl Value for usize {
-    fn text(self) -> Option<String> {
-        Some(self.to_string())
-    }
-}
-
-impl Value for bool {
-    fn text(self) -> Option<String> {
-        u64::from(self).text()
-    }
-}
-
-/// A duration in seconds.
-impl Value for Duration {
-    fn text(self) -> Option<String> {
-        Some(self.as_secs_f64().to_string())
-    }
-}
-
-impl<V: Value> Value for Option<V> {
-    fn text(self) -> Option<String> {
-        self?.text()
-    }
-}
-
-impl Metrics {
-    /// Adds a metric without labels.
-    pub fn value(&mut self, name: &str, help: &str, value: impl Value) {
-        self.series(name, help, [], [([""; 0], value)]);
-    }
-
-    /// Adds a metric with one series for each element of `rows`, which contains the values of the `labels`. The name of a counter,
-    /// which only goes up, ends with `_total`. All other metrics are gauges.
-    pub fn series<const N: usize, L: Display, V: Value>(
-        &mut self,
-        name: &str,
-        help: &str,
-        labels: [&str; N],
-        rows: impl IntoIterator<Item = ([L; N], V)>,
-    ) {
-        let kind = match name.ends_with("_total") {
-            true => "counter",
-            false => "gauge",
-        };
-        let mut head = format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
-        for (values, value) in rows {
-            if let Some(value) = value.text() {
-                self.0.push_str(&std::mem::take(&mut head));
-                self.add(name, &pairs(labels, values), value);
-            }
-        }
-    }
-
-    /// Adds a histogram of durations with one series for each element of `rows`, which contains the values of the `labels`.
-    pub fn histogram<const N: usize, L: Display>(
-        &mut self,
-        name: &str,
-        help: &str,
-        labels: [&str; N],
-        rows: impl IntoIterator<Item = ([L; N], Counted)>,
-    ) {
-        let mut head = format!("# HELP {name} {help}\n# TYPE {name} histogram\n");
-        for (values, counted) in rows {
-            self.0.push_str(&std::mem::take(&mut head));
-            let labels = pairs(labels, values);
-            let seconds = |bound: u64| Duration::from_micros(bound).as_secs_f64().to_string();
-            let buckets = BOUNDS_US.map(seconds).into_iter().zip(counted.up_to);
-            for (bound, count) in buckets.chain([("+Inf".to_owned(), counted.count)]) {
-                let labels = [&labels[..], &pairs(["le"], [bound])].concat();
-                self.add(&format!("{name}_bucket"), &labels, count);
-            }
-            let sum = counted.sum.as_secs_f64();
-            self.add(&format!("{name}_sum"), &labels, sum);
-            self.add(&format!("{name}_count"), &labels, counted.count);
-        }
-    }
-
-    fn add(&mut self, name: &str, labels: &[String], value: impl Display) {
-        let line = match labels {
-            [] => format!("{name} {value}\n"),
-            _ => format!("{name}{{{}}} {value}\n", labels.join(",")),
-        };
-        self.0.push_str(&line);
-    }
-
-    /// Returns the whole page.
-    pub fn text(self) -> String {
-        self.0
-    }
-}
-
-/// Returns the labels with their values. Prometheus escapes quotes and backslashes as Rust does.
-fn pairs<const N: usize, L: Display>(labels: [&str; N], values: [L; N]) -> Vec<String> {
-    let pairs = labels.iter().zip(values);
-    pairs
-        .map(|(label, value)| format!("{label}={:?}", value.to_string()))
-        .collect()
-}
-
-/// Returns a row for each of `counters`. The elements of `names` are the values of their label.
-pub fn rows<const N: usize>(
-    names: [&'static str; N],
-    counters: &[AtomicU64; N],
-) -> impl Iterator<Item = ([&'static str; 1], u64)> {
-    let counts = counters.iter().map(|counter| counter.load(Relaxed));
-    names.map(|name| [name]).into_iter().zip(counts)
-}
 
 impl Role {
     /// All roles.
@@ -185,24 +55,157 @@ impl Agreement {
     }
 }
 
-/// Counters of the requests to this node and of the node's own actions. [`Counters::show`] names the positions in the arrays. All
-/// accesses use relaxed ordering, because the values are used only for monitoring.
-#[derive(Debug, Default)]
+/// Writes by their outcome.
+#[derive(Debug)]
+struct WriteOutcomes {
+    applied: IntCounter,
+    not_leader: IntCounter,
+    overloaded: IntCounter,
+    expired: IntCounter,
+    not_ready: IntCounter,
+    too_large: IntCounter,
+    unknown: IntCounter,
+    no_room: IntCounter,
+    family: CounterFamily<1>,
+}
+
+impl WriteOutcomes {
+    fn new() -> WriteOutcomes {
+        let mut family = CounterFamily::new(
+            "quorate_proposals_total",
+            "Writes that clients sent to this node for proposal, by outcome. Writes refused by the ledger count as applied.",
+            ["outcome"],
+        );
+        WriteOutcomes {
+            applied: family.create(["applied"]),
+            not_leader: family.create(["not_leader"]),
+            overloaded: family.create(["overloaded"]),
+            expired: family.create(["expired"]),
+            not_ready: family.create(["not_ready"]),
+            too_large: family.create(["too_large"]),
+            unknown: family.create(["unknown"]),
+            no_room: family.create(["no_room"]),
+            family,
+        }
+    }
+}
+
+/// Refused reads by reason.
+#[derive(Debug)]
+struct ReadRefusals {
+    not_leader: IntCounter,
+    timeout: IntCounter,
+    not_ready: IntCounter,
+    too_old: IntCounter,
+    index_not_reached: IntCounter,
+    family: CounterFamily<1>,
+}
+
+impl ReadRefusals {
+    fn new() -> ReadRefusals {
+        let mut family = CounterFamily::new(
+            "quorate_reads_refused_total",
+            "Reads that this node refused, by reason.",
+            ["reason"],
+        );
+        ReadRefusals {
+            not_leader: family.create(["not_leader"]),
+            timeout: family.create(["timeout"]),
+            not_ready: family.create(["not_ready"]),
+            too_old: family.create(["too_old"]),
+            index_not_reached: family.create(["index_not_reached"]),
+            family,
+        }
+    }
+}
+
+/// Elections with this node as a candidate, by result.
+#[derive(Debug)]
+struct Elections {
+    won: IntCounter,
+    lost: IntCounter,
+    family: CounterFamily<1>,
+}
+
+impl Elections {
+    fn new() -> Elections {
+        let mut family = CounterFamily::new(
+            "quorate_raft_elections_total",
+            "Finished elections with this node as a candidate, by result.",
+            ["result"],
+        );
+        Elections {
+            won: family.create(["won"]),
+            lost: family.create(["lost"]),
+            family,
+        }
+    }
+}
+
+/// Comparisons of this node's state with the states of the other nodes, by result.
+#[derive(Debug)]
+struct Comparisons {
+    agrees: IntCounter,
+    differs: IntCounter,
+    disputed: IntCounter,
+    unknown: IntCounter,
+    family: CounterFamily<1>,
+}
+
+impl Comparisons {
+    fn new() -> Comparisons {
+        let mut family = CounterFamily::new(
+            "quorate_state_hash_checks_total",
+            "Comparisons of this node's state with the states of the other nodes, by result.",
+            ["result"],
+        );
+        Comparisons {
+            agrees: family.create([Agreement::Agrees.name()]),
+            differs: family.create([Agreement::Differs.name()]),
+            disputed: family.create([Agreement::Disputed.name()]),
+            unknown: family.create([Agreement::Unknown.name()]),
+            family,
+        }
+    }
+}
+
+/// One value for each read level.
+#[derive(Debug)]
+struct ByReadLevel<T> {
+    leader: T,
+    lease: T,
+    follower: T,
+}
+
+impl<T> ByReadLevel<T> {
+    fn new(mut create: impl FnMut(ReadLevel) -> T) -> ByReadLevel<T> {
+        ByReadLevel {
+            leader: create(ReadLevel::Leader),
+            lease: create(ReadLevel::Lease),
+            follower: create(ReadLevel::Follower),
+        }
+    }
+
+    fn at(&self, level: ReadLevel) -> &T {
+        match level {
+            ReadLevel::Leader => &self.leader,
+            ReadLevel::Lease => &self.lease,
+            ReadLevel::Follower => &self.follower,
+        }
+    }
+}
+
+/// Counters of the requests to this node and of the node's own actions.
+#[derive(Debug)]
 pub struct Counters {
-    /// Writes by their result.
-    writes: [AtomicU64; 8],
-    /// Writes that had no effect, because an earlier one had the same idempotency key.
-    replays: AtomicU64,
-    /// Permitted reads, by requested level and then by the level at which the read was permitted.
-    reads: [[AtomicU64; 3]; 3],
-    /// Refused reads by reason.
-    reads_refused: [AtomicU64; 5],
-    /// Leaders that this node has seen.
-    leaders: AtomicU64,
-    /// Elections with this node as a candidate: those that it won, and the others.
-    elections: [AtomicU64; 2],
-    /// Comparisons between the state of this node and the states of the other nodes, by result.
-    comparisons: [AtomicU64; Agreement::ALL.len()],
+    writes: WriteOutcomes,
+    replays: IntCounter,
+    /// Permitted reads, by requested level and then by effective level.
+    reads: ByReadLevel<ByReadLevel<IntCounter>>,
+    reads_refused: ReadRefusals,
+    leaders: IntCounter,
+    elections: Elections,
+    comparisons: Comparisons,
     pub flushes: FlushTimes,
     /// Waiting time of the first command in each log entry, until the entry was proposed.
     pub queued: Histogram,
@@ -212,36 +215,69 @@ pub struct Counters {
     pub peers: Traffic,
 }
 
+impl Default for Counters {
+    fn default() -> Counters {
+        let mut reads = CounterFamily::new(
+            "quorate_reads_total",
+            "Reads that this node permitted, by requested and effective consistency level.",
+            ["consistency_requested", "consistency_effective"],
+        );
+        let replays = counter(
+            "quorate_idempotency_replays_total",
+            "Applied writes that had no effect, because an earlier write had the same idempotency key.",
+        );
+        let leaders = counter(
+            "quorate_raft_leader_changes_total",
+            "Leaders seen by this node, including itself. A node that is elected again counts again.",
+        );
+        Counters {
+            writes: WriteOutcomes::new(),
+            replays,
+            reads: ByReadLevel::new(|requested| {
+                ByReadLevel::new(|effective| reads.create([requested.name(), effective.name()]))
+            }),
+            reads_refused: ReadRefusals::new(),
+            leaders,
+            elections: Elections::new(),
+            comparisons: Comparisons::new(),
+            flushes: FlushTimes::default(),
+            queued: Histogram::default(),
+            committed: Histogram::default(),
+            peers: Traffic::default(),
+        }
+    }
+}
+
 impl Counters {
     /// Counts a write by its result.
     pub fn wrote(&self, result: &Result<Written, WriteError>) {
         if result.as_ref().is_ok_and(|written| written.replayed) {
-            self.replays.fetch_add(1, Relaxed);
+            self.replays.inc();
         }
-        let place = match result {
-            Ok(_) => 0,
-            Err(WriteError::NotLeader(_)) => 1,
-            Err(WriteError::Overloaded { .. }) => 2,
-            Err(WriteError::Expired) => 3,
-            Err(WriteError::NotReady(_) | WriteError::UpgradePending(_)) => 4,
-            Err(WriteError::TooLarge { .. }) => 5,
-            Err(WriteError::Unknown(_)) => 6,
-            Err(WriteError::NoRoom(_)) => 7,
+        let counter = match result {
+            Ok(_) => &self.writes.applied,
+            Err(WriteError::NotLeader(_)) => &self.writes.not_leader,
+            Err(WriteError::Overloaded { .. }) => &self.writes.overloaded,
+            Err(WriteError::Expired) => &self.writes.expired,
+            Err(WriteError::NotReady(_) | WriteError::UpgradePending(_)) => &self.writes.not_ready,
+            Err(WriteError::TooLarge { .. }) => &self.writes.too_large,
+            Err(WriteError::Unknown(_)) => &self.writes.unknown,
+            Err(WriteError::NoRoom(_)) => &self.writes.no_room,
         };
-        self.writes[place].fetch_add(1, Relaxed);
+        counter.inc();
     }
 
     /// Counts a read that was requested at `level`, by its result.
     pub fn read(&self, level: ReadLevel, result: &Result<Permit, ReadError>) {
         let counter = match result {
-            Ok(permit) => &self.reads[level as usize][permit.effective as usize],
-            Err(ReadError::NotLeader(_)) => &self.reads_refused[0],
-            Err(ReadError::Timeout) => &self.reads_refused[1],
-            Err(ReadError::NotReady(_)) => &self.reads_refused[2],
-            Err(ReadError::TooOld { .. }) => &self.reads_refused[3],
-            Err(ReadError::IndexNotReached { .. }) => &self.reads_refused[4],
+            Ok(permit) => self.reads.at(level).at(permit.effective),
+            Err(ReadError::NotLeader(_)) => &self.reads_refused.not_leader,
+            Err(ReadError::Timeout) => &self.reads_refused.timeout,
+            Err(ReadError::NotReady(_)) => &self.reads_refused.not_ready,
+            Err(ReadError::TooOld { .. }) => &self.reads_refused.too_old,
+            Err(ReadError::IndexNotReached { .. }) => &self.reads_refused.index_not_reached,
         };
-        counter.fetch_add(1, Relaxed);
+        counter.inc();
     }
 
     /// Counts leaders and elections when node `me` saves `vote`. `before` is the vote that `me` had saved until then. A committed
@@ -249,122 +285,52 @@ impl Counters {
     /// The core saves each vote only once, so no event is counted twice.
     pub fn voted(&self, me: u64, before: Option<Vote>, vote: Vote) {
         if vote.committed {
-            self.leaders.fetch_add(1, Relaxed);
+            self.leaders.inc();
         }
         if vote.committed && vote.node == me {
-            self.elections[0].fetch_add(1, Relaxed);
+            self.elections.won.inc();
         } else if before.is_some_and(|before| before.node == me && !before.committed) {
-            self.elections[1].fetch_add(1, Relaxed);
+            self.elections.lost.inc();
         }
     }
 
     /// Counts a comparison between the state of this node and the states of the other nodes, by its result.
     pub fn compared(&self, agreement: Agreement) {
-        self.comparisons[agreement as usize].fetch_add(1, Relaxed);
+        let counter = match agreement {
+            Agreement::Agrees => &self.comparisons.agrees,
+            Agreement::Differs => &self.comparisons.differs,
+            Agreement::Disputed => &self.comparisons.disputed,
+            Agreement::Unknown => &self.comparisons.unknown,
+        };
+        counter.inc();
     }
 
     /// Adds the counters to `page`, except the traffic with the peers.
     pub fn show(&self, page: &mut Metrics) {
-        let outcomes = [
-            "applied",
-            "not_leader",
-            "overloaded",
-            "expired",
-            "not_ready",
-            "too_large",
-            "unknown",
-            "no_room",
-        ];
-        page.series(
-            "quorate_proposals_total",
-            "Writes that clients sent to this node for proposal, by outcome. Writes refused by the ledger count as applied.",
-            ["outcome"],
-            rows(outcomes, &self.writes),
-        );
-        page.value(
-            "quorate_idempotency_replays_total",
-            "Applied writes that had no effect, because an earlier write had the same idempotency key.",
-            self.replays.load(Relaxed),
-        );
+        page.add(self.writes.family.all());
+        page.add([&self.replays]);
         page.histogram(
             "quorate_write_stage_seconds",
             "Time that the first write of an entry waited to be proposed, and time from the proposal until the entry was applied.",
             ["stage"],
             [(["queue"], self.queued.read()), (["commit"], self.committed.read())],
         );
-        let pairs = ReadLevel::ALL
-            .into_iter()
-            .flat_map(|asked| ReadLevel::ALL.map(|reached| (asked, reached)));
-        let reads = pairs.map(|(asked, reached)| {
-            let count = self.reads[asked as usize][reached as usize].load(Relaxed);
-            let count = Some(count).filter(|count| asked == reached || *count > 0);
-            ([asked.name(), reached.name()], count)
-        });
-        page.series(
-            "quorate_reads_total",
-            "Reads that this node permitted, by requested and effective consistency level.",
-            ["consistency_requested", "consistency_effective"],
-            reads,
-        );
-        let reasons = [
-            "not_leader",
-            "timeout",
-            "not_ready",
-            "too_old",
-            "index_not_reached",
-        ];
-        page.series(
-            "quorate_reads_refused_total",
-            "Reads that this node refused, by reason.",
-            ["reason"],
-            rows(reasons, &self.reads_refused),
-        );
-        page.value(
-            "quorate_raft_leader_changes_total",
-            "Leaders seen by this node, including itself. A node that is elected again counts again.",
-            self.leaders.load(Relaxed),
-        );
-        page.series(
-            "quorate_raft_elections_total",
-            "Finished elections with this node as a candidate, by result.",
-            ["result"],
-            rows(["won", "lost"], &self.elections),
-        );
-        page.series(
-            "quorate_state_hash_checks_total",
-            "Comparisons of this node's state with the states of the other nodes, by result.",
-            ["result"],
-            rows(Agreement::ALL.map(Agreement::name), &self.comparisons),
-        );
+        let mut reads = Vec::new();
+        for requested in ReadLevel::ALL {
+            for effective in ReadLevel::ALL {
+                let counter = self.reads.at(requested).at(effective);
+                // Most pairs of different levels never occur.
+                if requested == effective || counter.get() > 0 {
+                    reads.push(counter);
+                }
+            }
+        }
+        page.add(reads);
+        page.add(self.reads_refused.family.all());
+        page.add([&self.leaders]);
+        page.add(self.elections.family.all());
+        page.add(self.comparisons.family.all());
     }
-}
-
-/// Statistics of a node's snapshots and snapshot transfers.
-#[derive(Clone, Debug, Default)]
-pub struct SnapshotStats {
-    /// Snapshots that this node made.
-    pub made: u64,
-    /// Failed attempts to make a snapshot.
-    pub failed: u64,
-    /// Snapshots that this node received from a leader and installed.
-    pub installed: u64,
-    /// Total time that this node took to make snapshots.
-    pub took: Duration,
-    /// Time that this node took to make its last snapshot.
-    pub last_took: Duration,
-    /// Log index of the last entry in the current snapshot.
-    pub index: Option<u64>,
-    /// Size of the current snapshot's files, in bytes. Most of these files are shared with the state and take no extra disk
-    /// space.
-    pub bytes: u64,
-    /// Progress of the transfers to other nodes.
-    pub sending: Vec<Progress>,
-    /// Progress of the transfer from another node, if one is running.
-    pub receiving: Option<Progress>,
-    /// Bytes of snapshot files that this node has sent since it started.
-    pub sent_bytes: u64,
-    /// Bytes of snapshot files that this node has received since it started.
-    pub received_bytes: u64,
 }
 
 #[cfg(test)]
@@ -404,37 +370,5 @@ mod tests {
         ] {
             assert!(page.lines().any(|known| known == line), "{line}\n{page}");
         }
-    }
-
-    #[test]
-    fn metrics_are_written_as_prometheus_reads_them() {
-        let mut page = Metrics::default();
-        page.value("a_bytes", "Some \"help\".", 3_u64);
-        page.series("b_total", "More.", ["kind"], [(["x\"y"], true)]);
-        page.value("c", "The value is unknown.", None::<u64>);
-        let mut counted = Counted {
-            count: 2,
-            sum: Duration::from_millis(1500),
-            ..Counted::default()
-        };
-        counted.up_to[15] = 1;
-        page.histogram("d_seconds", "Times.", ["route"], [(["/"], counted)]);
-        let text = page.text();
-        for line in [
-            "# HELP a_bytes Some \"help\".",
-            "# TYPE a_bytes gauge",
-            "a_bytes 3",
-            "# TYPE b_total counter",
-            "b_total{kind=\"x\\\"y\"} 1",
-            "# TYPE d_seconds histogram",
-            "d_seconds_bucket{route=\"/\",le=\"0.0001\"} 0",
-            "d_seconds_bucket{route=\"/\",le=\"10\"} 1",
-            "d_seconds_bucket{route=\"/\",le=\"+Inf\"} 2",
-            "d_seconds_sum{route=\"/\"} 1.5",
-            "d_seconds_count{route=\"/\"} 2",
-        ] {
-            assert!(text.lines().any(|known| known == line), "{line}\n{text}");
-        }
-        assert!(!text.contains(" c "), "{text}");
     }
 }

@@ -7,11 +7,11 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
 use quorate_storage::log::Log;
+use quorate_storage::metrics::{CounterFamily, IntCounter, Metrics, counter};
 use quorate_storage::now;
 
-use crate::core::{Faults, ScrubOptions, ScrubStats, blocking, stops_for};
+use crate::core::{Faults, ScrubOptions, blocking, stops_for};
 use crate::store::{Snapshots, StateStore};
 
 /// Delay of the first round after the start of the node, unless the regular interval is shorter. The start itself already reads a
@@ -22,7 +22,44 @@ const FIRST: Duration = Duration::from_secs(600);
 const NAP: Duration = Duration::from_millis(250);
 
 /// Counters of scrubbing. Clones share them.
-pub type ScrubCounters = Arc<Mutex<ScrubStats>>;
+#[derive(Clone, Debug)]
+pub struct ScrubCounters {
+    pub rounds: IntCounter,
+    pub state_bytes: IntCounter,
+    pub log_bytes: IntCounter,
+    pub findings: IntCounter,
+}
+
+impl Default for ScrubCounters {
+    fn default() -> ScrubCounters {
+        let mut bytes = CounterFamily::new(
+            "quorate_scrub_bytes_total",
+            "Bytes read to check the log, and the state with the snapshot, for damage.",
+            ["part"],
+        );
+        ScrubCounters {
+            rounds: counter(
+                "quorate_scrub_rounds_total",
+                "Complete checks of state and log that found no damage.",
+            ),
+            state_bytes: bytes.create(["state"]),
+            log_bytes: bytes.create(["log"]),
+            findings: counter(
+                "quorate_scrub_findings_total",
+                "Damaged files found. The node stops if its state or log is damaged.",
+            ),
+        }
+    }
+}
+
+impl ScrubCounters {
+    /// Adds the counters to `page`.
+    pub fn show(&self, page: &mut Metrics) {
+        page.add([&self.rounds]);
+        page.add([&self.state_bytes, &self.log_bytes]);
+        page.add([&self.findings]);
+    }
+}
 
 /// Scrubs the files of one node. Clones share the counters.
 #[derive(Clone)]
@@ -64,12 +101,12 @@ impl Scrubber {
         let began = now();
         if let Err(why) = self.state(first).and_then(|()| self.log()) {
             if !self.faults.is_stopping() {
-                self.counters.lock().findings += 1;
+                self.counters.findings.inc();
                 self.faults.report(&why);
             }
             return;
         }
-        self.counters.lock().rounds += 1;
+        self.counters.rounds.inc();
         let seconds = now().duration_since(began).as_secs();
         tracing::info!(seconds, "checked the state and the log: no damage found");
     }
@@ -86,7 +123,7 @@ impl Scrubber {
         // A round can take hours. It must not keep the files of the snapshot on the disk after a newer one has replaced it.
         let path = current.map(|held| held.path.clone());
         let snapshot = path.as_deref().zip(manifest.as_ref());
-        let mut pace = self.pace(|counters| &mut counters.state_bytes);
+        let mut pace = self.pace(&self.counters.state_bytes);
         let scrubbed = self.state.scrub(snapshot, &mut pace);
         let problems = match scrubbed {
             Ok(problems) => problems,
@@ -94,7 +131,7 @@ impl Scrubber {
             Err(fault) => return Err(fault.what),
         };
         for problem in &problems {
-            self.counters.lock().findings += 1;
+            self.counters.findings.inc();
             tracing::error!(
                 "the snapshot of this node is damaged and will be made again: {problem}"
             );
@@ -109,7 +146,7 @@ impl Scrubber {
     }
 
     fn log(&self) -> Result<(), String> {
-        let mut pace = self.pace(|counters| &mut counters.log_bytes);
+        let mut pace = self.pace(&self.counters.log_bytes);
         self.log.scrub(&mut pace).map_err(|error| match error.kind() {
             io::ErrorKind::InvalidData => format!(
                 "the log is damaged: {error}. Set the data directory aside and rejoin with a new node id (quorate node \
@@ -119,12 +156,12 @@ impl Scrubber {
         })
     }
 
-    /// Returns a function that is called after each read with the number of bytes. The function adds this number to the counter that `of` returns, and
+    /// Returns a function that is called after each read with the number of bytes. The function adds this number to `read`, and
     /// waits for as long as the rate limit requires. It returns `false` if the node is stopping, which ends the round.
-    fn pace(&self, of: fn(&mut ScrubStats) -> &mut u64) -> impl FnMut(u64) -> bool {
+    fn pace(&self, read: &IntCounter) -> impl FnMut(u64) -> bool {
         let mut due = now();
         move |bytes| {
-            *of(&mut self.counters.lock()) += bytes;
+            read.inc_by(bytes);
             due = turn(due, now(), bytes, self.options.rate);
             while let Some(left) = due
                 .checked_duration_since(now())

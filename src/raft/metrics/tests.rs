@@ -1,7 +1,5 @@
-use quorate_storage::histogram::Counted;
-
 use super::*;
-use crate::core::Member;
+use crate::core::{Member, Traffic};
 
 /// Returns the status of a node with this role. The node knows a leader, and had contact with it one second ago.
 fn status(role: Role) -> Status {
@@ -131,17 +129,16 @@ fn a_leader_says_what_each_peer_does_that_it_knows_of() {
 fn what_went_between_nodes_is_told_of_members_only() {
     let mut seen = status(Role::Follower);
     seen.members = vec![member(1), member(2), member(3)];
-    let peer = |peer, count| PeerStats {
-        peer,
-        heartbeats: Counted {
-            count,
-            ..Counted::default()
-        },
-        sent_bytes: 70,
-        received_bytes: 0,
-    };
+    let traffic = Traffic::default();
+    for (peer, heartbeats) in [(2, 5), (3, 0), (4, 5)] {
+        let line = traffic.with(peer);
+        line.sent(70);
+        for _ in 0..heartbeats {
+            line.answered(Duration::from_millis(1));
+        }
+    }
     let mut page = Metrics::default();
-    of_peers(&mut page, &seen, &[peer(2, 5), peer(3, 0), peer(4, 5)]);
+    traffic.show(&mut page, &seen.members);
     let page = page.text();
     for series in [
         "quorate_peer_rtt_seconds_count{peer=\"2\"} 5",

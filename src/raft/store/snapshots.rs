@@ -5,6 +5,7 @@
 //! a newer snapshot replaces it and no transfer reads it any more, it is deleted. The start of a node also deletes all files that
 //! a crash has left behind.
 
+mod counters;
 pub mod transfers;
 
 pub use transfers::Transfers;
@@ -24,9 +25,8 @@ use quorate_storage::snapshot::{SnapshotManifest, Staging};
 use quorate_storage::state::{Applied, PeriodFiles, State};
 use quorate_storage::{LogId, directory, now, snapshot};
 
-use crate::core::{
-    RaftSnapshotMeta, RaftStoredMembership, SnapshotStats, Types, blocking, convert,
-};
+use self::counters::SnapshotCounters;
+use crate::core::{RaftSnapshotMeta, RaftStoredMembership, Types, blocking, convert};
 use crate::store::StateStore;
 
 /// Name of the directory for the staged files of an incoming snapshot.
@@ -49,8 +49,7 @@ struct Inner {
     current: Mutex<Option<RaftSnapshot>>,
     /// Held while a snapshot is being made, so that only one is made at a time.
     making: Mutex<()>,
-    /// The counters. [`Snapshots::stats`] adds the other fields.
-    counters: Mutex<SnapshotStats>,
+    counters: SnapshotCounters,
     transfers: Transfers,
     /// Log index that the next snapshot must reach, because a peer has asked for such a snapshot. Zero if no peer has asked for
     /// one.
@@ -146,7 +145,7 @@ impl Snapshots {
                 next: AtomicU64::new(next),
                 current: Mutex::default(),
                 making: Mutex::default(),
-                counters: Mutex::default(),
+                counters: SnapshotCounters::default(),
                 transfers: Transfers::default(),
                 wanted: AtomicU64::new(0),
                 lent: Mutex::default(),
@@ -174,20 +173,15 @@ impl Snapshots {
         &self.inner.transfers
     }
 
-    /// Returns the counters of this node's snapshots, and the progress of the running transfers.
-    pub fn stats(&self) -> SnapshotStats {
-        let current = self.current();
-        let manifest = current.as_ref().map(|current| &current.snapshot.manifest);
-        let (sent_bytes, received_bytes) = self.inner.transfers.bytes();
-        SnapshotStats {
-            index: manifest.and_then(|manifest| Some(manifest.applied.log_id?.index)),
-            bytes: manifest.map_or(0, SnapshotManifest::bytes),
-            sending: self.inner.transfers.sending(),
-            receiving: self.inner.transfers.receiving(),
-            sent_bytes,
-            received_bytes,
-            ..self.inner.counters.lock().clone()
-        }
+    /// Returns the counters of this node's snapshots.
+    pub fn counters(&self) -> &SnapshotCounters {
+        &self.inner.counters
+    }
+
+    /// Returns the size of the files of the current snapshot, or 0 if there is none.
+    pub fn bytes(&self) -> u64 {
+        self.current()
+            .map_or(0, |current| current.snapshot.manifest.bytes())
     }
 
     /// Returns the directory for the staged files of an incoming snapshot.
@@ -251,14 +245,9 @@ impl Snapshots {
         if let Ok(made) = &made {
             self.replace(made.clone());
         }
-        let mut counters = self.inner.counters.lock();
         match &made {
-            Ok(_) => {
-                counters.made += 1;
-                counters.last_took = now().duration_since(began);
-                counters.took += now().duration_since(began);
-            }
-            Err(_) => counters.failed += 1,
+            Ok(_) => self.inner.counters.made(now().duration_since(began)),
+            Err(_) => self.inner.counters.failed.inc(),
         }
         made
     }
@@ -340,7 +329,7 @@ impl Snapshots {
 
     /// Makes `snapshot` the current one after it was received from another node and installed.
     pub fn installed(&self, snapshot: RaftSnapshot) {
-        self.inner.counters.lock().installed += 1;
+        self.inner.counters.installed.inc();
         self.replace(snapshot);
     }
 

@@ -13,9 +13,9 @@ use quorate_storage::log::model::ModelDisk;
 use quorate_storage::state::State;
 use quorate_storage::{Vote, snapshot};
 
-use crate::core::{MemberChange, ReadError, ReadLevel, ScrubOptions, ScrubStats};
+use crate::core::{MemberChange, ReadError, ReadLevel, ScrubOptions};
 use crate::fixtures::{blank, log_options, machine, state_options};
-use crate::maintenance::scrub::Scrubber;
+use crate::maintenance::scrub::{ScrubCounters, Scrubber};
 use crate::network::unary::CallError;
 use crate::recovery::repair::Opening;
 use crate::start::Guards;
@@ -176,7 +176,7 @@ async fn a_node_that_was_removed_meanwhile_does_not_ask_for_a_state_for_ever() {
 }
 
 /// Reads what node 3 has on its disk through, at once.
-async fn scrub(cluster: &Cluster) -> ScrubStats {
+async fn scrub(cluster: &Cluster) -> ScrubCounters {
     let node = &cluster.nodes[&3].client.node;
     let scrubber = Scrubber {
         log: node.log.clone(),
@@ -193,7 +193,7 @@ async fn scrub(cluster: &Cluster) -> ScrubStats {
     tokio::task::spawn_blocking(move || scrubber.round(None))
         .await
         .unwrap();
-    counters.lock().clone()
+    counters
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -202,20 +202,20 @@ async fn a_round_reads_everything_and_finds_a_cold_damaged_table_for_the_next_st
     cluster.start(3).await;
     check_back(&cluster).await;
     let whole = scrub(&cluster).await;
-    assert_eq!((whole.rounds, whole.findings), (1, 0));
-    assert!(whole.state_bytes > 6 << 20, "{whole:?}");
+    assert_eq!((whole.rounds.get(), whole.findings.get()), (1, 0));
+    assert!(whole.state_bytes.get() > 6 << 20, "{whole:?}");
     let dir = cluster.dir(3);
     for table in files(&database(&dir.join("state")), ".sst") {
         flip_each(&table, 64 << 10);
     }
-    assert_eq!(scrub(&cluster).await.findings, 1);
+    assert_eq!(scrub(&cluster).await.findings.get(), 1);
     let told = until("the node stops", || cluster.faults().pop()).await;
     assert!(told.contains("sets this state aside"), "{told}");
     cluster.crash(3).await;
     cluster.start(3).await;
     assert!(dir.join("state.damaged-1").exists());
     check_back(&cluster).await;
-    assert_eq!(scrub(&cluster).await.rounds, 1);
+    assert_eq!(scrub(&cluster).await.rounds.get(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -233,7 +233,7 @@ async fn a_table_that_had_rotted_before_its_first_snapshot_is_not_believed_for_i
         if tokio::task::spawn_blocking(making).await.unwrap().is_err() {
             continue;
         }
-        assert_eq!(scrub(&cluster).await.findings, 1);
+        assert_eq!(scrub(&cluster).await.findings.get(), 1);
         let told = until("the node stops", || cluster.faults().pop()).await;
         assert!(told.contains("sets this state aside"), "{told}");
         return;
@@ -280,9 +280,9 @@ async fn a_snapshot_that_alone_is_damaged_is_made_anew() {
     flip_in_the_middle(&list[0]);
     drop(held);
     let mended = scrub(&cluster).await;
-    assert_eq!((mended.rounds, mended.findings), (1, 1));
+    assert_eq!((mended.rounds.get(), mended.findings.get()), (1, 1));
     let whole = scrub(&cluster).await;
-    assert_eq!((whole.rounds, whole.findings), (2, 1));
+    assert_eq!((whole.rounds.get(), whole.findings.get()), (2, 1));
     assert_eq!(cluster.faults(), [""; 0]);
 }
 

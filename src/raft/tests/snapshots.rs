@@ -2,9 +2,10 @@
 
 use quorate_storage::snapshot;
 
-use crate::core::{Options, SnapshotStats};
+use crate::core::Options;
 use crate::handle::RaftHandle;
 use crate::start::Guards;
+use crate::store::Snapshots;
 use crate::tests::cluster::{
     Cluster, TestNode, eventually, put, put_by_any, short_log, soon, until,
 };
@@ -20,8 +21,12 @@ async fn cluster() -> Cluster {
 }
 
 impl TestNode {
-    fn snapshots(&self) -> SnapshotStats {
-        self.client.node.snapshots.stats()
+    fn snapshots(&self) -> &Snapshots {
+        &self.client.node.snapshots
+    }
+
+    fn received_bytes(&self) -> u64 {
+        self.snapshots().transfers().bytes().received.get()
     }
 
     fn purged(&self) -> u64 {
@@ -51,13 +56,20 @@ async fn leave_node_3_behind(cluster: &mut Cluster) {
 
 /// Bytes of snapshots that nodes 1 and 2 sent.
 fn sent_bytes(cluster: &Cluster) -> u64 {
-    let sent = |id| cluster.nodes[&id].snapshots().sent_bytes;
+    let sent = |id| {
+        cluster.nodes[&id]
+            .snapshots()
+            .transfers()
+            .bytes()
+            .sent
+            .get()
+    };
     sent(1) + sent(2)
 }
 
 async fn wait_installed(cluster: &Cluster) {
     eventually("node 3 has installed a snapshot", || {
-        cluster.nodes[&3].snapshots().installed > 0
+        cluster.nodes[&3].snapshots().counters().installed.get() > 0
     })
     .await;
 }
@@ -83,7 +95,7 @@ async fn a_node_that_is_too_far_behind_catches_up_by_snapshot_while_writes_go_on
         );
     }
     assert!(three.purged() > 0, "its log begins after the snapshot");
-    assert!(sent_bytes(&cluster) > 0 && three.snapshots().received_bytes > 0);
+    assert!(sent_bytes(&cluster) > 0 && three.received_bytes() > 0);
     // It starts again from what it installed.
     cluster.crash(3).await;
     put_by_any(&cluster.clients(), "meanwhile", "1").await;
@@ -97,7 +109,7 @@ async fn a_node_that_is_too_far_behind_catches_up_by_snapshot_while_writes_go_on
 async fn a_transfer_that_breaks_again_and_again_goes_on_where_it_was() {
     let mut cluster = cluster().await;
     leave_node_3_behind(&mut cluster).await;
-    let whole = cluster.nodes[&1].snapshots().bytes;
+    let whole = cluster.nodes[&1].snapshots().bytes();
     assert!(whole > 4 * MIB, "{whole}");
     // No connection carries half of it, so it arrives only if each goes on where the one before was.
     cluster.net.break_after(Some(2 << 20));
@@ -130,16 +142,13 @@ async fn a_full_disk_takes_no_snapshot_and_no_more_of_one_until_it_has_room() {
     eventually("it does not fit", || refused_for(&cluster, too_large) > 0).await;
     cluster.set_free(3, FULL);
     eventually("it is refused", || refusals(&cluster) > 0).await;
-    assert_eq!(cluster.nodes[&3].snapshots().received_bytes, 0);
+    assert_eq!(cluster.nodes[&3].received_bytes(), 0);
     cluster.set_free(3, 50_000 * MIB);
-    eventually("some of it came", || {
-        cluster.nodes[&3].snapshots().received_bytes > 0
-    })
-    .await;
+    eventually("some of it came", || cluster.nodes[&3].received_bytes() > 0).await;
     let before = refusals(&cluster);
     cluster.set_free(3, FULL);
     eventually("the rest is refused", || refusals(&cluster) > before).await;
-    assert_eq!(cluster.nodes[&3].snapshots().installed, 0);
+    assert_eq!(cluster.nodes[&3].snapshots().counters().installed.get(), 0);
     cluster.set_free(3, 50_000 * MIB);
     wait_installed(&cluster).await;
     cluster.converge().await;
@@ -174,7 +183,7 @@ async fn a_snapshot_takes_the_place_of_a_tail_that_was_never_committed() {
     assert!(last(2).max(last(3)) < last(1), "the tail is longer");
     cluster.net.heal();
     eventually("node 1 has installed a snapshot", || {
-        cluster.nodes[&1].snapshots().installed > 0
+        cluster.nodes[&1].snapshots().counters().installed.get() > 0
     })
     .await;
     for write in lost {
@@ -205,7 +214,7 @@ async fn nodes_whose_log_was_purged_start_again_after_a_power_cut() {
         assert!(node.state().applied().log_id > before.log_id);
         assert!(node.get("k-0").is_some() && node.get("k-99").is_some());
         assert!(
-            node.snapshots().index.is_some(),
+            node.snapshots().last().is_some(),
             "the snapshot outlives the process"
         );
     }

@@ -11,6 +11,7 @@ use quorate_storage::{now, watch};
 use tokio::sync::OwnedMutexGuard;
 use tokio_util::sync::CancellationToken;
 
+use super::counters::TransferBytes;
 use crate::core::Progress;
 
 /// After a snapshot is delivered, the log entries that follow it are kept for at least this long. By then, replication has
@@ -34,8 +35,7 @@ struct Inner {
     give_way: Mutex<CancellationToken>,
     /// Time of the first call of [`Transfers::quiet`] after the last incoming transfer ended.
     quiet: Mutex<Option<Instant>>,
-    sent_bytes: AtomicU64,
-    received_bytes: AtomicU64,
+    bytes: TransferBytes,
     /// Last file that did not match the manifest when it was sent, until [`Transfers::doubted`] has returned it.
     doubted: watch::Sender<Option<String>>,
 }
@@ -140,12 +140,8 @@ impl Transfers {
     }
 
     /// Returns how many bytes of snapshot files this node has sent and received since it started.
-    pub fn bytes(&self) -> (u64, u64) {
-        let inner = &self.inner;
-        (
-            inner.sent_bytes.load(Relaxed),
-            inner.received_bytes.load(Relaxed),
-        )
+    pub fn bytes(&self) -> &TransferBytes {
+        &self.inner.bytes
     }
 }
 
@@ -197,7 +193,7 @@ impl Sending {
     /// Records that another `bytes` bytes were sent.
     pub fn sent(&self, bytes: u64) {
         self.done.fetch_add(bytes, Relaxed);
-        self.transfers.inner.sent_bytes.fetch_add(bytes, Relaxed);
+        self.transfers.inner.bytes.sent.inc_by(bytes);
     }
 
     /// Records that the peer has the whole snapshot.
@@ -226,10 +222,7 @@ impl Receiving {
     /// Records that another `bytes` bytes have arrived.
     pub fn received(&self, bytes: u64) {
         self.done.fetch_add(bytes, Relaxed);
-        self.transfers
-            .inner
-            .received_bytes
-            .fetch_add(bytes, Relaxed);
+        self.transfers.inner.bytes.received.inc_by(bytes);
     }
 }
 
