@@ -97,7 +97,7 @@ impl RaftHandle {
         let turn = node.backups.clone().try_lock_owned();
         let turn = turn.map_err(|_| BackupError::Busy)?;
         let cluster = self.check_backup()?;
-        let space = node.vitals.space.clone();
+        let space = node.health.space.clone();
         let disk = space.get();
         if disk.room != DiskLevel::Enough {
             return Err(BackupError::NoRoom(format!(

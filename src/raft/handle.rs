@@ -62,7 +62,7 @@ pub struct Node<S> {
     pub log: Log,
     pub state: S,
     pub snapshots: Snapshots,
-    pub vitals: PeerHealth,
+    pub health: PeerHealth,
     pub queue: Arc<Queue>,
     pub ticker: Arc<Ticker>,
     pub barriers: Barriers,
@@ -111,7 +111,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
                 }
                 Err(error) => Err(error),
             };
-            node.vitals.counters.wrote(&result);
+            node.health.counters.wrote(&result);
             result
         }
     }
@@ -154,7 +154,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
     pub async fn read(&self, level: ReadLevel, deadline: Instant) -> Result<Permit, ReadError> {
         self.node.check_runs().map_err(ReadError::NotReady)?;
         let result = self.node.barriers.read(level, deadline).await;
-        self.node.vitals.counters.read(level, &result);
+        self.node.health.counters.read(level, &result);
         result
     }
 
@@ -166,7 +166,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
     pub async fn read_with(&self, terms: &ReadTerms) -> Result<Permit, ReadError> {
         self.node.check_runs().map_err(ReadError::NotReady)?;
         let result = self.node.barriers.read_with(terms).await;
-        self.node.vitals.counters.read(terms.level, &result);
+        self.node.health.counters.read(terms.level, &result);
         result
     }
 
@@ -253,7 +253,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
             },
             recovered: *node.recovered.borrow(),
             members: node.members_in(&metrics),
-            clock_disputes: node.vitals.clocks.disputes(),
+            clock_disputes: node.health.clocks.disputes(),
             receiving: node.snapshots.transfers().receiving(),
             changing: metrics.membership_config.get_joint_config().len() > 1,
             next_id: next_id(&metrics.membership_config),
@@ -501,7 +501,7 @@ impl<S: StateStore + Clone> Node<S> {
         let server = self.server.borrow_watched();
         let configs = server.membership_config.membership().get_joint_config();
         let adds_data = !command.is_some_and(Command::only_deletes);
-        let checked = self.vitals.space.check(adds_data, server.id, configs);
+        let checked = self.health.space.check(adds_data, server.id, configs);
         checked.map_err(WriteError::NoRoom)
     }
 
@@ -538,7 +538,7 @@ impl<S: StateStore + Clone> Node<S> {
             let place = sending.iter().position(|sent| sent.peer == id)?;
             Some(sending.swap_remove(place))
         };
-        let reports = self.vitals.reports.lock();
+        let reports = self.health.reports.lock();
         let report = |id| reports.get(&id).filter(|_| leads);
         let status = |(id, member): (&u64, &Member)| MemberStatus {
             id: *id,
@@ -549,7 +549,7 @@ impl<S: StateStore + Clone> Node<S> {
             snapshot: snapshot(*id),
             applied: report(*id).map(|report| report.applied),
             staleness: report(*id).and_then(|report| report.age()),
-            round_trip: self.vitals.counters.peers.round_trip(*id).filter(|_| leads),
+            round_trip: self.health.counters.peers.round_trip(*id).filter(|_| leads),
         };
         stored.nodes().map(status).collect()
     }

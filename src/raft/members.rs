@@ -137,7 +137,7 @@ impl Members {
         let patience = deadline.min(now() + self.lease);
         let mut metrics = self.raft.metrics();
         loop {
-            let is_full = |id| self.context.vitals.space.is_full(id);
+            let is_full = |id| self.context.health.space.is_full(id);
             let planned = plan::plan(&metrics.borrow_and_update(), change, self.lease, is_full);
             match planned {
                 Err(

@@ -35,7 +35,7 @@ impl RaftHandle {
         of_node(&mut page, &status, silence_max);
         let log_bytes_after = |index| self.log_bytes_after(index);
         of_replication(&mut page, &status, silence_max, log_bytes_after);
-        let counters = &self.node.vitals.counters;
+        let counters = &self.node.health.counters;
         counters.peers.show(&mut page, &status.members);
         counters.show(&mut page);
         self.of_log(&mut page);
@@ -137,7 +137,7 @@ impl RaftHandle {
 
     /// Adds metrics of the free disk space, and returns its level.
     fn of_disk(&self, page: &mut Metrics) -> DiskLevel {
-        let disk = self.node.vitals.space.get();
+        let disk = self.node.health.space.get();
         page.value(
             "quorate_disk_free_bytes",
             "Bytes free for this node on the disk of its data directory.",

@@ -31,7 +31,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use crate::core::{Noise, Types, Waiter, blocking, convert, is_removed, reads, times};
+use crate::core::{ReportedProblems, Types, Waiter, blocking, convert, is_removed, reads, times};
 use crate::health::{PeerContext, Report, is_late_transfer, is_promised};
 use crate::peer::fence::{Fence, Refusal, check_candidate, check_member, check_room};
 use crate::store::{Raft, SnapshotDir};
@@ -64,7 +64,7 @@ impl From<Refusal> for PeerError {
 pub struct Peer {
     pub(crate) context: Arc<PeerContext>,
     pub(crate) fence: Arc<Fence>,
-    pub(crate) noise: Arc<Noise>,
+    pub(crate) reported: Arc<ReportedProblems>,
     /// The only node that may send requests, according to its certificate. `None` if the connection is not encrypted.
     sender: Option<u64>,
 }
@@ -80,7 +80,7 @@ impl Peer {
         Peer {
             context,
             fence: Arc::default(),
-            noise: Arc::default(),
+            reported: Arc::default(),
             sender: None,
         }
     }
@@ -145,7 +145,7 @@ impl Peer {
         self.check_sender(header.from)?;
         self.fence.check(&self.context.dir.identity(), header)?;
         check_member(&self.metrics()?, header)?;
-        let heard = &self.context.vitals.heard;
+        let heard = &self.context.health.heard;
         let newest = heard.start(header.from, header.from_uuid, header.boot);
         newest.map_err(|reason| Refusal::new("start", reason))
     }
@@ -172,7 +172,7 @@ impl Peer {
             "core" if self.context.stopping.load(Ordering::SeqCst) => {
                 tracing::debug!(peer = from, "{lane} refused: {reason}")
             }
-            _ if self.noise.is_new(from, lane, problem) => {
+            _ if self.reported.is_new(from, lane, problem) => {
                 tracing::warn!(peer = from, "{lane} refused: {reason}");
             }
             _ => {}
@@ -216,9 +216,9 @@ impl Peer {
         };
         match answer {
             Ok(answer) => {
-                self.noise.recovered(header.from, "call");
+                self.reported.recovered(header.from, "call");
                 let mut out = Segments::default();
-                answer.encode(header.seq, self.context.vitals.signs(), &mut out);
+                answer.encode(header.seq, self.context.health.signs(), &mut out);
                 Ok(out.into_bytes())
             }
             Err(refusal) => Err(self.refuse(header.from, "call", refusal)),
@@ -244,7 +244,7 @@ impl Peer {
     async fn append(&self, header: &Header, cursor: Cursor) -> Result<Answer, Refusal> {
         let append = Append::decode(header, cursor)?;
         let (prev, last) = (append.prev, append.last());
-        check_room(&self.context.vitals.space, &append)?;
+        check_room(&self.context.health.space, &append)?;
         let request = translate::raft_append(header.vote, append)
             .map_err(|reason| Refusal::new("malformed", reason))?;
         let response = self.raft()?.append_entries(request).await.map_err(failed)?;
@@ -262,7 +262,7 @@ impl Peer {
         // If the leader transfers its leadership, the voters need not keep their promise to elect no other node.
         let is_promised = !asked.leadership_transfer && {
             let Peer { context, .. } = self;
-            let promised = is_promised(self.raft()?, &context.options, &context.vitals.heard).await;
+            let promised = is_promised(self.raft()?, &context.options, &context.health.heard).await;
             promised.map_err(failed)?
         };
         let request = translate::raft_vote(header.vote, asked);
@@ -299,7 +299,7 @@ impl Peer {
             staleness: asked.staleness_ms.map(Duration::from_millis),
         };
         self.context
-            .vitals
+            .health
             .reports
             .lock()
             .insert(header.from, report);
@@ -398,7 +398,7 @@ fn copied(context: &PeerContext, request: &HelloRequest) -> Option<String> {
     let (number, nonce) = request.boot;
     let uuid = wire::id_bytes(&request.uuid).ok()?;
     let boot = Boot { number, nonce };
-    context.vitals.heard.start(request.from, uuid, boot).err()
+    context.health.heard.start(request.from, uuid, boot).err()
 }
 
 /// Answers [`AdoptRequest`]. Blocking. If the answer is [`AdoptResponse::Adopted`], the cluster id is already on the disk.

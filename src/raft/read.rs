@@ -98,7 +98,7 @@ pub fn new(
         true => times::lease(options),
         false => times::lease_reads(options),
     };
-    let confirmed = context.vitals.confirmed.clone();
+    let confirmed = context.health.confirmed.clone();
     let server = raft.server_metrics();
     let prober = Prober::new(context, server, call, leader.clone(), applied.clone());
     let freshness = prober.freshness();

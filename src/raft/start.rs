@@ -65,13 +65,12 @@ pub async fn start(
 ) -> anyhow::Result<(RaftHandle, Peer)> {
     let started = Instant::now();
     let space = Space::of_dir(options.space, dir.path());
-    let vitals = PeerHealth::new(Clocks::system(), space, BootHistory::kept(&dir));
+    let health = PeerHealth::new(Clocks::system(), space, BootHistory::kept(&dir));
     stage.send_replace("it waits for free disk space");
-    wait_for_start(&vitals.space).await;
+    wait_for_start(&health.space).await;
     stage.send_replace("it reads its log");
     let connect = Tcp::new(tls).through(options.laboratory.clone());
-    let health = vitals.clone();
-    let net = Network::with_connect(dir.clone(), &options, health, connect.clone());
+    let net = Network::with_connect(dir.clone(), &options, health.clone(), connect.clone());
     let limits = options.clone();
     let call = unary_calls(connect, move |call| call_limit(&limits, call));
     let opening = Opening {
@@ -92,7 +91,7 @@ pub async fn start(
         state,
         dir,
         options: options.clone(),
-        vitals,
+        health,
         me,
         call,
         on_fault: faults::abort(),
@@ -110,7 +109,7 @@ fn tend_database(client: &RaftHandle, options: Options) {
     let closer = Closer {
         state: node.state.clone(),
         ticker: node.ticker.clone(),
-        space: node.vitals.space.clone(),
+        space: node.health.space.clone(),
         faults: node.faults.clone(),
         options,
     };
@@ -126,7 +125,7 @@ pub struct Parts<S = State> {
     pub state: S,
     pub options: Options,
     /// Health data of this node and its peers, such as clocks and free disk space.
-    pub vitals: PeerHealth,
+    pub health: PeerHealth,
     pub me: Member,
     /// Function that sends a request to another node. It works even before a cluster is formed.
     pub call: UnaryCall,
@@ -174,7 +173,7 @@ where
     recover::skip_revisions(&parts.dir.identity(), &parts.log, parts.options.level).await?;
     let me = parts.dir.identity().node_id;
     let log_store = LogStore::new(parts.log.clone(), parts.state.clone())
-        .counting(me, parts.vitals.counters.clone());
+        .counting(me, parts.health.counters.clone());
     let snapshots = open_snapshots(&parts)?;
     let marks = Marks::default();
     let machine = machine(&parts, snapshots.clone(), marks.clone());
@@ -184,7 +183,7 @@ where
         me: parts.me.clone(),
         gate,
         stopping: AtomicBool::new(false),
-        vitals: parts.vitals.clone(),
+        health: parts.health.clone(),
         options: parts.options.clone(),
         raft: OnceLock::new(),
         read_queue: OnceLock::new(),
@@ -209,7 +208,7 @@ where
     let (recovered_now, recovered) = watch::channel(false);
     tokio::spawn(recover(raft.clone(), log_end, recovered_now));
     let PeerContext {
-        vitals, options, ..
+        health, options, ..
     } = &*context;
     let (log, call) = (parts.log, parts.call);
     let state: Arc<dyn StateStore> = Arc::new(parts.state.clone());
@@ -218,8 +217,8 @@ where
     let faults = Faults::new(parts.on_fault);
 
     // These tasks propose commands, and ticks when something ends by itself.
-    let clock = Arc::new(LogClock::new(vitals.clocks.clone(), &raft, options));
-    let counters = vitals.counters.clone();
+    let clock = Arc::new(LogClock::new(health.clocks.clone(), &raft, options));
+    let counters = health.counters.clone();
     let (queue, batching) =
         batcher::new(raft.clone(), counters, log.clone(), clock.clone(), options);
     faults.supervise("batching", batching.run());
@@ -227,7 +226,7 @@ where
         raft: raft.clone(),
         state: state.clone(),
         clock,
-        space: vitals.space.clone(),
+        space: health.space.clone(),
         faults: faults.clone(),
         options: options.clone(),
         passing: tokio::sync::Mutex::default(),
@@ -239,10 +238,10 @@ where
     let contact = LastContact::default();
     let watching = contact::watch_contact(raft.clone(), contact.clone(), options.clone());
     faults.supervise("contact", watching);
-    let silence = vitals.silence.clone();
+    let silence = health.silence.clone();
     let silencing = silence.keep(raft.clone(), contact.clone(), options.clone());
     faults.supervise("majority watching", silencing);
-    let heard = vitals.heard.clone();
+    let heard = health.heard.clone();
     let keeping = vote_gate::keep_promise(raft.clone(), context.gate, options.clone(), heard);
     faults.supervise("promise", keeping);
     let (barriers, reading) = read::new(
@@ -274,7 +273,7 @@ where
         faults.clone(),
     );
     faults.supervise("disk watching", disk);
-    let space = vitals.space.clone();
+    let space = health.space.clone();
     let space = watchdog::watch_space(space, raft.clone(), hand_over.clone(), faults.clone());
     faults.supervise("disk space", space);
 
@@ -284,7 +283,7 @@ where
         log: log.clone(),
         state: state.clone(),
         snapshots: snapshots.clone(),
-        space: vitals.space.clone(),
+        space: health.space.clone(),
         options: options.clone(),
     };
     faults.supervise("snapshots", compactor.run());
@@ -331,7 +330,7 @@ where
         log,
         state: parts.state,
         snapshots,
-        vitals: parts.vitals,
+        health: parts.health,
         queue,
         ticker,
         barriers,

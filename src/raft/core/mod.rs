@@ -18,7 +18,7 @@ pub use api::{
 };
 pub use convert::MEMBERSHIP_FORMAT;
 pub use faults::{FaultAction, Faults, stops_for};
-pub use monitoring::{FlushTimes, Line, Noise, Traffic};
+pub use monitoring::{FlushTimes, Line, ReportedProblems, Traffic};
 pub use options::{Options, ScrubOptions, SnapshotOptions, SpaceOptions};
 pub use reads::{Permit, Proofs, ReadError, ReadLevel, ReadQueue, ReadTerms, Request, Waiter};
 pub use stats::Counters;

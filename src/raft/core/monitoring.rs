@@ -128,7 +128,7 @@ type Key = (u64, &'static str, &'static str);
 
 /// Records which problems with peers have been reported.
 #[derive(Debug, Default)]
-pub struct Noise {
+pub struct ReportedProblems {
     /// Blocking lock, held only for one map operation and never across an await.
     reports: Mutex<BTreeMap<Key, Report>>,
 }
@@ -140,7 +140,7 @@ struct Report {
     is_open: bool,
 }
 
-impl Noise {
+impl ReportedProblems {
     /// Returns whether `problem` with `peer` on `lane` must be logged now. If so, the caller must log it, because this call has
     /// recorded it as logged.
     pub fn is_new(&self, peer: u64, lane: &'static str, problem: &'static str) -> bool {
@@ -181,19 +181,19 @@ mod tests {
 
     #[test]
     fn a_problem_is_reported_once_until_it_is_over_and_once_a_minute_at_most() {
-        let noise = Noise::default();
+        let reported = ReportedProblems::default();
         let start = now();
         let is_new = |seconds: u64, peer, lane| {
-            noise.is_new_at(start + Duration::from_secs(seconds), (peer, lane, "silent"))
+            reported.is_new_at(start + Duration::from_secs(seconds), (peer, lane, "silent"))
         };
         assert!(is_new(0, 2, "stream"));
         assert!(!is_new(3600, 2, "stream"), "it was never over");
         assert!(is_new(0, 3, "stream"));
         assert!(is_new(0, 2, "call"));
-        assert!(noise.recovered(2, "stream"));
-        assert!(!noise.recovered(2, "stream"));
+        assert!(reported.recovered(2, "stream"));
+        assert!(!reported.recovered(2, "stream"));
         assert!(!is_new(59, 2, "stream"), "a minute has not passed");
-        assert!(!noise.recovered(2, "stream"), "its end is not reported");
+        assert!(!reported.recovered(2, "stream"), "its end is not reported");
         assert!(is_new(60, 2, "stream"));
         assert!(!is_new(60, 2, "call"));
     }

@@ -207,7 +207,7 @@ impl Silence {
 
 /// Decides when a leader is silent.
 struct Majority {
-    naps: Naps,
+    suspensions: Suspensions,
     lease: Duration,
     period: Duration,
 }
@@ -218,7 +218,7 @@ impl Majority {
         // A shorter delay of a tick cannot make an acknowledgement older than the lease, because there are at least two
         // heartbeats in an election timeout.
         Majority {
-            naps: Naps::new(now, options.heartbeat, lease / 4),
+            suspensions: Suspensions::new(now, options.heartbeat, lease / 4),
             lease,
             period: options.quorum_loss_probe,
         }
@@ -227,8 +227,8 @@ impl Majority {
     /// Returns whether the leader must be silent from `now` on. The caller must call this function once per heartbeat interval.
     /// `unconfirmed` is the time since the last acknowledgement by a majority.
     fn is_lost(&mut self, now: Instant, unconfirmed: Duration) -> bool {
-        self.naps.tick(now);
-        let age = self.naps.awake(now, unconfirmed);
+        self.suspensions.tick(now);
+        let age = self.suspensions.awake(now, unconfirmed);
         is_silent(age, self.lease, self.period)
     }
 }
@@ -252,7 +252,7 @@ fn is_silent(age: Duration, lease: Duration, period: Duration) -> bool {
 
 /// Recent suspensions of the process. A suspension is detected when a timer tick comes much too late.
 #[derive(Debug)]
-pub struct Naps {
+pub struct Suspensions {
     /// Time of the last tick.
     last: Instant,
     /// Time between two ticks.
@@ -261,18 +261,18 @@ pub struct Naps {
     long: Duration,
     /// Start and end of each suspension, the oldest first. Each suspension is recorded from the time when a tick was due to the
     /// time when that tick came.
-    naps: VecDeque<(Instant, Instant)>,
+    spans: VecDeque<(Instant, Instant)>,
 }
 
-impl Naps {
-    /// Creates a tracker without suspensions. From `now` on, the caller must call [`Naps::tick`] once every `tick`. A call that
+impl Suspensions {
+    /// Creates a tracker without suspensions. From `now` on, the caller must call [`Suspensions::tick`] once every `tick`. A call that
     /// is late by more than `long` counts as a suspension.
-    pub fn new(now: Instant, tick: Duration, long: Duration) -> Naps {
-        Naps {
+    pub fn new(now: Instant, tick: Duration, long: Duration) -> Suspensions {
+        Suspensions {
             last: now,
             tick,
             long,
-            naps: VecDeque::new(),
+            spans: VecDeque::new(),
         }
     }
 
@@ -280,7 +280,7 @@ impl Naps {
     pub fn tick(&mut self, now: Instant) {
         let due = self.last + self.tick;
         if now.saturating_duration_since(due) > self.long {
-            self.naps.push_back((due, now));
+            self.spans.push_back((due, now));
         }
         self.last = now;
     }
@@ -292,8 +292,8 @@ impl Naps {
             let length = to.saturating_duration_since(*from);
             length.min(age.saturating_sub(now.saturating_duration_since(*to)))
         };
-        self.naps.retain(|nap| !asleep(nap).is_zero());
-        age.saturating_sub(self.naps.iter().map(asleep).sum())
+        self.spans.retain(|span| !asleep(span).is_zero());
+        age.saturating_sub(self.spans.iter().map(asleep).sum())
     }
 }
 
@@ -377,56 +377,56 @@ mod suspensions_tests {
     #[test]
     fn a_process_that_runs_waits_as_long_as_the_clock_says() {
         let start = Instant::now();
-        let mut naps = Naps::new(start, TICK, LONG);
+        let mut suspensions = Suspensions::new(start, TICK, LONG);
         // Every tick is late by the maximum that is still attributed to a busy machine.
         for number in 1..=10 {
-            naps.tick(start + (TICK + LONG) * number);
+            suspensions.tick(start + (TICK + LONG) * number);
         }
         let now = start + (TICK + LONG) * 10;
-        assert_eq!(naps.awake(now, seconds(9)), seconds(9));
+        assert_eq!(suspensions.awake(now, seconds(9)), seconds(9));
     }
 
     #[test]
-    fn a_nap_is_not_waited_for_by_what_was_under_way_when_it_began() {
+    fn a_suspension_is_not_waited_for_by_what_was_under_way_when_it_began() {
         let start = Instant::now();
-        let mut naps = Naps::new(start, TICK, LONG);
+        let mut suspensions = Suspensions::new(start, TICK, LONG);
         let wakes = start + TICK + seconds(30);
-        naps.tick(wakes);
-        assert_eq!(naps.awake(wakes, seconds(30) + TICK), TICK);
+        suspensions.tick(wakes);
+        assert_eq!(suspensions.awake(wakes, seconds(30) + TICK), TICK);
         // After the suspension, an operation that hangs continues to age.
-        naps.tick(wakes + TICK);
-        let hangs = naps.awake(wakes + TICK, seconds(30) + 2 * TICK);
+        suspensions.tick(wakes + TICK);
+        let hangs = suspensions.awake(wakes + TICK, seconds(30) + 2 * TICK);
         assert_eq!(hangs, 2 * TICK);
     }
 
     #[test]
-    fn what_began_in_the_middle_of_a_nap_or_after_it_is_not_younger_for_it() {
+    fn what_began_in_the_middle_of_a_suspension_or_after_it_is_not_younger_for_it() {
         let start = Instant::now();
-        let mut naps = Naps::new(start, TICK, LONG);
+        let mut suspensions = Suspensions::new(start, TICK, LONG);
         let wakes = start + TICK + seconds(30);
-        naps.tick(wakes);
+        suspensions.tick(wakes);
         let now = wakes + seconds(1);
-        naps.tick(now);
+        suspensions.tick(now);
         // The operation began between the last tick and the freeze. Only the suspension is subtracted from its age.
-        assert_eq!(naps.awake(now, seconds(11)), seconds(1));
-        assert_eq!(naps.awake(now, seconds(1)), seconds(1));
-        assert_eq!(naps.awake(now, TICK), TICK);
+        assert_eq!(suspensions.awake(now, seconds(11)), seconds(1));
+        assert_eq!(suspensions.awake(now, seconds(1)), seconds(1));
+        assert_eq!(suspensions.awake(now, TICK), TICK);
         // A suspension is deleted once all operations are younger than it.
-        assert!(naps.naps.is_empty());
-        assert_eq!(naps.awake(now, seconds(40)), seconds(40));
+        assert!(suspensions.spans.is_empty());
+        assert_eq!(suspensions.awake(now, seconds(40)), seconds(40));
     }
 
     #[test]
-    fn several_naps_are_all_taken_off() {
+    fn several_suspensions_are_all_taken_off() {
         let start = Instant::now();
-        let mut naps = Naps::new(start, TICK, LONG);
+        let mut suspensions = Suspensions::new(start, TICK, LONG);
         let mut now = start;
         for _ in 0..3 {
             now += TICK + seconds(5);
-            naps.tick(now);
+            suspensions.tick(now);
             now += TICK;
-            naps.tick(now);
+            suspensions.tick(now);
         }
-        assert_eq!(naps.awake(now, now - start), 6 * TICK);
+        assert_eq!(suspensions.awake(now, now - start), 6 * TICK);
     }
 }

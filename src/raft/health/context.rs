@@ -27,7 +27,7 @@ pub struct PeerContext {
     /// nodes.
     pub stopping: AtomicBool,
     /// Health data of this node and of its peers, such as clocks and disk levels. This node's answers contain its own data.
-    pub vitals: PeerHealth,
+    pub health: PeerHealth,
     /// Settings of the consensus layer.
     pub options: Options,
     /// The consensus core. It is set as soon as it is built, before it runs. Until then, requests of peers are refused.

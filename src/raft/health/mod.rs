@@ -9,7 +9,7 @@ pub mod vote_gate;
 
 pub use boot_history::BootHistory;
 pub use clocks::{Clocks, LogClock, Now};
-pub use contact::{LastContact, Naps, QuorumAcks, Silence, leader, quorum_ack_age, role};
+pub use contact::{LastContact, QuorumAcks, Silence, Suspensions, leader, quorum_ack_age, role};
 pub use context::{PeerContext, PeerHealth, Report};
 pub use disk_space::Space;
 pub use vote_gate::{Gate, is_late_transfer, is_promised};

@@ -114,7 +114,7 @@ impl Comparer {
     fn act(&self, me: u64, judgement: &Judgement, heard: &BTreeMap<u64, Vec<Mark>>) {
         let mine = judgement.agreement.get(&me).copied();
         if let Some(agreement) = mine {
-            self.context.vitals.counters.compared(agreement);
+            self.context.health.counters.compared(agreement);
         }
         let alone = mine == Some(Agreement::Differs);
         let before = self.compared.lock().clone();

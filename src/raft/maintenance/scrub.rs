@@ -19,7 +19,7 @@ use crate::store::{Snapshots, StateStore};
 const FIRST: Duration = Duration::from_secs(600);
 
 /// While the rate limit delays a round, the scrubber checks at least this often whether the node is stopping.
-const NAP: Duration = Duration::from_millis(250);
+const STOP_POLL: Duration = Duration::from_millis(250);
 
 /// Counters of scrubbing. Clones share them.
 #[derive(Clone, Debug)]
@@ -170,7 +170,7 @@ impl Scrubber {
                 if self.faults.is_stopping() {
                     return false;
                 }
-                std::thread::sleep(left.min(NAP));
+                std::thread::sleep(left.min(STOP_POLL));
             }
             !self.faults.is_stopping()
         }

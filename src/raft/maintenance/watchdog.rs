@@ -20,7 +20,7 @@ use tokio::time::MissedTickBehavior;
 
 use crate::core::{DiskLevel, DiskSpace, Faults, Options, blocking, stops_for, times};
 use crate::health::disk_space::LOOK_EVERY;
-use crate::health::{Naps, Space};
+use crate::health::{Space, Suspensions};
 use crate::members::leadership_transfer::HandOver;
 use crate::store::Raft;
 use crate::write::queue::Queue;
@@ -110,7 +110,7 @@ pub async fn watch_disk(
     let tick = options.heartbeat / 2;
     let mut ticks = tokio::time::interval(tick);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut naps = Naps::new(now(), tick, options.election_min);
+    let mut suspensions = Suspensions::new(now(), tick, options.election_min);
     let mut is_hung = false;
     let mut handing_over: Option<JoinHandle<()>> = None;
     loop {
@@ -119,8 +119,8 @@ pub async fn watch_disk(
         // yet.
         let oldest = log.oldest_unflushed();
         let now = now();
-        naps.tick(now);
-        let oldest = naps.awake(now, oldest);
+        suspensions.tick(now);
+        let oldest = suspensions.awake(now, oldest);
         if oldest > options.flush_abort {
             return report_unless_stopping(&faults, &hung(oldest)).await;
         }

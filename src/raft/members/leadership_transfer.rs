@@ -220,7 +220,7 @@ impl HandOver {
             &[],
         );
         match timeout(self.waits.lease / 2, asked).await {
-            Ok(Ok(Readiness::Ready)) if self.context.vitals.space.is_full(id) => Ability::Full,
+            Ok(Ok(Readiness::Ready)) if self.context.health.space.is_full(id) => Ability::Full,
             Ok(Ok(Readiness::Ready)) => Ability::Able,
             Ok(Ok(Readiness::Gated)) => Ability::Gated,
             Ok(Ok(Readiness::Stopping)) => Ability::Stopping,
@@ -234,7 +234,7 @@ impl HandOver {
     /// Estimates whether node `id` can take over leadership, without asking that node.
     fn estimate(&self, id: u64) -> Ability {
         let gate = times::vote_gate(&self.context.options);
-        match self.context.vitals.heard.is_new(id, gate) {
+        match self.context.health.heard.is_new(id, gate) {
             true => Ability::Gated,
             false => Ability::Able,
         }

@@ -138,7 +138,7 @@ impl<C: Connect> Link<C> {
                 header.seq, answered.seq
             )));
         }
-        shared.vitals.hear(self.target, sent, answered.signs);
+        shared.health.hear(self.target, sent, answered.signs);
         Ok(answered.answer)
     }
 
@@ -164,7 +164,7 @@ impl<C: Connect> Link<C> {
     /// Returns an error if this node must send no appends to the peer now (see [`crate::health::contact`]). If the peer
     /// accepts no connection, this node continues to try, because the return of the peer can restore the majority.
     pub fn check_silence(&self) -> Result<(), RpcError> {
-        match !self.is_away && self.shared.vitals.silence.is_on() {
+        match !self.is_away && self.shared.health.silence.is_on() {
             false => Ok(()),
             true => Err(unreachable("this leader has lost its majority")),
         }
@@ -223,10 +223,10 @@ impl<C: Connect> Link<C> {
         let sent = now();
         let answer = self.call(Call::Append, vote, put, limit).await?;
         check_answer(&answer, prev, last).map_err(nonsense)?;
-        let vitals = &self.shared.vitals;
-        let line = vitals.counters.peers.with(self.target);
+        let health = &self.shared.health;
+        let line = health.counters.peers.with(self.target);
         line.answered(now() - sent);
-        if let Err(refused) = check_held(vitals, self.target, (vote, sent), &answer) {
+        if let Err(refused) = check_held(health, self.target, (vote, sent), &answer) {
             self.log_outcome(Lane::Unary, Some(&refused));
             return Err(unreachable(refused));
         }
@@ -352,7 +352,7 @@ impl<C: Connect> RaftNetworkV2<Types> for Link<C> {
                 let now = convert::raft_vote(now);
                 if now <= vote {
                     let last = snapshot.snapshot.manifest.applied.log_id;
-                    let heard = &self.shared.vitals.heard;
+                    let heard = &self.shared.health.heard;
                     heard.acknowledged(self.target, convert::vote(&vote), last);
                 }
                 Ok(SnapshotResponse::new(now))

@@ -37,7 +37,7 @@ use quorate_storage::{Vote, now};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::core::{Member, Noise, Options, SnapshotOptions, Types};
+use crate::core::{Member, Options, ReportedProblems, SnapshotOptions, Types};
 use crate::health::{PeerContext, PeerHealth};
 use crate::network::connect::{Connect, Lane, Tcp};
 use crate::network::link::Link;
@@ -69,7 +69,7 @@ pub struct Shared<C> {
     connect: C,
     reach: Reach,
     /// Health data of this node and of its peers. The links store the health data from the answers of peers here.
-    vitals: PeerHealth,
+    health: PeerHealth,
     /// Function that looks up a member in the core. Before the core is built, it finds no member.
     book: OnceLock<Book>,
 }
@@ -80,8 +80,8 @@ type Book = Box<dyn Fn(u64) -> Option<Member> + Send + Sync>;
 #[cfg(any(test, feature = "testing"))]
 impl Network<Tcp> {
     /// Creates the network over TCP for the node with data directory `dir`.
-    pub fn new(dir: Arc<DataDir>, options: &Options, vitals: PeerHealth) -> Network<Tcp> {
-        Network::with_connect(dir, options, vitals, Tcp::default())
+    pub fn new(dir: Arc<DataDir>, options: &Options, health: PeerHealth) -> Network<Tcp> {
+        Network::with_connect(dir, options, health, Tcp::default())
     }
 }
 
@@ -90,7 +90,7 @@ impl<C: Connect> Network<C> {
     pub fn with_connect(
         dir: Arc<DataDir>,
         options: &Options,
-        vitals: PeerHealth,
+        health: PeerHealth,
         connect: C,
     ) -> Network<C> {
         Network {
@@ -100,7 +100,7 @@ impl<C: Connect> Network<C> {
                 snapshots: options.snapshots,
                 connect,
                 reach: Reach::new(options.heartbeat),
-                vitals,
+                health,
                 book: OnceLock::new(),
             }),
         }
@@ -155,7 +155,7 @@ impl<C> Shared<C> {
     /// Creates the header of a request to node `to` with the vote `vote`. The header cannot be created in advance, because there
     /// is no cluster id before the cluster is formed.
     fn header(&self, call: Call, to: u64, vote: Vote) -> Result<Header, String> {
-        if let Some(why) = self.vitals.heard.refuses(to) {
+        if let Some(why) = self.health.heard.refuses(to) {
             return Err(why);
         }
         header(
@@ -273,7 +273,7 @@ pub async fn ask<A: Serialize, B: DeserializeOwned>(
     postcard::from_bytes(&answer).map_err(|error| format!("a malformed answer: {error}"))
 }
 
-/// Lane name in [`Noise`] for problems that affect all connections to a peer.
+/// Lane name in [`ReportedProblems`] for problems that affect all connections to a peer.
 const NODE: &str = "node";
 
 /// Time after which a lasting failure on one lane (kind of connection) is logged if the peer still answers on other lanes.
@@ -282,7 +282,7 @@ const LANE_PATIENCE: Duration = Duration::from_secs(10);
 /// Tracks which peers can be reached.
 #[derive(Debug)]
 pub struct Reach {
-    noise: Noise,
+    reported: ReportedProblems,
     /// Time after which a peer that does not answer at all is logged as unreachable.
     patience: Duration,
     /// Blocking lock, held only for map operations and never across an await.
@@ -314,7 +314,7 @@ impl Reach {
     /// Creates the tracker of a node. `heartbeat` is the time between two heartbeats of this node.
     pub fn new(heartbeat: Duration) -> Reach {
         Reach {
-            noise: Noise::default(),
+            reported: ReportedProblems::default(),
             patience: heartbeat * 2,
             peers: Mutex::default(),
         }
@@ -328,10 +328,10 @@ impl Reach {
             known.answered = Some(now());
             known.failing.remove(lane.name())
         };
-        if self.noise.recovered(peer, NODE) {
+        if self.reported.recovered(peer, NODE) {
             tracing::info!(peer, addr, "node {peer} answers again");
         }
-        if before.is_some() && self.noise.recovered(peer, lane.name()) {
+        if before.is_some() && self.reported.recovered(peer, lane.name()) {
             tracing::info!(peer, addr, "node {peer} accepts {} again", lane.carries());
         }
     }
@@ -340,13 +340,13 @@ impl Reach {
     pub fn fails(&self, peer: u64, addr: &str, lane: Lane, error: &CallError) {
         let carries = lane.carries();
         match self.judge(now(), peer, lane, error) {
-            Trouble::Silent if self.noise.is_new(peer, NODE, problem(error)) => {
+            Trouble::Silent if self.reported.is_new(peer, NODE, problem(error)) => {
                 tracing::warn!(peer, addr, "node {peer} does not answer: {error}");
             }
-            Trouble::Refused if self.noise.is_new(peer, lane.name(), "refused") => {
+            Trouble::Refused if self.reported.is_new(peer, lane.name(), "refused") => {
                 tracing::warn!(peer, addr, "node {peer} refuses {carries}: {error}");
             }
-            Trouble::OneLane if self.noise.is_new(peer, lane.name(), "lost") => {
+            Trouble::OneLane if self.reported.is_new(peer, lane.name(), "lost") => {
                 tracing::warn!(peer, addr, "cannot send {carries} to node {peer}: {error}");
             }
             _ => tracing::debug!(peer, addr, "{} failed: {error}", lane.name()),
@@ -374,7 +374,7 @@ impl Reach {
     }
 }
 
-/// Returns the name of the problem in [`Noise`]. A peer with an expired certificate is often silent for another reason first,
+/// Returns the name of the problem in [`ReportedProblems`]. A peer with an expired certificate is often silent for another reason first,
 /// because it restarts. Both reasons are logged.
 fn problem(error: &CallError) -> &'static str {
     match error {

@@ -150,8 +150,8 @@ where
             Some(kept) => kept,
             None => StreamLink::open(link, link.limit(self.step_max)).await?,
         };
-        let vitals = self.link.shared.vitals.clone();
-        let window = Arc::new(Window::new(self.link.target, vitals));
+        let health = self.link.shared.health.clone();
+        let window = Arc::new(Window::new(self.link.target, health));
         let writer = write(kept.out, first, input, Arc::clone(&window));
         Ok(Running {
             frames: kept.frames,

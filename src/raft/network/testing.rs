@@ -90,8 +90,8 @@ impl Node {
             snapshots.clone(),
             marks.clone(),
         );
-        let vitals = PeerHealth::healthy();
-        let network = Network::new(dir.clone(), &options(), vitals.clone());
+        let health = PeerHealth::healthy();
+        let network = Network::new(dir.clone(), &options(), health.clone());
         let store = LogStore::new(log.clone(), state.clone());
         let raft = openraft::Raft::new(id, config(), network, store, machine);
         let raft = raft.await.unwrap();
@@ -100,7 +100,7 @@ impl Node {
             me: member(&addr),
             gate,
             stopping: Default::default(),
-            vitals,
+            health,
             options: options(),
             raft: OnceLock::new(),
             read_queue: OnceLock::new(),

@@ -26,7 +26,7 @@ const IN_FLIGHT_BYTES_MAX: usize = 16 << 20;
 pub struct Window {
     /// Node id of the peer that receives the frames.
     peer: u64,
-    vitals: PeerHealth,
+    health: PeerHealth,
     line: Arc<Line>,
     /// Blocking lock, held only for queue operations and never across an await.
     state: Mutex<WindowState>,
@@ -54,11 +54,11 @@ pub struct InFlight {
 }
 
 impl Window {
-    pub fn new(peer: u64, vitals: PeerHealth) -> Window {
+    pub fn new(peer: u64, health: PeerHealth) -> Window {
         Window {
             peer,
-            line: vitals.counters.peers.with(peer),
-            vitals,
+            line: health.counters.peers.with(peer),
+            health,
             state: Mutex::new(WindowState {
                 in_flight: VecDeque::new(),
                 bytes: 0,
@@ -138,9 +138,9 @@ impl Window {
         self.room.notify_one();
         let asked = asked.filter(|asked| asked.seq == answered.seq);
         let asked = asked.ok_or_else(|| lost(format!("unexpected answer {}", answered.seq)))?;
-        self.vitals.hear(self.peer, asked.sent, answered.signs);
+        self.health.hear(self.peer, asked.sent, answered.signs);
         check_answer(&answer, asked.prev, asked.last).map_err(lost)?;
-        check_held(&self.vitals, self.peer, (asked.vote, asked.sent), &answer)?;
+        check_held(&self.health, self.peer, (asked.vote, asked.sent), &answer)?;
         match answer {
             Answer::Matched(matched) => Ok(Ok(matched.map(convert::raft_log_id))),
             Answer::Conflict(Some(at)) => {
@@ -158,21 +158,21 @@ impl Window {
 /// acknowledged before, because the core cannot handle such a follower. If the peer accepts this node as the leader, records
 /// that.
 pub fn check_held(
-    vitals: &PeerHealth,
+    health: &PeerHealth,
     peer: u64,
     (vote, sent): (Vote, std::time::Instant),
     answer: &Answer,
 ) -> Result<(), CallError> {
     match answer {
-        Answer::Matched(matched) => vitals.heard.acknowledged(peer, vote, *matched),
+        Answer::Matched(matched) => health.heard.acknowledged(peer, vote, *matched),
         Answer::Conflict(Some(at)) => {
-            if let Some(why) = vitals.heard.lost(peer, vote, *at) {
+            if let Some(why) = health.heard.lost(peer, vote, *at) {
                 return Err(CallError::Refused(why));
             }
         }
         _ => return Ok(()),
     }
-    vitals.confirmed.note(peer, vote.term, sent);
+    health.confirmed.note(peer, vote.term, sent);
     Ok(())
 }
 
@@ -271,7 +271,7 @@ mod tests {
         let window = window();
         let confirmed_since = |since: std::time::Instant| {
             let voters = [std::collections::BTreeSet::from([1, 2])];
-            let confirmed = &window.vitals.confirmed;
+            let confirmed = &window.health.confirmed;
             confirmed.by_majority((1, 0), &voters, |asked| asked >= since)
         };
         window.enter(frame(5, 1)).now_or_never().unwrap();

@@ -43,7 +43,7 @@ struct Line {
     write: WriteHalf<Io>,
     /// Sequence number of the last frame that arrived.
     seq: u64,
-    vitals: PeerHealth,
+    health: PeerHealth,
     /// Maximum time to wait for the next frame, and for the sender to read an answer.
     stall: Duration,
 }
@@ -69,7 +69,7 @@ pub async fn serve(server: &Peer, io: Io) -> Result<(), PeerError> {
         frames: FramedRead::new(read, wire::codec()),
         write,
         seq: 0,
-        vitals: server.context.vitals.clone(),
+        health: server.context.health.clone(),
         stall: server.context.options.snapshots.stall,
     };
     let mut cursor = Cursor::new(line.frame().await?);
@@ -84,7 +84,7 @@ pub async fn serve(server: &Peer, io: Io) -> Result<(), PeerError> {
             return Err(server.refuse(header.from, "snapshot", refusal));
         }
     };
-    server.noise.recovered(header.from, "snapshot");
+    server.reported.recovered(header.from, "snapshot");
     Ok(line.say(SnapshotReply::Over(vote)).await?)
 }
 
@@ -111,7 +111,7 @@ async fn offered(
         manifest.map_err(|what| Refusal::new("manifest", format!("manifest: {what}")))?;
     let last = check_offer(server, header, &manifest)?;
     check_vote(server, header)?;
-    check_disk(&server.context.vitals.space)?;
+    check_disk(&server.context.health.space)?;
     let committed = {
         let metrics = server.raft()?.metrics();
         metrics
@@ -207,7 +207,7 @@ impl Transfer<'_> {
         let missing = self.begin(manifest.clone()).await?;
         let lacks = manifest.lacks(&missing);
         self.receiving.had(total.saturating_sub(lacks));
-        check_fits(&self.server.context.vitals.space, lacks)?;
+        check_fits(&self.server.context.health.space, lacks)?;
         self.line.say(SnapshotReply::Lacks(lacks)).await?;
         let from = self.header.from;
         tracing::info!(from, total, lacks, "receiving a snapshot");
@@ -277,7 +277,7 @@ impl Transfer<'_> {
         self.server.admit(&header)?;
         (self.header, self.line.seq) = (header, header.seq);
         check_vote(self.server, &header)?;
-        check_disk(&self.server.context.vitals.space)?;
+        check_disk(&self.server.context.health.space)?;
         match SnapshotMessage::decode(cursor)? {
             SnapshotMessage::Chunk {
                 file: f,
@@ -351,7 +351,7 @@ impl Line {
 
     async fn answer(&mut self, answer: Answer) -> Result<(), Refusal> {
         let mut out = BytesMut::new();
-        put_answer(answer, self.seq, self.vitals.signs(), &mut out);
+        put_answer(answer, self.seq, self.health.signs(), &mut out);
         let sent = send(&mut self.write, &mut out, self.stall).await;
         sent.map_err(|reason| Refusal::new("write", reason))
     }

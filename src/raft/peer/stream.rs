@@ -96,7 +96,7 @@ pub async fn serve(server: &Peer, io: Io) -> Result<(), PeerError> {
     };
     let mut answers = BytesMut::new();
     let refused = Answer::Refused(refusal.reason.clone());
-    put_answer(refused, seq, server.context.vitals.signs(), &mut answers);
+    put_answer(refused, seq, server.context.health.signs(), &mut answers);
     // An error is ignored, because the stream is over even if the peer never reads the reason.
     let _ = send(
         &mut write,
@@ -129,7 +129,7 @@ async fn admitted(
         budget: Arc::new(Semaphore::new(UNANSWERED_KIB_MAX as usize)),
         fence: Arc::clone(&server.fence),
         context: Arc::clone(&server.context),
-        line: server.context.vitals.counters.peers.with(header.from),
+        line: server.context.health.counters.peers.with(header.from),
     };
     // The core reads the requests in a task of its own, which would wait for a silent peer for ever. This token ends that task
     // when this function returns.
@@ -187,7 +187,7 @@ async fn answer(
             last_seq = seq;
             let result = result.map_err(|fatal| (seq, failed(fatal)))?;
             let answer = translate::stream_answer(&result);
-            put_answer(answer, seq, server.context.vitals.signs(), &mut out);
+            put_answer(answer, seq, server.context.health.signs(), &mut out);
             next = answers.next().now_or_never();
         }
         let sent = send(write, &mut out, heartbeat * 2).await;
@@ -195,7 +195,7 @@ async fn answer(
         if next.is_some() {
             return shared.lock().refused.take().map_or(Ok(()), Err);
         }
-        server.noise.recovered(header.from, "stream");
+        server.reported.recovered(header.from, "stream");
     }
 }
 
@@ -271,11 +271,11 @@ impl Inbound {
         // Each frame is checked against the current identity, because the cluster id can still change while the log is empty.
         self.fence.check(&self.context.dir.identity(), &header)?;
         // A newer process of the sender may have contacted this node since the stream was opened.
-        let heard = &self.context.vitals.heard;
+        let heard = &self.context.health.heard;
         let newest = heard.check(header.from, header.from_uuid, header.boot);
         newest.map_err(|reason| Refusal::new("start", reason))?;
         let append = Append::decode(&header, cursor)?;
-        check_room(&self.context.vitals.space, &append)?;
+        check_room(&self.context.health.space, &append)?;
         let vote = match mutants::on(Mutant::StaleTerm) {
             true => self.newest(header.vote),
             false => header.vote,

@@ -123,7 +123,7 @@ async fn after_a_conflict_the_connection_is_closed_though_the_peer_holds_it_open
 async fn a_node_whose_disk_is_full_takes_no_writes_and_says_so_until_it_has_room() {
     let (node, peer) = node().await;
     let stranger = Stranger::new(1, CLUSTER);
-    node.context.vitals.space.pretend(DiskLevel::Full);
+    node.context.health.space.pretend(DiskLevel::Full);
     let mut stream = ByHand::open(&peer, &stranger, 1 << 20);
     // The first entry of a leader's term is accepted: without it, no client could read.
     stream.send_of(Kind::Blank, 0).await;
@@ -133,7 +133,7 @@ async fn a_node_whose_disk_is_full_takes_no_writes_and_says_so_until_it_has_room
     let reason = stream.refused().await;
     assert!(reason.contains("the disk is full"), "{reason}");
     assert_eq!(node.last_index(), Some(0));
-    node.context.vitals.space.pretend(DiskLevel::Low);
+    node.context.health.space.pretend(DiskLevel::Low);
     let mut stream = ByHand::open(&peer, &stranger, 1 << 20);
     stream.send(1).await;
     let taken = stream.answer().await;

@@ -128,8 +128,8 @@ impl Node {
             net: around.net.clone(),
             from: self.id,
         };
-        let vitals = parts.vitals.clone();
-        let network = Network::with_connect(dir.clone(), &around.options, vitals, dialer);
+        let health = parts.health.clone();
+        let network = Network::with_connect(dir.clone(), &around.options, health, dialer);
         let listener = Listener {
             net: around.net.clone(),
             node: self.id,
@@ -190,7 +190,7 @@ impl Node {
             log,
             state: self.state.clone(),
             options: around.options.clone(),
-            vitals: PeerHealth::new(
+            health: PeerHealth::new(
                 Clocks::around(Arc::new(wall)),
                 Space::endless(),
                 BootHistory::default(),

@@ -78,7 +78,7 @@ async fn a_backup_is_of_its_moment_and_there_is_one_at_a_time() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disk_with_little_room_gives_none_and_gives_up_the_one_it_is_at() {
     let cluster = Cluster::formed_with(1, fast(), Guards::ALL).await;
-    let space = cluster.client(1).node.vitals.space.clone();
+    let space = cluster.client(1).node.health.space.clone();
     caught_up(&cluster, 1).await;
     let made = cluster
         .client(1)

@@ -206,7 +206,7 @@ impl Cluster {
             log,
             state,
             options: self.options.clone(),
-            vitals: PeerHealth::new(self.clocks(id), self.space(id), BootHistory::default()),
+            health: PeerHealth::new(self.clocks(id), self.space(id), BootHistory::default()),
             me: net::member(id),
             call: self.net.unary(id),
             on_fault: Arc::new(move |what| seen.lock().unwrap().push(what.to_owned())),

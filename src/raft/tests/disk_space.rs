@@ -15,7 +15,7 @@ const PLENTY: u64 = 50_000 * MIB;
 impl Cluster {
     async fn wait_room(&self, id: u64, room: DiskLevel) {
         eventually("its disk is looked at", || {
-            self.nodes[&id].client.node.vitals.space.room() == room
+            self.nodes[&id].client.node.health.space.room() == room
         })
         .await;
     }
@@ -62,7 +62,7 @@ async fn a_leader_whose_disk_is_full_hands_over_to_who_has_room() {
     eventually("the third leads", || cluster.nodes[&third].is_leader()).await;
     // Two of three have no room: whoever leads takes nothing.
     eventually("it has heard of both", || {
-        let space = &cluster.nodes[&third].client.node.vitals.space;
+        let space = &cluster.nodes[&third].client.node.health.space;
         space.is_full(first) && space.is_full(other)
     })
     .await;
@@ -75,7 +75,7 @@ async fn a_leader_whose_disk_is_full_hands_over_to_who_has_room() {
         !cluster.nodes[&third]
             .client
             .node
-            .vitals
+            .health
             .space
             .is_full(other)
     })

@@ -177,7 +177,7 @@ async fn leadership_goes_to_a_voter_that_has_just_started_once_that_helps_to_ele
     let mut cluster = Cluster::formed().await;
     cluster.crash(2).await;
     cluster.start(2).await;
-    let heard = cluster.nodes[&1].context.vitals.heard.clone();
+    let heard = cluster.nodes[&1].context.health.heard.clone();
     let long = Duration::from_secs(60);
     eventually("node 1 hears of the start", || heard.is_new(2, long)).await;
     let before = cluster.client(1).status().term;

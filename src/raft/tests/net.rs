@@ -258,7 +258,7 @@ impl Connection {
     ) -> Result<T, RPCError<Types>> {
         let (_, there) = self.there()?;
         let me = self.net.reach(self.to, self.from).map_err(lost)?;
-        me.vitals.hear(self.to, sent, there.vitals.signs());
+        me.health.hear(self.to, sent, there.health.signs());
         answer.map_err(lost)
     }
 }
@@ -330,7 +330,7 @@ impl RaftNetworkV2<Types> for Connection {
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
         let here = self.net.reach(self.from, self.from).map_err(lost)?;
-        if here.vitals.silence.is_on() {
+        if here.health.silence.is_on() {
             return Err(lost("this leader has lost its majority"));
         }
         let (raft, _) = self.there()?;
@@ -339,7 +339,7 @@ impl RaftNetworkV2<Types> for Connection {
         let answer = self.back(sent, raft.append_entries(request).await)?;
         let me = self.net.reach(self.to, self.from).map_err(lost)?;
         if !matches!(answer, AppendEntriesResponse::HigherVote(_)) && !self.net.forgets() {
-            me.vitals.confirmed.note(self.to, term, sent);
+            me.health.confirmed.note(self.to, term, sent);
         }
         Ok(answer)
     }

@@ -207,7 +207,7 @@ async fn a_leader_writes_no_tick_that_full_disks_would_refuse() {
     for id in [2, 3] {
         cluster.set_free(id, 1 << 20);
     }
-    let space = &client.node.vitals.space;
+    let space = &client.node.health.space;
     eventually("the leader knows of the full disks", || {
         space.is_full(2) && space.is_full(3)
     })

@@ -147,7 +147,7 @@ async fn a_leader_whose_disk_hangs_hands_over_as_soon_as_somebody_can_take_over(
     }
     let node = &cluster.client(1).node;
     eventually("node 1 has heard of both full disks", || {
-        [2, 3].iter().all(|id| node.vitals.space.is_full(*id))
+        [2, 3].iter().all(|id| node.health.space.is_full(*id))
     })
     .await;
     let hung = cluster.nodes[&1].disk.hang();

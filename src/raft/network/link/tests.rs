@@ -53,8 +53,8 @@ fn link_to(listener: &TcpListener) -> (Stranger, Link<Tcp>) {
         peer_addr: listener.local_addr().unwrap().to_string(),
         ..Member::default()
     };
-    let vitals = PeerHealth::healthy();
-    let network = Network::new(stranger.dir.clone(), &Options::default(), vitals);
+    let health = PeerHealth::healthy();
+    let network = Network::new(stranger.dir.clone(), &Options::default(), health);
     let link = network.link(2, &member, Lane::Unary);
     (stranger, link)
 }
@@ -95,7 +95,7 @@ async fn a_silent_leader_sends_only_to_peers_that_accepted_no_connection() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let (_dir, mut link) = link_to(&listener);
-    let silence = link.shared.vitals.silence.clone();
+    let silence = link.shared.health.silence.clone();
     let answering = answer_calls(&listener, vec![(1, Answer::Matched(None))]);
     let (answered, ()) = tokio::join!(beat(&mut link), answering);
     assert!(answered.is_ok(), "{answered:?}");

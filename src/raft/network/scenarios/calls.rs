@@ -50,10 +50,10 @@ pub async fn a_voter_keeps_its_promise_to_a_leader_with_a_longer_lease(serve: Se
     assert!(!response.vote_granted);
     // The core keeps the promise to a newer leader by itself.
     let context = &node.context;
-    let heard = &context.vitals.heard;
+    let heard = &context.health.heard;
     let is_given = || vote_gate::is_promised(&node.raft, &context.options, heard);
     assert!(is_given().await.unwrap());
-    node.context.vitals.heard.note_newer(1);
+    node.context.health.heard.note_newer(1);
     assert!(!is_given().await.unwrap());
     let released = candidate.vote(request(true), ttl()).await.unwrap();
     assert!(released.vote_granted);

@@ -134,7 +134,7 @@ pub async fn a_snapshot_counts_as_delivered_only_once_it_is_installed(serve: Ser
     let last = snapshot.meta.last_log_id;
 
     let node = follower(2, serve).await;
-    let (leader, vitals) = (Stranger::new(1, CLUSTER), PeerHealth::healthy());
+    let (leader, health) = (Stranger::new(1, CLUSTER), PeerHealth::healthy());
     let mut beat = append(0, 0, 0);
     beat.vote = leader_vote(2, 1);
     let mut link = node.link_from(&leader, Lane::Unary, Tcp::default());
@@ -144,7 +144,7 @@ pub async fn a_snapshot_counts_as_delivered_only_once_it_is_installed(serve: Ser
     node.log.save_vote(node.vote().unwrap(), Box::new(drop));
     let send = || {
         let dir = leader.dir.clone();
-        let network = Network::with_connect(dir, &options(), vitals.clone(), Faulty::default());
+        let network = Network::with_connect(dir, &options(), health.clone(), Faulty::default());
         let mut link = network.link(node.id, &member(&node.addr), Lane::Snapshot);
         let snapshot = snapshot.clone();
         tokio::spawn(async move {
@@ -176,7 +176,7 @@ pub async fn a_snapshot_counts_as_delivered_only_once_it_is_installed(serve: Ser
     let (vote, last) = (convert::vote(&vote), convert::log_id(last.unwrap()));
     assert_eq!(node.state.applied().log_id, Some(last));
     // If node 2 lost the snapshot now, the leader would refuse its answers.
-    assert!(vitals.heard.lost(2, vote, last).is_some());
+    assert!(health.heard.lost(2, vote, last).is_some());
 }
 
 /// Returns a request of node 1, which leads in `term`, with entries of the log from which [`sendable`] makes its snapshots.
