@@ -8,8 +8,8 @@ use tokio_util::codec::Decoder;
 
 use crate::core::{RaftStoredMembership, convert};
 use crate::wire::{
-    AdoptRequest, AdoptResponse, Answer, Append, Call, Cursor, FetchReply, FetchRequest, Header,
-    HelloRequest, HelloResponse, ReadIndexAsked, ReadIndexGiven, Readiness, Segments,
+    AdoptRequest, AdoptResponse, Append, Call, Cursor, FetchReply, FetchRequest, Header,
+    HelloRequest, HelloResponse, PeerResponse, ReadIndexAsked, ReadIndexGiven, Readiness, Segments,
     SnapshotMessage, SnapshotReply, TransferAsked, TransferGiven, VoteAsked, VoteGiven, codec,
     rare, translate,
 };
@@ -17,7 +17,7 @@ use crate::wire::{
 pub const READERS: &[Reader] = &[
     Reader::new("handshake", handshake),
     Reader::new("membership", membership),
-    Reader::new("peer-answer", answer),
+    Reader::new("peer-answer", response),
     Reader::new("peer-request", request),
     Reader::new("peer-stream", stream),
 ];
@@ -79,18 +79,18 @@ fn request(bytes: &[u8]) {
     }
 }
 
-/// Reads the answer of a peer.
-fn answer(bytes: &[u8]) {
-    let Ok(answered) = Answer::decode(Bytes::copy_from_slice(bytes)) else {
+/// Reads the response of a peer.
+fn response(bytes: &[u8]) {
+    let Ok(received) = PeerResponse::decode(Bytes::copy_from_slice(bytes)) else {
         return;
     };
     let mut out = Segments::default();
-    let answer = answered.answer.clone();
-    answer.encode(answered.seq, answered.signs, &mut out);
-    let again = Answer::decode(out.into_bytes()).expect("an answer that was just encoded");
-    assert_eq!((again.seq, again.signs), (answered.seq, answered.signs));
-    if let Answer::Rare(given) = &answered.answer {
-        assert_eq!(again.answer, answered.answer);
+    let response = received.response.clone();
+    response.encode(received.seq, received.signs, &mut out);
+    let again = PeerResponse::decode(out.into_bytes()).expect("an answer that was just encoded");
+    assert_eq!((again.seq, again.signs), (received.seq, received.signs));
+    if let PeerResponse::Rare(given) = &received.response {
+        assert_eq!(again.response, received.response);
         plain::<VoteGiven>(given);
         plain::<TransferGiven>(given);
         plain::<Readiness>(given);

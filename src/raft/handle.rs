@@ -532,7 +532,7 @@ impl<S: StateStore + Clone> Node<S> {
         };
         let last_ack = |id: u64| match is_this_leader(id) {
             true => Some(Duration::ZERO),
-            false => contact::last_answer(metrics, id),
+            false => contact::last_response(metrics, id),
         };
         let mut snapshot = |id: u64| {
             let place = sending.iter().position(|sent| sent.peer == id)?;

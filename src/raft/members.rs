@@ -14,11 +14,11 @@
 //!
 //! The leader stops contacting a removed node, so such a node seldom learns of its removal from its own log. A node therefore
 //! asks the others if it has had no contact with a leader for a while. A leader asks if no majority has acknowledged it for a
-//! while. The node sends a `Hello` request to each member that it knows, and each answer contains the status of the asking node.
+//! while. The node sends a `Hello` request to each member that it knows, and each response contains the status of the asking node.
 //! A single answer is enough, because it is based only on committed entries.
 //!
 //! A node also asks when it starts, before it may take part in an election. The members thereby learn of its latest process
-//! start. If they already know a later start, or another process with the same start number, their answer says so. In that case,
+//! start. If they already know a later start, or another process with the same start number, their response says so. In that case,
 //! the node's data directory is a copy or was restored from one.
 
 pub mod bootstrap;
@@ -482,7 +482,7 @@ impl Members {
     }
 }
 
-/// Returns the first reason why this node is not a member, after all `answers` have arrived. If an answer reports a copy, calls `stop`
+/// Returns the first reason why this node is not a member, after all `answers` have arrived. If a response reports a copy, calls `stop`
 /// immediately. A peer that does not answer must not delay this call, because this node could vote in the meantime.
 async fn judge<S: Future<Output = ()>>(
     answers: impl Iterator<Item = impl Future<Output = Option<Verdict>>>,
@@ -510,7 +510,7 @@ pub enum Verdict {
 }
 
 /// Asks node `id` for the status of this node, whose data directory is `dir`. `addr` is the address of node `id` in the
-/// membership. Returns `None` if there is no answer or no problem.
+/// membership. Returns `None` if there is no response or no problem.
 pub async fn ask_about_me(dir: &DataDir, call: &UnaryCall, id: u64, addr: &str) -> Option<Verdict> {
     let me = dir.identity();
     me.cluster_id.as_ref()?;

@@ -1,4 +1,4 @@
-//! Answers requests of peers. Requests and answers are passed as encoded bytes, because the network listener is in the module
+//! Answers requests of peers. Requests and responses are passed as encoded bytes, because the network listener is in the module
 //! `http`.
 //!
 //! Each request is decoded ([`crate::wire`]) and checked against this node's identity (`fence`). Requests for votes and
@@ -37,9 +37,9 @@ use crate::peer::fence::{Fence, Refusal, check_candidate, check_member, check_ro
 use crate::store::{Raft, SnapshotDir};
 use crate::wire;
 use crate::wire::{
-    AboutYou, AdoptRequest, AdoptResponse, Answer, Append, CHUNK_LEN_MAX, Call, Cursor, FetchReply,
-    FetchRequest, Header, HelloRequest, HelloResponse, PROTOCOL, ReadIndexGiven, SNAPSHOT_PROTOCOL,
-    Segments, WireError, rare, translate,
+    AboutYou, AdoptRequest, AdoptResponse, Append, CHUNK_LEN_MAX, Call, Cursor, FetchReply,
+    FetchRequest, Header, HelloRequest, HelloResponse, PROTOCOL, PeerResponse, ReadIndexGiven,
+    SNAPSHOT_PROTOCOL, Segments, WireError, rare, translate,
 };
 
 /// Reason why a request of a peer failed. The peer includes this text in its log messages.
@@ -200,7 +200,7 @@ impl Peer {
         }
     }
 
-    /// Decodes a request, checks its sender, handles it and encodes the answer.
+    /// Decodes a request, checks its sender, handles it and encodes the response.
     async fn consensus(&self, call: Call, body: Bytes) -> Result<Bytes, PeerError> {
         let mut cursor = Cursor::new(body);
         let header = Header::decode(&mut cursor)?;
@@ -210,48 +210,48 @@ impl Peer {
                 header.call
             )));
         }
-        let answer = match self.admit(&header) {
-            Ok(()) => self.answer(&header, cursor).await,
+        let response = match self.admit(&header) {
+            Ok(()) => self.respond(&header, cursor).await,
             Err(refusal) => Err(refusal),
         };
-        match answer {
-            Ok(answer) => {
+        match response {
+            Ok(response) => {
                 self.reported.recovered(header.from, "call");
                 let mut out = Segments::default();
-                answer.encode(header.seq, self.context.health.signs(), &mut out);
+                response.encode(header.seq, self.context.health.signs(), &mut out);
                 Ok(out.into_bytes())
             }
             Err(refusal) => Err(self.refuse(header.from, "call", refusal)),
         }
     }
 
-    async fn answer(&self, header: &Header, cursor: Cursor) -> Result<Answer, Refusal> {
+    async fn respond(&self, header: &Header, cursor: Cursor) -> Result<PeerResponse, Refusal> {
         match header.call {
             Call::Append => self.append(header, cursor).await,
             Call::Vote | Call::PreVote => self.vote(header, cursor).await,
             Call::Transfer => self.transfer(header, cursor).await,
-            Call::CanLead => rare_answer(&self.context.readiness()),
+            Call::CanLead => rare_response(&self.context.readiness()),
             Call::ReadIndex => self.read_index(header, cursor).await,
-            Call::MembershipFormat => rare_answer(&convert::MEMBERSHIP_FORMAT),
-            Call::Level => rare_answer(&self.context.options.level),
-            Call::Marks => rare_answer(&self.context.marks.all()),
+            Call::MembershipFormat => rare_response(&convert::MEMBERSHIP_FORMAT),
+            Call::Level => rare_response(&self.context.options.level),
+            Call::Marks => rare_response(&self.context.marks.all()),
             Call::Fetch => self.fetch(header, cursor).await,
             Call::Hello | Call::Adopt => unreachable!("handshakes carry no header"),
             Call::Snapshot => unreachable!("a snapshot is not a call"),
         }
     }
 
-    async fn append(&self, header: &Header, cursor: Cursor) -> Result<Answer, Refusal> {
+    async fn append(&self, header: &Header, cursor: Cursor) -> Result<PeerResponse, Refusal> {
         let append = Append::decode(header, cursor)?;
         let (prev, last) = (append.prev, append.last());
         check_room(&self.context.health.space, &append)?;
         let request = translate::raft_append(header.vote, append)
             .map_err(|reason| Refusal::new("malformed", reason))?;
         let response = self.raft()?.append_entries(request).await.map_err(failed)?;
-        Ok(translate::unary_answer(&response, prev, last))
+        Ok(translate::unary_response(&response, prev, last))
     }
 
-    async fn vote(&self, header: &Header, cursor: Cursor) -> Result<Answer, Refusal> {
+    async fn vote(&self, header: &Header, cursor: Cursor) -> Result<PeerResponse, Refusal> {
         let mut asked: rare::VoteAsked = asked(cursor)?;
         self.gate()?;
         check_candidate(&self.metrics()?, header.from, asked.last)?;
@@ -278,20 +278,20 @@ impl Peer {
         if mutants::on(Mutant::VoteGrantedTwice) {
             (given.vote, given.granted) = (header.vote, true);
         }
-        rare_answer(&given)
+        rare_response(&given)
     }
 
-    async fn transfer(&self, header: &Header, cursor: Cursor) -> Result<Answer, Refusal> {
+    async fn transfer(&self, header: &Header, cursor: Cursor) -> Result<PeerResponse, Refusal> {
         let asked: rare::TransferAsked = asked(cursor)?;
         let checked = self.context.check_transfer(asked.heir);
         checked.map_err(|reason| Refusal::new("gate", reason))?;
         let request = translate::raft_transfer(header.vote, asked);
         let response = self.raft()?.handle_transfer_leader(request).await;
         let given = translate::transfer_given(&response.map_err(failed)?);
-        rare_answer(&given)
+        rare_response(&given)
     }
 
-    async fn read_index(&self, header: &Header, cursor: Cursor) -> Result<Answer, Refusal> {
+    async fn read_index(&self, header: &Header, cursor: Cursor) -> Result<PeerResponse, Refusal> {
         let asked: rare::ReadIndexAsked = asked(cursor)?;
         let report = Report {
             received: Moment::now(),
@@ -310,7 +310,7 @@ impl Peer {
             Ok(index) => ReadIndexGiven::Confirmed(index),
             Err(error) => ReadIndexGiven::Unconfirmed(error.to_string()),
         };
-        rare_answer(&given)
+        rare_response(&given)
     }
 
     /// Fails while the vote gate is closed. After a restart, this node helps to elect no leader until the promises that it gave
@@ -326,9 +326,9 @@ fn asked<T: DeserializeOwned>(mut cursor: Cursor) -> Result<T, Refusal> {
     Ok(rare::decode(&cursor.take_rest())?)
 }
 
-/// Returns the answer to a rare request.
-fn rare_answer(value: &impl Serialize) -> Result<Answer, Refusal> {
-    Ok(Answer::Rare(rare::encode(value).into()))
+/// Returns the response to a rare request.
+fn rare_response(value: &impl Serialize) -> Result<PeerResponse, Refusal> {
+    Ok(PeerResponse::Rare(rare::encode(value).into()))
 }
 
 pub fn failed(error: impl std::fmt::Display) -> Refusal {
@@ -401,7 +401,7 @@ fn copied(context: &PeerContext, request: &HelloRequest) -> Option<String> {
     context.health.heard.start(request.from, uuid, boot).err()
 }
 
-/// Answers [`AdoptRequest`]. Blocking. If the answer is [`AdoptResponse::Adopted`], the cluster id is already on the disk.
+/// Answers [`AdoptRequest`]. Blocking. If the response is [`AdoptResponse::Adopted`], the cluster id is already on the disk.
 pub fn answer_adopt(context: &PeerContext, request: &AdoptRequest) -> AdoptResponse {
     let identity = context.dir.identity();
     if (request.to, &request.node_uuid) != (identity.node_id, &identity.node_uuid) {
@@ -424,7 +424,11 @@ pub fn answer_adopt(context: &PeerContext, request: &AdoptRequest) -> AdoptRespo
 
 impl Peer {
     /// Returns the requested manifest of a snapshot, or the requested chunk of one of its files.
-    pub(crate) async fn fetch(&self, header: &Header, cursor: Cursor) -> Result<Answer, Refusal> {
+    pub(crate) async fn fetch(
+        &self,
+        header: &Header,
+        cursor: Cursor,
+    ) -> Result<PeerResponse, Refusal> {
         let asked: FetchRequest = asked(cursor)?;
         let snapshots = &self.context.snapshots;
         let given = match asked {
@@ -441,7 +445,7 @@ impl Peer {
                 None => FetchReply::NotYet,
             },
         };
-        rare_answer(&given)
+        rare_response(&given)
     }
 }
 

@@ -18,7 +18,7 @@ impl Role {
         Role::Stopped,
     ];
 
-    /// Returns the name of the role in answers and metrics.
+    /// Returns the name of the role in responses and metrics.
     pub fn name(self) -> &'static str {
         match self {
             Role::Leader => "leader",
@@ -33,7 +33,7 @@ impl Role {
 impl ReadLevel {
     const ALL: [ReadLevel; 3] = [ReadLevel::Leader, ReadLevel::Lease, ReadLevel::Follower];
 
-    /// Returns the name of the level in answers and metrics.
+    /// Returns the name of the level in responses and metrics.
     pub fn name(self) -> &'static str {
         match self {
             ReadLevel::Leader => "leader",
@@ -44,7 +44,7 @@ impl ReadLevel {
 }
 
 impl Agreement {
-    /// Returns the name of the result in answers and metrics.
+    /// Returns the name of the result in responses and metrics.
     pub fn name(self) -> &'static str {
         match self {
             Agreement::Agrees => "agrees",

@@ -4,7 +4,7 @@
 //! A node whose data directory was restored from an older copy has lost votes and entries that it promised to keep. There are two
 //! signs of this. First, each process start on a data directory gets a new number. If a process reports a smaller number than an
 //! earlier one did, or the same number as another process, the directory was copied or restored. Second, a follower never loses
-//! entries that it has acknowledged to the current leader. If it lacks such an entry, its data was lost. An answer that reveals
+//! entries that it has acknowledged to the current leader. If it lacks such an entry, its data was lost. A response that reveals
 //! such a loss must not reach the core, because the core considers the loss impossible and stops.
 //!
 //! The starts are stored on the disk, so this node still knows them after a restart. The acknowledgements are kept only in
@@ -116,8 +116,8 @@ impl BootHistory {
         }
     }
 
-    /// Checks an answer in which `peer` says that it lacks log entry `at`. If the peer acknowledged that entry earlier, while
-    /// this node led under the same `vote`, the peer has lost data. In that case, returns the reason to reject the answer, and
+    /// Checks a response in which `peer` says that it lacks log entry `at`. If the peer acknowledged that entry earlier, while
+    /// this node led under the same `vote`, the peer has lost data. In that case, returns the reason to reject the response, and
     /// otherwise `None`.
     pub fn lost(&self, peer: u64, vote: Vote, at: LogId) -> Option<String> {
         let mut inner = self.0.lock();

@@ -1,13 +1,13 @@
 //! Log time is the time in the time stamps of the log entries. The clocks of a majority of the voters agree on it.
 //!
 //! Idempotency keys expire by log time, which the leader sets. If the leader's clock is wrong by a year, the keys must not all
-//! expire. Every answer to a leader therefore contains the wall-clock time of the answering node. The leader stamps an entry only
+//! expire. Every response to a leader therefore contains the wall-clock time of the answering node. The leader stamps an entry only
 //! with a time on which a majority of the voters agrees, within a tolerance. If the leader's own clock is outside that tolerance,
 //! the leader uses the time of the majority instead, and logs a warning at most once a minute. If no majority agrees on any time,
 //! the entry gets no stamp. Log time then advances by only a nanosecond, so no key expires.
 //!
 //! This node knows the time of another node's clock only as an interval, because the other node read its clock at an unknown
-//! moment between the request and the arrival of the answer. This node measures both moments with its monotonic clock. Answers to
+//! moment between the request and the arrival of the response. This node measures both moments with its monotonic clock. Responses to
 //! vote requests count too, so that a new leader knows the clocks of other nodes before it stamps its first entry.
 //!
 //! # Why clocks that are wrong in turn expire no keys
@@ -19,7 +19,7 @@
 //!
 //! The common moment is found with the [`Run`] of each clock: its latest readings without a jump between them. During a run, the
 //! clock showed one continuous time from its first reading to its last. This also holds for the clock of this node, which is read
-//! whenever an answer arrives. Clocks that are wrong in turn have no common moment in their runs. It does not matter which nodes
+//! whenever a response arrives. Clocks that are wrong in turn have no common moment in their runs. It does not matter which nodes
 //! stop, pause or lead meanwhile. The only assumption is that a clock does not jump away and back between two readings.
 //!
 //! A new leader of three nodes needs only the vote of one other node, because its own run covers the moment of that answer. A new
@@ -66,7 +66,7 @@ pub struct Clocks {
 struct Inner {
     wall: WallClock,
     runs: Mutex<Runs>,
-    /// Notified when an answer of another node has arrived.
+    /// Notified when a response of another node has arrived.
     heard: Notify,
     /// Number of log entries that were not stamped with this node's time, because the clocks disagreed.
     disagreements: AtomicU64,
@@ -149,7 +149,7 @@ impl Clocks {
         *runs.own.insert(reading.after(runs.own))
     }
 
-    /// Records that an answer of `peer`, which arrived just now, contains the wall clock time `wall_ns`. The request was sent at
+    /// Records that a response of `peer`, which arrived just now, contains the wall clock time `wall_ns`. The request was sent at
     /// `sent`.
     pub fn hear(&self, peer: u64, sent: Instant, wall_ns: u64) {
         self.hear_by(now, peer, sent, wall_ns);
@@ -288,7 +288,7 @@ impl LogClock {
     /// Returns the time stamp for a new log entry: the time on which a majority agrees, or zero if there is none. An entry with
     /// stamp zero advances log time by only a nanosecond.
     ///
-    /// Without such a time, first waits for the next answers of the voters, which may end the disagreement. The wait ends `limit`
+    /// Without such a time, first waits for the next responses of the voters, which may end the disagreement. The wait ends `limit`
     /// after the agreement was lost. A lasting disagreement therefore delays only the first entries.
     pub async fn stamp_ns(&self, limit: Duration) -> u64 {
         loop {

@@ -3,19 +3,19 @@
 //! # Confirmations of a leader
 //!
 //! [`QuorumAcks`] records when each of the other voters last confirmed this leader. The recorded time is the time when this node sent the
-//! confirmed request, not the time when the answer arrived.
+//! confirmed request, not the time when the response arrived.
 //!
 //! Openraft keeps such times as well, but they can be too late. If several requests in flight end at the same log entry, openraft
-//! counts the answer to one of them as an answer to all, and uses the send time of the latest request (`drain_acked` in its
+//! counts the response to one of them as a response to all, and uses the send time of the latest request (`drain_acked` in its
 //! replication). But the voter may never have received that request. The leader would therefore count as confirmed for longer
-//! than it should. The error can be as large as the delay of the answers. This could cause stale reads at level `lease`, and also
-//! at level `leader` if answers are delayed by more than a lease. Reads therefore check the times recorded here, too.
+//! than it should. The error can be as large as the delay of the responses. This could cause stale reads at level `lease`, and also
+//! at level `leader` if responses are delayed by more than a lease. Reads therefore check the times recorded here, too.
 //!
 //! # A leader without a majority
 //!
 //! [`Silence`] stops the messages of a leader that has lost its majority.
 //!
-//! The followers may still receive the messages of a leader, although their answers do not arrive. Each message would then renew
+//! The followers may still receive the messages of a leader, although their responses do not arrive. Each message would then renew
 //! the lease of a leader that cannot commit anything. For a while, such a leader sends nothing to the followers, so that they
 //! can elect another leader. Then it sends messages again for the same time, because the connections may work again. It always
 //! continues to try followers that accept no connection.
@@ -122,7 +122,7 @@ pub fn matched(metrics: &RaftMetrics, id: u64) -> Option<u64> {
 }
 
 /// Returns how long ago this leader sent the last request that node `id` has answered. Returns `None` if it has answered none.
-pub fn last_answer(metrics: &RaftMetrics, id: u64) -> Option<Duration> {
+pub fn last_response(metrics: &RaftMetrics, id: u64) -> Option<Duration> {
     let heartbeat = metrics.heartbeat.as_ref()?;
     Some(heartbeat.get(&id)?.as_ref()?.elapsed())
 }
@@ -313,14 +313,14 @@ mod tests {
         };
         assert!(!since(0, &three));
         confirmed.note(2, 7, at(5));
-        // Answers on different connections may arrive in any order.
+        // Responses on different connections may arrive in any order.
         confirmed.note(2, 7, at(4));
         assert!(since(5, &three) && !since(6, &three));
         let joint = [BTreeSet::from([1, 2, 3]), BTreeSet::from([1, 4, 5])];
         assert!(!since(5, &joint));
         confirmed.note(4, 7, at(5));
         assert!(since(5, &joint));
-        // A leader without a vote does not count, and neither does an answer from another term.
+        // A leader without a vote does not count, and neither does a response from another term.
         assert!(!since(5, &[BTreeSet::from([2, 3])]));
         confirmed.note(3, 6, at(9));
         assert!(!since(6, &three));
@@ -353,7 +353,7 @@ mod quorum_loss_tests {
         let unconfirmed = wakes - start + options.heartbeat;
         assert!(unconfirmed > lease);
         assert!(!majority.is_lost(wakes, unconfirmed));
-        // If no answer arrives after the suspension, the majority is lost all the same.
+        // If no response arrives after the suspension, the majority is lost all the same.
         let mut now = wakes;
         while !majority.is_lost(now, now - start + options.heartbeat) {
             now += options.heartbeat;

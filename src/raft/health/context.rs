@@ -1,5 +1,5 @@
 //! Data that the consensus core and the network code of one node share. It includes the health data (wall clock and disk level) that
-//! nodes exchange: each answer to a peer contains the health data of the answering node.
+//! nodes exchange: each response to a peer contains the health data of the answering node.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,7 +13,7 @@ use quorate_storage::identity::DataDir;
 use crate::core::{Counters, Member, Options, ReadQueue};
 use crate::health::{BootHistory, Clocks, Gate, QuorumAcks, Silence, Space};
 use crate::store::{Marks, Raft, Snapshots};
-use crate::wire::{AnswerMeta, Readiness};
+use crate::wire::{Readiness, ResponseMeta};
 
 /// Data that the core, the client handle, the outgoing network and the peer listener of one node share.
 pub struct PeerContext {
@@ -26,7 +26,7 @@ pub struct PeerContext {
     /// Set as soon as this node begins to stop. From then on, it no longer takes over leadership, but it still votes for other
     /// nodes.
     pub stopping: AtomicBool,
-    /// Health data of this node and of its peers, such as clocks and disk levels. This node's answers contain its own data.
+    /// Health data of this node and of its peers, such as clocks and disk levels. This node's responses contain its own data.
     pub health: PeerHealth,
     /// Settings of the consensus layer.
     pub options: Options,
@@ -112,15 +112,15 @@ impl PeerHealth {
     }
 
     /// Returns the health data that this node reports now.
-    pub fn signs(&self) -> AnswerMeta {
-        AnswerMeta {
+    pub fn signs(&self) -> ResponseMeta {
+        ResponseMeta {
             wall_ns: self.clocks.wall_ns(),
             room: self.space.room(),
         }
     }
 
-    /// Records the health data in an answer of `peer` that has just arrived. The request was sent at `sent`.
-    pub fn hear(&self, peer: u64, sent: Instant, signs: AnswerMeta) {
+    /// Records the health data in a response of `peer` that has just arrived. The request was sent at `sent`.
+    pub fn hear(&self, peer: u64, sent: Instant, signs: ResponseMeta) {
         self.clocks.hear(peer, sent, signs.wall_ns);
         self.space.hear(peer, signs.room);
     }

@@ -7,7 +7,7 @@
 //! space. The remaining space is reserved for background work, such as compactions of the database. The node accepts writes again
 //! as soon as enough space is free.
 //!
-//! Every answer to a leader contains the disk level of the answering node. If the disks of too many voters are full, the leader
+//! Every response to a leader contains the disk level of the answering node. If the disks of too many voters are full, the leader
 //! can therefore refuse a write immediately.
 
 use std::collections::{BTreeMap, BTreeSet};

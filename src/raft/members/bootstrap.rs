@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn the_cluster_id_depends_on_members_and_directories_and_not_on_the_order_of_answers() {
+    fn the_cluster_id_depends_on_members_and_directories_and_not_on_the_order_of_responses() {
         let members = BTreeMap::from([(1, member("a")), (2, member("b"))]);
         let id = cluster_id(&members, &[found(1, "x"), found(2, "y")]);
         assert_eq!(id.len(), 32);

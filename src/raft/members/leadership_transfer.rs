@@ -5,7 +5,7 @@
 //! ([`crate::health::vote_gate`]), the cluster has no leader until an election. This node therefore first asks all other
 //! voters whether they can take over.
 //!
-//! Nodes of the first release do not support that request, so this node estimates their answer. If it learned of a node's latest
+//! Nodes of the first release do not support that request, so this node estimates their response. If it learned of a node's latest
 //! process start only recently, it assumes that the node must still refuse votes.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -199,7 +199,7 @@ impl HandOver {
         let is_gone = is_removed(&seen.committed_membership_config, seen.id);
         let asked = others.map(|(id, member)| async move {
             let is_silent =
-                contact::last_answer(seen, *id).is_some_and(|ago| ago >= self.waits.lease);
+                contact::last_response(seen, *id).is_some_and(|ago| ago >= self.waits.lease);
             let ability = match () {
                 () if is_silent => Ability::Unable(format!("node {id} has not answered recently")),
                 () if is_gone => self.estimate(*id),
@@ -248,7 +248,7 @@ const LAG_MAX: u64 = 1024;
 /// Time limits for waiting until a voter can take over leadership.
 #[derive(Clone, Copy, Debug)]
 pub struct Waits {
-    /// Maximum time to wait for an answer from a voter. A voter that has not answered for this long is not considered.
+    /// Maximum time to wait for a response from a voter. A voter that has not answered for this long is not considered.
     pub lease: Duration,
     /// Maximum time to wait until a restarted voter may take part in elections again. See [`crate::health::vote_gate`].
     pub gate: Duration,
@@ -378,7 +378,7 @@ fn check_voter(
         // The node became a voter after the others had been asked.
         None => return obstacle(format!("node {id} has not been asked yet"), waits.lease),
     }
-    if contact::last_answer(seen, id).is_none_or(|ago| ago >= waits.lease) {
+    if contact::last_response(seen, id).is_none_or(|ago| ago >= waits.lease) {
         return obstacle(
             format!("node {id} has not answered this leader yet"),
             waits.lease,
@@ -413,7 +413,7 @@ mod tests {
     const NOW: Duration = Duration::ZERO;
 
     /// Metrics of node 1 as the leader of three voters, with entries up to `last`. `others` holds each other voter that it heard
-    /// of, with the last log index of that voter and the time since its last answer.
+    /// of, with the last log index of that voter and the time since its last response.
     fn leader(last: u64, others: &[(u64, u64, Duration)]) -> Metrics {
         let nodes = (1..=3).map(|id| (id, Member::default()));
         let nodes: BTreeMap<u64, Member> = nodes.collect();
@@ -456,7 +456,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_waits_for_the_first_answers_of_the_others() {
+    fn a_leader_waits_for_the_first_responses_of_the_others() {
         let abilities = others(|_| Ability::Able);
         let obstacle = choose(&leader(100, &[]), None, WAITS, &abilities).unwrap_err();
         assert_eq!(obstacle.patience, LEASE, "{}", obstacle.why);

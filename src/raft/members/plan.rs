@@ -310,7 +310,7 @@ impl At<'_> {
         if id == self.now.id || self.full.contains(&id) {
             return id == self.now.id;
         }
-        contact::last_answer(self.now, id).is_some_and(|ago| ago < self.lease)
+        contact::last_response(self.now, id).is_some_and(|ago| ago < self.lease)
     }
 
     fn check_caught_up(&self, id: u64, lag_max: Option<u64>) -> Result<(), MemberError> {

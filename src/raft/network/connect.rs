@@ -14,7 +14,7 @@ use tokio_util::either::Either;
 pub enum Lane {
     /// Stream of append requests.
     Stream,
-    /// Unary calls: requests that each get exactly one answer.
+    /// Unary calls: requests that each get exactly one response.
     Unary,
     /// Transfer of a snapshot.
     Snapshot,
@@ -167,12 +167,12 @@ mod tests {
             loop {
                 let (mut stream, _) = listener.accept().await.unwrap();
                 let first = stream.read_u8().await.unwrap_or_default();
-                let answer = match first {
+                let response = match first {
                     b'x' => &b"y"[..],
                     _ => b"HTTP/1.1 400 Bad Request\r\n\r\n",
                 };
-                stream.write_all(answer).await.unwrap();
-                // The answer would be lost if the connection were closed before the rest was read.
+                stream.write_all(response).await.unwrap();
+                // The response would be lost if the connection were closed before the rest was read.
                 stream.shutdown().await.unwrap();
                 let _ = stream.read_to_end(&mut Vec::new()).await;
             }

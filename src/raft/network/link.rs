@@ -25,7 +25,8 @@ use crate::network::window::check_held;
 use crate::network::{Shared, snapshot, stream};
 use crate::store::{RaftSnapshot, SnapshotData, SnapshotDir};
 use crate::wire::{
-    Answer, Call, Header, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, Segments, check_answer, rare, translate,
+    Call, Header, PeerResponse, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, Segments, check_response, rare,
+    translate,
 };
 
 pub type BoxFuture<'s, T> = futures_util::future::BoxFuture<'s, T>;
@@ -95,7 +96,7 @@ impl<C: Connect> Link<C> {
         }
     }
 
-    /// Sends one unary call and returns its answer, which must arrive within `limit`. `body` writes the whole request, beginning
+    /// Sends one unary call and returns its response, which must arrive within `limit`. `body` writes the whole request, beginning
     /// with the given header.
     async fn call(
         &mut self,
@@ -103,7 +104,7 @@ impl<C: Connect> Link<C> {
         vote: Vote,
         body: impl FnOnce(&Header, &mut Segments),
         limit: Duration,
-    ) -> Result<Answer, RpcError> {
+    ) -> Result<PeerResponse, RpcError> {
         let answered = self.exchange(call, vote, body, limit).await;
         self.log_outcome(Lane::Unary, answered.as_ref().err());
         answered.map_err(|error| self.rpc_error(call, error))
@@ -115,7 +116,7 @@ impl<C: Connect> Link<C> {
         vote: Vote,
         body: impl FnOnce(&Header, &mut Segments),
         limit: Duration,
-    ) -> Result<Answer, CallError> {
+    ) -> Result<PeerResponse, CallError> {
         self.look_up();
         let header = self.shared.header(call, self.target, vote);
         let mut header = header.map_err(CallError::Connect)?;
@@ -127,19 +128,19 @@ impl<C: Connect> Link<C> {
         let shared = Arc::clone(&self.shared);
         let sent = now();
         let unary = &mut self.unary;
-        let answer = unary.call(&self.connect, &self.addr, call, message, limit);
-        let answered = Answer::decode(answer.await?)?;
-        if let Answer::Refused(reason) = answered.answer {
+        let response = unary.call(&self.connect, &self.addr, call, message, limit);
+        let received = PeerResponse::decode(response.await?)?;
+        if let PeerResponse::Refused(reason) = received.response {
             return Err(CallError::Refused(reason));
         }
-        if answered.seq != header.seq {
+        if received.seq != header.seq {
             return Err(CallError::Lost(format!(
                 "request {} received the answer to request {}",
-                header.seq, answered.seq
+                header.seq, received.seq
             )));
         }
-        shared.health.hear(self.target, sent, answered.signs);
-        Ok(answered.answer)
+        shared.health.hear(self.target, sent, received.signs);
+        Ok(received.response)
     }
 
     /// Sends a snapshot on a connection of its own. Returns the peer's vote once the transfer is over.
@@ -207,7 +208,7 @@ impl<C: Connect> Link<C> {
         }
     }
 
-    /// Sends an append on the connection for unary calls and returns its answer, which must arrive within `limit`.
+    /// Sends an append on the connection for unary calls and returns its response, which must arrive within `limit`.
     pub async fn append(
         &mut self,
         request: AppendEntriesRequest<Types>,
@@ -216,27 +217,29 @@ impl<C: Connect> Link<C> {
         self.check_silence()?;
         let (vote, append) = translate::append(request);
         let whole = append.last();
-        // Only the first frame is sent. Openraft continues from the answer, so the next request contains the remaining entries.
+        // Only the first frame is sent. Openraft continues from the response, so the next request contains the remaining entries.
         let append = append.into_frames().map_err(unreachable)?.swap_remove(0);
         let (prev, last) = (append.prev, append.last());
         let put = |header: &_, out: &mut Segments| append.encode(header, out);
         let sent = now();
-        let answer = self.call(Call::Append, vote, put, limit).await?;
-        check_answer(&answer, prev, last).map_err(nonsense)?;
+        let response = self.call(Call::Append, vote, put, limit).await?;
+        check_response(&response, prev, last).map_err(nonsense)?;
         let health = &self.shared.health;
         let line = health.counters.peers.with(self.target);
         line.answered(now() - sent);
-        if let Err(refused) = check_held(health, self.target, (vote, sent), &answer) {
+        if let Err(refused) = check_held(health, self.target, (vote, sent), &response) {
             self.log_outcome(Lane::Unary, Some(&refused));
             return Err(unreachable(refused));
         }
-        match answer {
-            Answer::Matched(matched) if matched == whole => Ok(AppendEntriesResponse::Success),
-            Answer::Matched(matched) => Ok(AppendEntriesResponse::PartialSuccess(
+        match response {
+            PeerResponse::Matched(matched) if matched == whole => {
+                Ok(AppendEntriesResponse::Success)
+            }
+            PeerResponse::Matched(matched) => Ok(AppendEntriesResponse::PartialSuccess(
                 matched.map(convert::raft_log_id),
             )),
-            Answer::Conflict(_) => Ok(AppendEntriesResponse::Conflict),
-            Answer::HigherVote(vote) => {
+            PeerResponse::Conflict(_) => Ok(AppendEntriesResponse::Conflict),
+            PeerResponse::HigherVote(vote) => {
                 Ok(AppendEntriesResponse::HigherVote(convert::raft_vote(vote)))
             }
             other => Err(nonsense(format!(
@@ -252,8 +255,8 @@ impl<C: Connect> Link<C> {
         option: &RPCOption,
     ) -> Result<VoteResponse<Types>, RpcError> {
         let (vote, asked) = translate::vote(request);
-        let answer = self.call_rare(call, vote, &asked, option).await?;
-        Ok(translate::raft_vote_given(answer))
+        let response = self.call_rare(call, vote, &asked, option).await?;
+        Ok(translate::raft_vote_given(response))
     }
 
     async fn call_rare<A: serde::Serialize + Sync, G: serde::de::DeserializeOwned>(
@@ -269,7 +272,7 @@ impl<C: Connect> Link<C> {
             out.put(&body);
         };
         match self.call(call, vote, put, option.soft_ttl()).await? {
-            Answer::Rare(given) => rare::decode(&given).map_err(nonsense),
+            PeerResponse::Rare(given) => rare::decode(&given).map_err(nonsense),
             other => Err(nonsense(format!(
                 "unexpected answer to {call:?}: {other:?}"
             ))),
@@ -313,7 +316,7 @@ impl<C: Connect> RaftNetworkV2<Types> for Link<C> {
             Lane::Unary | Lane::Snapshot => stream_append_sequential(self, input, option),
             Lane::Stream => Box::pin(async move {
                 let session = Session::new(self, input, option.soft_ttl());
-                Ok(session.into_answers().boxed())
+                Ok(session.into_responses().boxed())
             }),
         }
     }
@@ -403,13 +406,13 @@ pub const REPLICA_LIMIT: Duration = Duration::from_secs(5);
 /// Result of a heartbeat, with the link that has sent it.
 type Outcome<C> = (Link<C>, Result<AppendEntriesResponse<Types>, RpcError>);
 
-/// Heartbeats to one replica, which may be far away. At most one of them waits for its answer.
+/// Heartbeats to one replica, which may be far away. At most one of them waits for its response.
 ///
 /// Openraft gives up a heartbeat after one heartbeat interval. The heartbeat to a replica then continues in a task of its own, and
-/// openraft gets the answer with a later heartbeat. It considers that answer newer than it is. This is harmless, because
-/// elections, commits and reads do not depend on the answers of replicas.
+/// openraft gets the response with a later heartbeat. It considers that response newer than it is. This is harmless, because
+/// elections, commits and reads do not depend on the responses of replicas.
 pub struct DistantBeats<C: Connect> {
-    /// Link for the next heartbeat, unless a heartbeat waits for its answer.
+    /// Link for the next heartbeat, unless a heartbeat waits for its response.
     idle: Option<Link<C>>,
     running: Option<AbortOnDropHandle<Outcome<C>>>,
 }
@@ -423,7 +426,7 @@ impl<C: Connect> DistantBeats<C> {
         }
     }
 
-    /// Sends `request`, unless an earlier heartbeat still waits for its answer. Returns the next answer that arrives. If the
+    /// Sends `request`, unless an earlier heartbeat still waits for its response. Returns the next response that arrives. If the
     /// caller stops waiting, the next call continues to wait.
     pub async fn beat(
         &mut self,
@@ -431,17 +434,17 @@ impl<C: Connect> DistantBeats<C> {
     ) -> Result<AppendEntriesResponse<Types>, RpcError> {
         if let Some(mut link) = self.idle.take() {
             let beating = tokio::spawn(async move {
-                let answer = link.append(request, REPLICA_LIMIT).await;
-                (link, answer)
+                let response = link.append(request, REPLICA_LIMIT).await;
+                (link, response)
             });
             self.running = Some(AbortOnDropHandle::new(beating));
         }
         let running = self.running.as_mut();
         let running = running.expect("a heartbeat is under way if the link is not idle");
-        let (link, answer) = running.await.expect("sending a heartbeat does not panic");
+        let (link, response) = running.await.expect("sending a heartbeat does not panic");
         self.running = None;
         self.idle = Some(link);
-        answer
+        response
     }
 }
 

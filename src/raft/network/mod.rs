@@ -43,7 +43,7 @@ use crate::network::connect::{Connect, Lane, Tcp};
 use crate::network::link::Link;
 use crate::network::unary::{CallError, Callee, Unary, UnaryCall};
 use crate::wire;
-use crate::wire::{Answer, Call, Header, Segments, rare};
+use crate::wire::{Call, Header, PeerResponse, Segments, rare};
 
 #[cfg(any(test, feature = "testing"))]
 #[allow(clippy::unwrap_used, missing_docs, reason = "only tests use it")]
@@ -68,7 +68,7 @@ pub struct Shared<C> {
     snapshots: SnapshotOptions,
     connect: C,
     reach: Reach,
-    /// Health data of this node and of its peers. The links store the health data from the answers of peers here.
+    /// Health data of this node and of its peers. The links store the health data from the responses of peers here.
     health: PeerHealth,
     /// Function that looks up a member in the core. Before the core is built, it finds no member.
     book: OnceLock<Book>,
@@ -195,7 +195,7 @@ fn header(
 
 /// Returns the time limit for `call` on a connection of its own, including the time to connect. The limit grows with the election
 /// timeouts, because users set these according to the latency between the nodes. Requests for pieces of a snapshot may have a
-/// higher limit, because their answers are large.
+/// higher limit, because their responses are large.
 pub fn call_limit(options: &Options, call: Call) -> Duration {
     let limit = CALL_LIMIT_MIN.max(options.election_max);
     match call {
@@ -220,14 +220,14 @@ pub fn unary_calls<C: Connect>(
             }
             let idle = || kept.lock();
             let mut unary = idle().remove(&callee).unwrap_or_default();
-            let answer = unary.call(&connect, &callee.1, call, body, limit).await;
+            let response = unary.call(&connect, &callee.1, call, body, limit).await;
             idle().insert(callee, unary);
-            answer
+            response
         })
     })
 }
 
-/// Sends a request of kind `call` with `body` to node `id`, and decodes the answer. `member` holds the addresses of that node,
+/// Sends a request of kind `call` with `body` to node `id`, and decodes the response. `member` holds the addresses of that node,
 /// `dir` is this node's data directory, and `over` is the function that sends the request.
 ///
 /// # Errors
@@ -251,16 +251,16 @@ pub async fn ask_member<G: DeserializeOwned>(
     header.encode(&mut message);
     message.put(body);
     let addr = dir.peer_addr(id, &member.peer_addr);
-    let answer = over((id, addr), call, message.into_bytes()).await?;
-    match Answer::decode(answer)?.answer {
-        Answer::Rare(given) => Ok(rare::decode(&given)?),
-        Answer::Refused(why) => Err(CallError::Refused(why)),
+    let response = over((id, addr), call, message.into_bytes()).await?;
+    match PeerResponse::decode(response)?.response {
+        PeerResponse::Rare(given) => Ok(rare::decode(&given)?),
+        PeerResponse::Refused(why) => Err(CallError::Refused(why)),
         other => Err(CallError::Lost(format!("unexpected answer: {other:?}"))),
     }
 }
 
 /// Sends `request` to node `id` at `addr`. `over` is the function that sends the request. `Err` gives the reason if there is no
-/// valid answer.
+/// valid response.
 pub async fn ask<A: Serialize, B: DeserializeOwned>(
     over: &UnaryCall,
     (id, addr): (u64, &str),
@@ -268,9 +268,9 @@ pub async fn ask<A: Serialize, B: DeserializeOwned>(
     request: &A,
 ) -> Result<B, String> {
     let body = postcard::to_stdvec(request).expect("plain data into memory");
-    let answer = over((id, addr.to_owned()), call, body.into()).await;
-    let answer = answer.map_err(|error| error.to_string())?;
-    postcard::from_bytes(&answer).map_err(|error| format!("a malformed answer: {error}"))
+    let response = over((id, addr.to_owned()), call, body.into()).await;
+    let response = response.map_err(|error| error.to_string())?;
+    postcard::from_bytes(&response).map_err(|error| format!("a malformed answer: {error}"))
 }
 
 /// Lane name in [`ReportedProblems`] for problems that affect all connections to a peer.
@@ -291,7 +291,7 @@ pub struct Reach {
 
 #[derive(Debug, Default)]
 struct Peer {
-    /// Time of the peer's last answer, on any lane.
+    /// Time of the peer's last response, on any lane.
     answered: Option<Instant>,
     /// Lanes on which requests fail, each with the time of the first failure.
     failing: BTreeMap<&'static str, Instant>,

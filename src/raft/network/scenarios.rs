@@ -101,18 +101,18 @@ async fn follower(id: u64, serve: Serve) -> Arc<Node> {
     node
 }
 
-/// Sends one append and waits for its answer. The stream stays open.
+/// Sends one append and waits for its response. The stream stays open.
 async fn open_stream<'s, C: Connect>(
     link: &'s mut Link<C>,
     request: AppendEntriesRequest<Types>,
 ) -> impl Stream<Item = String> + Unpin + 's {
     let input = stream::iter([request]).chain(stream::pending());
-    let mut answers = link.stream_append(Box::pin(input), ttl()).await.unwrap();
-    let answer = timeout(SOON, answers.next()).await.unwrap();
-    assert!(matches!(answer, Some(Ok(Ok(_)))), "{answer:?}");
-    answers.map(|answer| match answer {
+    let mut responses = link.stream_append(Box::pin(input), ttl()).await.unwrap();
+    let response = timeout(SOON, responses.next()).await.unwrap();
+    assert!(matches!(response, Some(Ok(Ok(_)))), "{response:?}");
+    responses.map(|response| match response {
         Err(error) => error.to_string(),
-        Ok(answer) => panic!("{answer:?}"),
+        Ok(response) => panic!("{response:?}"),
     })
 }
 

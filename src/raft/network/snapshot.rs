@@ -1,7 +1,7 @@
 //! Sends a snapshot to one peer over a connection of its own. The peer requests data, and this node sends it.
 //!
 //! At most one chunk at a time is kept in memory. Pauses between the chunks limit the rate. If the peer neither accepts a byte
-//! nor sends an answer for [`SnapshotOptions::stall`], the transfer is aborted. The peer keeps the data that it has received, and
+//! nor sends a response for [`SnapshotOptions::stall`], the transfer is aborted. The peer keeps the data that it has received, and
 //! the next attempt continues from there.
 
 use std::fs::File;
@@ -20,7 +20,9 @@ use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 use crate::core::{SnapshotOptions, blocking};
 use crate::network::unary::CallError;
 use crate::store::{Sending, SnapshotDir};
-use crate::wire::{Answer, CHUNK_LEN_MAX, Header, Segments, SnapshotMessage, SnapshotReply, rare};
+use crate::wire::{
+    CHUNK_LEN_MAX, Header, PeerResponse, Segments, SnapshotMessage, SnapshotReply, rare,
+};
 
 /// Reading half and writing half of a connection after its HTTP upgrade.
 pub type Halves<Io> = (
@@ -89,9 +91,9 @@ impl<Io: AsyncRead + AsyncWrite> Line<Io> {
             Ok(None) => return Err(CallError::Lost("the peer closed the connection".to_owned())),
             Err(_) => return Err(CallError::Timeout(self.stall)),
         };
-        match Answer::decode(frame.freeze())?.answer {
-            Answer::Rare(asked) => Ok(rare::decode(&asked)?),
-            Answer::Refused(reason) => Err(CallError::Refused(reason)),
+        match PeerResponse::decode(frame.freeze())?.response {
+            PeerResponse::Rare(asked) => Ok(rare::decode(&asked)?),
+            PeerResponse::Refused(reason) => Err(CallError::Refused(reason)),
             other => Err(CallError::Lost(format!(
                 "unexpected answer to a snapshot: {other:?}"
             ))),
@@ -149,7 +151,7 @@ impl<Io: AsyncRead + AsyncWrite> Line<Io> {
         Ok(())
     }
 
-    /// Sends one frame. If the peer has closed the connection, the error is the reason in the peer's last answer.
+    /// Sends one frame. If the peer has closed the connection, the error is the reason in the peer's last response.
     async fn send(&mut self, sent: SnapshotMessage) -> Result<(), CallError> {
         let len = sent.frame_len();
         let mut message = Segments::default();
@@ -173,7 +175,7 @@ impl<Io: AsyncRead + AsyncWrite> Line<Io> {
         Ok(flushed.map_err(|_| CallError::Timeout(self.stall))??)
     }
 
-    /// Reads the remaining answers of the peer. Returns the peer's refusal, if there is one.
+    /// Reads the remaining responses of the peer. Returns the peer's refusal, if there is one.
     async fn refusal(&mut self) -> Option<CallError> {
         loop {
             match self.hear().await {

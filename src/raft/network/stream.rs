@@ -1,14 +1,14 @@
-//! Append stream to one peer. Requests are sent without waiting for the answers to earlier ones.
+//! Append stream to one peer. Requests are sent without waiting for the responses to earlier ones.
 //!
-//! Openraft replicates in sessions. A session is a stream of requests, and openraft expects the answers in the order of the
-//! requests. The connection stays open from one session to the next. Within a session, requests are written and answers are read
+//! Openraft replicates in sessions. A session is a stream of requests, and openraft expects the responses in the order of the
+//! requests. The connection stays open from one session to the next. Within a session, requests are written and responses are read
 //! independently.
 //!
 //! The amount of data in flight is limited ([`Window`]). While requests are in flight, the connection must make progress. If the
-//! peer has neither accepted a byte nor sent an answer for twice the heartbeat interval, the connection is closed, and openraft
+//! peer has neither accepted a byte nor sent a response for twice the heartbeat interval, the connection is closed, and openraft
 //! is told that the peer is unreachable. Permanent replicas have more time.
 //!
-//! Openraft polls the stream of answers. Writing the requests is part of that stream, not a task of its own. When openraft drops
+//! Openraft polls the stream of responses. Writing the requests is part of that stream, not a task of its own. When openraft drops
 //! a session, its source of requests is therefore dropped immediately. This is necessary because openraft feeds the requests of
 //! all sessions from one shared state. If an old source still existed, it would take requests away from the next session.
 
@@ -34,7 +34,7 @@ use crate::network::unary::{CallError, Connection, in_time, read_body, refusal};
 use crate::network::window::{InFlight, Window};
 use crate::wire;
 use crate::wire::{
-    ANSWER_LEN_MAX, Call, Header, STREAM_PATH, STREAM_PROTOCOL, Segments, translate,
+    Call, Header, RESPONSE_LEN_MAX, STREAM_PATH, STREAM_PROTOCOL, Segments, translate,
 };
 
 type Item = Result<StreamAppendResult<Types>, RpcError>;
@@ -84,7 +84,7 @@ type Written<Io> = Result<Outbound<Io>, CallError>;
 
 /// Next event in a session.
 enum Event<Io> {
-    Answer(Option<Result<BytesMut, std::io::Error>>),
+    Response(Option<Result<BytesMut, std::io::Error>>),
     Written(Written<Io>),
     Stuck,
 }
@@ -102,9 +102,9 @@ where
         }
     }
 
-    /// Returns the answers in the order of the requests. The stream ends after the first error, or after the first append that
+    /// Returns the responses in the order of the requests. The stream ends after the first error, or after the first append that
     /// the peer does not accept.
-    pub fn into_answers(self) -> impl Stream<Item = Item> + Send + 's {
+    pub fn into_responses(self) -> impl Stream<Item = Item> + Send + 's {
         futures_util::stream::unfold(self, |mut session| async {
             let item = session.next().await?;
             Some((item, session))
@@ -161,7 +161,7 @@ where
         })
     }
 
-    /// Waits for the next answer. Returns `None` when the session is over and all its requests are answered.
+    /// Waits for the next response. Returns `None` when the session is over and all its requests are answered.
     async fn step(
         &mut self,
         mut running: Running<C::Io>,
@@ -180,12 +180,12 @@ where
             match running.event(idle_max).await {
                 Event::Stuck => return Err(CallError::Timeout(idle_max)),
                 Event::Written(written) => {
-                    // A peer that refuses a request closes the connection while this node is still writing. The peer's answer can
+                    // A peer that refuses a request closes the connection while this node is still writing. The peer's response can
                     // still be read, and explains more than the failed write.
                     running.writer = None;
                     running.written = Some(written);
                 }
-                Event::Answer(frame) => {
+                Event::Response(frame) => {
                     let result = running.window.answered(frame)?;
                     if result.is_ok() {
                         self.phase = Phase::Running(running);
@@ -207,7 +207,7 @@ impl<Io: AsyncRead + Send> Running<Io> {
         };
         tokio::select! {
             biased;
-            frame = self.frames.next() => Event::Answer(frame),
+            frame = self.frames.next() => Event::Response(frame),
             written = writer => Event::Written(written),
             () = self.window.stuck(idle_max) => Event::Stuck,
         }
@@ -270,7 +270,10 @@ async fn upgrade<Io: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         .map_err(|e| failed(&e))?;
     if response.status() != StatusCode::SWITCHING_PROTOCOLS {
         let status = response.status();
-        return Err(refusal(status, &read_body(response, ANSWER_LEN_MAX).await?));
+        return Err(refusal(
+            status,
+            &read_body(response, RESPONSE_LEN_MAX).await?,
+        ));
     }
     let upgraded = hyper::upgrade::on(response).await.map_err(|e| failed(&e))?;
     let parts = upgraded.downcast::<TokioIo<Io>>();

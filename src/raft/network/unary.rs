@@ -1,4 +1,4 @@
-//! Makes unary calls, which get exactly one answer each, over a single keep-alive HTTP/1.1 connection.
+//! Makes unary calls, which get exactly one response each, over a single keep-alive HTTP/1.1 connection.
 
 use std::io;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::network::connect::{Connect, Lane};
 use crate::wire::{Call, WireError};
 
-/// Reason why a call has no answer.
+/// Reason why a call has no response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
     /// No connection could be made, so nothing was sent.
@@ -69,7 +69,7 @@ impl Connection {
         let io = connect.connect(addr, lane).await.map_err(|e| failed(&e))?;
         let handshake = http1::handshake(TokioIo::new(io)).await;
         let (sender, driver) = handshake.map_err(|e| failed(&e))?;
-        // The error is ignored here, because the request that waits for an answer fails as well.
+        // The error is ignored here, because the request that waits for a response fails as well.
         let driver = tokio::spawn(async move {
             let _ = driver.with_upgrades().await;
         });
@@ -87,11 +87,11 @@ pub struct Unary {
 }
 
 impl Unary {
-    /// Sends a request of kind `call` with `body` to `addr`, and returns the answer. `limit` is the time limit for connecting and
-    /// answering together. If the caller stops waiting, the connection is closed. Otherwise, a late answer could be mistaken for
-    /// the answer to the next call.
+    /// Sends a request of kind `call` with `body` to `addr`, and returns the response. `limit` is the time limit for connecting and
+    /// answering together. If the caller stops waiting, the connection is closed. Otherwise, a late response could be mistaken for
+    /// the response to the next call.
     ///
-    /// Connecting to a distant peer takes about as long as waiting for its answer, and both together may exceed `limit`. The call
+    /// Connecting to a distant peer takes about as long as waiting for its response, and both together may exceed `limit`. The call
     /// then fails, but the new connection is kept for the next call. Otherwise, every call would spend its time on connecting,
     /// and none would ever be answered.
     pub async fn call<C: Connect>(
@@ -105,7 +105,7 @@ impl Unary {
         let deadline = Instant::now() + limit;
         if let Some(kept) = self.kept.take().filter(|kept| !kept.sender.is_closed()) {
             // A kept connection fails immediately if the peer has closed it in the meantime. The call is then repeated on a new
-            // connection. This is safe, because the core gives the same answer to a repeated call as to the first one.
+            // connection. This is safe, because the core gives the same response to a repeated call as to the first one.
             match self
                 .exchange(kept, addr, call, body.clone(), deadline)
                 .await
@@ -151,7 +151,7 @@ impl Unary {
                 .await
                 .map_err(lost)?;
             let status = response.status();
-            let body = read_body(response, call.answer_len_max()).await?;
+            let body = read_body(response, call.response_len_max()).await?;
             Ok::<_, CallError>((status, body))
         };
         let limit = deadline - Instant::now();
@@ -195,7 +195,7 @@ pub async fn read_body(
     }
 }
 
-/// Returns the error for an answer whose status is not the expected one.
+/// Returns the error for a response whose status is not the expected one.
 pub fn refusal(status: StatusCode, body: &[u8]) -> CallError {
     // A peer never refuses a call with this status. The status means that the peer has no handler for the path of the call.
     if status == StatusCode::NOT_FOUND {

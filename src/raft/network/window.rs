@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use crate::core::{Line, Types, convert};
 use crate::health::PeerHealth;
 use crate::network::unary::CallError;
-use crate::wire::{Answer, check_answer};
+use crate::wire::{PeerResponse, check_response};
 
 /// Maximum number of frames in flight. Openraft accepts the same number of requests on the receiving side before it has answered
 /// the first one.
@@ -41,7 +41,7 @@ struct WindowState {
     moved: Instant,
 }
 
-/// A frame that has no answer yet. This node may still be writing the frame.
+/// A frame that has no response yet. This node may still be writing the frame.
 #[derive(Clone, Copy)]
 pub struct InFlight {
     pub seq: u64,
@@ -116,16 +116,16 @@ impl Window {
         }
     }
 
-    /// Handles `frame`, which contains the answer to the oldest frame in flight. Removes the answered frame from the window.
+    /// Handles `frame`, which contains the response to the oldest frame in flight. Removes the answered frame from the window.
     pub fn answered(
         &self,
         frame: Option<Result<BytesMut, std::io::Error>>,
     ) -> Result<StreamAppendResult<Types>, CallError> {
         let lost = |what: String| CallError::Lost(what);
         let frame = frame.ok_or_else(|| lost("the peer closed the stream".to_owned()))??;
-        let answered = Answer::decode(frame.freeze())?;
-        let answer = answered.answer;
-        if let Answer::Refused(reason) = answer {
+        let received = PeerResponse::decode(frame.freeze())?;
+        let response = received.response;
+        if let PeerResponse::Refused(reason) = response {
             return Err(CallError::Refused(reason));
         }
         let asked = {
@@ -136,17 +136,17 @@ impl Window {
             asked
         };
         self.room.notify_one();
-        let asked = asked.filter(|asked| asked.seq == answered.seq);
-        let asked = asked.ok_or_else(|| lost(format!("unexpected answer {}", answered.seq)))?;
-        self.health.hear(self.peer, asked.sent, answered.signs);
-        check_answer(&answer, asked.prev, asked.last).map_err(lost)?;
-        check_held(&self.health, self.peer, (asked.vote, asked.sent), &answer)?;
-        match answer {
-            Answer::Matched(matched) => Ok(Ok(matched.map(convert::raft_log_id))),
-            Answer::Conflict(Some(at)) => {
+        let asked = asked.filter(|asked| asked.seq == received.seq);
+        let asked = asked.ok_or_else(|| lost(format!("unexpected answer {}", received.seq)))?;
+        self.health.hear(self.peer, asked.sent, received.signs);
+        check_response(&response, asked.prev, asked.last).map_err(lost)?;
+        check_held(&self.health, self.peer, (asked.vote, asked.sent), &response)?;
+        match response {
+            PeerResponse::Matched(matched) => Ok(Ok(matched.map(convert::raft_log_id))),
+            PeerResponse::Conflict(Some(at)) => {
                 Ok(Err(StreamAppendError::Conflict(convert::raft_log_id(at))))
             }
-            Answer::HigherVote(vote) => {
+            PeerResponse::HigherVote(vote) => {
                 Ok(Err(StreamAppendError::HigherVote(convert::raft_vote(vote))))
             }
             other => Err(lost(format!("unexpected answer to an append: {other:?}"))),
@@ -154,18 +154,18 @@ impl Window {
     }
 }
 
-/// Checks the answer of `peer` to an append that was sent at `sent` under `vote`. Fails if the peer has lost entries that it had
+/// Checks the response of `peer` to an append that was sent at `sent` under `vote`. Fails if the peer has lost entries that it had
 /// acknowledged before, because the core cannot handle such a follower. If the peer accepts this node as the leader, records
 /// that.
 pub fn check_held(
     health: &PeerHealth,
     peer: u64,
     (vote, sent): (Vote, std::time::Instant),
-    answer: &Answer,
+    response: &PeerResponse,
 ) -> Result<(), CallError> {
-    match answer {
-        Answer::Matched(matched) => health.heard.acknowledged(peer, vote, *matched),
-        Answer::Conflict(Some(at)) => {
+    match response {
+        PeerResponse::Matched(matched) => health.heard.acknowledged(peer, vote, *matched),
+        PeerResponse::Conflict(Some(at)) => {
             if let Some(why) = health.heard.lost(peer, vote, *at) {
                 return Err(CallError::Refused(why));
             }
@@ -207,11 +207,11 @@ mod tests {
         }
     }
 
-    fn answer(seq: u64, answer: Answer) -> Option<Result<BytesMut, std::io::Error>> {
+    fn response(seq: u64, response: PeerResponse) -> Option<Result<BytesMut, std::io::Error>> {
         let mut message = Segments::default();
-        answer.encode(
+        response.encode(
             seq,
-            crate::wire::append::AnswerMeta::default(),
+            crate::wire::append::ResponseMeta::default(),
             &mut message,
         );
         Some(Ok(BytesMut::from(&message.into_bytes()[..])))
@@ -223,7 +223,7 @@ mod tests {
         let enters = |seq, len| window.enter(frame(seq, len)).now_or_never().is_some();
         assert!(enters(0, IN_FLIGHT_BYTES_MAX + 1), "it is alone");
         assert!(!enters(1, 1));
-        let matched = window.answered(answer(0, Answer::Matched(id(0))));
+        let matched = window.answered(response(0, PeerResponse::Matched(id(0))));
         assert!(matched.is_ok());
         assert!(enters(1, IN_FLIGHT_BYTES_MAX - 1));
         assert!(enters(2, 1));
@@ -231,25 +231,25 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_is_not_due_or_claims_too_much_is_not_believed() {
+    fn a_response_that_is_not_due_or_claims_too_much_is_not_believed() {
         let vote = Vote::default();
         for (given, believed) in [
-            (answer(5, Answer::Matched(id(5))), true),
-            (answer(5, Answer::Conflict(id(4))), true),
-            (answer(5, Answer::HigherVote(vote)), true),
-            (answer(4, Answer::Matched(id(5))), false),
-            (answer(6, Answer::Matched(id(5))), false),
-            (answer(5, Answer::Matched(id(6))), false),
-            (answer(5, Answer::Matched(id(3))), false),
-            (answer(5, Answer::Conflict(id(5))), false),
-            (answer(5, Answer::Rare(bytes::Bytes::new())), false),
+            (response(5, PeerResponse::Matched(id(5))), true),
+            (response(5, PeerResponse::Conflict(id(4))), true),
+            (response(5, PeerResponse::HigherVote(vote)), true),
+            (response(4, PeerResponse::Matched(id(5))), false),
+            (response(6, PeerResponse::Matched(id(5))), false),
+            (response(5, PeerResponse::Matched(id(6))), false),
+            (response(5, PeerResponse::Matched(id(3))), false),
+            (response(5, PeerResponse::Conflict(id(5))), false),
+            (response(5, PeerResponse::Rare(bytes::Bytes::new())), false),
         ] {
             let window = window();
             window.enter(frame(5, 1)).now_or_never().unwrap();
             let text = format!("{given:?}");
             assert_eq!(window.answered(given).is_ok(), believed, "{text}");
         }
-        let nothing_asked = window().answered(answer(0, Answer::Matched(id(0))));
+        let nothing_asked = window().answered(response(0, PeerResponse::Matched(id(0))));
         assert!(nothing_asked.is_err());
     }
 
@@ -257,9 +257,13 @@ mod tests {
     fn a_peer_that_lacks_what_it_acknowledged_is_not_believed() {
         let window = window();
         window.enter(frame(5, 1)).now_or_never().unwrap();
-        assert!(window.answered(answer(5, Answer::Matched(id(5)))).is_ok());
+        assert!(
+            window
+                .answered(response(5, PeerResponse::Matched(id(5))))
+                .is_ok()
+        );
         window.enter(frame(6, 1)).now_or_never().unwrap();
-        let gone = window.answered(answer(6, Answer::Conflict(id(5))));
+        let gone = window.answered(response(6, PeerResponse::Conflict(id(5))));
         assert!(
             matches!(&gone, Err(CallError::Refused(why)) if why.contains("older copy")),
             "{gone:?}"
@@ -267,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_confirms_the_leader_as_of_its_own_question_and_no_younger_one() {
+    fn a_response_confirms_the_leader_as_of_its_own_question_and_no_younger_one() {
         let window = window();
         let confirmed_since = |since: std::time::Instant| {
             let voters = [std::collections::BTreeSet::from([1, 2])];
@@ -282,9 +286,17 @@ mod tests {
             ..frame(6, 1)
         };
         window.enter(younger).now_or_never().unwrap();
-        assert!(window.answered(answer(5, Answer::Matched(id(5)))).is_ok());
+        assert!(
+            window
+                .answered(response(5, PeerResponse::Matched(id(5))))
+                .is_ok()
+        );
         assert!(!confirmed_since(between));
-        assert!(window.answered(answer(6, Answer::Matched(id(5)))).is_ok());
+        assert!(
+            window
+                .answered(response(6, PeerResponse::Matched(id(5))))
+                .is_ok()
+        );
         assert!(confirmed_since(between));
     }
 

@@ -31,11 +31,11 @@ use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 use crate::core::{blocking, convert};
 use crate::health::PeerHealth;
 use crate::peer::fence::{Refusal, check_disk, check_fits};
-use crate::peer::stream::{Io, put_answer, send};
+use crate::peer::stream::{Io, put_response, send};
 use crate::peer::{Peer, PeerError, failed};
 use crate::store::{Raft, RaftSnapshot, Receiving, Snapshots};
 use crate::wire;
-use crate::wire::{Answer, Call, Cursor, Header, SnapshotMessage, SnapshotReply, rare};
+use crate::wire::{Call, Cursor, Header, PeerResponse, SnapshotMessage, SnapshotReply, rare};
 
 /// Connection to the sender of the snapshot.
 struct Line {
@@ -44,7 +44,7 @@ struct Line {
     /// Sequence number of the last frame that arrived.
     seq: u64,
     health: PeerHealth,
-    /// Maximum time to wait for the next frame, and for the sender to read an answer.
+    /// Maximum time to wait for the next frame, and for the sender to read a response.
     stall: Duration,
 }
 
@@ -80,7 +80,9 @@ pub async fn serve(server: &Peer, io: Io) -> Result<(), PeerError> {
         Err(refusal) if refusal.problem == OUTDATED => vote(server)?,
         Err(refusal) => {
             // An error is ignored, because the transfer is over even if the peer never reads the reason.
-            let _ = line.answer(Answer::Refused(refusal.reason.clone())).await;
+            let _ = line
+                .respond(PeerResponse::Refused(refusal.reason.clone()))
+                .await;
             return Err(server.refuse(header.from, "snapshot", refusal));
         }
     };
@@ -126,7 +128,7 @@ async fn offered(
             );
             return Err(Refusal::new("contradiction", reason));
         }
-        // This node needs no more data. The sender may have missed the answer to an earlier offer, and therefore repeats the
+        // This node needs no more data. The sender may have missed the response to an earlier offer, and therefore repeats the
         // offer.
         Some(_) => vote(server)?,
         None => {
@@ -346,12 +348,13 @@ impl Line {
     }
 
     async fn say(&mut self, asked: SnapshotReply) -> Result<(), Refusal> {
-        self.answer(Answer::Rare(rare::encode(&asked).into())).await
+        self.respond(PeerResponse::Rare(rare::encode(&asked).into()))
+            .await
     }
 
-    async fn answer(&mut self, answer: Answer) -> Result<(), Refusal> {
+    async fn respond(&mut self, response: PeerResponse) -> Result<(), Refusal> {
         let mut out = BytesMut::new();
-        put_answer(answer, self.seq, self.health.signs(), &mut out);
+        put_response(response, self.seq, self.health.signs(), &mut out);
         let sent = send(&mut self.write, &mut out, self.stall).await;
         sent.map_err(|reason| Refusal::new("write", reason))
     }

@@ -1,11 +1,11 @@
-//! Serves the append stream of a peer: reads the append requests, and writes the answers in the same order.
+//! Serves the append stream of a peer: reads the append requests, and writes the responses in the same order.
 //!
 //! The core accepts up to 64 appends before it has answered the first one, so reading and answering do not wait for each other.
-//! The core reads the requests from [`Inbound`], and this task writes the answers.
+//! The core reads the requests from [`Inbound`], and this task writes the responses.
 //!
 //! The stream ends with the first append that this node refuses or that the core does not accept. If the core does not accept it,
-//! the answer tells the sender how to continue. The stream also ends when a newer stream of the same peer replaces it, or when
-//! the sender's removal from the cluster is committed. The last answer always contains the reason.
+//! the response tells the sender how to continue. The stream also ends when a newer stream of the same peer replaces it, or when
+//! the sender's removal from the cluster is committed. The last response always contains the reason.
 
 use std::collections::VecDeque;
 use std::io;
@@ -32,20 +32,20 @@ use crate::health::PeerContext;
 use crate::peer::fence::{Fence, Refusal, check_member, check_room};
 use crate::peer::{Duplex, Peer, PeerError, failed};
 use crate::wire;
-use crate::wire::{Answer, AnswerMeta, Append, Call, Cursor, Header, Segments, translate};
+use crate::wire::{Append, Call, Cursor, Header, PeerResponse, ResponseMeta, Segments, translate};
 
 /// Minimum time limit for the first frame on a stream. A peer opens a stream only when it has something to send.
 const FIRST_FRAME_LIMIT_MIN: Duration = Duration::from_secs(5);
-/// Maximum size, in KiB, of the appends from one peer that have no answer yet (32 MiB). Once this limit is reached, reading
+/// Maximum size, in KiB, of the appends from one peer that have no response yet (32 MiB). Once this limit is reached, reading
 /// pauses. The limit is twice the maximum that a sender of this version keeps in flight.
 const UNANSWERED_KIB_MAX: u32 = 32 << 10;
 
 pub type Io = Box<dyn Duplex>;
 
-/// State shared by the half that reads requests and the half that writes answers.
+/// State shared by the half that reads requests and the half that writes responses.
 #[derive(Default)]
 struct Shared {
-    /// Appends that the core has received and that have no answer yet. Each append is stored with its sequence number and its
+    /// Appends that the core has received and that have no response yet. Each append is stored with its sequence number and its
     /// share of the memory budget.
     unanswered: VecDeque<(u64, OwnedSemaphorePermit)>,
     /// Refusal after which no more requests are read, with the sequence number of the refused request.
@@ -94,13 +94,13 @@ pub async fn serve(server: &Peer, io: Io) -> Result<(), PeerError> {
     let Err((seq, refusal)) = ended else {
         return Ok(());
     };
-    let mut answers = BytesMut::new();
-    let refused = Answer::Refused(refusal.reason.clone());
-    put_answer(refused, seq, server.context.health.signs(), &mut answers);
+    let mut responses = BytesMut::new();
+    let refused = PeerResponse::Refused(refusal.reason.clone());
+    put_response(refused, seq, server.context.health.signs(), &mut responses);
     // An error is ignored, because the stream is over even if the peer never reads the reason.
     let _ = send(
         &mut write,
-        &mut answers,
+        &mut responses,
         server.context.options.heartbeat * 2,
     )
     .await;
@@ -136,8 +136,8 @@ async fn admitted(
     let stop = CancellationToken::new();
     let _stop_on_return = stop.clone().drop_guard();
     let requests = inbound.into_requests().take_until(stop.cancelled_owned());
-    let answers = pin!(raft.stream_append(requests));
-    let answering = answer(server, header, answers, &shared, write);
+    let responses = pin!(raft.stream_append(requests));
+    let answering = respond(server, header, responses, &shared, write);
     tokio::select! {
         biased;
         ended = answering => ended,
@@ -147,11 +147,11 @@ async fn admitted(
     }
 }
 
-/// Writes the answers of the core to the peer until there are no more.
-async fn answer(
+/// Writes the responses of the core to the peer until there are no more.
+async fn respond(
     server: &Peer,
     header: &Header,
-    mut answers: std::pin::Pin<
+    mut responses: std::pin::Pin<
         &mut impl Stream<Item = Result<StreamAppendResult<Types>, impl std::fmt::Display>>,
     >,
     shared: &Mutex<Shared>,
@@ -167,7 +167,7 @@ async fn answer(
     loop {
         let next = tokio::select! {
             biased;
-            next = answers.next() => next,
+            next = responses.next() => next,
             changed = metrics.changed() => {
                 let refusal = |refusal| (last_seq, refusal);
                 changed.map_err(failed).map_err(refusal)?;
@@ -176,7 +176,7 @@ async fn answer(
                 continue;
             }
         };
-        // All answers that are already available are sent in a single write.
+        // All responses that are already available are sent in a single write.
         let mut next = Some(next);
         while let Some(Some(result)) = next {
             let (seq, _memory) = shared
@@ -186,9 +186,9 @@ async fn answer(
                 .expect("asked, so counted");
             last_seq = seq;
             let result = result.map_err(|fatal| (seq, failed(fatal)))?;
-            let answer = translate::stream_answer(&result);
-            put_answer(answer, seq, server.context.health.signs(), &mut out);
-            next = answers.next().now_or_never();
+            let response = translate::stream_response(&result);
+            put_response(response, seq, server.context.health.signs(), &mut out);
+            next = responses.next().now_or_never();
         }
         let sent = send(write, &mut out, heartbeat * 2).await;
         sent.map_err(|error| (last_seq, Refusal::new("write", error)))?;
@@ -284,9 +284,9 @@ impl Inbound {
     }
 }
 
-pub fn put_answer(answer: Answer, seq: u64, signs: AnswerMeta, out: &mut BytesMut) {
+pub fn put_response(response: PeerResponse, seq: u64, signs: ResponseMeta, out: &mut BytesMut) {
     let mut message = Segments::default();
-    answer.encode(seq, signs, &mut message);
+    response.encode(seq, signs, &mut message);
     let len = u32::try_from(message.len()).expect("answers are small");
     out.extend_from_slice(&len.to_le_bytes());
     out.extend_from_slice(&message.into_bytes());

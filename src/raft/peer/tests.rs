@@ -14,7 +14,7 @@ use crate::health::Gate;
 use crate::network::testing::{CLUSTER, Node, Stranger, options};
 use crate::peer::{Peer, PeerError};
 use crate::wire;
-use crate::wire::{Answer, Append, Call, Header, STREAM_PROTOCOL, Segments, id_bytes};
+use crate::wire::{Append, Call, Header, PeerResponse, STREAM_PROTOCOL, Segments, id_bytes};
 
 const SOON: Duration = Duration::from_secs(30);
 
@@ -72,17 +72,17 @@ impl ByHand {
         self.header.seq += 1;
     }
 
-    async fn answer(&mut self) -> Option<(u64, Answer)> {
+    async fn response(&mut self) -> Option<(u64, PeerResponse)> {
         let frame = tokio::time::timeout(SOON, self.frames.next())
             .await
             .unwrap()?;
-        let answered = Answer::decode(BytesMut::freeze(frame.unwrap())).unwrap();
-        Some((answered.seq, answered.answer))
+        let received = PeerResponse::decode(BytesMut::freeze(frame.unwrap())).unwrap();
+        Some((received.seq, received.response))
     }
 
     /// Returns the reason of the refusal that ends the stream.
     async fn refused(mut self) -> String {
-        let Some((_, Answer::Refused(reason))) = self.answer().await else {
+        let Some((_, PeerResponse::Refused(reason))) = self.response().await else {
             panic!("not refused");
         };
         self.closed().await.unwrap_err();
@@ -91,7 +91,7 @@ impl ByHand {
 
     /// Waits until the other side closes the stream. Returns the result of serving it.
     async fn closed(mut self) -> Result<(), PeerError> {
-        assert_eq!(self.answer().await, None);
+        assert_eq!(self.response().await, None);
         tokio::time::timeout(SOON, self.served)
             .await
             .unwrap()
@@ -113,8 +113,8 @@ async fn after_a_conflict_the_connection_is_closed_though_the_peer_holds_it_open
     // An append that is under way behind the conflict has no effect.
     stream.send(5).await;
     stream.send(0).await;
-    let conflict = stream.answer().await;
-    assert!(matches!(conflict, Some((0, Answer::Conflict(Some(id)))) if id.index == 4));
+    let conflict = stream.response().await;
+    assert!(matches!(conflict, Some((0, PeerResponse::Conflict(Some(id)))) if id.index == 4));
     stream.closed().await.unwrap();
     let _ = node;
 }
@@ -127,8 +127,8 @@ async fn a_node_whose_disk_is_full_takes_no_writes_and_says_so_until_it_has_room
     let mut stream = ByHand::open(&peer, &stranger, 1 << 20);
     // The first entry of a leader's term is accepted: without it, no client could read.
     stream.send_of(Kind::Blank, 0).await;
-    let begun = stream.answer().await;
-    assert!(matches!(begun, Some((0, Answer::Matched(Some(_))))));
+    let begun = stream.response().await;
+    assert!(matches!(begun, Some((0, PeerResponse::Matched(Some(_))))));
     stream.send(1).await;
     let reason = stream.refused().await;
     assert!(reason.contains("the disk is full"), "{reason}");
@@ -136,8 +136,8 @@ async fn a_node_whose_disk_is_full_takes_no_writes_and_says_so_until_it_has_room
     node.context.health.space.pretend(DiskLevel::Low);
     let mut stream = ByHand::open(&peer, &stranger, 1 << 20);
     stream.send(1).await;
-    let taken = stream.answer().await;
-    assert!(matches!(taken, Some((0, Answer::Matched(Some(_))))));
+    let taken = stream.response().await;
+    assert!(matches!(taken, Some((0, PeerResponse::Matched(Some(_))))));
 }
 
 #[tokio::test]
@@ -157,7 +157,7 @@ async fn a_frame_that_does_not_continue_its_stream_ends_it() {
     for (change, expected) in cases {
         let mut stream = ByHand::open(&peer, &stranger, 1 << 20);
         stream.send(0).await;
-        assert!(stream.answer().await.is_some());
+        assert!(stream.response().await.is_some());
         change(&mut stream.header);
         stream.send(1).await;
         let reason = stream.refused().await;
@@ -188,7 +188,7 @@ async fn bytes_that_are_no_frame_end_the_stream() {
     ] {
         let mut stream = ByHand::open(&peer, &stranger, 1 << 20);
         stream.send(0).await;
-        assert!(stream.answer().await.is_some());
+        assert!(stream.response().await.is_some());
         stream.frames.send(Bytes::from_static(bytes)).await.unwrap();
         let reason = stream.refused().await;
         assert!(reason.contains(expected), "{reason}");
@@ -196,7 +196,7 @@ async fn bytes_that_are_no_frame_end_the_stream() {
 
     let mut stream = ByHand::open(&peer, &stranger, 1 << 20);
     stream.send(1).await;
-    assert!(stream.answer().await.is_some());
+    assert!(stream.response().await.is_some());
     // No frame may have this length.
     let io = stream.frames.get_mut();
     tokio::io::AsyncWriteExt::write_all(io, &[0xff; 8])
@@ -206,9 +206,9 @@ async fn bytes_that_are_no_frame_end_the_stream() {
 }
 
 #[tokio::test]
-async fn a_peer_that_reads_no_answers_is_given_up() {
+async fn a_peer_that_reads_no_responses_is_given_up() {
     let (_node, peer) = node().await;
-    // The buffer has room for one frame, but not for its answer and another frame.
+    // The buffer has room for one frame, but not for its response and another frame.
     let mut stream = ByHand::open(&peer, &Stranger::new(1, CLUSTER), 64);
     for index in 0..8 {
         stream.send(index).await;

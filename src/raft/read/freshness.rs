@@ -1,6 +1,6 @@
 //! Regularly proves an upper bound on the age of this node's state. See [`crate::core::reads`].
 //!
-//! One task asks the leader for the read index, and all readers share the answers. The task asks at regular intervals, and at
+//! One task asks the leader for the read index, and all readers share the responses. The task asks at regular intervals, and at
 //! once if a reader needs a newer proof. Readers that arrive before the leader has answered a question share the next question.
 
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::wire::{Call, ReadIndexAsked, ReadIndexGiven, rare};
 
 /// Time between two questions to the leader while clients read at level `follower`.
 const PAUSE_BUSY: Duration = Duration::from_millis(50);
-/// Time between two questions to the leader while no client reads at level `follower`. The answers are then used only for
+/// Time between two questions to the leader while no client reads at level `follower`. The responses are then used only for
 /// monitoring.
 const PAUSE_IDLE: Duration = Duration::from_millis(500);
 

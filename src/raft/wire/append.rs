@@ -5,9 +5,9 @@
 //! id (24 bytes), kind (u8), 3 reserved bytes, and length of the body (u32). The bodies of all entries come last. They are
 //! separate from the table, so that a frame with a few large entries consists of only a few buffers in one vectored write.
 //!
-//! # Answers
+//! # Responses
 //!
-//! Each answer starts with 24 bytes: protocol version (u32), status (u8), disk level of the answering node
+//! Each response starts with 24 bytes: protocol version (u32), status (u8), disk level of the answering node
 //! (u8), 2 reserved bytes, sequence number (u64), and wall clock of the answering node (u64, nanoseconds since 1970). The data
 //! that follows depends on the status.
 
@@ -190,42 +190,42 @@ fn decode_entry(table: &mut Cursor, bodies: &mut Cursor) -> Result<LogEntry, Wir
 /// Maximum length of the reason for a refusal, in bytes.
 const REASON_LEN_MAX: usize = 512;
 
-/// Answer of the receiver to one request.
+/// Response of the receiver to one request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum PeerResponse {
     /// The receiver accepted the append. All entries of its log up to this one are on its disk.
     Matched(Option<LogId>),
-    /// The receiver's log lacks this entry, which precedes the first entry of the append. This answer ends a stream.
+    /// The receiver's log lacks this entry, which precedes the first entry of the append. This response ends a stream.
     Conflict(Option<LogId>),
-    /// The receiver knows a newer leader, or has voted for a newer candidate. This answer ends a stream.
+    /// The receiver knows a newer leader, or has voted for a newer candidate. This response ends a stream.
     HigherVote(Vote),
-    /// The receiver refused the request for this reason. This answer ends a stream.
+    /// The receiver refused the request for this reason. This response ends a stream.
     Refused(String),
-    /// Answer to a request other than an append, such as a vote request. [`crate::wire::rare`] encodes it.
+    /// Response to a request other than an append, such as a vote request. [`crate::wire::rare`] encodes it.
     Rare(Bytes),
 }
 
-/// A received answer, with its sequence number and the health data of the answering node.
+/// A received response, with its sequence number and the health data of the answering node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answered {
+pub struct ReceivedResponse {
     /// Sequence number of the request that was answered.
     pub seq: u64,
     /// Wall clock and disk level of the answering node.
-    pub signs: AnswerMeta,
-    /// The answer itself.
-    pub answer: Answer,
+    pub signs: ResponseMeta,
+    /// The response itself.
+    pub response: PeerResponse,
 }
 
-impl Answer {
-    /// Appends the encoded answer to request `seq` to `out`. `signs` holds the wall clock and disk level of this node.
-    pub fn encode(self, seq: u64, signs: AnswerMeta, out: &mut Segments) {
+impl PeerResponse {
+    /// Appends the encoded response to request `seq` to `out`. `signs` holds the wall clock and disk level of this node.
+    pub fn encode(self, seq: u64, signs: ResponseMeta, out: &mut Segments) {
         out.put_u32(PROTOCOL);
         let status = match self {
-            Answer::Matched(_) => 0,
-            Answer::Conflict(_) => 1,
-            Answer::HigherVote(_) => 2,
-            Answer::Refused(_) => 3,
-            Answer::Rare(_) => 4,
+            PeerResponse::Matched(_) => 0,
+            PeerResponse::Conflict(_) => 1,
+            PeerResponse::HigherVote(_) => 2,
+            PeerResponse::Refused(_) => 3,
+            PeerResponse::Rare(_) => 4,
         };
         out.put_u8(status);
         out.put_u8(signs.room as u8);
@@ -233,24 +233,24 @@ impl Answer {
         out.put_u64(seq);
         out.put_u64(signs.wall_ns);
         match self {
-            Answer::Matched(id) | Answer::Conflict(id) => {
+            PeerResponse::Matched(id) | PeerResponse::Conflict(id) => {
                 out.put_u8(u8::from(id.is_some()));
                 out.put_log_id(id.unwrap_or_default());
             }
-            Answer::HigherVote(vote) => {
+            PeerResponse::HigherVote(vote) => {
                 out.put_u8(u8::from(vote.committed));
                 out.put_u64(vote.term);
                 out.put_u64(vote.node);
             }
-            Answer::Refused(reason) => {
+            PeerResponse::Refused(reason) => {
                 out.put(&reason.as_bytes()[..reason.len().min(REASON_LEN_MAX)]);
             }
-            Answer::Rare(body) => out.put_body(body),
+            PeerResponse::Rare(body) => out.put_body(body),
         }
     }
 
-    /// Decodes an answer, its sequence number, and the health data of the answering node.
-    pub fn decode(message: Bytes) -> Result<Answered, WireError> {
+    /// Decodes a response, its sequence number, and the health data of the answering node.
+    pub fn decode(message: Bytes) -> Result<ReceivedResponse, WireError> {
         let mut cursor = Cursor::new(message);
         let version = cursor.u32()?;
         if version != PROTOCOL {
@@ -263,23 +263,23 @@ impl Answer {
         cursor.zeros(2)?;
         let seq = cursor.u64()?;
         let wall_ns = cursor.u64()?;
-        let answer = match status {
-            0 => Answer::Matched(decode_place(&mut cursor)?),
-            1 => Answer::Conflict(decode_place(&mut cursor)?),
-            2 => Answer::HigherVote(decode_vote(&mut cursor)?),
+        let response = match status {
+            0 => PeerResponse::Matched(decode_place(&mut cursor)?),
+            1 => PeerResponse::Conflict(decode_place(&mut cursor)?),
+            2 => PeerResponse::HigherVote(decode_vote(&mut cursor)?),
             3 => {
                 let reason = cursor.take_rest();
                 let reason = &reason[..reason.len().min(REASON_LEN_MAX)];
-                Answer::Refused(String::from_utf8_lossy(reason).into_owned())
+                PeerResponse::Refused(String::from_utf8_lossy(reason).into_owned())
             }
-            4 => Answer::Rare(cursor.take_rest()),
+            4 => PeerResponse::Rare(cursor.take_rest()),
             other => return Err(WireError::malformed(format!("unknown status {other}"))),
         };
         cursor.end()?;
-        Ok(Answered {
+        Ok(ReceivedResponse {
             seq,
-            signs: AnswerMeta { wall_ns, room },
-            answer,
+            signs: ResponseMeta { wall_ns, room },
+            response,
         })
     }
 }
@@ -298,27 +298,27 @@ fn decode_vote(cursor: &mut Cursor) -> Result<Vote, WireError> {
     })
 }
 
-/// Health data of the answering node, which is part of every answer.
+/// Health data of the answering node, which is part of every response.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct AnswerMeta {
+pub struct ResponseMeta {
     /// Wall clock of the answering node, in nanoseconds since 1970.
     pub wall_ns: u64,
     /// Level of free space on the answering node's disk.
     pub room: DiskLevel,
 }
 
-/// Checks the answer to an append request against that request, because the core relies on the answer to commit entries. `prev`
+/// Checks the response to an append request against that request, because the core relies on the response to commit entries. `prev`
 /// is the entry before the first one of the request, and `last` is its last entry.
-pub fn check_answer(
-    answer: &Answer,
+pub fn check_response(
+    response: &PeerResponse,
     prev: Option<LogId>,
     last: Option<LogId>,
 ) -> Result<(), String> {
-    match answer {
-        Answer::Matched(matched) if *matched < prev || *matched > last => Err(format!(
+    match response {
+        PeerResponse::Matched(matched) if *matched < prev || *matched > last => Err(format!(
             "an append from {prev:?} to {last:?} received the wrong match {matched:?}"
         )),
-        Answer::Conflict(at) if *at != prev || at.is_none() => Err(format!(
+        PeerResponse::Conflict(at) if *at != prev || at.is_none() => Err(format!(
             "an append after {prev:?} received the wrong conflict {at:?}"
         )),
         _ => Ok(()),
@@ -330,7 +330,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_that_claims_more_than_was_asked_is_not_believed() {
+    fn a_response_that_claims_more_than_was_asked_is_not_believed() {
         let id = |index| {
             Some(LogId {
                 term: 1,
@@ -338,24 +338,24 @@ mod tests {
                 index,
             })
         };
-        for (answer, believed) in [
-            (Answer::Matched(id(5)), true),
-            (Answer::Matched(id(4)), true),
-            (Answer::Matched(id(3)), true),
-            (Answer::Matched(id(6)), false),
-            (Answer::Matched(id(2)), false),
-            (Answer::Matched(None), false),
-            (Answer::Conflict(id(3)), true),
-            (Answer::Conflict(id(4)), false),
-            (Answer::Conflict(None), false),
+        for (response, believed) in [
+            (PeerResponse::Matched(id(5)), true),
+            (PeerResponse::Matched(id(4)), true),
+            (PeerResponse::Matched(id(3)), true),
+            (PeerResponse::Matched(id(6)), false),
+            (PeerResponse::Matched(id(2)), false),
+            (PeerResponse::Matched(None), false),
+            (PeerResponse::Conflict(id(3)), true),
+            (PeerResponse::Conflict(id(4)), false),
+            (PeerResponse::Conflict(None), false),
         ] {
             assert_eq!(
-                check_answer(&answer, id(3), id(5)).is_ok(),
+                check_response(&response, id(3), id(5)).is_ok(),
                 believed,
-                "{answer:?}"
+                "{response:?}"
             );
         }
-        // An append at the start of the log cannot conflict. The core would panic on such an answer.
-        assert!(check_answer(&Answer::Conflict(None), None, id(0)).is_err());
+        // An append at the start of the log cannot conflict. The core would panic on such a response.
+        assert!(check_response(&PeerResponse::Conflict(None), None, id(0)).is_err());
     }
 }

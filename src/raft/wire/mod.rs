@@ -1,10 +1,10 @@
 //! Encoding of the messages between the nodes of a cluster. The layout is independent of openraft's types.
 //!
 //! Every request except a handshake ([`rare`]) starts with a [`Header`] of 112 bytes, which names the sender, the receiver, the
-//! cluster and the vote. A request is the body of a unary call, which gets exactly one answer, or one frame of a stream. Append
+//! cluster and the vote. A request is the body of a unary call, which gets exactly one response, or one frame of a stream. Append
 //! requests are on the hot path and have a fixed layout ([`append`]), so the bodies of entries are neither copied nor decoded.
-//! All other requests are encoded with `postcard` ([`rare`]). Every answer to a request with a header starts with 24 bytes of a
-//! fixed layout ([`append::Answer`]).
+//! All other requests are encoded with `postcard` ([`rare`]). Every response to a request with a header starts with 24 bytes of a
+//! fixed layout ([`append::PeerResponse`]).
 //!
 //! Numbers are little-endian. Decoding never panics: any input gives a value or a [`WireError`], and the memory allocated is
 //! bounded by the length of the input. This module does not check whether the ids in a header are correct. The module `peer`
@@ -14,7 +14,7 @@ pub mod append;
 pub mod rare;
 pub mod translate;
 
-pub use append::{Answer, AnswerMeta, Append, check_answer};
+pub use append::{Append, PeerResponse, ResponseMeta, check_response};
 pub use rare::{
     AboutYou, AdoptRequest, AdoptResponse, CHUNK_LEN_MAX, FetchReply, FetchRequest, HelloRequest,
     HelloResponse, PROTOCOL, ReadIndexAsked, ReadIndexGiven, Readiness, SnapshotMessage,
@@ -31,8 +31,8 @@ use quorate_storage::{LogId, Vote};
 /// Maximum size of a frame of a stream, or of the body of a unary call, in bytes (8 MiB). The largest log entry (4 MiB) fits
 /// easily.
 pub const FRAME_LEN_MAX: usize = 8 << 20;
-/// Maximum size of an answer without snapshot data, in bytes.
-pub const ANSWER_LEN_MAX: usize = 64 << 10;
+/// Maximum size of a response without snapshot data, in bytes.
+pub const RESPONSE_LEN_MAX: usize = 64 << 10;
 /// Size of a [`Header`] in bytes.
 pub const HEADER_LEN: usize = 112;
 
@@ -76,7 +76,7 @@ pub struct Header {
     /// Vote that the request is about. For an append or a transfer, it is the vote that made the sender the leader. For a vote
     /// request, it is the vote that the candidate asks for.
     pub vote: Vote,
-    /// Sequence number of the request on its connection. The answer repeats this number.
+    /// Sequence number of the request on its connection. The response repeats this number.
     pub seq: u64,
 }
 
@@ -186,7 +186,7 @@ pub fn codec() -> tokio_util::codec::LengthDelimitedCodec {
 mod tests;
 
 /// Kind of a request between nodes. Each kind has its own HTTP path. Every request except [`Call::Snapshot`] gets exactly one
-/// answer.
+/// response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Call {
     /// Asks a node for its identity. This also works before a cluster is formed.
@@ -219,7 +219,7 @@ pub enum Call {
 }
 
 impl Call {
-    /// All kinds of requests that get exactly one answer.
+    /// All kinds of requests that get exactly one response.
     pub const ALL: [Call; 12] = [
         Call::Hello,
         Call::Adopt,
@@ -254,11 +254,11 @@ impl Call {
         }
     }
 
-    /// Returns the maximum size of an answer to this kind of request, in bytes.
-    pub(crate) fn answer_len_max(self) -> usize {
+    /// Returns the maximum size of a response to this kind of request, in bytes.
+    pub(crate) fn response_len_max(self) -> usize {
         match self {
             Call::Fetch => FRAME_LEN_MAX,
-            _ => ANSWER_LEN_MAX,
+            _ => RESPONSE_LEN_MAX,
         }
     }
 }
@@ -275,7 +275,7 @@ pub const SNAPSHOT_PATH: &str = "/raft/snapshot";
 /// Protocol name in the HTTP upgrade to a snapshot transfer.
 pub const SNAPSHOT_PROTOCOL: &str = "quorate-snapshot";
 
-/// Maximum size of the body of a request that gets exactly one answer, in bytes.
+/// Maximum size of the body of a request that gets exactly one response, in bytes.
 pub const CALL_LEN_MAX: usize = FRAME_LEN_MAX;
 
 /// Bodies smaller than this number of bytes are copied. For a small body, a copy costs less than another buffer in a vectored

@@ -6,7 +6,7 @@
 //! The sender of a snapshot first offers the manifest. The receiver then requests one file after another, each
 //! from a given offset to its end. In every frame of the sender, these fields follow the header: kind (u8), 3 reserved bytes,
 //! file (u32), offset (u64), and the bytes. The receiver sends a [`SnapshotReply`], encoded with `postcard`, in each of its
-//! answers.
+//! responses.
 
 use bytes::Bytes;
 use quorate_storage::identity::DataDir;
@@ -26,7 +26,7 @@ pub struct VoteAsked {
     pub leadership_transfer: bool,
 }
 
-/// Answer to [`VoteAsked`].
+/// Response to [`VoteAsked`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VoteGiven {
     /// Current vote of the answering node.
@@ -46,7 +46,7 @@ pub struct TransferAsked {
     pub last: Option<LogId>,
 }
 
-/// Answer to [`TransferAsked`].
+/// Response to [`TransferAsked`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TransferGiven {
     /// The voter accepts the transfer.
@@ -89,7 +89,7 @@ pub struct ReadIndexAsked {
     pub staleness_ms: Option<u64>,
 }
 
-/// The answer to [`ReadIndexAsked`].
+/// The response to [`ReadIndexAsked`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReadIndexGiven {
     /// A majority confirmed the leader after the request arrived. Every write that was acknowledged before that is in the log at
@@ -121,8 +121,8 @@ pub fn decode<T: DeserializeOwned>(bytes: &Bytes) -> Result<T, WireError> {
 /// | version | change |
 /// |---|---|
 /// | 1 | |
-/// | 2 | answers contain the clock of their sender |
-/// | 3 | a hello names the data directory of its sender, and the answer gives the sender's status |
+/// | 2 | responses contain the clock of their sender |
+/// | 3 | a hello names the data directory of its sender, and the response gives the sender's status |
 /// | 4 | requests name the start of their sender and the data directory of the receiver |
 pub const PROTOCOL: u32 = 4;
 
@@ -206,7 +206,7 @@ pub struct AdoptRequest {
     pub cluster_id: String,
 }
 
-/// Answer to [`AdoptRequest`].
+/// Response to [`AdoptRequest`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AdoptResponse {
     /// The node belongs to the cluster. The cluster id is on the node's disk.
@@ -235,12 +235,12 @@ pub enum FetchRequest {
     },
 }
 
-/// Answer to a `FetchRequest`.
+/// Response to a `FetchRequest`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FetchReply {
     /// The encoded manifest.
     SnapshotManifest(Vec<u8>),
-    /// Bytes of the file from the requested offset on. The answer contains at least one byte, unless the file ends at that
+    /// Bytes of the file from the requested offset on. The response contains at least one byte, unless the file ends at that
     /// offset.
     Chunk(Vec<u8>),
     /// The peer does not have the snapshot yet, or no longer has it. The node must ask for a manifest again later.

@@ -1,4 +1,4 @@
-//! Converts requests and answers between openraft's types and those of this crate's protocol.
+//! Converts requests and responses between openraft's types and those of this crate's protocol.
 
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, StreamAppendResult,
@@ -7,7 +7,7 @@ use openraft::raft::{
 use quorate_storage::{LogId, Vote};
 
 use crate::core::{Types, convert};
-use crate::wire::{Answer, Append, TransferAsked, TransferGiven, VoteAsked, VoteGiven};
+use crate::wire::{Append, PeerResponse, TransferAsked, TransferGiven, VoteAsked, VoteGiven};
 
 /// Splits openraft's append request into the vote, which belongs in the header, and the rest of the request.
 pub fn append(request: AppendEntriesRequest<Types>) -> (Vote, Append) {
@@ -30,29 +30,29 @@ pub fn raft_append(vote: Vote, append: Append) -> Result<AppendEntriesRequest<Ty
     })
 }
 
-/// Converts openraft's result for one append on a stream into an answer.
-pub fn stream_answer(result: &StreamAppendResult<Types>) -> Answer {
+/// Converts openraft's result for one append on a stream into that of this protocol.
+pub fn stream_response(result: &StreamAppendResult<Types>) -> PeerResponse {
     match result {
-        Ok(matched) => Answer::Matched(matched.map(convert::log_id)),
-        Err(StreamAppendError::Conflict(id)) => Answer::Conflict(Some(convert::log_id(*id))),
-        Err(StreamAppendError::HigherVote(vote)) => Answer::HigherVote(convert::vote(vote)),
+        Ok(matched) => PeerResponse::Matched(matched.map(convert::log_id)),
+        Err(StreamAppendError::Conflict(id)) => PeerResponse::Conflict(Some(convert::log_id(*id))),
+        Err(StreamAppendError::HigherVote(vote)) => PeerResponse::HigherVote(convert::vote(vote)),
     }
 }
 
-/// Converts openraft's response to an append outside a stream into an answer. `prev` is the entry before the first one of that
+/// Converts openraft's response to an append outside a stream into that of this protocol. `prev` is the entry before the first one of that
 /// append, and `last` is its last entry.
-pub fn unary_answer(
+pub fn unary_response(
     response: &AppendEntriesResponse<Types>,
     prev: Option<LogId>,
     last: Option<LogId>,
-) -> Answer {
+) -> PeerResponse {
     match response {
-        AppendEntriesResponse::Success => Answer::Matched(last),
+        AppendEntriesResponse::Success => PeerResponse::Matched(last),
         AppendEntriesResponse::PartialSuccess(matched) => {
-            Answer::Matched(matched.map(convert::log_id))
+            PeerResponse::Matched(matched.map(convert::log_id))
         }
-        AppendEntriesResponse::Conflict => Answer::Conflict(prev),
-        AppendEntriesResponse::HigherVote(vote) => Answer::HigherVote(convert::vote(vote)),
+        AppendEntriesResponse::Conflict => PeerResponse::Conflict(prev),
+        AppendEntriesResponse::HigherVote(vote) => PeerResponse::HigherVote(convert::vote(vote)),
     }
 }
 
@@ -73,7 +73,7 @@ pub fn raft_vote(vote: Vote, asked: VoteAsked) -> VoteRequest<Types> {
     request
 }
 
-/// Converts openraft's response to a vote request into an answer.
+/// Converts openraft's response to a vote request into that of this protocol.
 pub fn vote_given(response: &VoteResponse<Types>) -> VoteGiven {
     VoteGiven {
         vote: convert::vote(&response.vote),
@@ -82,7 +82,7 @@ pub fn vote_given(response: &VoteResponse<Types>) -> VoteGiven {
     }
 }
 
-/// Converts the answer to a vote request into openraft's type.
+/// Converts the response to a vote request into openraft's type.
 pub fn raft_vote_given(given: VoteGiven) -> VoteResponse<Types> {
     let last = given.last.map(convert::raft_log_id);
     VoteResponse::new(convert::raft_vote(given.vote), last, given.granted)
@@ -103,7 +103,7 @@ pub fn raft_transfer(vote: Vote, asked: TransferAsked) -> TransferLeaderRequest<
     TransferLeaderRequest::new(convert::raft_vote(vote), asked.heir, last)
 }
 
-/// Converts openraft's response to a transfer request into an answer.
+/// Converts openraft's response to a transfer request into that of this protocol.
 pub fn transfer_given(response: &TransferLeaderResponse<Types>) -> TransferGiven {
     match response {
         Ok(()) => TransferGiven::Accepted,
@@ -120,7 +120,7 @@ pub fn transfer_given(response: &TransferLeaderResponse<Types>) -> TransferGiven
     }
 }
 
-/// Converts the answer to a transfer request into openraft's type.
+/// Converts the response to a transfer request into openraft's type.
 pub fn raft_transfer_given(given: TransferGiven) -> TransferLeaderResponse<Types> {
     match given {
         TransferGiven::Accepted => Ok(()),

@@ -42,7 +42,7 @@ impl Told {
         self.shown.store(shown, Ordering::Relaxed);
     }
 
-    /// Records an answer of `peer`, whose clock was `ahead` milliseconds ahead of the true time when the request was sent.
+    /// Records a response of `peer`, whose clock was `ahead` milliseconds ahead of the true time when the request was sent.
     fn hear(&self, peer: u64, sent: u64, received: u64, ahead: i64) {
         let wall = (1_000_000 + sent).checked_add_signed(ahead).unwrap();
         self.pass(received);
@@ -125,9 +125,9 @@ fn a_leader_without_writes_still_knows_the_time() {
 }
 
 #[test]
-fn an_answer_that_took_long_says_less_and_replaces_no_better_one() {
+fn a_response_that_took_long_says_less_and_replaces_no_better_one() {
     let told = Told::new();
-    // The clock is 4 to 6 s ahead: the answer was given when the request arrived, or up to two seconds later.
+    // The clock is 4 to 6 s ahead: the response was given when the request arrived, or up to two seconds later.
     told.hear(2, 0, 2000, 6000);
     assert_eq!(told.now(2000, &[&[1, 2]]), Now::Agreed(ns(1_002_000)));
     told.hear(2, 2000, 2000, 6000);
@@ -158,7 +158,7 @@ fn clocks_that_are_wrong_in_turn_never_agree() {
     told.hear(2, 500, 501, 0);
     told.hear(3, 500, 502, 0);
     assert_eq!(told.now(502, &[&[1, 2, 3]]), Now::Outvoted(ns(1_000_501)));
-    // The clock of node 2 is wrong when it answers, and this node's clock when the answer arrives.
+    // The clock of node 2 is wrong when it answers, and this node's clock when the response arrives.
     told.ahead = 0;
     assert_eq!(told.now(599, &[&[1]]), Now::Agreed(ns(1_000_599)));
     told.ahead = year;
@@ -167,7 +167,7 @@ fn clocks_that_are_wrong_in_turn_never_agree() {
 }
 
 #[test]
-fn a_new_leader_of_five_needs_second_answers() {
+fn a_new_leader_of_five_needs_second_responses() {
     let told = Told::new();
     told.hear(2, 0, 10, 0);
     told.hear(3, 0, 10, 0);
@@ -179,7 +179,7 @@ fn a_new_leader_of_five_needs_second_answers() {
     assert_eq!(told.now(20, &[&[1, 2, 3, 4, 5]]), agreed);
 }
 
-/// A reading of a clock: the node, when it was asked, how long the answer took, and in which thousandth of that time the clock
+/// A reading of a clock: the node, when it was asked, how long the response took, and in which thousandth of that time the clock
 /// was read.
 type Asked = (u64, u64, u64, u64);
 

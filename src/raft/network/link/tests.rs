@@ -14,9 +14,9 @@ use crate::network::scenarios::append;
 use crate::network::testing::Stranger;
 use crate::network::unary::in_time;
 
-/// Answers one call after the other with `answers`, each on a connection of its own.
-async fn answer_calls(listener: &TcpListener, answers: Vec<(u64, Answer)>) {
-    for (seq, answer) in answers {
+/// Answers one call after the other with `responses`, each on a connection of its own.
+async fn answer_calls(listener: &TcpListener, responses: Vec<(u64, PeerResponse)>) {
+    for (seq, response) in responses {
         let (mut io, _) = listener.accept().await.unwrap();
         let mut request = Vec::new();
         let whole = loop {
@@ -36,7 +36,7 @@ async fn answer_calls(listener: &TcpListener, answers: Vec<(u64, Answer)>) {
             io.read_buf(&mut request).await.unwrap();
         }
         let mut body = Segments::default();
-        answer.encode(seq, crate::wire::append::AnswerMeta::default(), &mut body);
+        response.encode(seq, crate::wire::append::ResponseMeta::default(), &mut body);
         let head = format!(
             "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",
             body.len()
@@ -66,17 +66,17 @@ async fn beat(link: &mut Link<Tcp>) -> Result<AppendEntriesResponse<Types>, RpcE
 }
 
 #[tokio::test]
-async fn an_answer_to_another_call_or_to_more_than_was_asked_is_an_error() {
+async fn a_response_to_another_call_or_to_more_than_was_asked_is_an_error() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let (_dir, mut link) = link_to(&listener);
     let more = Some(log_id(1, 7));
-    let answers = vec![
-        (1, Answer::Matched(None)),
-        (1, Answer::Matched(None)),
-        (3, Answer::Matched(more)),
-        (4, Answer::Matched(None)),
+    let responses = vec![
+        (1, PeerResponse::Matched(None)),
+        (1, PeerResponse::Matched(None)),
+        (3, PeerResponse::Matched(more)),
+        (4, PeerResponse::Matched(None)),
     ];
-    let answering = tokio::spawn(async move { answer_calls(&listener, answers).await });
+    let answering = tokio::spawn(async move { answer_calls(&listener, responses).await });
     assert!(beat(&mut link).await.is_ok());
     for says in ["the answer to request 1", "received the wrong match"] {
         match beat(&mut link).await {
@@ -96,7 +96,7 @@ async fn a_silent_leader_sends_only_to_peers_that_accepted_no_connection() {
     let address = listener.local_addr().unwrap();
     let (_dir, mut link) = link_to(&listener);
     let silence = link.shared.health.silence.clone();
-    let answering = answer_calls(&listener, vec![(1, Answer::Matched(None))]);
+    let answering = answer_calls(&listener, vec![(1, PeerResponse::Matched(None))]);
     let (answered, ()) = tokio::join!(beat(&mut link), answering);
     assert!(answered.is_ok(), "{answered:?}");
     silence.set(true);
@@ -110,8 +110,8 @@ async fn a_silent_leader_sends_only_to_peers_that_accepted_no_connection() {
     assert!(refused.contains("cannot connect"), "{refused}");
     silence.set(true);
     let listener = TcpListener::bind(address).await.unwrap();
-    let answers = vec![(3, Answer::Matched(None))];
-    let answering = tokio::spawn(async move { answer_calls(&listener, answers).await });
+    let responses = vec![(3, PeerResponse::Matched(None))];
+    let answering = tokio::spawn(async move { answer_calls(&listener, responses).await });
     let answered = beat(&mut link).await;
     assert!(answered.is_ok(), "{answered:?}");
     answering.await.unwrap();

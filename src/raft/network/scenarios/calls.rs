@@ -66,8 +66,8 @@ pub async fn a_node_tells_whether_it_can_lead_and_refuses_to_once_it_stops(serve
     });
     let ask = async |node: &Node| -> rare::Readiness {
         let (dir, member) = (&stranger.dir, member(&node.addr));
-        let answer = ask_member(dir, &over, Call::CanLead, node.id, &member, &[]);
-        answer.await.unwrap()
+        let response = ask_member(dir, &over, Call::CanLead, node.id, &member, &[]);
+        response.await.unwrap()
     };
     let gate = Gate::closed_for(Instant::now(), SOON * 2);
     let restarted = Node::start(3, gate, serve).await;
@@ -161,14 +161,14 @@ pub(crate) async fn say_hello(node: &Node, to: u64) -> Result<Bytes, CallError> 
 pub async fn a_node_says_who_it_is_and_joins_a_cluster_once(serve: Serve) {
     let node = follower(2, serve).await;
     let hello = |to| say_hello(&node, to);
-    let answer: rare::HelloResponse = rare::decode(&hello(2).await.unwrap()).unwrap();
+    let response: rare::HelloResponse = rare::decode(&hello(2).await.unwrap()).unwrap();
     let me = node.context.dir.identity();
-    assert_eq!((answer.node_id, &answer.node_uuid), (2, &me.node_uuid));
+    assert_eq!((response.node_id, &response.node_uuid), (2, &me.node_uuid));
     assert_eq!(
-        (answer.cluster_id.as_deref(), answer.pristine),
+        (response.cluster_id.as_deref(), response.pristine),
         (Some(CLUSTER), true)
     );
-    assert_eq!(answer.about_you, rare::AboutYou::Unknown);
+    assert_eq!(response.about_you, rare::AboutYou::Unknown);
     assert!(matches!(hello(3).await, Err(CallError::Refused(_))));
 
     let adopt_as = async |to, node_uuid: &str, cluster: &str| {
@@ -177,15 +177,15 @@ pub async fn a_node_says_who_it_is_and_joins_a_cluster_once(serve: Serve) {
             node_uuid: node_uuid.to_owned(),
             cluster_id: cluster.to_owned(),
         };
-        let answer = unary_call(&node.addr, Call::Adopt, rare::encode(&request).into()).await;
-        rare::decode::<rare::AdoptResponse>(&answer.unwrap()).unwrap()
+        let response = unary_call(&node.addr, Call::Adopt, rare::encode(&request).into()).await;
+        rare::decode::<rare::AdoptResponse>(&response.unwrap()).unwrap()
     };
     let adopt = async |cluster: &str| adopt_as(2, &me.node_uuid, cluster).await;
     for (to, node_uuid) in [(3, &*me.node_uuid), (2, "of another directory")] {
-        let answer = adopt_as(to, node_uuid, OTHER_CLUSTER).await;
+        let response = adopt_as(to, node_uuid, OTHER_CLUSTER).await;
         assert!(
-            matches!(&answer, rare::AdoptResponse::Refused(why) if why.contains("the request is for node")),
-            "{answer:?}"
+            matches!(&response, rare::AdoptResponse::Refused(why) if why.contains("the request is for node")),
+            "{response:?}"
         );
     }
     assert_eq!(adopt(OTHER_CLUSTER).await, rare::AdoptResponse::Adopted);
@@ -196,10 +196,10 @@ pub async fn a_node_says_who_it_is_and_joins_a_cluster_once(serve: Serve) {
     let leader = Stranger::new(1, OTHER_CLUSTER);
     let mut link = node.link_from(&leader, Lane::Unary, Tcp::default());
     link.append_entries(append(0, 1, 8), ttl()).await.unwrap();
-    let answer = adopt(CLUSTER).await;
+    let response = adopt(CLUSTER).await;
     assert!(
-        matches!(answer, rare::AdoptResponse::Refused(_)),
-        "{answer:?}"
+        matches!(response, rare::AdoptResponse::Refused(_)),
+        "{response:?}"
     );
     assert_eq!(
         node.context.dir.identity().cluster_id.as_deref(),
@@ -221,15 +221,15 @@ pub async fn a_distant_peer_is_reached_although_connecting_takes_most_of_the_tim
         let deadline = Instant::now() + SOON;
         loop {
             let input = stream::iter([append(0, 1, 8)]);
-            let mut answers = link
+            let mut responses = link
                 .stream_append(Box::pin(input), option.clone())
                 .await
                 .unwrap();
-            let answer = answers.next().await;
-            if let Some(Ok(Ok(_))) = answer {
+            let response = responses.next().await;
+            if let Some(Ok(Ok(_))) = response {
                 break;
             }
-            assert!(Instant::now() < deadline, "{lane:?}: {answer:?}");
+            assert!(Instant::now() < deadline, "{lane:?}: {response:?}");
         }
     }
 }
@@ -248,9 +248,9 @@ pub async fn a_late_vote_of_a_transfer_does_not_end_the_lease_of_a_newer_leader(
         beat.vote = newer;
         let lease_end = Instant::now() + options().election_max;
         node.raft.append_entries(beat).await.unwrap();
-        let answer = link.vote(request.clone(), ttl()).await.unwrap();
+        let response = link.vote(request.clone(), ttl()).await.unwrap();
         assert!(
-            !answer.vote_granted || Instant::now() >= lease_end,
+            !response.vote_granted || Instant::now() >= lease_end,
             "{newer}"
         );
     }

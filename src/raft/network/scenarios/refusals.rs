@@ -29,12 +29,12 @@ fn membership(
 
 /// Opens a stream over `link` and returns its error.
 async fn stream_error<C: Connect>(link: &mut Link<C>) -> String {
-    let mut answers = link
+    let mut responses = link
         .stream_append(stream::iter([append(0, 1, 8)]), ttl())
         .await
         .unwrap();
-    let answer = timeout(SOON, answers.next()).await.unwrap();
-    match answer {
+    let response = timeout(SOON, responses.next()).await.unwrap();
+    match response {
         Some(Err(RPCError::Unreachable(error))) => error.to_string(),
         other => panic!("{other:?}"),
     }

@@ -34,14 +34,14 @@ pub async fn answers_come_in_the_order_of_the_requests(serve: Serve) {
     for requests in [some, rest] {
         let count = requests.len();
         let input = stream::iter(requests);
-        let mut answers = link.stream_append(input, ttl()).await.unwrap();
+        let mut responses = link.stream_append(input, ttl()).await.unwrap();
         for _ in 0..count {
-            let answer = timeout(SOON, answers.next()).await.unwrap().unwrap();
-            let matched = answer.unwrap().unwrap().unwrap().index;
+            let response = timeout(SOON, responses.next()).await.unwrap().unwrap();
+            let matched = response.unwrap().unwrap().unwrap().index;
             assert_eq!(matched, last.map_or(9, |last| last + 10));
             last = Some(matched);
         }
-        assert!(timeout(SOON, answers.next()).await.unwrap().is_none());
+        assert!(timeout(SOON, responses.next()).await.unwrap().is_none());
     }
     assert_eq!(last, Some(9999));
 }
@@ -61,21 +61,21 @@ pub async fn a_heartbeat_passes_an_append_that_is_stuck(serve: Serve) {
     let mut link = network.new_client(2, &member(&node.addr)).await;
     let mut beats = network.new_heartbeat_client(2, &member(&node.addr)).await;
     let large = stream::iter([append(0, 1, 4 << 20)]);
-    let mut answers = link.stream_append(large, ttl()).await.unwrap();
+    let mut responses = link.stream_append(large, ttl()).await.unwrap();
     // The transfer is slower than any timeout, but it makes progress. The link therefore does not give it up.
     let idle = options().heartbeat * 2;
-    assert!(timeout(idle * 3, answers.next()).await.is_err());
+    assert!(timeout(idle * 3, responses.next()).await.is_err());
 
     let mut beat = append(0, 0, 0);
     beat.prev_log_id = None;
     let beating = async {
         let beat = stream::iter([beat]);
-        let mut answers = beats.stream_append(beat, ttl()).await.unwrap();
-        assert!(matches!(answers.next().await, Some(Ok(Ok(None)))));
-        assert!(answers.next().await.is_none());
+        let mut responses = beats.stream_append(beat, ttl()).await.unwrap();
+        assert!(matches!(responses.next().await, Some(Ok(Ok(None)))));
+        assert!(responses.next().await.is_none());
     };
     tokio::select! {
-        answer = answers.next() => panic!("4 MiB passed at 64 KB/s: {answer:?}"),
+        response = responses.next() => panic!("4 MiB passed at 64 KB/s: {response:?}"),
         () = beating => {}
     }
     assert_eq!(node.last_index(), None);
@@ -99,15 +99,15 @@ pub async fn a_hung_stream_is_given_up_and_the_next_one_works(serve: Serve) {
         let started = Instant::now();
         // More requests may follow, so the session does not end by itself.
         let input = stream::iter([append(0, 1, 8)]).chain(stream::pending());
-        let mut answers = link.stream_append(Box::pin(input), ttl()).await.unwrap();
-        let answer = timeout(SOON, answers.next()).await.unwrap();
+        let mut responses = link.stream_append(Box::pin(input), ttl()).await.unwrap();
+        let response = timeout(SOON, responses.next()).await.unwrap();
         assert!(
-            matches!(answer, Some(Err(RPCError::Unreachable(_)))),
-            "{answer:?}"
+            matches!(response, Some(Err(RPCError::Unreachable(_)))),
+            "{response:?}"
         );
         assert!(started.elapsed() >= idle);
-        assert!(answers.next().await.is_none());
-        drop(answers);
+        assert!(responses.next().await.is_none());
+        drop(responses);
         faults.set(&node.addr, Lane::Stream, Fault::None);
     }
     assert_eq!(faults.connected(), 2);
@@ -120,22 +120,22 @@ pub async fn a_conflict_ends_the_stream_and_the_next_starts_anew(serve: Serve) {
     let mut link = node.patient_link_from(&stranger, Lane::Stream, faults.clone());
     // The follower has no entries. The append after entry 4 conflicts, and so would all appends behind it.
     let input = stream::iter((5..20).map(|n| append(n, 1, 8)));
-    let mut answers = link.stream_append(input, ttl()).await.unwrap();
-    let answer = timeout(SOON, answers.next()).await.unwrap();
-    let Some(Ok(Err(StreamAppendError::Conflict(at)))) = answer else {
-        panic!("{answer:?}");
+    let mut responses = link.stream_append(input, ttl()).await.unwrap();
+    let response = timeout(SOON, responses.next()).await.unwrap();
+    let Some(Ok(Err(StreamAppendError::Conflict(at)))) = response else {
+        panic!("{response:?}");
     };
     assert_eq!(at.index, 4);
-    assert!(answers.next().await.is_none());
-    drop(answers);
+    assert!(responses.next().await.is_none());
+    drop(responses);
 
     let input = stream::iter((0..20).map(|n| append(n, 1, 8)));
-    let answers = link.stream_append(input, ttl()).await.unwrap();
-    let accepted = answers.filter(|answer| std::future::ready(matches!(answer, Ok(Ok(_)))));
+    let responses = link.stream_append(input, ttl()).await.unwrap();
+    let accepted = responses.filter(|response| std::future::ready(matches!(response, Ok(Ok(_)))));
     assert_eq!(timeout(SOON, accepted.count()).await.unwrap(), 20);
     assert_eq!(faults.connected(), 2);
 
-    // The answer names the newer leader.
+    // The response names the newer leader.
     let newer = node.link_from(&Stranger::new(3, CLUSTER), Lane::Unary, Tcp::default());
     let mut newer = newer;
     let beat = AppendEntriesRequest {
@@ -145,14 +145,14 @@ pub async fn a_conflict_ends_the_stream_and_the_next_starts_anew(serve: Serve) {
         leader_commit: None,
     };
     newer.append_entries(beat, ttl()).await.unwrap();
-    let mut answers = link
+    let mut responses = link
         .stream_append(stream::iter([append(20, 1, 8)]), ttl())
         .await
         .unwrap();
-    let answer = timeout(SOON, answers.next()).await.unwrap();
+    let response = timeout(SOON, responses.next()).await.unwrap();
     assert!(
-        matches!(answer, Some(Ok(Err(StreamAppendError::HigherVote(vote)))) if vote == leader_vote(2, 3)),
-        "{answer:?}"
+        matches!(response, Some(Ok(Err(StreamAppendError::HigherVote(vote)))) if vote == leader_vote(2, 3)),
+        "{response:?}"
     );
 }
 
@@ -161,21 +161,21 @@ pub async fn a_large_catch_up_is_answered_frame_by_frame(serve: Serve) {
     let stranger = Stranger::new(1, CLUSTER);
     // The link is patient, because a busy machine may be slow to append 30 MiB.
     let mut link = node.patient_link_from(&stranger, Lane::Stream, Tcp::default());
-    let mut answers = link
+    let mut responses = link
         .stream_append(stream::iter([append(0, 30, 1 << 20)]), ttl())
         .await
         .unwrap();
     let mut last = None;
     while last < Some(29) {
-        let answer = timeout(SOON, answers.next()).await.unwrap().unwrap();
-        let matched = answer.unwrap().unwrap().map(|id| id.index);
+        let response = timeout(SOON, responses.next()).await.unwrap().unwrap();
+        let matched = response.unwrap().unwrap().map(|id| id.index);
         assert!(matched > last);
         last = matched;
     }
-    assert!(answers.next().await.is_none());
-    drop(answers);
+    assert!(responses.next().await.is_none());
+    drop(responses);
 
-    // A unary request carries the entries that fit, and the answer names the last of them.
+    // A unary request carries the entries that fit, and the response names the last of them.
     let mut unary = node.link_from(&stranger, Lane::Unary, Tcp::default());
     let response = unary.append_entries(append(30, 5, 3 << 20), ttl()).await;
     let Ok(openraft::raft::AppendEntriesResponse::PartialSuccess(Some(matched))) = response else {

@@ -83,8 +83,8 @@ pub async fn a_snapshot_of_a_leader_that_was_replaced_is_answered_with_the_vote_
     let mut link = node.link_to(2, &Stranger::new(1, CLUSTER), Lane::Snapshot);
     let snapshot = said_to_be(CLUSTER, Some(log_id(1, 1, 9)));
     let never = std::future::pending();
-    let answer = link.full_snapshot(leader_vote(1, 1), snapshot, never, ttl());
-    assert_eq!(answer.await.unwrap().vote, leader_vote(4, 3));
+    let response = link.full_snapshot(leader_vote(1, 1), snapshot, never, ttl());
+    assert_eq!(response.await.unwrap().vote, leader_vote(4, 3));
 }
 
 pub async fn heartbeats_pass_a_snapshot_that_is_stuck_and_its_end_can_be_asked_for(serve: Serve) {
@@ -150,7 +150,7 @@ pub async fn a_snapshot_counts_as_delivered_only_once_it_is_installed(serve: Ser
         tokio::spawn(async move {
             let never = std::future::pending();
             let sending = link.full_snapshot(leader_vote(2, 1), snapshot, never, ttl());
-            sending.await.map(|answer| answer.vote)
+            sending.await.map(|response| response.vote)
         })
     };
     // The connection is lost while node 2 installs the snapshot, so the leader offers the snapshot again.
@@ -175,7 +175,7 @@ pub async fn a_snapshot_counts_as_delivered_only_once_it_is_installed(serve: Ser
     assert_eq!(vote, leader_vote(2, 1));
     let (vote, last) = (convert::vote(&vote), convert::log_id(last.unwrap()));
     assert_eq!(node.state.applied().log_id, Some(last));
-    // If node 2 lost the snapshot now, the leader would refuse its answers.
+    // If node 2 lost the snapshot now, the leader would refuse its responses.
     assert!(health.heard.lost(2, vote, last).is_some());
 }
 

@@ -19,7 +19,7 @@ pub(crate) enum Fault {
     HangIn,
     /// Takes this many bytes a millisecond towards the peer.
     Throttle(usize),
-    /// Is far away. Connecting takes this long, and so does each message that follows an answer.
+    /// Is far away. Connecting takes this long, and so does each message that follows a response.
     Far(Duration),
 }
 
