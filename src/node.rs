@@ -246,7 +246,7 @@ impl Node {
         let silence_max = quorate_raft::silence_max(&config.raft);
         let options = config.raft.clone();
         let laboratory = options.laboratory.clone();
-        let (client, peer) = quorate_raft::start(
+        let (raft, peer) = quorate_raft::start(
             dir.clone(),
             config.log,
             config.state,
@@ -260,9 +260,9 @@ impl Node {
         let refused = Arc::new(SetOnce::new());
         let begun = hosts.as_ref();
         let (shown, joining) =
-            watch::channel(begun.and_then(|hosts| Join::begin(&client, hosts, &member)));
+            watch::channel(begun.and_then(|hosts| Join::begin(&raft, hosts, &member)));
         let join = hosts.map(|hosts| Join {
-            raft: client.clone(),
+            raft: raft.clone(),
             dir,
             id: config.node_id,
             hosts,
@@ -276,7 +276,7 @@ impl Node {
         let peer_task = tokio::spawn(serve_peers(peer_listener, peer, limits, peer_follow));
         let of_clients = (config.clients, encryption(Side::Etcd));
         let app = App {
-            raft: client.clone(),
+            raft: raft.clone(),
             phase: client_follow.clone(),
             silence_max,
             limits: requests,
@@ -326,7 +326,7 @@ impl Node {
             client_addr,
             etcd_addr,
             peer_addr,
-            raft: client,
+            raft,
             client_phase,
             peer_phase,
             client_task,

@@ -98,14 +98,14 @@ pub async fn start(
         started,
         guards: Guards::ALL,
     };
-    let (client, context) = assemble(parts, |context| net.knowing(&context)).await?;
-    tend_database(&client, options);
-    Ok((client, Peer::new(context)))
+    let (handle, context) = assemble(parts, |context| net.knowing(&context)).await?;
+    tend_database(&handle, options);
+    Ok((handle, Peer::new(context)))
 }
 
 /// Starts the tasks that keep the journal within its window and look for background errors. Only a state on the disk needs them.
-fn tend_database(client: &RaftHandle, options: Options) {
-    let node = &client.node;
+fn tend_database(handle: &RaftHandle, options: Options) {
+    let node = &handle.node;
     let closer = Closer {
         state: node.state.clone(),
         ticker: node.ticker.clone(),

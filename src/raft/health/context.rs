@@ -15,7 +15,7 @@ use crate::health::{BootHistory, Clocks, Gate, QuorumAcks, Silence, Space};
 use crate::store::{Marks, Raft, Snapshots};
 use crate::wire::{Readiness, ResponseMeta};
 
-/// Data that the core, the client handle, the outgoing network and the peer listener of one node share.
+/// Data that the core, the handle, the outgoing network and the peer listener of one node share.
 pub struct PeerContext {
     /// Data directory, which contains the identity of this node and of its cluster.
     pub dir: Arc<DataDir>,

@@ -82,12 +82,12 @@ pub enum Said {
 pub type Slot = Arc<Mutex<Option<Said>>>;
 
 /// Sends a request and gives up after `patience`.
-pub(crate) async fn answer(client: &RaftHandle<MemoryState>, ask: Ask, patience: Duration) -> Said {
+pub(crate) async fn answer(handle: &RaftHandle<MemoryState>, ask: Ask, patience: Duration) -> Said {
     let deadline = now() + patience;
     match ask {
-        Ask::Read { level, key } => match client.read(level, deadline).await {
+        Ask::Read { level, key } => match handle.read(level, deadline).await {
             Ok(permit) => {
-                let (applied, value) = client.node.state.look(&key);
+                let (applied, value) = handle.node.state.look(&key);
                 let level = permit.effective;
                 Said::Value {
                     applied,
@@ -119,10 +119,10 @@ pub(crate) async fn answer(client: &RaftHandle<MemoryState>, ask: Ask, patience:
                 fingerprint: idempotency::fingerprint("PUT", &put),
                 command: Box::new(put),
             };
-            let written = client.write(&Command::Keyed(once), deadline).await;
+            let written = handle.write(&Command::Keyed(once), deadline).await;
             told(written)
         }
-        Ask::HandOver => match client.transfer(None, deadline).await {
+        Ask::HandOver => match handle.transfer(None, deadline).await {
             Ok(_) => Said::HandedOver,
             Err(error) => Said::Unknown(error.to_string()),
         },

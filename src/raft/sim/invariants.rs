@@ -135,7 +135,7 @@ impl Invariants {
 }
 
 fn seen(node: &Running) -> Seen {
-    let metrics = node.client.node.raft.metrics();
+    let metrics = node.handle.node.raft.metrics();
     let metrics = metrics.borrow_watched();
     let committed = metrics.local_committed.as_ref();
     let vote = convert::vote(&metrics.vote);
@@ -150,7 +150,7 @@ fn seen(node: &Running) -> Seen {
 
 /// Returns the entries from index `from` to before `to`.
 fn read(id: u64, node: &Running, from: u64, to: u64) -> Result<Vec<LogEntry>, String> {
-    let entries = node.client.node.log.read(from..to, u64::MAX);
+    let entries = node.handle.node.log.read(from..to, u64::MAX);
     let entries = entries.map_err(|error| format!("node {id} cannot read its log: {error}"))?;
     if entries.len() as u64 != to - from {
         return Err(format!(

@@ -145,9 +145,9 @@ impl World {
     pub fn form(&mut self) -> Result<(), String> {
         let members = self.nodes.keys().map(|id| (*id, member(*id))).collect();
         let done: Arc<Mutex<Option<Result<(), String>>>> = Arc::default();
-        let (client, tell) = (self.client(1).ok_or("node 1 is down")?, done.clone());
+        let (handle, tell) = (self.handle(1).ok_or("node 1 is down")?, done.clone());
         let forming = async move {
-            let formed = client.initialize(members).await;
+            let formed = handle.initialize(members).await;
             let formed = formed.map(drop).map_err(|error| error.to_string());
             *tell.lock().expect("nobody panics holding it") = Some(formed);
         };
@@ -209,16 +209,16 @@ impl World {
 
     /// Returns whether a node claims to lead.
     pub fn leads(&self, id: u64) -> bool {
-        self.client(id)
-            .is_some_and(|client| client.standing().role == Role::Leader)
+        self.handle(id)
+            .is_some_and(|handle| handle.standing().role == Role::Leader)
     }
 
     fn running(&self, id: u64) -> Option<&node::Running> {
         self.nodes.get(&id)?.running.as_ref()
     }
 
-    fn client(&self, id: u64) -> Option<RaftHandle<MemoryState>> {
-        Some(self.running(id)?.client.clone())
+    fn handle(&self, id: u64) -> Option<RaftHandle<MemoryState>> {
+        Some(self.running(id)?.handle.clone())
     }
 
     /// Starts a node that does not run.
@@ -287,9 +287,9 @@ impl World {
     pub fn ask(&self, id: u64, ask: Ask, patience: Duration) -> Option<Slot> {
         let running = self.running(id)?;
         let slot = Slot::default();
-        let (client, told) = (running.client.clone(), slot.clone());
+        let (handle, told) = (running.handle.clone(), slot.clone());
         running.spawn(async move {
-            let said = ask::answer(&client, ask, patience).await;
+            let said = ask::answer(&handle, ask, patience).await;
             *told.lock().expect("nobody panics holding it") = Some(said);
         });
         Some(slot)

@@ -62,7 +62,7 @@ pub(crate) struct Running {
     began: Instant,
     /// Time since the start of the process, by its own clock.
     elapsed_ns: u64,
-    pub(crate) client: RaftHandle<MemoryState>,
+    pub(crate) handle: RaftHandle<MemoryState>,
     pub(crate) state: MemoryState,
     pub(crate) drive: Arc<Drive>,
     dir: Arc<DataDir>,
@@ -139,17 +139,17 @@ impl Node {
         let started = runtime.block_on(async move {
             tokio::spawn(driving.run());
             let began = Instant::now();
-            let (client, context) =
+            let (handle, context) =
                 crate::start::assemble(parts, |context| network.knowing(&context)).await?;
             tokio::spawn(serve(Peer::new(context), listener));
-            anyhow::Ok((began, client))
+            anyhow::Ok((began, handle))
         });
-        let (began, client) = started.map_err(|error| format!("{error:#}"))?;
+        let (began, handle) = started.map_err(|error| format!("{error:#}"))?;
         self.running = Some(Running {
             runtime,
             began,
             elapsed_ns: 0,
-            client,
+            handle,
             state: self.state.clone(),
             drive,
             dir,

@@ -16,7 +16,7 @@ const PLENTY: u64 = 50_000 << 20;
 
 /// Why node `id` gives none.
 async fn refusal(cluster: &Cluster, id: u64) -> BackupError {
-    match cluster.client(id).backup(PeriodFiles::Reachable).await {
+    match cluster.handle(id).backup(PeriodFiles::Reachable).await {
         Ok(backup) => panic!("a backup of index {}", backup.index()),
         Err(why) => why,
     }
@@ -24,7 +24,7 @@ async fn refusal(cluster: &Cluster, id: u64) -> BackupError {
 
 /// Waits until node `id` knows that it has what was committed before it started.
 async fn caught_up(cluster: &Cluster, id: u64) {
-    let read = cluster.client(id).read(ReadLevel::Follower, soon());
+    let read = cluster.handle(id).read(ReadLevel::Follower, soon());
     read.await.unwrap();
 }
 
@@ -35,7 +35,7 @@ async fn a_backup_is_of_its_moment_and_there_is_one_at_a_time() {
     caught_up(&cluster, 2).await;
     caught_up(&cluster, 3).await;
     let made = cluster
-        .client(2)
+        .handle(2)
         .backup(PeriodFiles::Reachable)
         .await
         .unwrap();
@@ -45,7 +45,7 @@ async fn a_backup_is_of_its_moment_and_there_is_one_at_a_time() {
     // Another node does not mind, and life goes on.
     drop(
         cluster
-            .client(3)
+            .handle(3)
             .backup(PeriodFiles::Reachable)
             .await
             .unwrap(),
@@ -62,11 +62,11 @@ async fn a_backup_is_of_its_moment_and_there_is_one_at_a_time() {
     assert_eq!((manifest.applied, manifest.epoch), (applied, 1));
     assert_eq!(
         Some(manifest.cluster),
-        cluster.client(2).status().cluster_id
+        cluster.handle(2).status().cluster_id
     );
     assert_eq!(summary.keys, 1);
     let next = cluster
-        .client(2)
+        .handle(2)
         .backup(PeriodFiles::Reachable)
         .await
         .unwrap();
@@ -78,10 +78,10 @@ async fn a_backup_is_of_its_moment_and_there_is_one_at_a_time() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disk_with_little_room_gives_none_and_gives_up_the_one_it_is_at() {
     let cluster = Cluster::formed_with(1, fast(), Guards::ALL).await;
-    let space = cluster.client(1).node.health.space.clone();
+    let space = cluster.handle(1).node.health.space.clone();
     caught_up(&cluster, 1).await;
     let made = cluster
-        .client(1)
+        .handle(1)
         .backup(PeriodFiles::Reachable)
         .await
         .unwrap();
@@ -97,7 +97,7 @@ async fn a_disk_with_little_room_gives_none_and_gives_up_the_one_it_is_at() {
     cluster.set_free(1, PLENTY);
     eventually("there is room again", || space.room() == DiskLevel::Enough).await;
     cluster
-        .client(1)
+        .handle(1)
         .backup(PeriodFiles::Reachable)
         .await
         .unwrap();
@@ -108,13 +108,13 @@ async fn a_node_that_is_no_member_or_cannot_trust_its_state_gives_none() {
     let cluster = Cluster::started(1, fast(), Guards::ALL).await;
     let why = refusal(&cluster, 1).await;
     assert!(matches!(why, BackupError::NotReady(_)), "{why}");
-    let formed = cluster.client(1).initialize(cluster.members()).await;
+    let formed = cluster.handle(1).initialize(cluster.members()).await;
     formed.unwrap();
-    let ready = cluster.client(1).read(ReadLevel::Leader, soon());
+    let ready = cluster.handle(1).read(ReadLevel::Leader, soon());
     ready.await.unwrap();
     drop(
         cluster
-            .client(1)
+            .handle(1)
             .backup(PeriodFiles::Reachable)
             .await
             .unwrap(),

@@ -72,7 +72,7 @@ pub(crate) fn short_log() -> Options {
 
 /// A node that runs.
 pub(crate) struct TestNode {
-    pub(crate) client: RaftHandle,
+    pub(crate) handle: RaftHandle,
     pub(crate) context: Arc<PeerContext>,
     pub(crate) disk: ModelDisk,
     pub(crate) faults: Arc<Mutex<Vec<String>>>,
@@ -80,11 +80,11 @@ pub(crate) struct TestNode {
 
 impl TestNode {
     pub(crate) fn raft(&self) -> &Raft {
-        &self.client.node.raft
+        &self.handle.node.raft
     }
 
     pub(crate) fn state(&self) -> &State {
-        &self.client.node.state
+        &self.handle.node.state
     }
 
     pub(crate) fn is_leader(&self) -> bool {
@@ -93,7 +93,7 @@ impl TestNode {
 
     /// The value of a key in this node's state.
     pub(crate) fn get(&self, key: &str) -> Option<String> {
-        let row = self.client.view().kv(key).unwrap().value?;
+        let row = self.handle.view().kv(key).unwrap().value?;
         Some(String::from_utf8(row.value.to_vec()).unwrap())
     }
 }
@@ -135,7 +135,7 @@ impl Cluster {
     /// A cluster of nodes 1 to `count`, led by node 1.
     pub(crate) async fn formed_with(count: u64, options: Options, guards: Guards) -> Cluster {
         let cluster = Cluster::started(count, options, guards).await;
-        let formed = cluster.client(1).initialize(cluster.members()).await;
+        let formed = cluster.handle(1).initialize(cluster.members()).await;
         assert_eq!(formed.unwrap(), Initialized::Formed);
         let leader = cluster.leader().await;
         if leader != 1 {
@@ -159,8 +159,8 @@ impl Cluster {
             .collect()
     }
 
-    pub(crate) fn client(&self, id: u64) -> &RaftHandle {
-        &self.nodes[&id].client
+    pub(crate) fn handle(&self, id: u64) -> &RaftHandle {
+        &self.nodes[&id].handle
     }
 
     pub(crate) fn dir(&self, id: u64) -> PathBuf {
@@ -214,10 +214,10 @@ impl Cluster {
             guards: self.guards,
         };
         let factory = self.net.of(id);
-        let (client, context) = start::assemble(parts, |_| factory).await.unwrap();
+        let (handle, context) = start::assemble(parts, |_| factory).await.unwrap();
         self.net.join(id, context.clone());
         let node = TestNode {
-            client,
+            handle,
             context,
             disk,
             faults,
@@ -264,7 +264,7 @@ impl Cluster {
         self.net.leave(id);
         let node = self.nodes.remove(&id).unwrap();
         self.disks.insert(id, node.disk.cut_power());
-        node.client.node.faults.stop();
+        node.handle.node.faults.stop();
         node.raft().shutdown().await.unwrap();
     }
 
@@ -285,7 +285,7 @@ impl Cluster {
         std::fs::remove_dir_all(self.dir(id)).unwrap();
     }
 
-    /// Node `id` stops in good order. Its directory is free afterwards, so no client of the node may be left.
+    /// Node `id` stops in good order. Its directory is free afterwards, so no handle of the node may be left.
     pub(crate) async fn stop(&mut self, id: u64) {
         self.shut_down(id).await;
         // Tasks that still write files hold the directory.
@@ -296,7 +296,7 @@ impl Cluster {
     /// Node `id` stops in good order, and its last tasks may still be ending.
     pub(crate) async fn shut_down(&mut self, id: u64) {
         let node = self.nodes.remove(&id).unwrap();
-        node.client.shutdown(soon()).await.unwrap();
+        node.handle.shutdown(soon()).await.unwrap();
         self.net.leave(id);
         self.disks.insert(id, node.disk.after_kill());
     }
@@ -305,7 +305,7 @@ impl Cluster {
     pub(crate) async fn leader(&self) -> u64 {
         until("a leader", || {
             let leads = |(id, node): (&u64, &TestNode)| {
-                let status = node.client.status();
+                let status = node.handle.status();
                 let acked = status.quorum_ack_age;
                 let fresh = acked.is_some_and(|age| age < self.options.election_max);
                 (node.is_leader() && fresh).then_some(*id)
@@ -326,19 +326,19 @@ impl Cluster {
 
     /// Writes a key through node `id`.
     pub(crate) async fn put(&self, id: u64, key: &str, value: &str) -> Written {
-        put(self.client(id), key, value, soon()).await.unwrap()
+        put(self.handle(id), key, value, soon()).await.unwrap()
     }
 
     /// Writes a key through node `id`, and repeats that while the node refuses it.
     pub(crate) async fn put_until_done(&self, id: u64, key: &str, value: &str) {
-        put_by_any(&[self.client(id).clone()], key, value).await;
+        put_by_any(&[self.handle(id).clone()], key, value).await;
     }
 
-    /// A client of each running node.
-    pub(crate) fn clients(&self) -> Vec<RaftHandle> {
+    /// A handle of each running node.
+    pub(crate) fn handles(&self) -> Vec<RaftHandle> {
         self.nodes
             .values()
-            .map(|node| node.client.clone())
+            .map(|node| node.handle.clone())
             .collect()
     }
 
@@ -371,24 +371,24 @@ impl Cluster {
     }
 }
 
-/// Writes a key through `client`.
+/// Writes a key through `handle`.
 pub(crate) fn put(
-    client: &RaftHandle,
+    handle: &RaftHandle,
     key: &str,
     value: &str,
     deadline: Instant,
 ) -> impl Future<Output = Result<Written, WriteError>> + Send + use<> {
-    client.write(&testing::put(key, value.as_bytes()), deadline)
+    handle.write(&testing::put(key, value.as_bytes()), deadline)
 }
 
-/// Writes a key through whichever of `clients` leads, and again until it is written: where a test fills
+/// Writes a key through whichever of `handles` leads, and again until it is written: where a test fills
 /// the disk, a slow one makes leaders change. A value put twice is the value put once.
-pub(crate) async fn put_by_any(clients: &[RaftHandle], key: &str, value: &str) -> Written {
+pub(crate) async fn put_by_any(handles: &[RaftHandle], key: &str, value: &str) -> Written {
     let deadline = soon();
     let mut last = None;
     loop {
-        for client in clients {
-            match put(client, key, value, deadline).await {
+        for handle in handles {
+            match put(handle, key, value, deadline).await {
                 Ok(written) => return written,
                 Err(why) => last = Some(why),
             }

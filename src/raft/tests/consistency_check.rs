@@ -13,8 +13,8 @@ impl Cluster {
     async fn falsify(&self, id: u64) {
         self.converge().await;
         self.nodes[&id].state().falsify();
-        let clients: Vec<RaftHandle> = self.clients();
-        put_by_any(&clients, "falsified", "1").await;
+        let handles: Vec<RaftHandle> = self.handles();
+        put_by_any(&handles, "falsified", "1").await;
     }
 
     /// Waits until node `id` says why it cannot go on, and starts it again.
@@ -28,7 +28,7 @@ impl Cluster {
             fault.contains("not that of a majority") && fault.contains("next start"),
             "{fault}"
         );
-        let read = self.client(id).read(reads::ReadLevel::Follower, soon());
+        let read = self.handle(id).read(reads::ReadLevel::Follower, soon());
         assert!(read.await.is_err(), "it serves nothing more");
         self.crash(id).await;
         self.start(id).await;
@@ -36,7 +36,7 @@ impl Cluster {
 
     /// How node `of` compares in the eyes of node `by`.
     fn agreement(&self, by: u64, of: u64) -> Option<Agreement> {
-        let seen = self.client(by).consistency();
+        let seen = self.handle(by).consistency();
         seen.nodes.get(&of).map(|node| node.agreement)
     }
 
@@ -60,7 +60,7 @@ async fn a_node_whose_state_differs_from_that_of_a_majority_stops_and_gets_it_ba
         cluster.falsify(id).await;
         cluster.wait_quarantined(id).await;
         assert!(cluster.dir(id).join("state.damaged-1").exists());
-        put_by_any(&cluster.clients(), "after", "1").await;
+        put_by_any(&cluster.handles(), "after", "1").await;
         cluster.converge().await;
         cluster.wait_agreed().await;
     }
@@ -79,25 +79,25 @@ async fn where_no_majority_has_the_same_state_no_writes_are_taken_until_one_has(
         [leader, wrong].map(|by| cluster.agreement(by, wrong)) == [Some(Agreement::Disputed); 2]
     })
     .await;
-    let before = cluster.client(leader).status().last_log_index;
+    let before = cluster.handle(leader).status().last_log_index;
     for id in [leader, wrong] {
         // Nobody is to keep what may be wrong.
-        match cluster.client(id).backup(PeriodFiles::Reachable).await {
+        match cluster.handle(id).backup(PeriodFiles::Reachable).await {
             Err(BackupError::NotReady(why)) => assert!(why.contains("no majority"), "{why}"),
             other => panic!("{:?}", other.map(|backup| backup.index())),
         }
-        match put(cluster.client(id), "k", "v", soon()).await {
+        match put(cluster.handle(id), "k", "v", soon()).await {
             Err(WriteError::NotReady(why)) => assert!(why.contains("no majority"), "{why}"),
             Err(WriteError::NotLeader(_)) if id == wrong => {}
             other => panic!("{other:?}"),
         }
     }
-    assert_eq!(cluster.client(leader).status().last_log_index, before);
+    assert_eq!(cluster.handle(leader).status().last_log_index, before);
     assert_eq!(cluster.faults(), [""; 0], "nobody knows who is wrong");
     // The third was never where they differ, and gets there.
     cluster.start(third).await;
     cluster.wait_quarantined(wrong).await;
-    put_by_any(&cluster.clients(), "after", "1").await;
+    put_by_any(&cluster.handles(), "after", "1").await;
     cluster.converge().await;
     cluster.wait_agreed().await;
 }
@@ -108,17 +108,17 @@ async fn a_node_that_is_left_alone_is_not_disputed() {
     let leader = cluster.leader().await;
     let (wrong, third) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     cluster.stop(third).await;
-    change(&cluster.clients(), remove(third)).await.unwrap();
+    change(&cluster.handles(), remove(third)).await.unwrap();
     cluster.falsify(wrong).await;
     eventually("it is disputed", || {
         cluster.agreement(leader, wrong) == Some(Agreement::Disputed)
     })
     .await;
     // It is up to people to say who is right.
-    change(&cluster.clients(), remove(wrong)).await.unwrap();
+    change(&cluster.handles(), remove(wrong)).await.unwrap();
     eventually("nothing is disputed any more", || {
-        cluster.client(leader).consistency().disputed.is_none()
+        cluster.handle(leader).consistency().disputed.is_none()
     })
     .await;
-    put_by_any(&cluster.clients(), "after", "1").await;
+    put_by_any(&cluster.handles(), "after", "1").await;
 }

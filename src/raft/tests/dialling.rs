@@ -32,20 +32,20 @@ fn new_node() -> HelloResponse {
     }
 }
 
-/// Whoever is asked says `hello`, and agrees to everything; before that, `client` removes node 4, if one is given.
-fn says(hello: HelloResponse, client: Option<RaftHandle>) -> UnaryCall {
+/// Whoever is asked says `hello`, and agrees to everything; before that, `handle` removes node 4, if one is given.
+fn says(hello: HelloResponse, handle: Option<RaftHandle>) -> UnaryCall {
     Arc::new(move |_, call, _| {
-        let (hello, client) = (hello.clone(), client.clone());
+        let (hello, handle) = (hello.clone(), handle.clone());
         Box::pin(async move {
             let answer = match call {
                 Call::Hello => postcard::to_stdvec(&hello),
                 Call::Adopt => {
-                    if let Some(client) = client {
+                    if let Some(handle) = handle {
                         let gone = MemberChange::Remove {
                             id: 4,
                             force: false,
                         };
-                        client.change_members(gone, soon()).await.unwrap();
+                        handle.change_members(gone, soon()).await.unwrap();
                     }
                     postcard::to_stdvec(&AdoptResponse::Adopted)
                 }
@@ -59,7 +59,7 @@ fn says(hello: HelloResponse, client: Option<RaftHandle>) -> UnaryCall {
 /// Changes members as node `id` does, but asks through `call`.
 fn asking(cluster: &Cluster, id: u64, call: UnaryCall) -> Members {
     let node = &cluster.nodes[&id];
-    let hand_over = node.client.node.hand_over.clone();
+    let hand_over = node.handle.node.hand_over.clone();
     let raft = node.raft().clone();
     Members::new(
         node.context.clone(),
@@ -95,11 +95,11 @@ async fn a_new_member_must_be_the_expected_node_and_free_to_join() {
     let members = asking(&cluster, leader, says(other_cluster, None));
     let why = members.change(add(), soon()).await.unwrap_err();
     assert!(matches!(why, MemberError::PeerInOtherCluster(_)), "{why}");
-    assert_eq!(cluster.client(leader).status().members.len(), 3);
+    assert_eq!(cluster.handle(leader).status().members.len(), 3);
     let members = asking(&cluster, leader, says(new_node(), None));
     let added = members.change(add(), soon()).await;
     assert!(matches!(added, Ok(Changed::Now(_))));
-    let members = cluster.client(leader).status().members;
+    let members = cluster.handle(leader).status().members;
     assert_eq!(members[3].member.uuid, new_node().node_uuid);
 }
 
@@ -112,15 +112,15 @@ async fn a_change_planned_for_other_members_is_not_made() {
         id: 4,
         member: net::member(4),
     };
-    let client = cluster.client(leader).clone();
-    client.change_members(joining, soon()).await.unwrap();
-    let members = asking(&cluster, leader, says(new_node(), Some(client.clone())));
+    let handle = cluster.handle(leader).clone();
+    handle.change_members(joining, soon()).await.unwrap();
+    let members = asking(&cluster, leader, says(new_node(), Some(handle.clone())));
     let why = members.change(add(), soon()).await.unwrap_err();
     assert!(
         matches!(&why, MemberError::InProgress(why) if why.contains("in the meantime")),
         "{why}"
     );
-    let left = client.status().members;
+    let left = handle.status().members;
     let left: Vec<u64> = left.iter().map(|member| member.id).collect();
     assert_eq!(left, [1, 2, 3]);
 }

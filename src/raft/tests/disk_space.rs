@@ -15,14 +15,14 @@ const PLENTY: u64 = 50_000 * MIB;
 impl Cluster {
     async fn wait_room(&self, id: u64, room: DiskLevel) {
         eventually("its disk is looked at", || {
-            self.nodes[&id].client.node.health.space.room() == room
+            self.nodes[&id].handle.node.health.space.room() == room
         })
         .await;
     }
 
     /// Why node `id` has no room for a value.
     async fn no_room(&self, id: u64) -> Option<String> {
-        match put(self.client(id), "k", "v", soon()).await {
+        match put(self.handle(id), "k", "v", soon()).await {
             Err(WriteError::NoRoom(why)) => Some(why),
             Ok(_) => None,
             Err(other) => panic!("{other}"),
@@ -37,12 +37,12 @@ async fn a_leader_with_little_room_takes_deletes_only_until_it_has_more() {
     cluster.put(leader, "k", "v").await;
     cluster.set_free(leader, LOW);
     cluster.wait_room(leader, DiskLevel::Low).await;
-    let before = cluster.client(leader).status().last_log_index;
+    let before = cluster.handle(leader).status().last_log_index;
     let why = cluster.no_room(leader).await.unwrap();
     assert!(why.contains("disk_low_bytes"), "{why}");
-    assert_eq!(cluster.client(leader).status().last_log_index, before);
+    assert_eq!(cluster.handle(leader).status().last_log_index, before);
     let delete = testing::delete("k");
-    let deleted = cluster.client(leader).write(&delete, soon()).await;
+    let deleted = cluster.handle(leader).write(&delete, soon()).await;
     deleted.unwrap();
     assert_eq!(cluster.nodes[&leader].get("k"), None);
     cluster.set_free(leader, PLENTY);
@@ -62,25 +62,25 @@ async fn a_leader_whose_disk_is_full_hands_over_to_who_has_room() {
     eventually("the third leads", || cluster.nodes[&third].is_leader()).await;
     // Two of three have no room: whoever leads takes nothing.
     eventually("it has heard of both", || {
-        let space = &cluster.nodes[&third].client.node.health.space;
+        let space = &cluster.nodes[&third].handle.node.health.space;
         space.is_full(first) && space.is_full(other)
     })
     .await;
     let why = cluster.no_room(third).await.unwrap();
     assert!(why.contains("no majority"), "{why}");
-    let permit = cluster.client(third).read(ReadLevel::Leader, soon()).await;
+    let permit = cluster.handle(third).read(ReadLevel::Leader, soon()).await;
     assert_eq!(permit.unwrap().effective, ReadLevel::Leader);
     cluster.set_free(other, PLENTY);
     eventually("it has heard of room", || {
         !cluster.nodes[&third]
-            .client
+            .handle
             .node
             .health
             .space
             .is_full(other)
     })
     .await;
-    put_by_any(&cluster.clients(), "after", "1").await;
+    put_by_any(&cluster.handles(), "after", "1").await;
     cluster.set_free(first, PLENTY);
     cluster.converge().await;
     assert_eq!(cluster.faults(), [""; 0]);
@@ -99,9 +99,9 @@ async fn with_little_room_the_log_keeps_no_tail() {
     let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
     let value = "v".repeat(64 << 10);
     for number in 0..100 {
-        put_by_any(&cluster.clients(), &format!("k{number}"), &value).await;
+        put_by_any(&cluster.handles(), &format!("k{number}"), &value).await;
     }
-    let purged = |id: u64| cluster.nodes[&id].client.node.log.state().purged;
+    let purged = |id: u64| cluster.nodes[&id].handle.node.log.state().purged;
     assert_eq!([1, 2, 3].map(purged), [None; 3]);
     for id in [1, 2, 3] {
         cluster.set_free(id, LOW);

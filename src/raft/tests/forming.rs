@@ -14,7 +14,7 @@ async fn nodes_told_to_form_the_same_cluster_at_once_form_one() {
     let told = cluster
         .nodes
         .values()
-        .map(|node| node.client.initialize(members.clone()));
+        .map(|node| node.handle.initialize(members.clone()));
     for formed in join_all(told).await {
         formed.unwrap();
     }
@@ -24,7 +24,7 @@ async fn nodes_told_to_form_the_same_cluster_at_once_form_one() {
     let mut ids = cluster
         .nodes
         .values()
-        .map(|node| node.client.status().cluster_id);
+        .map(|node| node.handle.status().cluster_id);
     let first = ids.next().unwrap().expect("formed");
     assert!(ids.all(|id| id.as_ref() == Some(&first)));
 }
@@ -36,11 +36,11 @@ async fn forming_again_is_idempotent_with_the_same_members_and_refused_with_othe
     cluster.converge().await;
     let mut members = cluster.members();
     for id in [1, 2] {
-        let again = cluster.client(id).initialize(members.clone()).await;
+        let again = cluster.handle(id).initialize(members.clone()).await;
         assert_eq!(again.unwrap(), Initialized::Already);
     }
     members.remove(&3);
-    let refused = cluster.client(1).initialize(members).await.unwrap_err();
+    let refused = cluster.handle(1).initialize(members).await.unwrap_err();
     assert!(
         matches!(refused, MemberError::AlreadyInitialized(_)),
         "{refused:?}"
@@ -54,7 +54,7 @@ async fn a_member_that_does_not_answer_prevents_forming() {
     let cluster = Cluster::started(2, fast(), Guards::ALL).await;
     let mut members = cluster.members();
     members.insert(3, net::member(3));
-    let refused = cluster.client(1).initialize(members).await.unwrap_err();
+    let refused = cluster.handle(1).initialize(members).await.unwrap_err();
     assert!(
         matches!(refused, MemberError::PeerUnreachable(_)),
         "{refused:?}"

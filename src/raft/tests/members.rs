@@ -40,13 +40,13 @@ fn replace(old: u64, new: u64) -> MemberChange {
 
 /// Asks whoever leads, until somebody says yes or a no that stays.
 pub(crate) async fn change(
-    clients: &[RaftHandle],
+    handles: &[RaftHandle],
     change: MemberChange,
 ) -> Result<Changed, MemberError> {
     let deadline = soon();
     loop {
-        for client in clients {
-            match client.change_members(change.clone(), deadline).await {
+        for handle in handles {
+            match handle.change_members(change.clone(), deadline).await {
                 Err(
                     MemberError::NotLeader(_)
                     | MemberError::InProgress(_)
@@ -63,7 +63,7 @@ pub(crate) async fn change(
 
 /// Voters and others, as node `id` sees them.
 fn seen(cluster: &Cluster, id: u64) -> (Vec<u64>, Vec<u64>) {
-    let members = cluster.client(id).status().members;
+    let members = cluster.handle(id).status().members;
     let (voters, others): (Vec<_>, Vec<_>) = members.iter().partition(|member| member.voter);
     let ids = |members: Vec<&api::MemberStatus>| members.iter().map(|m| m.id).collect();
     (ids(voters), ids(others))
@@ -73,7 +73,7 @@ async fn wait_seen(cluster: &Cluster, ids: &[u64], voters: &[u64], others: &[u64
     let expected = (voters.to_vec(), others.to_vec());
     eventually(&format!("{ids:?} see {expected:?}"), || {
         ids.iter().all(|id| {
-            let changing = cluster.client(*id).status().changing;
+            let changing = cluster.handle(*id).status().changing;
             !changing && seen(cluster, *id) == expected
         })
     })
@@ -82,7 +82,7 @@ async fn wait_seen(cluster: &Cluster, ids: &[u64], voters: &[u64], others: &[u64
 
 async fn wait_removed(cluster: &Cluster, id: u64) {
     let why = until("it knows that it was removed", || {
-        cluster.client(id).status().removed
+        cluster.handle(id).status().removed
     })
     .await;
     assert!(why.contains("was removed from the cluster"), "{why}");
@@ -111,12 +111,12 @@ async fn nodes_come_to_an_idle_cluster_whose_log_is_purged_to_its_last_entry() {
     let mut cluster = Cluster::formed_with(3, options, Guards::ALL).await;
     purge_all(&cluster).await;
     cluster.start(4).await;
-    change(&cluster.clients(), add(4)).await.unwrap();
+    change(&cluster.handles(), add(4)).await.unwrap();
     cluster.converge().await;
     assert_eq!(cluster.nodes[&4].get("first").as_deref(), Some("1"));
     // One that was away for a single entry, too.
     cluster.stop(4).await;
-    put_by_any(&cluster.clients(), "missed", "1").await;
+    put_by_any(&cluster.handles(), "missed", "1").await;
     purge_all(&cluster).await;
     cluster.start(4).await;
     cluster.converge().await;
@@ -130,30 +130,30 @@ async fn a_dead_node_is_replaced_in_one_change_and_its_id_never_comes_back() {
     cluster.converge().await;
     cluster.crash(3).await;
     cluster.start(4).await;
-    let clients = cluster.clients();
-    change(&clients, add(4)).await.unwrap();
-    change(&clients, replace(3, 4)).await.unwrap();
+    let handles = cluster.handles();
+    change(&handles, add(4)).await.unwrap();
+    change(&handles, replace(3, 4)).await.unwrap();
     wait_seen(&cluster, &[1, 2, 4], &[1, 2, 4], &[]).await;
     assert_eq!(
-        change(&clients, replace(3, 4)).await.unwrap(),
+        change(&handles, replace(3, 4)).await.unwrap(),
         Changed::Before
     );
     // Back with all it had, it is told, and nobody listens to it.
     cluster.start(3).await;
     wait_removed(&cluster, 3).await;
-    let again = change(&clients, add(3)).await.unwrap_err();
+    let again = change(&handles, add(3)).await.unwrap_err();
     assert!(matches!(again, MemberError::IdUsed(_)), "{again}");
     cluster.stop(3).await;
     // Nor after the memory of all processes is gone.
-    drop(clients);
+    drop(handles);
     for id in [1, 2, 4] {
         cluster.stop(id).await;
     }
     for id in [1, 2, 4] {
         cluster.start(id).await;
     }
-    put_by_any(&cluster.clients(), "after", "1").await;
-    let again = change(&cluster.clients(), add(3)).await.unwrap_err();
+    put_by_any(&cluster.handles(), "after", "1").await;
+    let again = change(&cluster.handles(), add(3)).await.unwrap_err();
     assert!(matches!(again, MemberError::IdUsed(_)), "{again}");
     assert_eq!(cluster.faults(), [""; 0]);
 }
@@ -166,7 +166,7 @@ async fn a_leader_that_is_removed_while_it_is_cut_off_learns_of_it() {
     for id in &rest {
         cluster.net.cut(leader, *id);
     }
-    let others: Vec<RaftHandle> = rest.iter().map(|id| cluster.client(*id).clone()).collect();
+    let others: Vec<RaftHandle> = rest.iter().map(|id| cluster.handle(*id).clone()).collect();
     change(&others, remove(leader)).await.unwrap();
     cluster.net.heal();
     wait_removed(&cluster, leader).await;
@@ -180,10 +180,10 @@ async fn leadership_goes_to_a_voter_that_has_just_started_once_that_helps_to_ele
     let heard = cluster.nodes[&1].context.health.heard.clone();
     let long = Duration::from_secs(60);
     eventually("node 1 hears of the start", || heard.is_new(2, long)).await;
-    let before = cluster.client(1).status().term;
+    let before = cluster.handle(1).status().term;
     let deadline = soon();
     let moved = loop {
-        match cluster.client(1).transfer(Some(2), deadline).await {
+        match cluster.handle(1).transfer(Some(2), deadline).await {
             // On a busy machine, node 2 can be slow to answer. Any other refusal fails the test.
             Err(MemberError::NoHeir(why)) if why.contains("has not answered recently") => {
                 assert!(Instant::now() < deadline, "{why}");
@@ -198,8 +198,8 @@ async fn leadership_goes_to_a_voter_that_has_just_started_once_that_helps_to_ele
 /// Leaves voters 1, 2, 3 and 1, 3, 4 deciding together, and the leader dead.
 async fn left_half_done(cluster: &mut Cluster, leaving: bool) -> u64 {
     cluster.start(4).await;
-    let clients = cluster.clients();
-    change(&clients, add(4)).await.unwrap();
+    let handles = cluster.handles();
+    change(&handles, add(4)).await.unwrap();
     cluster.converge().await;
     let leader = cluster.leader().await;
     let raft = cluster.nodes[&leader].raft().clone();
@@ -234,7 +234,7 @@ async fn a_replacement_whose_leader_died_half_way_is_finished_by_the_next_one() 
     if leader != 2 {
         wait_removed(&cluster, 2).await;
     }
-    put_by_any(&cluster.clients(), "after", "1").await;
+    put_by_any(&cluster.handles(), "after", "1").await;
     assert_eq!(cluster.faults(), [""; 0]);
 }
 
@@ -249,13 +249,13 @@ async fn a_voter_that_was_to_stay_stays_when_its_demotion_is_finished_by_another
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_finishes_its_own_demotion_hands_over() {
     let mut cluster = Cluster::formed().await;
-    let moved = cluster.client(1).transfer(Some(2), soon()).await.unwrap();
+    let moved = cluster.handle(1).transfer(Some(2), soon()).await.unwrap();
     assert_eq!(moved.leader, 2);
     assert_eq!(left_half_done(&mut cluster, false).await, 2);
     wait_seen(&cluster, &[1, 2, 3, 4], &[1, 3, 4], &[2]).await;
     eventually("node 2 leads no more", || !cluster.nodes[&2].is_leader()).await;
     assert_ne!(cluster.leader().await, 2);
-    put_by_any(&cluster.clients(), "after", "1").await;
+    put_by_any(&cluster.handles(), "after", "1").await;
     assert_eq!(cluster.faults(), [""; 0]);
 }
 
@@ -266,15 +266,15 @@ async fn a_node_that_was_wiped_does_not_come_back_under_its_id() {
     cluster.crash(2).await;
     cluster.wipe(2);
     cluster.start(2).await;
-    let clients = cluster.clients();
-    let refused = change(&clients, add(2)).await.unwrap_err();
+    let handles = cluster.handles();
+    let refused = change(&handles, add(2)).await.unwrap_err();
     assert!(
         matches!(&refused, MemberError::IdUsed(why) if why.contains("another data directory")),
         "{refused}"
     );
     let moved = net::member(2);
     let refused = change(
-        &clients,
+        &handles,
         MemberChange::Move {
             id: 2,
             member: moved,
@@ -283,9 +283,9 @@ async fn a_node_that_was_wiped_does_not_come_back_under_its_id() {
     .await;
     let why = refused.unwrap_err().to_string();
     assert!(why.contains("another data directory"), "{why}");
-    let formed = cluster.client(2).initialize(cluster.members()).await;
+    let formed = cluster.handle(2).initialize(cluster.members()).await;
     assert!(formed.is_err(), "{formed:?}");
-    assert_eq!(cluster.client(2).status().last_log_index, None);
+    assert_eq!(cluster.handle(2).status().last_log_index, None);
 }
 
 /// Node 1 led and was cut off. The other nodes elected a new leader, which demoted node 5. Node 1 still considers itself the
@@ -296,14 +296,14 @@ async fn a_deposed_leader_confirms_no_change() {
     for other in 2..=5 {
         cluster.net.cut(1, other);
     }
-    let clients: Vec<RaftHandle> = (2..=5).map(|id| cluster.client(id).clone()).collect();
+    let handles: Vec<RaftHandle> = (2..=5).map(|id| cluster.handle(id).clone()).collect();
     let demote = MemberChange::Demote {
         id: 5,
         force: false,
     };
-    let demoted = change(&clients, demote).await;
+    let demoted = change(&handles, demote).await;
     assert!(matches!(demoted, Ok(Changed::Now(_))), "{demoted:?}");
-    let (deposed, shortly) = (cluster.client(1), || {
+    let (deposed, shortly) = (cluster.handle(1), || {
         Instant::now() + Duration::from_millis(500)
     });
     assert_eq!(

@@ -11,11 +11,11 @@ use crate::tests::cluster::{Cluster, eventually, patient, put, soon, until};
 async fn a_follower_serves_no_linearizable_read() {
     let cluster = Cluster::formed().await;
     eventually("node 2 has recovered", || {
-        cluster.client(2).status().recovered
+        cluster.handle(2).status().recovered
     })
     .await;
     for level in [ReadLevel::Leader, ReadLevel::Lease] {
-        let refused = cluster.client(2).read(level, soon()).await.unwrap_err();
+        let refused = cluster.handle(2).read(level, soon()).await.unwrap_err();
         assert!(matches!(refused, ReadError::NotLeader(_)), "{refused:?}");
     }
 }
@@ -27,14 +27,14 @@ async fn a_lease_read_becomes_a_leader_read_when_the_lease_is_old() {
     let old = cluster.options.election_max.mul_f64(LEASE_READ_FRACTION);
     eventually("the acknowledgement is old", || {
         cluster
-            .client(1)
+            .handle(1)
             .status()
             .quorum_ack_age
             .is_some_and(|age| age > old)
     })
     .await;
-    let client = cluster.client(1).clone();
-    let read = tokio::spawn(async move { client.read(ReadLevel::Lease, soon()).await });
+    let handle = cluster.handle(1).clone();
+    let read = tokio::spawn(async move { handle.read(ReadLevel::Lease, soon()).await });
     // Healed within the lease: nobody else leads yet.
     cluster.net.heal();
     match read.await.unwrap() {
@@ -50,17 +50,17 @@ async fn a_leader_read_waits_for_a_quorum_that_answers_after_it_came() {
     cluster.net.isolate(1);
     // The lease is fresh, and that is not enough.
     let lease = cluster
-        .client(1)
+        .handle(1)
         .read(ReadLevel::Lease, soon())
         .await
         .unwrap();
     assert_eq!(lease.effective, ReadLevel::Lease);
     let deadline = Instant::now() + Duration::from_millis(200);
-    let refused = cluster.client(1).read(ReadLevel::Leader, deadline).await;
+    let refused = cluster.handle(1).read(ReadLevel::Leader, deadline).await;
     assert!(matches!(refused, Err(ReadError::Timeout)), "{refused:?}");
     cluster.net.heal();
     cluster
-        .client(1)
+        .handle(1)
         .read(ReadLevel::Leader, soon())
         .await
         .unwrap();
@@ -70,26 +70,26 @@ async fn a_leader_read_waits_for_a_quorum_that_answers_after_it_came() {
 async fn a_leader_that_only_the_core_takes_for_confirmed_serves_no_reads() {
     let cluster = Cluster::formed().await;
     cluster.net.forget_confirmations();
-    let client = cluster.client(1);
+    let handle = cluster.handle(1);
     let soon = || Instant::now() + Duration::from_millis(200);
     // What was noted before still counts for a lease, and for no longer.
     let began = Instant::now();
-    while let Ok(permit) = client.read(ReadLevel::Lease, soon()).await {
+    while let Ok(permit) = handle.read(ReadLevel::Lease, soon()).await {
         assert_eq!(permit.effective, ReadLevel::Lease);
         assert!(began.elapsed() < cluster.options.election_min * 2);
     }
     for level in [ReadLevel::Lease, ReadLevel::Leader] {
-        let refused = client.read(level, soon()).await;
+        let refused = handle.read(level, soon()).await;
         assert!(matches!(refused, Err(ReadError::Timeout)), "{refused:?}");
     }
-    assert!(client.status().quorum_ack_age.unwrap() < cluster.options.election_min);
+    assert!(handle.status().quorum_ack_age.unwrap() < cluster.options.election_min);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_read_waits_until_what_was_committed_is_applied_here() {
     let cluster = Cluster::formed_with(3, patient(), Guards::ALL).await;
     let hung = cluster.nodes[&1].disk.hang();
-    let write = tokio::spawn(put(cluster.client(1), "a", "1", soon()));
+    let write = tokio::spawn(put(cluster.handle(1), "a", "1", soon()));
     eventually("the others have applied it", || {
         [2, 3].iter().all(|id| cluster.nodes[id].get("a").is_some())
     })
@@ -97,12 +97,12 @@ async fn a_read_waits_until_what_was_committed_is_applied_here() {
     // Committed, shown to readers elsewhere, and held back here until the disk has it.
     for level in [ReadLevel::Leader, ReadLevel::Lease] {
         let deadline = Instant::now() + Duration::from_millis(300);
-        let refused = cluster.client(1).read(level, deadline).await;
+        let refused = cluster.handle(1).read(level, deadline).await;
         assert!(matches!(refused, Err(ReadError::Timeout)), "{refused:?}");
     }
     let reads = [ReadLevel::Leader, ReadLevel::Lease].map(|level| {
-        let client = cluster.client(1).clone();
-        tokio::spawn(async move { client.read(level, soon()).await })
+        let handle = cluster.handle(1).clone();
+        tokio::spawn(async move { handle.read(level, soon()).await })
     });
     drop(hung);
     for read in reads {
@@ -123,16 +123,16 @@ async fn no_read_is_served_before_recovery() {
     cluster.start(1).await;
     for level in [ReadLevel::Leader, ReadLevel::Lease, ReadLevel::Follower] {
         let deadline = Instant::now() + Duration::from_millis(50);
-        let refused = cluster.client(1).read(level, deadline).await.unwrap_err();
+        let refused = cluster.handle(1).read(level, deadline).await.unwrap_err();
         assert!(matches!(refused, ReadError::NotReady(_)), "{refused:?}");
     }
     cluster.start(2).await;
     until("node 1 has recovered", || {
-        cluster.client(1).status().recovered.then_some(())
+        cluster.handle(1).status().recovered.then_some(())
     })
     .await;
     cluster
-        .client(1)
+        .handle(1)
         .read(ReadLevel::Follower, soon())
         .await
         .unwrap();
@@ -143,14 +143,14 @@ async fn no_read_is_served_before_recovery() {
 async fn a_leader_that_handed_over_serves_no_lease_read() {
     let cluster = Cluster::formed().await;
     cluster
-        .client(1)
+        .handle(1)
         .read(ReadLevel::Lease, soon())
         .await
         .unwrap();
-    cluster.client(1).hand_over(soon()).await.unwrap();
+    cluster.handle(1).hand_over(soon()).await.unwrap();
     let leader = cluster.new_leader().await;
     let refused = cluster
-        .client(1)
+        .handle(1)
         .read(ReadLevel::Lease, soon())
         .await
         .unwrap_err();

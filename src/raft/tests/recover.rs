@@ -96,8 +96,8 @@ async fn a_recovery_that_is_cut_off_at_any_step_is_finished_by_the_next_start() 
     let node = &cluster.nodes[&1];
     let kept = (node.get("kept"), node.get("after"));
     assert_eq!(kept, (Some("1".to_owned()), Some("2".to_owned())));
-    assert_eq!(node.client.status().cluster_id, Some(made));
-    let status = node.client.status();
+    assert_eq!(node.handle.status().cluster_id, Some(made));
+    let status = node.handle.status();
     assert_eq!((status.next_id, status.epoch), (4, 2));
 }
 

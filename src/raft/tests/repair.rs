@@ -31,11 +31,11 @@ async fn node_3_stopped() -> Cluster {
     let mut cluster = Cluster::formed_with(3, short_log(), Guards::ALL).await;
     let value = "v".repeat(64 << 10);
     for number in 0..100 {
-        put_by_any(&cluster.clients(), &format!("k-{number}"), &value).await;
+        put_by_any(&cluster.handles(), &format!("k-{number}"), &value).await;
     }
     eventually("every log is purged", || {
         let mut nodes = cluster.nodes.values();
-        nodes.all(|node| node.client.node.log.state().purged.is_some())
+        nodes.all(|node| node.handle.node.log.state().purged.is_some())
     })
     .await;
     cluster.converge().await;
@@ -84,7 +84,7 @@ pub(crate) fn flip_each(path: &Path, step: usize) {
 
 /// Writes once more and checks that node 3 has everything, as the others do.
 async fn check_back(cluster: &Cluster) {
-    put_by_any(&cluster.clients(), "after", "1").await;
+    put_by_any(&cluster.handles(), "after", "1").await;
     cluster.converge().await;
     let three = &cluster.nodes[&3];
     for key in ["first", "k-0", "k-99", "after"] {
@@ -104,7 +104,7 @@ async fn a_damaged_state_comes_back_from_the_nodes_own_snapshot_and_its_log() {
     cluster.net.cut(3, 1);
     cluster.net.cut(3, 2);
     cluster.start(3).await;
-    let read = cluster.client(3).read(ReadLevel::Follower, Instant::now());
+    let read = cluster.handle(3).read(ReadLevel::Follower, Instant::now());
     assert!(
         matches!(read.await, Err(ReadError::NotReady(_))),
         "it may be older than what this node has shown"
@@ -127,7 +127,7 @@ async fn one_whose_snapshots_are_damaged_too_comes_back_from_a_peer() {
             .for_each(|file| flip_in_the_middle(file));
     }
     cluster.start(3).await;
-    let own = cluster.nodes[&3].client.node.snapshots.current().unwrap();
+    let own = cluster.nodes[&3].handle.node.snapshots.current().unwrap();
     assert_eq!(
         own.snapshot.manifest.cluster,
         cluster.nodes[&1].context.dir.identity().cluster_id
@@ -146,8 +146,8 @@ async fn a_node_that_was_removed_meanwhile_does_not_ask_for_a_state_for_ever() {
     };
     let deadline = soon();
     'removing: loop {
-        for client in cluster.clients() {
-            match client.change_members(gone.clone(), deadline).await {
+        for handle in cluster.handles() {
+            match handle.change_members(gone.clone(), deadline).await {
                 Ok(_) => break 'removing,
                 Err(why) => assert!(Instant::now() < deadline, "{why}"),
             }
@@ -177,7 +177,7 @@ async fn a_node_that_was_removed_meanwhile_does_not_ask_for_a_state_for_ever() {
 
 /// Reads what node 3 has on its disk through, at once.
 async fn scrub(cluster: &Cluster) -> ScrubCounters {
-    let node = &cluster.nodes[&3].client.node;
+    let node = &cluster.nodes[&3].handle.node;
     let scrubber = Scrubber {
         log: node.log.clone(),
         state: Arc::new(node.state.clone()),
@@ -225,7 +225,7 @@ async fn a_table_that_had_rotted_before_its_first_snapshot_is_not_believed_for_i
     for _ in 0..5 {
         let mut cluster = node_3_stopped().await;
         cluster.start(3).await;
-        let node = cluster.nodes[&3].client.node.clone();
+        let node = cluster.nodes[&3].handle.node.clone();
         for table in files(&database(&cluster.dir(3).join("state")), ".sst") {
             flip_each(&table, 16 << 10);
         }
@@ -248,7 +248,7 @@ async fn a_table_that_is_open_and_could_not_be_opened_again_is_found_by_the_next
     check_back(&cluster).await;
     // A compaction can replace the damaged file before the snapshot is made. Nothing is wrong then.
     for attempt in 1.. {
-        let node = cluster.nodes[&3].client.node.clone();
+        let node = cluster.nodes[&3].handle.node.clone();
         let tables = files(&database(&cluster.dir(3).join("state")), ".sst");
         let mut bytes = fs::read(&tables[0]).unwrap();
         // In its footer, which is read when it is opened.
@@ -274,7 +274,7 @@ async fn a_snapshot_that_alone_is_damaged_is_made_anew() {
     let mut cluster = node_3_stopped().await;
     cluster.start(3).await;
     check_back(&cluster).await;
-    let held = cluster.nodes[&3].client.node.snapshots.current().unwrap();
+    let held = cluster.nodes[&3].handle.node.snapshots.current().unwrap();
     // Of its own in the snapshot, unlike the tables.
     let list = files(&snapshot::state_dir(&held.snapshot.path), "CURRENT");
     flip_in_the_middle(&list[0]);

@@ -21,30 +21,30 @@ async fn no_replica_is_added_while_a_member_would_not_understand_it() {
     let mut cluster = Cluster::formed().await;
     cluster.start(4).await;
     cluster.net.make_old(3);
-    let refused = change(&cluster.clients(), add_replica(4))
+    let refused = change(&cluster.handles(), add_replica(4))
         .await
         .unwrap_err();
     assert!(matches!(&refused, MemberError::TooOld(why) if why.contains("node 3")));
-    assert_eq!(cluster.client(1).status().members.len(), 3);
+    assert_eq!(cluster.handle(1).status().members.len(), 3);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_voters_count_for_a_stricter_acknowledgement_and_replicas_do_not() {
     let mut cluster = Cluster::formed().await;
     cluster.start(4).await;
-    change(&cluster.clients(), add_replica(4)).await.unwrap();
+    change(&cluster.handles(), add_replica(4)).await.unwrap();
     cluster.crash(4).await;
     let written = cluster.put(1, "a", "1").await;
-    let client = cluster.client(1);
-    assert!(client.is_on_all_voters(written.index, soon()).await);
+    let handle = cluster.handle(1);
+    assert!(handle.is_on_all_voters(written.index, soon()).await);
     cluster.crash(3).await;
     let written = cluster.put(1, "a", "2").await;
-    let client = cluster.client(1);
+    let handle = cluster.handle(1);
     let patience = quorate_storage::clock::now() + Duration::from_millis(100);
-    assert!(!client.is_on_all_voters(written.index, patience).await);
+    assert!(!handle.is_on_all_voters(written.index, patience).await);
     // Once the node is back, a caller that still waits gets its answer.
-    let (client, index) = (client.clone(), written.index);
-    let waiting = tokio::spawn(async move { client.is_on_all_voters(index, soon()).await });
+    let (handle, index) = (handle.clone(), written.index);
+    let waiting = tokio::spawn(async move { handle.is_on_all_voters(index, soon()).await });
     cluster.start(3).await;
     assert!(waiting.await.unwrap());
 }

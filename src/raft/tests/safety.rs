@@ -13,7 +13,7 @@ use crate::tests::cluster::{Cluster, TestNode, eventually, fast, put, soon};
 async fn restart_a_leader_that_lost_its_tail(guards: Guards) -> Vec<[Option<String>; 2]> {
     let mut cluster = Cluster::formed_with(3, fast(), guards).await;
     let _hung = cluster.nodes[&1].disk.hang();
-    let lost = tokio::spawn(put(cluster.client(1), "b", "1", soon()));
+    let lost = tokio::spawn(put(cluster.handle(1), "b", "1", soon()));
     eventually("the others have committed and applied it", || {
         [2, 3].iter().all(|id| cluster.nodes[id].get("b").is_some())
     })
@@ -40,7 +40,7 @@ async fn until_written(cluster: &Cluster, key: &str) {
     loop {
         for node in cluster.nodes.values() {
             let deadline = Instant::now() + Duration::from_millis(500);
-            if put(&node.client, key, "1", deadline).await.is_ok() {
+            if put(&node.handle, key, "1", deadline).await.is_ok() {
                 return;
             }
         }
@@ -75,11 +75,11 @@ async fn a_leader_that_receives_no_answers_lets_the_others_elect_another_one() {
         cluster.net.cut_one_way(id, 1);
     }
     // Each write and each read makes the leader send a message, and each message that arrives renews its lease.
-    let client = cluster.client(1).clone();
-    let writing = tokio::spawn(put(&client, "a", "1", soon()));
+    let handle = cluster.handle(1).clone();
+    let writing = tokio::spawn(put(&handle, "a", "1", soon()));
     let reading = tokio::spawn(async move {
         let within = || Instant::now() + Duration::from_millis(50);
-        while client.read(ReadLevel::Leader, within()).await.is_err() {}
+        while handle.read(ReadLevel::Leader, within()).await.is_err() {}
     });
     eventually("another node leads", || {
         [2, 3].iter().any(|id| cluster.nodes[id].is_leader())
@@ -108,7 +108,7 @@ async fn restart_a_voter_inside_the_lease(guards: Guards) -> Cluster {
     let lease = cluster.options.election_max;
     eventually("node 2's promise is over", || {
         cluster
-            .client(2)
+            .handle(2)
             .status()
             .last_contact
             .is_some_and(|age| age > lease)
@@ -129,7 +129,7 @@ async fn restart_a_voter_inside_the_lease(guards: Guards) -> Cluster {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restarted_voter_keeps_the_promise_it_forgot() {
     let cluster = restart_a_voter_inside_the_lease(Guards::ALL).await;
-    let (old, voter) = (cluster.client(1).clone(), &cluster.nodes[&3]);
+    let (old, voter) = (cluster.handle(1).clone(), &cluster.nodes[&3]);
     assert!(voter.context.gate.check().is_err());
     // For as long as the old leader serves lease reads, nobody else leads.
     while let Ok(permit) = old.read(ReadLevel::Lease, Instant::now()).await {
@@ -172,7 +172,7 @@ async fn without_the_vote_gate_a_lease_read_is_stale() {
         }
         cluster.put_until_done(2, "new", "1").await;
         let deadline = Instant::now() + Duration::from_millis(100);
-        let permit = cluster.client(1).read(ReadLevel::Lease, deadline).await;
+        let permit = cluster.handle(1).read(ReadLevel::Lease, deadline).await;
         if permit.is_ok_and(|permit| permit.effective == ReadLevel::Lease) {
             assert_eq!(cluster.nodes[&1].get("new"), None);
             return;
@@ -190,7 +190,7 @@ async fn a_gated_node_does_not_stand_for_election() {
     cluster.crash(1).await;
     let lease = cluster.options.election_max;
     eventually("node 2 would vote for anybody", || {
-        let contact = cluster.client(2).status().last_contact;
+        let contact = cluster.handle(2).status().last_contact;
         contact.is_some_and(|age| age > lease)
     })
     .await;

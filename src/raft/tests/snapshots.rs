@@ -22,7 +22,7 @@ async fn cluster() -> Cluster {
 
 impl TestNode {
     fn snapshots(&self) -> &Snapshots {
-        &self.client.node.snapshots
+        &self.handle.node.snapshots
     }
 
     fn received_bytes(&self) -> u64 {
@@ -30,24 +30,24 @@ impl TestNode {
     }
 
     fn purged(&self) -> u64 {
-        let purged = self.client.node.log.state().purged;
+        let purged = self.handle.node.log.state().purged;
         purged.map_or(0, |purged| purged.index)
     }
 }
 
 /// Writes `count` large values under keys that begin with `name`.
-async fn fill(clients: &[RaftHandle], name: &str, count: usize) {
+async fn fill(handles: &[RaftHandle], name: &str, count: usize) {
     let value = "v".repeat(VALUE);
     for number in 0..count {
-        put_by_any(clients, &format!("{name}-{number}"), &value).await;
+        put_by_any(handles, &format!("{name}-{number}"), &value).await;
     }
 }
 
 /// Stops node 3 and writes until the others have purged what it would need.
 async fn leave_node_3_behind(cluster: &mut Cluster) {
     cluster.stop(3).await;
-    let last = cluster.client(1).status().last_log_index.unwrap();
-    fill(&cluster.clients(), "missed", 160).await;
+    let last = cluster.handle(1).status().last_log_index.unwrap();
+    fill(&cluster.handles(), "missed", 160).await;
     eventually("what node 3 lacks is purged on both others", || {
         [1, 2].iter().all(|id| cluster.nodes[id].purged() > last)
     })
@@ -80,8 +80,8 @@ async fn a_node_that_is_too_far_behind_catches_up_by_snapshot_while_writes_go_on
     leave_node_3_behind(&mut cluster).await;
     cluster.start(3).await;
     let writing = tokio::spawn({
-        let clients = cluster.clients();
-        async move { fill(&clients, "during", 100).await }
+        let handles = cluster.handles();
+        async move { fill(&handles, "during", 100).await }
     });
     wait_installed(&cluster).await;
     writing.await.unwrap();
@@ -98,7 +98,7 @@ async fn a_node_that_is_too_far_behind_catches_up_by_snapshot_while_writes_go_on
     assert!(sent_bytes(&cluster) > 0 && three.received_bytes() > 0);
     // It starts again from what it installed.
     cluster.crash(3).await;
-    put_by_any(&cluster.clients(), "meanwhile", "1").await;
+    put_by_any(&cluster.handles(), "meanwhile", "1").await;
     cluster.start(3).await;
     cluster.converge().await;
     assert!(cluster.nodes[&3].get("missed-0").is_some());
@@ -166,15 +166,15 @@ async fn a_snapshot_takes_the_place_of_a_tail_that_was_never_committed() {
     };
     let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
     cluster.converge().await;
-    let last = |id| cluster.client(id).status().last_log_index.unwrap();
+    let last = |id| cluster.handle(id).status().last_log_index.unwrap();
     let common = last(1);
     cluster.net.isolate(1);
     let lost = (0..TAIL).map(|number| format!("lost-{number}"));
     let lost: Vec<_> = lost
-        .map(|key| tokio::spawn(put(cluster.client(1), &key, "1", soon())))
+        .map(|key| tokio::spawn(put(cluster.handle(1), &key, "1", soon())))
         .collect();
     eventually("node 1 has a tail", || last(1) >= common + TAIL).await;
-    let others = [2, 3].map(|id| cluster.client(id).clone());
+    let others = [2, 3].map(|id| cluster.handle(id).clone());
     fill(&others, "kept", 100).await;
     eventually("what node 1 lacks is purged on both others", || {
         [2, 3].iter().all(|id| cluster.nodes[id].purged() > common)
@@ -200,7 +200,7 @@ async fn a_snapshot_takes_the_place_of_a_tail_that_was_never_committed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_whose_log_was_purged_start_again_after_a_power_cut() {
     let mut cluster = cluster().await;
-    fill(&cluster.clients(), "k", 100).await;
+    fill(&cluster.handles(), "k", 100).await;
     eventually("every node has purged", || {
         cluster.nodes.values().all(|node| node.purged() > 0)
     })
@@ -208,7 +208,7 @@ async fn nodes_whose_log_was_purged_start_again_after_a_power_cut() {
     cluster.converge().await;
     let before = cluster.nodes[&1].state().applied();
     cluster.restart_all().await;
-    put_by_any(&cluster.clients(), "after", "1").await;
+    put_by_any(&cluster.handles(), "after", "1").await;
     cluster.converge().await;
     for node in cluster.nodes.values() {
         assert!(node.state().applied().log_id > before.log_id);
@@ -226,7 +226,7 @@ async fn a_leader_whose_snapshot_has_rotted_learns_of_it_when_it_sends_it() {
     let mut cluster = cluster().await;
     leave_node_3_behind(&mut cluster).await;
     let leader = cluster.leader().await;
-    let held = cluster.nodes[&leader].client.node.snapshots.current();
+    let held = cluster.nodes[&leader].handle.node.snapshots.current();
     // It would be deleted if the node made another one meanwhile.
     let held = held.unwrap();
     // The state has the same files.

@@ -22,13 +22,13 @@ async fn read(
         patience: deadline,
         deadline,
     };
-    cluster.client(id).read_with(&terms).await
+    cluster.handle(id).read_with(&terms).await
 }
 
 /// Returns the age that node `id` reports.
 async fn age(cluster: &Cluster, id: u64) -> Option<Duration> {
     let permit = cluster
-        .client(id)
+        .handle(id)
         .read(ReadLevel::Follower, soon())
         .await
         .unwrap();
@@ -46,10 +46,10 @@ async fn a_leader_that_tells_the_read_index_does_not_run_the_first_release() {
 async fn a_deposed_leader_proves_no_age() {
     let cluster = Cluster::formed_with(5, fast(), Guards::ALL).await;
     eventually("node 2 knows its age", || {
-        cluster.client(2).status().recovered
+        cluster.handle(2).status().recovered
     })
     .await;
-    put_by_any(&cluster.clients(), "key", "old").await;
+    put_by_any(&cluster.handles(), "key", "old").await;
     let current = read(&cluster, 2, Duration::ZERO, Duration::from_secs(30))
         .await
         .unwrap();
@@ -60,7 +60,7 @@ async fn a_deposed_leader_proves_no_age() {
         cluster.net.cut(1, id);
         cluster.net.cut(2, id);
     }
-    let others: Vec<_> = [3, 4, 5].map(|id| cluster.client(id).clone()).into();
+    let others: Vec<_> = [3, 4, 5].map(|id| cluster.handle(id).clone()).into();
     put_by_any(&others, "key", "new").await;
     let written = Instant::now();
     while written.elapsed() < Duration::from_millis(500) {
@@ -91,7 +91,7 @@ async fn a_follower_of_a_leader_of_the_first_release_knows_no_age() {
     let cluster = Cluster::formed().await;
     cluster.net.make_old(1);
     eventually("node 2 has recovered", || {
-        cluster.client(2).status().recovered
+        cluster.handle(2).status().recovered
     })
     .await;
     let refused = read(&cluster, 2, Duration::ZERO, Duration::from_millis(300)).await;

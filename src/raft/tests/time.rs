@@ -21,37 +21,37 @@ fn ticking() -> Options {
 }
 
 /// Writes `value` to a key of the store, under the idempotency key `key`.
-async fn put_once(client: &RaftHandle, key: &str, value: &str) -> Written {
-    try_once(client, key, value).await.unwrap()
+async fn put_once(handle: &RaftHandle, key: &str, value: &str) -> Written {
+    try_once(handle, key, value).await.unwrap()
 }
 
-async fn try_once(client: &RaftHandle, key: &str, value: &str) -> Result<Written, WriteError> {
+async fn try_once(handle: &RaftHandle, key: &str, value: &str) -> Result<Written, WriteError> {
     let put = testing::put("a", value.as_bytes());
     let once = Command::Keyed(KeyedCommand {
         key,
         fingerprint: fingerprint("test", &put),
         command: Box::new(put),
     });
-    client.write(&once, soon()).await
+    handle.write(&once, soon()).await
 }
 
-fn holds(client: &RaftHandle, key: &str) -> bool {
-    client.view().answer(key).unwrap().value.is_some()
+fn holds(handle: &RaftHandle, key: &str) -> bool {
+    handle.view().answer(key).unwrap().value.is_some()
 }
 
 fn last_index(cluster: &Cluster) -> Option<u64> {
-    cluster.client(1).status().last_log_index
+    cluster.handle(1).status().last_log_index
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_write_sent_again_is_done_once_through_failing_leaders_and_power_cuts() {
     let mut cluster = Cluster::formed().await;
-    let first = put_once(cluster.client(1), "k", "1").await;
+    let first = put_once(cluster.handle(1), "k", "1").await;
     assert!(!first.replayed);
     cluster.put(1, "a", "2").await;
     cluster.crash(1).await;
     let leader = cluster.leader().await;
-    let again = put_once(cluster.client(leader), "k", "1").await;
+    let again = put_once(cluster.handle(leader), "k", "1").await;
     assert!(again.replayed);
     assert_eq!((again.index, &again.reply), (first.index, &first.reply));
     for id in [2, 3] {
@@ -61,10 +61,10 @@ async fn a_write_sent_again_is_done_once_through_failing_leaders_and_power_cuts(
         cluster.start(id).await;
     }
     let leader = cluster.leader().await;
-    let again = put_once(cluster.client(leader), "k", "1").await;
+    let again = put_once(cluster.handle(leader), "k", "1").await;
     assert!(again.replayed);
     assert_eq!((again.index, &again.reply), (first.index, &first.reply));
-    let other = put_once(cluster.client(leader), "k", "3").await;
+    let other = put_once(cluster.handle(leader), "k", "3").await;
     assert!(matches!(other.reply, Reply::Rejected(_)), "{other:?}");
     assert_eq!(cluster.nodes[&leader].get("a").as_deref(), Some("2"));
     cluster.converge().await;
@@ -74,9 +74,9 @@ async fn a_write_sent_again_is_done_once_through_failing_leaders_and_power_cuts(
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_whose_clock_is_a_year_ahead_forgets_nothing_and_counts_it() {
     let cluster = Cluster::formed_with(3, ticking(), Guards::ALL).await;
-    put_once(cluster.client(1), "k", "1").await;
+    put_once(cluster.handle(1), "k", "1").await;
     let before = cluster.nodes[&1].state().applied().time_ns;
-    assert_eq!(cluster.client(1).status().clock_disputes, 0);
+    assert_eq!(cluster.handle(1).status().clock_disputes, 0);
     cluster.set_ahead(1, DAY * 365);
     for value in ["2", "3"] {
         cluster.put(1, "b", value).await;
@@ -84,18 +84,18 @@ async fn a_leader_whose_clock_is_a_year_ahead_forgets_nothing_and_counts_it() {
     let applied = cluster.nodes[&1].state().applied();
     assert!(applied.time_ns > before + 2, "log time goes on");
     assert!(applied.time_ns < before + RETENTION_NS, "by the others'");
-    assert_eq!(cluster.client(1).status().clock_disputes, 2);
-    assert!(put_once(cluster.client(1), "k", "1").await.replayed);
+    assert_eq!(cluster.handle(1).status().clock_disputes, 2);
+    assert!(put_once(cluster.handle(1), "k", "1").await.replayed);
     // Under a leader whose clock is right, time goes on; that one of the three is wrong does not matter.
-    cluster.client(1).hand_over(soon()).await.unwrap();
+    cluster.handle(1).hand_over(soon()).await.unwrap();
     let leader = cluster.leader().await;
     assert_ne!(leader, 1);
     cluster.put(leader, "b", "4").await;
     let applied = cluster.nodes[&leader].state().applied();
     assert!(applied.time_ns > before + 3);
     assert!(applied.time_ns < before + RETENTION_NS);
-    assert_eq!(cluster.client(leader).status().clock_disputes, 0);
-    assert!(holds(cluster.client(leader), "k"));
+    assert_eq!(cluster.handle(leader).status().clock_disputes, 0);
+    assert!(holds(cluster.handle(leader), "k"));
     cluster.converge().await;
 }
 
@@ -103,7 +103,7 @@ async fn a_leader_whose_clock_is_a_year_ahead_forgets_nothing_and_counts_it() {
 async fn a_key_used_under_a_leader_whose_clock_was_wrong_from_the_start_is_kept() {
     let cluster = Cluster::started(3, ticking(), Guards::ALL).await;
     cluster.set_ahead(1, DAY * 365);
-    let formed = cluster.client(1).initialize(cluster.members()).await;
+    let formed = cluster.handle(1).initialize(cluster.members()).await;
     formed.unwrap();
     let leader = cluster.leader().await;
     if leader != 1 {
@@ -115,12 +115,12 @@ async fn a_key_used_under_a_leader_whose_clock_was_wrong_from_the_start_is_kept(
     while cluster.nodes[&1].state().applied().time_ns < RETENTION_NS {
         cluster.put(1, "b", "1").await;
     }
-    put_once(cluster.client(1), "k", "1").await;
-    cluster.client(1).hand_over(soon()).await.unwrap();
+    put_once(cluster.handle(1), "k", "1").await;
+    cluster.handle(1).hand_over(soon()).await.unwrap();
     let leader = cluster.leader().await;
     assert_ne!(leader, 1);
     cluster.put(leader, "b", "2").await;
-    assert!(put_once(cluster.client(leader), "k", "1").await.replayed);
+    assert!(put_once(cluster.handle(leader), "k", "1").await.replayed);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -137,7 +137,7 @@ async fn the_first_write_under_a_new_leader_is_remembered_after_days_without_wri
     let mut ids = (2..=5).cycle();
     let leader = loop {
         let id = ids.next().unwrap();
-        if try_once(cluster.client(id), "k", "1").await.is_ok() {
+        if try_once(cluster.handle(id), "k", "1").await.is_ok() {
             break id;
         }
         tokio::task::yield_now().await;
@@ -145,7 +145,7 @@ async fn the_first_write_under_a_new_leader_is_remembered_after_days_without_wri
     cluster.put(leader, "b", "2").await;
     let applied = cluster.nodes[&leader].state().applied();
     assert!(
-        put_once(cluster.client(leader), "k", "1").await.replayed,
+        put_once(cluster.handle(leader), "k", "1").await.replayed,
         "{applied:?}"
     );
 }
@@ -156,7 +156,7 @@ async fn clocks_that_never_agree_delay_only_the_first_writes() {
     for (id, years) in [(1, 1), (2, 2)] {
         cluster.set_ahead(id, DAY * 365 * years);
     }
-    while cluster.client(1).status().clock_disputes == 0 {
+    while cluster.handle(1).status().clock_disputes == 0 {
         cluster.put(1, "b", "1").await;
     }
     let (began, count) = (Instant::now(), 8);
@@ -179,7 +179,7 @@ async fn an_idle_leader_writes_only_when_something_is_due() {
     tokio::time::sleep(Duration::from_millis(100)).await;
     assert_eq!(last_index(&cluster), idle);
     // Stamped with the time before or after, as soon as the leader has heard of a majority's clocks: not due either way.
-    put_once(cluster.client(1), "k", "1").await;
+    put_once(cluster.handle(1), "k", "1").await;
     let idle = last_index(&cluster);
     // Nor while nothing is due.
     tokio::time::sleep(Duration::from_millis(100)).await;
@@ -188,12 +188,12 @@ async fn an_idle_leader_writes_only_when_something_is_due() {
         cluster.set_ahead(id, DAY * 2 + Duration::from_secs(1));
     }
     for id in 1..=3 {
-        eventually("the key is forgotten", || !holds(cluster.client(id), "k")).await;
+        eventually("the key is forgotten", || !holds(cluster.handle(id), "k")).await;
     }
     tokio::time::sleep(Duration::from_millis(100)).await;
     let ticked = last_index(&cluster);
     assert_eq!(ticked, idle.map(|index| index + 1), "one tick did it");
-    assert!(!put_once(cluster.client(1), "k", "1").await.replayed);
+    assert!(!put_once(cluster.handle(1), "k", "1").await.replayed);
     cluster.converge().await;
     assert!(cluster.faults().is_empty());
 }
@@ -201,13 +201,13 @@ async fn an_idle_leader_writes_only_when_something_is_due() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_writes_no_tick_that_full_disks_would_refuse() {
     let cluster = Cluster::formed_with(3, ticking(), Guards::ALL).await;
-    let client = cluster.client(1);
-    put_once(client, "k", "1").await;
+    let handle = cluster.handle(1);
+    put_once(handle, "k", "1").await;
     cluster.converge().await;
     for id in [2, 3] {
         cluster.set_free(id, 1 << 20);
     }
-    let space = &client.node.health.space;
+    let space = &handle.node.health.space;
     eventually("the leader knows of the full disks", || {
         space.is_full(2) && space.is_full(3)
     })
@@ -217,12 +217,12 @@ async fn a_leader_writes_no_tick_that_full_disks_would_refuse() {
         cluster.set_ahead(id, DAY * 2);
     }
     // The call returns after the tick, if there is one.
-    let time_ns = client.node.state.applied().time_ns + 1;
-    client.pass(time_ns, soon()).await;
+    let time_ns = handle.node.state.applied().time_ns + 1;
+    handle.pass(time_ns, soon()).await;
     assert_eq!(last_index(&cluster), before);
     for id in [2, 3] {
         cluster.set_free(id, 50 << 30);
     }
-    eventually("the key is forgotten", || !holds(client, "k")).await;
+    eventually("the key is forgotten", || !holds(handle, "k")).await;
     assert!(cluster.faults().is_empty());
 }

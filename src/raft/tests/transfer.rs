@@ -23,9 +23,9 @@ async fn a_leader_stops_without_delay_when_its_followers_are_stopping_too() {
     // A target that lacks entries does not stand for election.
     cluster.converge().await;
     for id in [2, 3] {
-        cluster.client(id).hand_over(soon()).await.unwrap();
+        cluster.handle(id).hand_over(soon()).await.unwrap();
     }
-    let refused = cluster.client(1).hand_over(soon()).await.unwrap_err();
+    let refused = cluster.handle(1).hand_over(soon()).await.unwrap_err();
     assert!(
         matches!(&refused, MemberError::NoHeir(why) if why == "node 2 is stopping, node 3 is stopping"),
         "{refused}"
@@ -40,7 +40,7 @@ async fn a_target_that_begins_to_stop_after_its_answer_is_replaced_by_another() 
     // A target that lacks entries does not stand for election.
     cluster.converge().await;
     cluster.net.stop_once_asked(3);
-    let transferred = cluster.client(1).transfer(None, soon()).await.unwrap();
+    let transferred = cluster.handle(1).transfer(None, soon()).await.unwrap();
     assert_eq!(transferred.leader, 2);
     assert_eq!(cluster.leader().await, 2);
     cluster.put(2, "after", "transfer").await;
@@ -60,7 +60,7 @@ async fn a_follower_of_the_first_release_can_take_over() {
     // A target that lacks entries does not stand for election.
     cluster.converge().await;
     cluster.net.make_old(2);
-    cluster.client(3).hand_over(soon()).await.unwrap();
-    let transferred = cluster.client(1).transfer(None, soon()).await.unwrap();
+    cluster.handle(3).hand_over(soon()).await.unwrap();
+    let transferred = cluster.handle(1).transfer(None, soon()).await.unwrap();
     assert_eq!(transferred.leader, 2);
 }

@@ -25,11 +25,11 @@ async fn the_journal_is_not_cut_while_a_node_is_old() {
     let cluster = Cluster::started(3, newer(), Guards::ALL).await;
     cluster.net.make_old(3);
     cluster
-        .client(1)
+        .handle(1)
         .initialize(cluster.members())
         .await
         .unwrap();
-    let leader = cluster.client(cluster.leader().await);
+    let leader = cluster.handle(cluster.leader().await);
     let written = leader.write(&Command::Cut { last: 1 }, soon()).await;
     assert!(
         matches!(written, Err(WriteError::UpgradePending(_))),
@@ -41,51 +41,51 @@ async fn the_journal_is_not_cut_while_a_node_is_old() {
 async fn new_commands_wait_until_every_node_knows_them() {
     let mut cluster = Cluster::started(3, newer(), Guards::ALL).await;
     cluster.net.make_old(3);
-    let formed = cluster.client(1).initialize(cluster.members()).await;
+    let formed = cluster.handle(1).initialize(cluster.members()).await;
     assert_eq!(formed.unwrap(), Initialized::Formed);
     let leader = cluster.leader().await;
     cluster.put(leader, "a", "1").await;
     // Every node refuses the command, so that it never reaches an old leader.
     for id in [1, 2] {
-        let refused = cluster.client(id).write(&GRANT, soon()).await.unwrap_err();
+        let refused = cluster.handle(id).write(&GRANT, soon()).await.unwrap_err();
         assert!(
             matches!(&refused, WriteError::UpgradePending(why) if why.contains("node 3")),
             "{refused:?}"
         );
     }
-    let told = || cluster.client(leader).status().upgrade;
+    let told = || cluster.handle(leader).status().upgrade;
     eventually("it names the old node", || {
         told().is_some_and(|why| why.contains("node 3"))
     })
     .await;
-    let refused = cluster.client(leader).finish_upgrade(soon()).await;
+    let refused = cluster.handle(leader).finish_upgrade(soon()).await;
     assert!(matches!(refused, Err(MemberError::TooOld(_))));
     cluster.restart_all().await;
     // All nodes are upgraded: nothing happens before the day is over, unless an operator wants it.
     cluster.net.make_new(3);
     let leader = cluster.leader().await;
-    let told = || cluster.client(leader).status().upgrade;
+    let told = || cluster.handle(leader).status().upgrade;
     eventually("it names the command", || {
         told().is_some_and(|why| why.contains("quorate upgrade finish"))
     })
     .await;
     assert_eq!(cluster.nodes[&leader].state().level(), entry::RULES);
     for _ in 0..2 {
-        let level = cluster.client(leader).finish_upgrade(soon()).await;
+        let level = cluster.handle(leader).finish_upgrade(soon()).await;
         assert_eq!(level.unwrap(), entry::CLUSTER_VERSION);
     }
-    cluster.client(leader).write(&GRANT, soon()).await.unwrap();
+    cluster.handle(leader).write(&GRANT, soon()).await.unwrap();
     eventually("nothing is pending", || told().is_none()).await;
     cluster.converge().await;
     cluster.restart_all().await;
     let leader = cluster.leader().await;
     cluster.put(leader, "a", "2").await;
-    cluster.client(leader).write(&GRANT, soon()).await.unwrap();
+    cluster.handle(leader).write(&GRANT, soon()).await.unwrap();
     // An old node could not apply the log.
     cluster.start(4).await;
     cluster.net.make_old(4);
     let (id, member) = (4, net::member(4));
-    let refused = change(&cluster.clients(), MemberChange::Add { id, member }).await;
+    let refused = change(&cluster.handles(), MemberChange::Add { id, member }).await;
     assert!(matches!(refused, Err(MemberError::TooOld(why)) if why.contains("node 4")));
 }
 
@@ -99,11 +99,11 @@ async fn a_new_cluster_is_not_ready_for_new_commands_for_a_moment() {
     let cluster = Cluster::started(3, options, Guards::ALL).await;
     // A cluster raises its level when it is formed, unless a node cannot confirm then that it knows the level.
     cluster.net.make_old(3);
-    let formed = cluster.client(1).initialize(cluster.members()).await;
+    let formed = cluster.handle(1).initialize(cluster.members()).await;
     assert_eq!(formed.unwrap(), Initialized::Formed);
     cluster.net.make_new(3);
     let leader = cluster.leader().await;
-    let refused = cluster.client(leader).write(&GRANT, soon()).await;
+    let refused = cluster.handle(leader).write(&GRANT, soon()).await;
     assert!(
         matches!(&refused, Err(WriteError::NotReady(why)) if why.contains("the cluster is new")),
         "{refused:?}"
@@ -113,14 +113,14 @@ async fn a_new_cluster_is_not_ready_for_new_commands_for_a_moment() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_cluster_uses_what_all_its_nodes_know() {
     let cluster = Cluster::started(3, newer(), Guards::ALL).await;
-    let formed = cluster.client(1).initialize(cluster.members()).await;
+    let formed = cluster.handle(1).initialize(cluster.members()).await;
     assert_eq!(formed.unwrap(), Initialized::Formed);
     let leader = cluster.leader().await;
     eventually("the level is raised", || {
         cluster.nodes[&leader].state().level() == entry::CLUSTER_VERSION
     })
     .await;
-    cluster.client(leader).write(&GRANT, soon()).await.unwrap();
+    cluster.handle(leader).write(&GRANT, soon()).await.unwrap();
     cluster.converge().await;
     let rows = || {
         let dump = cluster.nodes[&leader].state().dump().unwrap();
@@ -132,7 +132,7 @@ async fn a_new_cluster_uses_what_all_its_nodes_know() {
     let mut member = net::member(leader);
     member.client_url = "http://127.0.0.1:1".to_owned();
     let moved = MemberChange::Move { id: leader, member };
-    change(&cluster.clients(), moved).await.unwrap();
+    change(&cluster.handles(), moved).await.unwrap();
     // Nobody writes any more, so the leader must end the lease.
     eventually("the lease ends", || rows() == 0).await;
     cluster.converge().await;

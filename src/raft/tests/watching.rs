@@ -18,10 +18,10 @@ use crate::tests::cluster::{Cluster, PATIENCE, eventually, fast, patient, put, s
 #[tokio::test(flavor = "multi_thread")]
 async fn late_completions_hold_back_answers_and_nothing_else() {
     let cluster = Cluster::formed_with(3, patient(), Guards::ALL).await;
-    let term = cluster.client(1).status().term;
+    let term = cluster.handle(1).status().term;
     let hung = cluster.nodes[&1].disk.hang();
     let writes: Vec<_> = (0..50)
-        .map(|number| tokio::spawn(put(cluster.client(1), &format!("k{number}"), "1", soon())))
+        .map(|number| tokio::spawn(put(cluster.handle(1), &format!("k{number}"), "1", soon())))
         .collect();
     eventually("the others have applied some", || {
         [2, 3]
@@ -33,7 +33,7 @@ async fn late_completions_hold_back_answers_and_nothing_else() {
     let mut acknowledged = 0;
     let mut before = Duration::MAX;
     eventually("ten heartbeats are acknowledged", || {
-        let age = cluster.client(1).status().quorum_ack_age.unwrap();
+        let age = cluster.handle(1).status().quorum_ack_age.unwrap();
         acknowledged += u32::from(age < before);
         before = age;
         acknowledged > 10
@@ -53,7 +53,7 @@ async fn late_completions_hold_back_answers_and_nothing_else() {
         write.await.unwrap().unwrap();
     }
     assert_eq!(
-        cluster.client(1).status().term,
+        cluster.handle(1).status().term,
         term,
         "nobody stood for election"
     );
@@ -66,13 +66,13 @@ async fn nothing_is_committed_before_a_majority_has_it_on_the_disk() {
     cluster.converge().await;
     let hung = [2, 3].map(|id| cluster.nodes[&id].disk.hang());
     let deadline = Instant::now() + Duration::from_millis(500);
-    let outcome = put(cluster.client(1), "a", "1", deadline).await;
+    let outcome = put(cluster.handle(1), "a", "1", deadline).await;
     assert!(
         matches!(outcome, Err(WriteError::Unknown(_))),
         "{outcome:?}"
     );
     eventually("the others have it in memory", || {
-        let index = |id| cluster.client(id).status().last_log_index;
+        let index = |id| cluster.handle(id).status().last_log_index;
         index(2) == index(1) && index(3) == index(1)
     })
     .await;
@@ -90,16 +90,16 @@ async fn nothing_more_is_proposed_while_too_much_waits_for_the_disk() {
     let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
     let hung = cluster.nodes[&1].disk.hang();
     let large = "x".repeat(2000);
-    let proposed = tokio::spawn(put(cluster.client(1), "large", &large, soon()));
-    let node = &cluster.client(1).node;
+    let proposed = tokio::spawn(put(cluster.handle(1), "large", &large, soon()));
+    let node = &cluster.handle(1).node;
     eventually("the log holds more than allowed", || {
         node.log.unflushed_bytes() > 1000
     })
     .await;
     let deadline = Instant::now() + Duration::from_millis(300);
-    let waiting = put(cluster.client(1), "waiting", "1", deadline).await;
+    let waiting = put(cluster.handle(1), "waiting", "1", deadline).await;
     assert!(matches!(waiting, Err(WriteError::Expired)), "{waiting:?}");
-    let later = tokio::spawn(put(cluster.client(1), "later", "1", soon()));
+    let later = tokio::spawn(put(cluster.handle(1), "later", "1", soon()));
     drop(hung);
     proposed.await.unwrap().unwrap();
     later.await.unwrap().unwrap();
@@ -110,9 +110,9 @@ async fn nothing_more_is_proposed_while_too_much_waits_for_the_disk() {
 async fn a_leader_whose_disk_hangs_refuses_writes_and_hands_over() {
     let cluster = Cluster::formed().await;
     let hung = cluster.nodes[&1].disk.hang();
-    let stuck = tokio::spawn(put(cluster.client(1), "stuck", "1", soon()));
+    let stuck = tokio::spawn(put(cluster.handle(1), "stuck", "1", soon()));
     let leader = cluster.new_leader().await;
-    let node = &cluster.client(1).node;
+    let node = &cluster.handle(1).node;
     let refused = node
         .queue
         .submit(vec![0; 64], soon())
@@ -145,7 +145,7 @@ async fn a_leader_whose_disk_hangs_hands_over_as_soon_as_somebody_can_take_over(
     for id in [2, 3] {
         cluster.set_free(id, FULL);
     }
-    let node = &cluster.client(1).node;
+    let node = &cluster.handle(1).node;
     eventually("node 1 has heard of both full disks", || {
         [2, 3].iter().all(|id| node.health.space.is_full(*id))
     })
@@ -180,14 +180,14 @@ async fn a_disk_that_hangs_for_too_long_stops_the_node() {
         !cluster.nodes[&2].faults.lock().unwrap().is_empty()
     })
     .await;
-    let fault = cluster.client(2).status().fault.unwrap();
+    let fault = cluster.handle(2).status().fault.unwrap();
     assert!(fault.contains("has not finished a write"), "{fault}");
-    let refused = put(cluster.client(2), "b", "1", soon()).await;
+    let refused = put(cluster.handle(2), "b", "1", soon()).await;
     assert!(
         matches!(refused, Err(WriteError::NotReady(_))),
         "{refused:?}"
     );
-    let refused = cluster.client(2).read(ReadLevel::Follower, soon()).await;
+    let refused = cluster.handle(2).read(ReadLevel::Follower, soon()).await;
     assert!(
         matches!(refused, Err(ReadError::NotReady(_))),
         "{refused:?}"
@@ -206,7 +206,7 @@ async fn time_in_which_nothing_ran_is_not_the_disks() {
     let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
     let hung = cluster.nodes[&2].disk.hang();
     cluster.put(1, "a", "1").await;
-    let log = &cluster.client(2).node.log;
+    let log = &cluster.handle(2).node.log;
     eventually("node 2 has it under way", || {
         !log.oldest_unflushed().is_zero()
     })
@@ -219,7 +219,7 @@ async fn time_in_which_nothing_ran_is_not_the_disks() {
     assert!(cluster.faults().is_empty(), "{:?}", cluster.faults());
     // What hangs on is found, though, and no later than it would have been.
     eventually("node 2 gives up", || {
-        cluster.client(2).status().fault.is_some()
+        cluster.handle(2).status().fault.is_some()
     })
     .await;
     drop(hung);
@@ -230,7 +230,7 @@ async fn a_failed_sync_stops_the_node_at_once() {
     let cluster = Cluster::formed().await;
     let model = &cluster.nodes[&1].disk;
     model.fail_at(model.operations());
-    let outcome = put(cluster.client(1), "a", "1", soon()).await;
+    let outcome = put(cluster.handle(1), "a", "1", soon()).await;
     assert!(
         matches!(outcome, Err(WriteError::Unknown(_))),
         "{outcome:?}"
@@ -239,7 +239,7 @@ async fn a_failed_sync_stops_the_node_at_once() {
         !cluster.nodes[&1].faults.lock().unwrap().is_empty()
     })
     .await;
-    assert!(cluster.client(1).status().fault.is_some());
+    assert!(cluster.handle(1).status().fault.is_some());
     assert_eq!(cluster.nodes[&1].faults.lock().unwrap().len(), 1, "once");
     let leader = cluster.new_leader().await;
     cluster.put_until_done(leader, "b", "1").await;
@@ -250,7 +250,7 @@ async fn a_log_that_fails_while_consensus_waits_for_nothing_stops_the_node() {
     let cluster = Cluster::formed().await;
     cluster.converge().await;
     let node = &cluster.nodes[&3];
-    let log = &node.client.node.log;
+    let log = &node.handle.node.log;
     let vote = log.state().vote.unwrap();
     node.disk.fail_at(node.disk.operations());
     // A write that the core does not know of: nobody tells it.
@@ -259,7 +259,7 @@ async fn a_log_that_fails_while_consensus_waits_for_nothing_stops_the_node() {
         !node.faults.lock().unwrap().is_empty()
     })
     .await;
-    let fault = node.client.status().fault.unwrap();
+    let fault = node.handle.status().fault.unwrap();
     assert!(fault.starts_with("the log failed"), "{fault}");
 }
 

@@ -17,7 +17,7 @@ async fn commands_that_wait_share_an_entry_and_each_gets_its_own_reply() {
     };
     let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
     let writes: Vec<_> = (0..200)
-        .map(|number| put(cluster.client(1), &format!("k{number}"), "v", soon()))
+        .map(|number| put(cluster.handle(1), &format!("k{number}"), "v", soon()))
         .collect();
     let mut entries = std::collections::BTreeSet::new();
     for write in writes {
@@ -43,10 +43,10 @@ async fn commands_that_wait_share_an_entry_and_each_gets_its_own_reply() {
 async fn a_follower_refuses_and_names_the_leader() {
     let cluster = Cluster::formed().await;
     eventually("node 2 knows the leader", || {
-        cluster.client(2).status().leader.is_some()
+        cluster.handle(2).status().leader.is_some()
     })
     .await;
-    let refused = put(cluster.client(2), "a", "1", soon()).await.unwrap_err();
+    let refused = put(cluster.handle(2), "a", "1", soon()).await.unwrap_err();
     let WriteError::NotLeader(Some((leader, member))) = refused else {
         panic!("{refused:?}");
     };
@@ -58,7 +58,7 @@ async fn a_follower_refuses_and_names_the_leader() {
 async fn an_entry_replaced_by_another_leader_has_an_unknown_outcome() {
     let cluster = Cluster::formed().await;
     cluster.net.isolate(1);
-    let lost = tokio::spawn(put(cluster.client(1), "lost", "1", soon()));
+    let lost = tokio::spawn(put(cluster.handle(1), "lost", "1", soon()));
     let leader = cluster.new_leader().await;
     // It refuses writes until a quorum answered it.
     cluster.put_until_done(leader, "kept", "1").await;
@@ -67,12 +67,12 @@ async fn an_entry_replaced_by_another_leader_has_an_unknown_outcome() {
     assert!(matches!(outcome, WriteError::Unknown(_)), "{outcome:?}");
     eventually("node 1 follows", || cluster.nodes[&1].get("kept").is_some()).await;
     assert_eq!(cluster.nodes[&1].get("lost"), None);
-    assert_eq!(cluster.client(1).status().role, Role::Follower);
+    assert_eq!(cluster.handle(1).status().role, Role::Follower);
 }
 
 /// Waits until node 1 has handed over everything it was asked for, of which some has no answer.
 async fn all_handed_over(cluster: &Cluster) {
-    let batcher = &cluster.client(1).node.queue;
+    let batcher = &cluster.handle(1).node.queue;
     eventually("everything is handed over", || {
         batcher.backlog().commands == 0 && batcher.pending() > 0
     })
@@ -88,9 +88,9 @@ async fn a_waiting_write_expires_and_a_proposed_one_is_unknown() {
     let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
     cluster.net.isolate(1);
     let deadline = Instant::now() + Duration::from_millis(200);
-    let proposed = tokio::spawn(put(cluster.client(1), "proposed", "1", deadline));
+    let proposed = tokio::spawn(put(cluster.handle(1), "proposed", "1", deadline));
     all_handed_over(&cluster).await;
-    let waiting = put(cluster.client(1), "waiting", "1", deadline).await;
+    let waiting = put(cluster.handle(1), "waiting", "1", deadline).await;
     assert!(matches!(waiting, Err(WriteError::Expired)), "{waiting:?}");
     let proposed = proposed.await.unwrap();
     assert!(
@@ -117,10 +117,10 @@ async fn behind_what_has_no_answer_nothing_waits_for_its_deadline() {
     };
     let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
     cluster.net.isolate(1);
-    let proposed = tokio::spawn(put(cluster.client(1), "proposed", "1", soon()));
+    let proposed = tokio::spawn(put(cluster.handle(1), "proposed", "1", soon()));
     all_handed_over(&cluster).await;
     // It comes back as soon as openraft is asked, which knows that there is no quorum.
-    let late = put(cluster.client(1), "late", "1", soon()).await;
+    let late = put(cluster.handle(1), "late", "1", soon()).await;
     assert!(matches!(late, Err(WriteError::NotLeader(_))), "{late:?}");
     cluster.net.heal();
     let _either = proposed.await.unwrap();
@@ -145,7 +145,7 @@ async fn a_command_larger_than_an_entry_is_refused() {
         })
         .collect();
     let command = quorate_machine::Command::Transfers(transfers);
-    let refused = cluster.client(1).write(&command, soon()).await.unwrap_err();
+    let refused = cluster.handle(1).write(&command, soon()).await.unwrap_err();
     assert!(
         matches!(refused, WriteError::TooLarge { .. }),
         "{refused:?}"
@@ -157,9 +157,9 @@ async fn a_command_larger_than_an_entry_is_refused() {
 async fn a_node_that_stops_waits_for_no_answer_that_nobody_waits_for() {
     let cluster = Cluster::formed().await;
     cluster.net.isolate(1);
-    let client = cluster.client(1);
+    let handle = cluster.handle(1);
     let deadline = Instant::now() + Duration::from_millis(200);
-    let proposed = tokio::spawn(put(client, "proposed", "1", deadline));
+    let proposed = tokio::spawn(put(handle, "proposed", "1", deadline));
     all_handed_over(&cluster).await;
     let proposed = proposed.await.unwrap();
     assert!(
@@ -167,24 +167,24 @@ async fn a_node_that_stops_waits_for_no_answer_that_nobody_waits_for() {
         "{proposed:?}"
     );
     let an_hour = Instant::now() + Duration::from_secs(3600);
-    let stopped = tokio::time::timeout(PATIENCE, client.shutdown(an_hour)).await;
+    let stopped = tokio::time::timeout(PATIENCE, handle.shutdown(an_hour)).await;
     stopped.expect("it waited for the deadline").unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stopping_node_answers_what_it_took_and_refuses_the_rest() {
     let mut cluster = Cluster::formed().await;
-    let client = cluster.client(1).clone();
+    let handle = cluster.handle(1).clone();
     let taken: Vec<_> = (0..50)
-        .map(|number| put(&client, &format!("k{number}"), "v", soon()))
+        .map(|number| put(&handle, &format!("k{number}"), "v", soon()))
         .collect();
     cluster.shut_down(1).await;
     for write in taken {
         write.await.unwrap();
     }
-    let refused = put(&client, "late", "1", soon()).await.unwrap_err();
+    let refused = put(&handle, "late", "1", soon()).await.unwrap_err();
     assert!(matches!(refused, WriteError::NotReady(_)), "{refused:?}");
-    drop(client);
+    drop(handle);
     cluster.start(1).await;
     cluster.leader().await;
     cluster.converge().await;
