@@ -387,7 +387,7 @@ impl Node {
                 self.client_task.abort();
             }
         }
-        let sealed = self
+        let stopped = self
             .raft
             .shutdown(Instant::now() + self.stop.shutdown)
             .await;
@@ -399,7 +399,7 @@ impl Node {
         {
             self.peer_task.abort();
         }
-        sealed.context("cannot stop consensus")?;
+        stopped.context("cannot stop consensus")?;
         tracing::info!("stopped");
         Ok(())
     }

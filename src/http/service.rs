@@ -331,9 +331,9 @@ impl ClientService {
         self.app.meter.count(place, response.status(), took);
         call.add_stages(&mut timing, took);
         headers.set(SERVER_TIMING, timing.value());
-        if let Some(history) = standing.history {
+        if let Some(lineage) = standing.history {
             let seen = index.unwrap_or(applied).max(call.session_index);
-            headers.set(SESSION, session_token(history, seen));
+            headers.set(SESSION, session_token(lineage, seen));
         }
         if let Some(is_on_all) = call.is_on_all_voters.get() {
             let by = if *is_on_all { "all" } else { "majority" };

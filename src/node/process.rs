@@ -121,7 +121,7 @@ fn end(name: &str) -> ! {
 // Each thread caches free blocks of up to 1 KiB, by default 7 of each size. The commands of one log entry allocate more blocks
 // than that before they free the first one, so most blocks would take the slow way through an arena.
 //
-// Each seal allocates and frees blocks of several megabytes. By default, glibc takes blocks of up to 32 MiB from an arena. An arena
+// Each index flush allocates and frees blocks of several megabytes. By default, glibc takes blocks of up to 32 MiB from an arena. An arena
 // keeps the memory of freed blocks.
 
 /// Environment variable with the settings of the allocator. The allocator reads the variable once, before `main`

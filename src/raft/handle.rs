@@ -94,7 +94,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
     ) -> impl Future<Output = Result<Written, WriteError>> + Send + use<S> {
         let ticket = self
             .node
-            .check_level(command)
+            .check_cluster_version(command)
             .and_then(|()| self.node.check_may_write())
             .and_then(|()| self.node.check_agrees())
             .and_then(|()| self.node.check_space(Some(command)))
@@ -170,7 +170,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
         result
     }
 
-    /// Returns the level of the cluster as of the last entry that this node has applied: see [`entry::CLUSTER_VERSION`].
+    /// Returns the cluster version as of the last entry that this node has applied: see [`entry::CLUSTER_VERSION`].
     pub fn level(&self) -> u8 {
         self.node.state.level()
     }
@@ -279,7 +279,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
             leader: metrics.current_leader.and_then(url),
             term: metrics.current_term,
             committed_index: metrics.local_committed.as_ref().map(|id| id.index),
-            history: node.history(epoch(&metrics.membership_config)),
+            history: node.lineage(epoch(&metrics.membership_config)),
         }
     }
 
@@ -351,7 +351,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
     }
 
     /// Permits all commands that the members know, instead of a day after the last member was upgraded. No node can return to
-    /// its old version afterwards. Only the leader can do this. The call is idempotent. Returns the level of the cluster.
+    /// its old version afterwards. Only the leader can do this. The call is idempotent. Returns the cluster version.
     ///
     /// # Errors
     /// If this node is not the leader, a member does not know the new commands or does not answer, or there is no result before
@@ -360,7 +360,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
         let node = &self.node;
         node.check_runs().map_err(MemberError::NotReady)?;
         node.barriers.read(ReadLevel::Leader, deadline).await?;
-        let finished = timeout_at(deadline.into(), node.members.raise_level()).await;
+        let finished = timeout_at(deadline.into(), node.members.raise_cluster_version()).await;
         finished.unwrap_or_else(|_| {
             let why = "the end of the upgrade is not confirmed yet";
             Err(MemberError::Unknown(why.to_owned()))
@@ -454,7 +454,7 @@ impl<S: StateStore + Clone> Node<S> {
 
     /// Checks that all nodes know `command`. Every node makes this check, because an old leader would misunderstand a request that
     /// is forwarded to it.
-    fn check_level(&self, command: &Command<'_>) -> Result<(), WriteError> {
+    fn check_cluster_version(&self, command: &Command<'_>) -> Result<(), WriteError> {
         let needed = command.level();
         match needed > entry::RULES && needed > self.state.level() {
             true => Err(WriteError::UpgradePending(String::new())),
@@ -505,8 +505,8 @@ impl<S: StateStore + Clone> Node<S> {
         checked.map_err(WriteError::NoRoom)
     }
 
-    /// Returns the history of the cluster. `epoch` is the epoch of the cluster, or zero if there is no cluster.
-    fn history(&self, epoch: u64) -> Option<Lineage> {
+    /// Returns the lineage of the cluster. `epoch` is the epoch of the cluster, or zero if there is no cluster.
+    fn lineage(&self, epoch: u64) -> Option<Lineage> {
         if epoch == 0 {
             return None;
         }

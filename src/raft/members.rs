@@ -66,7 +66,7 @@ pub struct Members {
     lease: Duration,
     /// Set if this node belonged to no cluster when it started.
     was_new: bool,
-    /// On the leader: reason why the level of the cluster is not raised yet.
+    /// On the leader: reason why the cluster version is not raised yet.
     pub upgrade: Arc<parking_lot::Mutex<Option<String>>>,
     /// Held during a membership change, so that only one runs at a time. A second one would be planned for a membership that the
     /// first one is about to replace.
@@ -459,7 +459,7 @@ impl Members {
             }
             return Some(was_removed(seen.id));
         }
-        // A leader that is removed while it is cut off never learns of the new leader, because the others refuse its requests.
+        // A leader that is removed during a partition never learns of the new leader, because the others refuse its requests.
         // For a leader, the last acknowledgement by a quorum therefore counts instead of the last contact with a leader.
         let heard = match leads {
             true => quorum_ack_age(&seen),

@@ -115,16 +115,16 @@ impl RaftHandle {
             "Number of accounts.",
             state.account_count()?,
         );
-        let history = state.view().history()?;
+        let retention = state.view().history()?;
         page.value(
             "quorate_history_closed_index",
             "Log index of the last entry that has left the journal.",
-            history.floor,
+            retention.floor,
         );
         page.value(
             "quorate_history_backlog_bytes",
             "Bytes by which the journal exceeds its window.",
-            history.backlog_bytes(),
+            retention.backlog_bytes(),
         );
         let unbalanced = state.unbalanced()?;
         page.value(

@@ -30,7 +30,7 @@ use crate::health::{
 };
 use crate::maintenance::consistency_check::{Compared, Comparer};
 use crate::maintenance::log_compactor::LogCompactor;
-use crate::maintenance::retention::Closer;
+use crate::maintenance::retention::ArchiveTask;
 use crate::maintenance::scrub::{ScrubCounters, Scrubber};
 use crate::maintenance::watchdog;
 use crate::members::Members;
@@ -103,17 +103,17 @@ pub async fn start(
     Ok((handle, Peer::new(context)))
 }
 
-/// Starts the tasks that keep the journal within its window and look for background errors. Only a state on the disk needs them.
+/// Starts the tasks that enforce the retention of the journal and look for background errors. Only a state on the disk needs them.
 fn tend_database(handle: &RaftHandle, options: Options) {
     let node = &handle.node;
-    let closer = Closer {
+    let archiving = ArchiveTask {
         state: node.state.clone(),
         ticker: node.ticker.clone(),
         space: node.health.space.clone(),
         faults: node.faults.clone(),
         options,
     };
-    node.faults.supervise("closing", closer.run());
+    node.faults.supervise("closing", archiving.run());
     let probing = watchdog::probe_state(node.state.clone());
     node.faults.supervise("probing", probing);
 }

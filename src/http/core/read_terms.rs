@@ -247,15 +247,15 @@ impl ReadTerms {
 pub const SESSION: HeaderName = HeaderName::from_static(SESSION_HEADER);
 
 /// Returns the log index that the client has already seen, according to its session token. Returns zero if the request has no
-/// token. `history` returns the history that this node's state belongs to. A restore or a recovery of the cluster begins a new
-/// history.
+/// token. `lineage` returns the lineage that this node's state belongs to. A restore or a recovery of the cluster begins a new
+/// lineage.
 ///
 /// # Errors
 /// If the token is invalid, if the cluster was restored or recovered after the token was issued, if this node does not belong to
 /// a cluster yet, or if this node has not reached the epoch in the token.
 pub fn session_index_of(
     call: &ClientRequest,
-    history: impl FnOnce() -> Option<Lineage>,
+    lineage: impl FnOnce() -> Option<Lineage>,
 ) -> Result<u64> {
     let mut problems = Problems::default();
     let text = call.header(SESSION_HEADER, &mut problems);
@@ -266,7 +266,7 @@ pub fn session_index_of(
     let token: Session = text
         .parse()
         .map_err(|detail: String| ApiError::invalid(Place::Header("Quorate-Session"), detail))?;
-    match (token, history()) {
+    match (token, lineage()) {
         (token, Some(now)) if token.cluster == now.cluster && token.epoch == now.epoch => {
             Ok(token.index)
         }
@@ -287,14 +287,14 @@ pub fn session_index_of(
 }
 
 /// Returns the session token of an answer. `index` is the highest log index that the client has seen, including this answer.
-pub fn session_token(history: Lineage, index: u64) -> HeaderValue {
+pub fn session_token(lineage: Lineage, index: u64) -> HeaderValue {
     thread_local! {
-        /// The last history, and the tokens of this history without the index at their end.
+        /// The last lineage, and the tokens of this lineage without the index at their end.
         static LAST: RefCell<Option<(Lineage, String)>> = const { RefCell::new(None) };
     }
     LAST.with_borrow_mut(|last| {
-        if last.as_ref().is_none_or(|(known, _)| *known != history) {
-            let Lineage { cluster, epoch } = history;
+        if last.as_ref().is_none_or(|(known, _)| *known != lineage) {
+            let Lineage { cluster, epoch } = lineage;
             let token = Session {
                 cluster,
                 epoch,
@@ -302,7 +302,7 @@ pub fn session_token(history: Lineage, index: u64) -> HeaderValue {
             };
             let mut start = token.to_string();
             start.pop();
-            *last = Some((history, start));
+            *last = Some((lineage, start));
         }
         let start = last.as_ref().map_or("", |(_, start)| start);
         join_pieces(&[Piece::Text(start), Piece::Number(index)])

@@ -344,8 +344,8 @@ impl Request {
         Request::txn(txn.ok_or_else(|| refusal(Rejection::KeyNotFound))?, max)
     }
 
-    /// Returns the operations for a state machine at `level`. It does not know the past, so such ranges are also added to `past`.
-    fn ops<'a>(&'a self, level: u8, past: &mut Vec<&'a Range>) -> Vec<Op> {
+    /// Returns the operations for a state machine at `cluster_version`. It does not know the past, so such ranges are also added to `past`.
+    fn ops<'a>(&'a self, cluster_version: u8, past: &mut Vec<&'a Range>) -> Vec<Op> {
         match self {
             Request::Range(
                 range @ Range {
@@ -356,7 +356,7 @@ impl Request {
                 past.push(range);
                 vec![Op::Recall(*revision)]
             }
-            Request::Range(range) if level >= 4 => vec![Op::Select {
+            Request::Range(range) if cluster_version >= 4 => vec![Op::Select {
                 range: range.keys.clone(),
                 selection: range.selection.clone(),
                 values: range.has_values,
@@ -370,7 +370,7 @@ impl Request {
                 let ops = |branch: &'a Vec<Request>| {
                     branch
                         .iter()
-                        .flat_map(|request| request.ops(level, past))
+                        .flat_map(|request| request.ops(cluster_version, past))
                         .collect()
                 };
                 let [success, failure] = branches.each_ref().map(ops);

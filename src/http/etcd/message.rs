@@ -1,6 +1,6 @@
 //! Messages in the JSON form of Protocol Buffers, and the errors of etcd.
 //!
-//! Clients compare the code and the text of an error. They ask another node only after the code 14, so every passing fault has this code.
+//! Clients compare the code and the text of an error. They ask another node only after the code 14, so every transient fault has this code.
 
 use axum::http::{StatusCode, header};
 use base64::Engine as _;

@@ -153,7 +153,7 @@ const METHODS: &[[&str; 4]] = &[
 enum Kind {
     /// The call has one answer.
     Unary,
-    /// The call has many answers, and its client resumes it after a passing fault.
+    /// The call has many answers, and its client resumes it after a transient fault.
     Stream,
     /// The same, but the client has asked for an error if the node has no leader.
     StreamWithLeader,

@@ -162,7 +162,7 @@ impl MemberStatus {
     }
 }
 
-/// Identifies the history of a cluster. A restore or a recovery begins a new history, which can lack some writes that were
+/// The id and the epoch of a cluster. A restore or a recovery begins a new lineage, which can lack some writes that were
 /// acknowledged earlier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lineage {
@@ -185,7 +185,7 @@ pub struct Standing {
     pub term: u64,
     /// Last log index that this node knows to be committed.
     pub committed_index: Option<u64>,
-    /// History of the cluster; `None` if this node belongs to no cluster yet.
+    /// Lineage of the cluster; `None` if this node belongs to no cluster yet.
     pub history: Option<Lineage>,
 }
 

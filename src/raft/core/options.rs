@@ -58,11 +58,11 @@ pub struct Options {
     /// Interval at which a leader checks whether something ends by itself, such as an idempotency key. Leases need a quarter of a
     /// second: see [`quorate_machine::timers`].
     pub tick: Duration,
-    /// Minimum time for which entries that are too old for the journal are collected before the leader cuts them.
+    /// Minimum time for which entries that are too old for the journal are collected before the leader truncates it.
     pub cut_every: Duration,
     /// Folders to which the operator has moved period files, separated by commas.
     pub history_dirs: Option<String>,
-    /// Highest level that this node announces to the cluster, and to which it raises the cluster as the leader.
+    /// Highest cluster version that this node announces to the cluster, and to which it raises the cluster as the leader.
     pub level: u8,
     /// Settings for snapshots and for purging the log.
     pub snapshots: SnapshotOptions,

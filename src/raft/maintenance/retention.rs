@@ -1,5 +1,6 @@
-//! Keeps the journal within its window: the leader proposes cuts, and each node closes the entries up to them. The storage decides what is
-//! due ([`State::next_cut`], [`State::close_next`]).
+//! Enforces the retention of the journal: the leader proposes truncations, and each node archives
+//! the entries up to them. The storage decides what is due ([`State::next_cut`],
+//! [`State::close_next`]).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,13 +15,13 @@ use crate::write::ticks::{self, Ticker};
 
 /// Number of ticks between two rounds.
 const TICKS: u32 = 4;
-/// Time between the choice of a cut and its proposal.
+/// Time between the choice of a truncation and its proposal.
 const NOTICE: Duration = Duration::from_millis(500);
-/// Pause after a failed attempt to close entries.
+/// Pause after a failed attempt to archive entries.
 const PAUSE: Duration = Duration::from_secs(10);
 
-/// Cuts and closes the journal on one node.
-pub struct Closer {
+/// Truncates and archives the journal on one node.
+pub struct ArchiveTask {
     pub state: State,
     pub ticker: Arc<Ticker>,
     pub space: Space,
@@ -28,26 +29,26 @@ pub struct Closer {
     pub options: Options,
 }
 
-impl Closer {
+impl ArchiveTask {
     /// Works for as long as the node runs.
     pub async fn run(self) {
         loop {
-            if !self.close().await {
+            if !self.archive().await {
                 tokio::time::sleep(self.options.tick * TICKS).await;
             }
-            self.cut().await;
+            self.propose_truncation().await;
         }
     }
 
-    /// Closes the entries up to the next cut. Returns whether there was one.
-    async fn close(&self) -> bool {
+    /// Archives the entries up to the next truncation. Returns whether there was one.
+    async fn archive(&self) -> bool {
         let (state, faults, began) = (self.state.clone(), self.faults.clone(), now());
-        // Closing needs space before it frees any, and the log must have the rest of a full disk.
+        // Archiving needs space before it frees any, and the log must have the rest of a full disk.
         let space = self.space.clone();
         let goes_on = move || !faults.is_stopping() && space.room() < DiskLevel::Full;
-        let closed = blocking::run(move || state.close_next(&goes_on)).await;
-        let closed = closed.map_err(|error| error.to_string());
-        match closed.and_then(|closed| closed.map_err(|fault| fault.what)) {
+        let archived = blocking::run(move || state.close_next(&goes_on)).await;
+        let archived = archived.map_err(|error| error.to_string());
+        match archived.and_then(|archived| archived.map_err(|fault| fault.what)) {
             Ok(false) => false,
             Ok(true) => {
                 tracing::info!(
@@ -65,9 +66,9 @@ impl Closer {
         }
     }
 
-    /// Proposes a cut if this node leads and one is due.
-    async fn cut(&self) {
-        // A node of an earlier release would stop at a cut.
+    /// Proposes a truncation if this node leads and one is due.
+    async fn propose_truncation(&self) {
+        // A node of an earlier release would stop at a truncation.
         let is_known = self.state.level() >= Command::Cut { last: 0 }.level();
         let Some(now_ns) = self.ticker.now().filter(|_| is_known) else {
             return;

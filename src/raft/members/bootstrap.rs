@@ -59,7 +59,7 @@ impl Members {
         }
         self.wait(&members).await?;
         // Clients can then use all commands at once. If this attempt fails, the leader repeats it.
-        if let Err(error) = self.raise_level().await {
+        if let Err(error) = self.raise_cluster_version().await {
             tracing::debug!("the new cluster does not use all commands yet: {error}");
         }
         // If a node already had log entries or a vote, the cluster was formed before, even if this node did not know that.

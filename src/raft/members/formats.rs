@@ -1,8 +1,9 @@
 //! Formats that all members must know before the cluster uses them. A node of an older release cannot read a membership with
 //! permanent replicas, and cannot apply newer commands. It would stop.
 //!
-//! The commands that a cluster may use follow from its level ([`entry::CLUSTER_VERSION`]). The leader raises the level a day after all
-//! members know a higher one, or earlier if an operator finishes the upgrade. Until then, each node can return to its old version.
+//! The commands that a cluster may use follow from the cluster version
+//! ([`entry::CLUSTER_VERSION`]). The leader raises it a day after all members know a higher one, or
+//! earlier if an operator finishes the upgrade. Until then, each node can return to its old release.
 
 use std::time::Duration;
 
@@ -20,10 +21,10 @@ use crate::network::unary::CallError;
 use crate::wire::Call;
 use crate::write::ticks;
 
-/// Time for which all members must know a new level before the leader raises the level.
+/// Time for which all members must know a higher cluster version before the leader raises it.
 const RETURN_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// Reason why the level is not raised yet although all members know the new one.
+/// Reason why the cluster version is not raised yet although all members know the new one.
 const CAN_FINISH: &str = "all nodes know the commands of this version, and accept them a day after the last one was upgraded: \
                           `quorate upgrade finish` ends the wait";
 
@@ -34,10 +35,10 @@ impl Members {
     /// # Errors
     /// If one of the nodes does not answer, or runs a release that is too old.
     pub async fn check_formats(&self, id: u64, member: &Member) -> Result<(), MemberError> {
-        let level = self.state.level();
-        if level > entry::RULES {
+        let current = self.state.level();
+        if current > entry::RULES {
             let new = [(id, member.clone())];
-            self.check_know(Call::Level, level, "all commands of this cluster", new)
+            self.check_know(Call::Level, current, "all commands of this cluster", new)
                 .await?;
         }
         if member.replica {
@@ -93,8 +94,8 @@ impl Members {
         }
     }
 
-    /// Checks that all members know the highest level of this node.
-    async fn check_level(&self) -> Result<(), MemberError> {
+    /// Checks that all members know the highest cluster version of this node.
+    async fn check_cluster_version(&self) -> Result<(), MemberError> {
         let newest = self.context.options.level;
         let what = "the commands of this version";
         self.check_know(Call::Level, newest, what, self.others())
@@ -103,7 +104,7 @@ impl Members {
 
     /// Returns the reason why the cluster cannot use a command yet that this node knows.
     pub async fn upgrade_pending(&self) -> WriteError {
-        match self.check_level().await {
+        match self.check_cluster_version().await {
             Ok(()) if self.is_new() && self.upgrade.lock().is_none() => {
                 let why = "the cluster is new, and uses all commands of its nodes in a moment";
                 WriteError::NotReady(why.to_owned())
@@ -121,8 +122,8 @@ impl Members {
         self.was_new && first.is_some_and(|id| id.index == 0)
     }
 
-    /// Finishes upgrades for as long as the consensus core runs: raises the level of the cluster once all members have known the
-    /// new level for [`RETURN_MAX`]. A new cluster has no old version to return to, so its level is raised at once.
+    /// Finishes upgrades for as long as the consensus core runs: raises the cluster version once all members have known the
+    /// new one for [`RETURN_MAX`]. A new cluster has no old release to return to, so its version is raised at once.
     pub async fn finish_upgrades(self) {
         // Time since which all members are known to be upgraded.
         let mut since = None;
@@ -137,12 +138,12 @@ impl Members {
                 *self.upgrade.lock() = None;
                 continue;
             }
-            let mut checked = self.check_level().await;
+            let mut checked = self.check_cluster_version().await;
             if checked.is_ok() {
                 let since = *since.get_or_insert_with(now);
                 let is_new = !was_old && self.is_new();
                 if is_new || now() - since >= RETURN_MAX {
-                    checked = self.raise_level().await.map(drop);
+                    checked = self.raise_cluster_version().await.map(drop);
                 }
             } else if matches!(checked, Err(MemberError::TooOld(_))) {
                 (since, was_old) = (None, true);
@@ -152,20 +153,20 @@ impl Members {
         }
     }
 
-    /// Raises the level of the cluster to the highest one that this node knows, if all members know it. Returns the level.
-    pub async fn raise_level(&self) -> Result<u8, MemberError> {
-        // No node may be added between the check and the entry that raises the level.
+    /// Raises the cluster version to the highest one that this node knows, if all members know it. Returns the version.
+    pub async fn raise_cluster_version(&self) -> Result<u8, MemberError> {
+        // No node may be added between the check and the entry that raises the cluster version.
         let _running = self.running.lock().await;
         let metrics = self.raft.metrics().borrow_watched().clone();
         if metrics.state != ServerState::Leader {
             return Err(MemberError::NotLeader(contact::leader(&metrics)));
         }
-        let (level, newest) = (self.state.level(), self.context.options.level);
-        if level >= newest {
-            return Ok(level);
+        let (current, newest) = (self.state.level(), self.context.options.level);
+        if current >= newest {
+            return Ok(current);
         }
         if !mutants::on(Mutant::LevelWithOldMember) {
-            self.check_level().await?;
+            self.check_cluster_version().await?;
         }
         tracing::info!("all members know level {newest}, so the cluster uses it from now on");
         match ticks::propose(&self.raft, entry::switch(newest)).await {

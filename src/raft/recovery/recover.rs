@@ -206,14 +206,19 @@ pub async fn finish(identity: &Identity, log: &Log, state: &impl StateStore) -> 
 }
 
 /// At the first start after a recovery or a restore, appends the entry that lets the revisions continue above all that the old cluster may
-/// have given out. They serve as fencing tokens, so they must not go back with the data. `level` is the highest one that this node may use.
+/// have given out. They serve as fencing tokens, so they must not go back with the data. `cluster_version` is the highest one
+/// that this node may use.
 ///
 /// # Errors
 /// If the disk fails.
-pub(crate) async fn skip_revisions(identity: &Identity, log: &Log, level: u8) -> io::Result<()> {
+pub(crate) async fn skip_revisions(
+    identity: &Identity,
+    log: &Log,
+    cluster_version: u8,
+) -> io::Result<()> {
     let began = identity.recovered.as_ref().map(|recovered| recovered.at);
     // While the log ends there, this node is the only member, so no other node must know the entry. No write can come before it.
-    let Some(at) = began.filter(|at| level >= 4 && log.state().last == Some(*at)) else {
+    let Some(at) = began.filter(|at| cluster_version >= 4 && log.state().last == Some(*at)) else {
         return Ok(());
     };
     let entry = LogEntry {

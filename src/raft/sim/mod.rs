@@ -266,10 +266,10 @@ impl World {
         }
     }
 
-    /// Cuts the path from one node to another, or heals it.
-    pub fn set_cut(&self, from: u64, to: u64, is_cut: bool) {
+    /// Partitions the path from one node to another, or heals it.
+    pub fn set_cut(&self, from: u64, to: u64, is_partitioned: bool) {
         let net = &self.around.net;
-        net.change(from, to, |way| way.is_cut = is_cut);
+        net.change(from, to, |way| way.is_partitioned = is_partitioned);
     }
 
     /// Sets the shortest and the longest latency from one node to another, in microseconds.

@@ -1,7 +1,7 @@
-//! Network of a simulation. Connections deliver bytes late, and the paths between nodes can be cut.
+//! Network of a simulation. Connections deliver bytes late, and partitions can block the paths between nodes.
 //!
 //! The network behaves like TCP. The bytes of one connection arrive in order. Each connection has its own delay, so messages on
-//! different connections overtake each other. Bytes sent on a cut path are held, and arrive once the cut is healed, because TCP
+//! different connections overtake each other. Bytes sent on a blocked path are held, and arrive once the partition is healed, because TCP
 //! sends them again. The other end does not learn in the meantime that a connection was closed. A killed process closes its
 //! connections. A machine without power sends nothing until it is back.
 
@@ -35,7 +35,7 @@ pub(crate) struct Net {
 /// Path from one node to another.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Way {
-    pub(crate) is_cut: bool,
+    pub(crate) is_partitioned: bool,
     /// Shortest and longest latency, in microseconds.
     pub(crate) latency_us: (u64, u64),
 }
@@ -43,7 +43,7 @@ pub(crate) struct Way {
 impl Default for Way {
     fn default() -> Way {
         Way {
-            is_cut: false,
+            is_partitioned: false,
             latency_us: (50, 900),
         }
     }
@@ -133,16 +133,18 @@ impl Net {
         wake.into_iter().for_each(Waker::wake);
     }
 
-    /// Changes the path from `from` to `to`. Returns whether the path was cut before.
+    /// Changes the path from `from` to `to`. Returns whether the path was partitioned before.
     pub(crate) fn change(&self, from: u64, to: u64, change: impl FnOnce(&mut Way)) -> bool {
         let mut inner = self.lock();
         let way = inner.ways.entry((from, to)).or_default();
-        let before = way.is_cut;
+        let before = way.is_partitioned;
         change(way);
-        let is_cut = way.is_cut;
-        inner.trace.note("way", &[from, to, u64::from(is_cut)]);
-        if before != is_cut {
-            inner.hold_or_release(from, to, is_cut);
+        let is_partitioned = way.is_partitioned;
+        inner
+            .trace
+            .note("way", &[from, to, u64::from(is_partitioned)]);
+        if before != is_partitioned {
+            inner.hold_or_release(from, to, is_partitioned);
         }
         before
     }
@@ -195,7 +197,7 @@ impl Net {
         let mut inner = self.lock();
         let there = inner.way(from, to);
         let back = inner.way(to, from);
-        if there.is_cut || back.is_cut {
+        if there.is_partitioned || back.is_partitioned {
             *due = None;
             inner.dialing.push(cx.waker().clone());
             return Poll::Pending;
@@ -237,7 +239,7 @@ impl Inner {
 
     /// Returns the arrival time of bytes sent now over a connection with the additional delay `lag_us`.
     fn arrival(&mut self, from: u64, to: u64, lag_us: u64) -> u64 {
-        if self.way(from, to).is_cut {
+        if self.way(from, to).is_partitioned {
             return HELD;
         }
         self.now_ns + self.latency(from, to) + lag_us * US
@@ -287,8 +289,8 @@ impl Inner {
         self.trace.note("send", &[id, at, len]);
     }
 
-    /// Holds the bytes under way on a path that was cut, or sends them on in order after the cut was healed.
-    fn hold_or_release(&mut self, from: u64, to: u64, is_cut: bool) {
+    /// Holds the bytes under way on a path that was partitioned, or sends them on in order after the partition was healed.
+    fn hold_or_release(&mut self, from: u64, to: u64, is_partitioned: bool) {
         let ids: Vec<u64> = self.pipes.keys().copied().collect();
         for id in ids {
             let pipe = &self.pipes[&id];
@@ -302,7 +304,7 @@ impl Inner {
             let (now_ns, lag_us) = (self.now_ns, pipe.lag_us);
             let next = self.arrival(from, to, lag_us);
             let pipe = self.pipes.get_mut(&id).expect("it is there");
-            let moved = |at: u64| match is_cut {
+            let moved = |at: u64| match is_partitioned {
                 true if at > now_ns => HELD,
                 false if at == HELD => next,
                 _ => at,

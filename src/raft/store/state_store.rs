@@ -13,7 +13,7 @@ pub trait StateStore: Send + Sync + 'static {
     /// Returns the last applied entry, with the membership and the digest as of that entry.
     fn applied(&self) -> Applied;
 
-    /// Returns the level of the cluster as of the last applied entry.
+    /// Returns the cluster version as of the last applied entry.
     fn level(&self) -> u8;
 
     /// Applies `entries` in order. Returns one list per entry, with the replies to the commands of that entry. Blocking. Only one

@@ -88,8 +88,8 @@ async fn a_disk_with_little_room_gives_none_and_gives_up_the_one_it_is_at() {
     cluster.set_free(1, LOW);
     eventually("it is noticed", || space.room() == DiskLevel::Low).await;
     let mut bytes = Vec::new();
-    let cut = made.write(&mut bytes).unwrap_err();
-    assert_eq!(cut.kind(), io::ErrorKind::StorageFull);
+    let error = made.write(&mut bytes).unwrap_err();
+    assert_eq!(error.kind(), io::ErrorKind::StorageFull);
     assert!(backup::read(&bytes[..], |_| Ok(())).is_err());
     assert!(!cluster.dir(1).join("snapshots/backup").exists());
     let why = refusal(&cluster, 1).await;

@@ -110,10 +110,10 @@ pub(crate) async fn snapshot_of_another(root: &Path) -> RaftSnapshot {
     snapshot_up_to(root, 5).await
 }
 
-/// A node with T1-0 to T1-8 in its log, of which four are applied. The rest is cut off for a snapshot up to T2-5; the disk hangs
+/// A node with T1-0 to T1-8 in its log, of which four are applied. The rest is truncated for a snapshot up to T2-5; the disk hangs
 /// meanwhile, and the power goes when the snapshot is installed, or would be. Whether it was, and whether the node starts again.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_installation_waits_until_what_was_cut_off_for_it_is_gone_from_the_disk() {
+async fn an_installation_waits_until_what_was_truncated_for_it_is_gone_from_the_disk() {
     let root = tempfile::tempdir().unwrap();
     let snapshot = snapshot_of_another(root.path()).await;
     let disk = ModelDisk::default();
@@ -130,8 +130,8 @@ async fn an_installation_waits_until_what_was_cut_off_for_it_is_gone_from_the_di
     state.flush().unwrap();
 
     let _hung = disk.hang();
-    let cut = convert::raft_log_id(id(1, 3));
-    store.truncate_after(Some(cut)).await.unwrap();
+    let last = convert::raft_log_id(id(1, 3));
+    store.truncate_after(Some(last)).await.unwrap();
     let installing = machine.install_snapshot(&snapshot.meta, snapshot.snapshot);
     let installing = tokio::time::timeout(Duration::from_millis(300), installing);
     assert!(

@@ -159,12 +159,12 @@ async fn a_dead_node_is_replaced_in_one_change_and_its_id_never_comes_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_is_removed_while_it_is_cut_off_learns_of_it() {
+async fn a_leader_that_is_removed_while_it_is_partitioned_learns_of_it() {
     let cluster = Cluster::formed().await;
     let leader = cluster.leader().await;
     let rest: Vec<u64> = (1..=3).filter(|id| *id != leader).collect();
     for id in &rest {
-        cluster.net.cut(leader, *id);
+        cluster.net.partition(leader, *id);
     }
     let others: Vec<RaftHandle> = rest.iter().map(|id| cluster.handle(*id).clone()).collect();
     change(&others, remove(leader)).await.unwrap();
@@ -288,13 +288,13 @@ async fn a_node_that_was_wiped_does_not_come_back_under_its_id() {
     assert_eq!(cluster.handle(2).status().last_log_index, None);
 }
 
-/// Node 1 led and was cut off. The other nodes elected a new leader, which demoted node 5. Node 1 still considers itself the
+/// Node 1 led and was partitioned from the rest. The other nodes elected a new leader, which demoted node 5. Node 1 still considers itself the
 /// leader, because no message of the new leader has reached it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deposed_leader_confirms_no_change() {
     let cluster = Cluster::formed_with(5, fast(), Guards::ALL).await;
     for other in 2..=5 {
-        cluster.net.cut(1, other);
+        cluster.net.partition(1, other);
     }
     let handles: Vec<RaftHandle> = (2..=5).map(|id| cluster.handle(id).clone()).collect();
     let demote = MemberChange::Demote {

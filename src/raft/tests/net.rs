@@ -1,4 +1,4 @@
-//! A network inside one process, that can be cut.
+//! A network inside one process, that can be partitioned.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -32,7 +32,7 @@ use crate::wire::{Call, Header, SNAPSHOT_PROTOCOL, id_bytes};
 #[derive(Default)]
 struct Wires {
     nodes: BTreeMap<u64, Arc<PeerContext>>,
-    cuts: BTreeSet<(u64, u64)>,
+    partitions: BTreeSet<(u64, u64)>,
     /// After so many bytes the connection of a snapshot breaks.
     break_after: Option<usize>,
     /// Why snapshots did not arrive.
@@ -72,15 +72,19 @@ impl TestNet {
     }
 
     /// Nothing passes between `a` and `b` any more, in either direction.
-    pub(crate) fn cut(&self, a: u64, b: u64) {
-        self.wires.lock().unwrap().cuts.extend([(a, b), (b, a)]);
+    pub(crate) fn partition(&self, a: u64, b: u64) {
+        self.wires
+            .lock()
+            .unwrap()
+            .partitions
+            .extend([(a, b), (b, a)]);
     }
 
     /// Nothing passes between `id` and the other nodes any more.
     pub(crate) fn isolate(&self, id: u64) {
         let others: Vec<u64> = self.wires.lock().unwrap().nodes.keys().copied().collect();
         for other in others.into_iter().filter(|other| *other != id) {
-            self.cut(id, other);
+            self.partition(id, other);
         }
     }
 
@@ -97,7 +101,8 @@ impl TestNet {
     /// Whether the first `end` bytes of a connection get through.
     fn carries(&self, (from, to): (u64, u64), end: usize) -> bool {
         let wires = self.wires.lock().unwrap();
-        !wires.cuts.contains(&(from, to)) && wires.break_after.is_none_or(|after| end <= after)
+        !wires.partitions.contains(&(from, to))
+            && wires.break_after.is_none_or(|after| end <= after)
     }
 
     /// From now on only the core hears of it when a leader is confirmed.
@@ -110,13 +115,13 @@ impl TestNet {
     }
 
     /// Requests of node `to` still reach node `from`, but the answers are lost. Requests from `from` to `to` are lost, too.
-    pub(crate) fn cut_one_way(&self, from: u64, to: u64) {
-        self.wires.lock().unwrap().cuts.insert((from, to));
+    pub(crate) fn partition_one_way(&self, from: u64, to: u64) {
+        self.wires.lock().unwrap().partitions.insert((from, to));
     }
 
     /// Everything passes again.
     pub(crate) fn heal(&self) {
-        self.wires.lock().unwrap().cuts.clear();
+        self.wires.lock().unwrap().partitions.clear();
     }
 
     /// Node `id` begins its stop right after it has said that it can lead.
@@ -185,7 +190,7 @@ impl TestNet {
 
     fn reach(&self, from: u64, to: u64) -> Result<Arc<PeerContext>, String> {
         let wires = self.wires.lock().unwrap();
-        if wires.cuts.contains(&(from, to)) {
+        if wires.partitions.contains(&(from, to)) {
             return Err("the wire is cut".to_owned());
         }
         let node = wires.nodes.get(&to);
@@ -298,7 +303,7 @@ impl Connection {
 /// Bytes that a wire holds.
 const PIPE: usize = 64 << 10;
 
-/// Carries bytes both ways until the wire is cut.
+/// Carries bytes both ways until a partition separates the nodes.
 async fn pump(net: TestNet, ends: (u64, u64), left: DuplexStream, right: DuplexStream) {
     let (mut from_left, mut to_left) = tokio::io::split(left);
     let (mut from_right, mut to_right) = tokio::io::split(right);
@@ -364,7 +369,7 @@ impl RaftNetworkV2<Types> for Connection {
         self.back(sent, answer)
     }
 
-    /// By the real protocol, over a wire that can be cut.
+    /// By the real protocol, over a wire that a partition can break.
     async fn full_snapshot(
         &mut self,
         vote: RaftVote,

@@ -1,4 +1,4 @@
-//! A node that is made a cluster of its own, cut off at every step of it.
+//! A node that is made a cluster of its own, interrupted at every step of it.
 
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ fn next(log: &Log) -> u64 {
 }
 
 #[tokio::test]
-async fn a_recovery_that_is_cut_off_at_any_step_is_finished_by_the_next_start() {
+async fn a_recovery_that_is_interrupted_at_any_step_is_finished_by_the_next_start() {
     let (mut cluster, disk) = left_alone().await;
     let dir = DataDir::open(&cluster.dir(1), 1).unwrap();
     let before = dir.identity();
@@ -60,18 +60,18 @@ async fn a_recovery_that_is_cut_off_at_any_step_is_finished_by_the_next_start() 
     let made = dir.recover(at).unwrap();
     let identity = dir.identity();
     assert_eq!(identity.cluster_id.as_ref(), Some(&made));
-    let mut was_cut_off = 0;
+    let mut interruptions = 0;
     for step in 0.. {
-        let cut = disk.after_kill();
-        cut.stop_at(step);
-        let is_done = match open(&cut) {
+        let failing = disk.after_kill();
+        failing.stop_at(step);
+        let is_done = match open(&failing) {
             Ok(log) => finish(&identity, &log, &state).await.is_ok(),
             Err(_) => false,
         };
-        let uncertain = cut.uncertain();
+        let uncertain = failing.uncertain();
         for left in [
-            cut.after_kill(),
-            cut.after_power_cut(&uncertain, &vec![0; uncertain.len()]),
+            failing.after_kill(),
+            failing.after_power_cut(&uncertain, &vec![0; uncertain.len()]),
         ] {
             let log = open(&left).unwrap();
             finish(&identity, &log, &state).await.unwrap();
@@ -82,10 +82,10 @@ async fn a_recovery_that_is_cut_off_at_any_step_is_finished_by_the_next_start() 
         if is_done {
             break;
         }
-        was_cut_off += 1;
+        interruptions += 1;
     }
     assert!(
-        was_cut_off > 2,
+        interruptions > 2,
         "a vote and an entry are at least two steps"
     );
     drop((state, dir));

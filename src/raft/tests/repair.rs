@@ -101,8 +101,8 @@ async fn a_damaged_state_comes_back_from_the_nodes_own_snapshot_and_its_log() {
     let dir = cluster.dir(3);
     fs::remove_file(database(&dir.join("state")).join("CURRENT")).unwrap();
     // Nobody else is needed.
-    cluster.net.cut(3, 1);
-    cluster.net.cut(3, 2);
+    cluster.net.partition(3, 1);
+    cluster.net.partition(3, 2);
     cluster.start(3).await;
     let read = cluster.handle(3).read(ReadLevel::Follower, Instant::now());
     assert!(
@@ -220,7 +220,7 @@ async fn a_round_reads_everything_and_finds_a_cold_damaged_table_for_the_next_st
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_table_that_had_rotted_before_its_first_snapshot_is_not_believed_for_its_hash() {
-    // If the database is merging tables just then, it finds the damage itself and no snapshot is made. Then the test starts
+    // If the database is compacting just then, it finds the damage itself and no snapshot is made. Then the test starts
     // again.
     for _ in 0..5 {
         let mut cluster = node_3_stopped().await;
@@ -308,7 +308,7 @@ async fn nine_entries() -> Log {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_what_contradicts_a_snapshot_is_cut_off_the_log() {
+async fn only_what_contradicts_a_snapshot_is_truncated_from_the_log() {
     let root = tempfile::tempdir().unwrap();
     let other = snapshot_of_another(root.path()).await;
     let log = nine_entries().await;

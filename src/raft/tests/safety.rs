@@ -72,7 +72,7 @@ async fn a_leader_that_receives_no_answers_lets_the_others_elect_another_one() {
     let cluster = Cluster::formed().await;
     assert!(cluster.nodes[&1].is_leader());
     for id in [2, 3] {
-        cluster.net.cut_one_way(id, 1);
+        cluster.net.partition_one_way(id, 1);
     }
     // Each write and each read makes the leader send a message, and each message that arrives renews its lease.
     let handle = cluster.handle(1).clone();
@@ -104,7 +104,7 @@ fn long_lease() -> Options {
 async fn restart_a_voter_inside_the_lease(guards: Guards) -> Cluster {
     let mut cluster = Cluster::formed_with(3, long_lease(), guards).await;
     cluster.nodes[&2].raft().runtime_config().elect(false);
-    cluster.net.cut(1, 2);
+    cluster.net.partition(1, 2);
     let lease = cluster.options.election_max;
     eventually("node 2's promise is over", || {
         cluster
@@ -114,7 +114,7 @@ async fn restart_a_voter_inside_the_lease(guards: Guards) -> Cluster {
             .is_some_and(|age| age > lease)
     })
     .await;
-    cluster.net.cut(1, 3);
+    cluster.net.partition(1, 3);
     cluster.crash(3).await;
     cluster.start(3).await;
     cluster.nodes[&2]

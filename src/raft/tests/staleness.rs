@@ -57,8 +57,8 @@ async fn a_deposed_leader_proves_no_age() {
     assert_eq!(cluster.nodes[&2].get("key").as_deref(), Some("old"));
     // Node 2 still hears the old leader, and the others elect a new one.
     for id in [3, 4, 5] {
-        cluster.net.cut(1, id);
-        cluster.net.cut(2, id);
+        cluster.net.partition(1, id);
+        cluster.net.partition(2, id);
     }
     let others: Vec<_> = [3, 4, 5].map(|id| cluster.handle(id).clone()).into();
     put_by_any(&others, "key", "new").await;

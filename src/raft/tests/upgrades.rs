@@ -21,7 +21,7 @@ fn newer() -> Options {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_journal_is_not_cut_while_a_node_is_old() {
+async fn the_journal_is_not_truncated_while_a_node_is_old() {
     let cluster = Cluster::started(3, newer(), Guards::ALL).await;
     cluster.net.make_old(3);
     cluster
@@ -71,8 +71,8 @@ async fn new_commands_wait_until_every_node_knows_them() {
     .await;
     assert_eq!(cluster.nodes[&leader].state().level(), entry::RULES);
     for _ in 0..2 {
-        let level = cluster.handle(leader).finish_upgrade(soon()).await;
-        assert_eq!(level.unwrap(), entry::CLUSTER_VERSION);
+        let version = cluster.handle(leader).finish_upgrade(soon()).await;
+        assert_eq!(version.unwrap(), entry::CLUSTER_VERSION);
     }
     cluster.handle(leader).write(&GRANT, soon()).await.unwrap();
     eventually("nothing is pending", || told().is_none()).await;
@@ -92,12 +92,12 @@ async fn new_commands_wait_until_every_node_knows_them() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_cluster_is_not_ready_for_new_commands_for_a_moment() {
     let options = Options {
-        // The level is not raised during the test.
+        // The cluster version is not raised during the test.
         tick: Duration::from_secs(3600),
         ..newer()
     };
     let cluster = Cluster::started(3, options, Guards::ALL).await;
-    // A cluster raises its level when it is formed, unless a node cannot confirm then that it knows the level.
+    // A cluster raises its version when it is formed, unless a node cannot confirm then that it knows the new one.
     cluster.net.make_old(3);
     let formed = cluster.handle(1).initialize(cluster.members()).await;
     assert_eq!(formed.unwrap(), Initialized::Formed);
@@ -116,7 +116,7 @@ async fn a_new_cluster_uses_what_all_its_nodes_know() {
     let formed = cluster.handle(1).initialize(cluster.members()).await;
     assert_eq!(formed.unwrap(), Initialized::Formed);
     let leader = cluster.leader().await;
-    eventually("the level is raised", || {
+    eventually("the cluster version is raised", || {
         cluster.nodes[&leader].state().level() == entry::CLUSTER_VERSION
     })
     .await;

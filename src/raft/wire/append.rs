@@ -64,7 +64,7 @@ impl Append {
             ));
         }
         let mut frames = Vec::new();
-        while let Some(count) = self.cut() {
+        while let Some(count) = self.split_point() {
             let rest = self.entries.split_off(count);
             let last = self.last();
             frames.push(Append {
@@ -79,7 +79,7 @@ impl Append {
     }
 
     /// Returns how many entries fill the next frame, or `None` if all remaining entries go into it.
-    fn cut(&self) -> Option<usize> {
+    fn split_point(&self) -> Option<usize> {
         let mut len = FIXED_LEN;
         let over = self.entries.iter().position(|entry| {
             len += entry_len(entry);

@@ -207,7 +207,7 @@ pub enum Call {
     ReadIndex,
     /// Asks a node for the newest format of memberships that it can read.
     MembershipFormat,
-    /// Asks a node for the highest level that it knows: see [`quorate_machine::entry::CLUSTER_VERSION`].
+    /// Asks a node for the highest cluster version that it knows: see [`quorate_machine::entry::CLUSTER_VERSION`].
     Level,
     /// Asks a node for the digests of its state at certain log indexes.
     Marks,
@@ -326,17 +326,17 @@ impl Segments {
             return self.put(&body);
         }
         self.len += body.len();
-        self.seal();
+        self.finish_tail();
         self.done.push_back(body);
     }
 
     /// Returns the whole message as one piece. Copies the message only if it consists of several pieces.
     pub fn into_bytes(mut self) -> Bytes {
-        self.seal();
+        self.finish_tail();
         self.copy_to_bytes(self.len)
     }
 
-    fn seal(&mut self) {
+    fn finish_tail(&mut self) {
         if !self.tail.is_empty() {
             self.done.push_back(self.tail.split().freeze());
         }

@@ -144,7 +144,7 @@ fn a_count_of_entries_that_are_not_there_allocates_nothing() {
 }
 
 #[test]
-fn a_long_catch_up_is_cut_into_frames_that_join() {
+fn a_long_catch_up_is_split_into_frames_that_join() {
     let append = Append {
         prev: Some(id(5, 9)),
         commit: Some(id(5, 9)),

@@ -60,10 +60,10 @@ fn an_accepted_age_asks_for_the_data_of_this_node() {
 }
 
 #[test]
-fn a_token_has_the_history_and_the_index_of_its_answer() {
+fn a_token_has_the_lineage_and_the_index_of_its_answer() {
     for (cluster, epoch, index) in [(0, 1, 0), (7, 1, 10), (7, 2, u64::MAX), (u32::MAX, 3, 5)] {
-        let history = Lineage { cluster, epoch };
-        let token = session_token(history, index);
+        let lineage = Lineage { cluster, epoch };
+        let token = session_token(lineage, index);
         let session = Session {
             cluster,
             epoch,
