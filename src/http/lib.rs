@@ -1,12 +1,14 @@
-//! The HTTP layer: the client API in HTTP and JSON, and the listeners for clients and peers.
+//! The server of a node: the client API in HTTP and JSON, the API of etcd, and the listeners for
+//! clients and peers.
 //!
-//! Each file in `data` and `admin` declares its endpoints in a function `routes`: the method and the path, the rules for the requests
-//! ([`core::limits::Rules`]), the handler, and the description for `GET /openapi.json`. [`endpoints`] lists them all.
+//! A file in `admin`, `ledger`, `kv` or `watch` declares its endpoints in a function `routes`: the
+//! method and the path, the rules for the requests ([`core::limits::Rules`]), the handler, and the
+//! description for `GET /openapi.json`. [`endpoints`] lists them all.
 //!
 //! Every path that supports GET also supports HEAD. An OPTIONS request lists the methods of a path.
 //!
 //! Reads accept the parameters `consistency=leader|lease|follower` and `timeout`, and lists also accept `limit` and `cursor`.
-//! Writes accept `timeout`. A write with an `Idempotency-Key` is executed only once ([`ledger::idempotency`]). A request with an
+//! Writes accept `timeout`. A write with an `Idempotency-Key` is executed only once ([`idempotency`]). A request with an
 //! unknown parameter or field is refused, because a misspelt name could silently weaken a guarantee.
 //!
 //! # Folders
@@ -14,20 +16,24 @@
 //!
 //! | folder | content |
 //! |---|---|
-//! | `core` | requests, answers, errors, and the rules that each endpoint declares |
-//! | `listener`, `input`, `doc` | connections; bodies of requests; descriptions of endpoints |
-//! | `admin`, `data` | endpoints for operators, and for the ledger and the key-value store |
+//! | `core` | requests, responses, errors, and the rules that each endpoint declares |
+//! | `listener`, `input`, `openapi` | connections; bodies of requests; descriptions of endpoints |
+//! | `admin` | endpoints for operators |
+//! | `ledger`, `kv` | endpoints of the ledger; endpoints of the key-value store |
+//! | `watch` | watches of keys, and the feed of the ledger |
 //! | `etcd` | endpoints for clients of etcd |
 //! | `console` | pages for the browser |
 //! | `service` | the steps before and after every handler |
 //! | `grpc` | the same endpoints of etcd over gRPC |
+//!
+//! [`app`] has the state that all handlers share, and [`meter`] counts the requests.
 //!
 //! # Path of a request
 //! 1. [`listener`] accepts the connection.
 //! 2. Until the node has started, [`Starting`] answers the request.
 //! 3. [`service`] gives the request an id, finds its route, applies the rules of the route, and reads the whole body.
 //! 4. [`mod@routes`] checks that the client accepts one of the media types of the endpoint, and calls its handler.
-//! 5. The handler decodes the request ([`core::request`], [`input::json`]), calls [`quorate_raft::RaftHandle`] and creates an answer
+//! 5. The handler decodes the request ([`core::request`], [`input::json`]), calls [`quorate_raft::RaftHandle`] and creates a response
 //!    ([`core::answer`]).
 //! 6. If only the leader can serve the request, [`service`] forwards the request to the leader ([`quorate_client::Pool`]). The
 //!    node that receives a forwarded request never forwards it again.

@@ -1,16 +1,19 @@
-//! The consensus layer. No other folder uses openraft.
+//! The consensus layer. No other crate uses openraft. [`start()`] assembles a node, and returns its
+//! [`RaftHandle`] for writes, reads and administration, and its [`Peer`] for requests of other nodes.
 //!
 //! Each folder in this table uses only the folders above it. The files beside the folders assemble these parts into a node.
 //!
 //! | folder | content |
 //! |---|---|
-//! | `core` | settings, public types, times, and small helpers |
+//! | `core` | settings, public types, times, counters, and small helpers |
 //! | `store` | log, state machine and snapshots, as openraft needs them |
 //! | `wire` | encoding of the messages between nodes |
 //! | `health` | facts about this node and its peers: clocks, disks, votes, contacts |
-//! | `network`, `peer` | requests to peers, and answers to their requests |
-//! | `members`, `write` | membership changes and leadership transfers; the path of a write into the log |
+//! | `network`, `peer` | requests to peers, and responses to their requests |
+//! | `write`, `read` | the path of a write into the log; the barriers that permit reads |
+//! | `members` | membership changes, leadership transfers and upgrades |
 //! | `maintenance`, `recovery` | background tasks of a running node; repair, restore and other steps before consensus starts |
+//! | `sim` | whole clusters with simulated time, disks and network (feature `simulation`) |
 
 mod backup;
 mod core;

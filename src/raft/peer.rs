@@ -1,5 +1,5 @@
-//! Answers requests of peers. Requests and responses are passed as encoded bytes, because the network listener is in the module
-//! `http`.
+//! Answers requests of peers. Requests and responses are passed as encoded bytes, because the network listener is in the crate
+//! `quorate-server`.
 //!
 //! Each request is decoded ([`crate::wire`]) and checked against this node's identity (`fence`). Requests for votes and
 //! leadership transfers are also refused for a while after a restart ([`crate::health::vote_gate`]). Only then is the

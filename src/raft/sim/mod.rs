@@ -52,7 +52,7 @@ pub const TICK_NS: u64 = 1_000_000;
 /// Time limit for forming a cluster.
 const FORMED_WITHIN_MS: u64 = 60_000;
 
-/// Answers the peers of a node. It replaces the listener of `http`, which this layer does not know.
+/// Answers the peers of a node. It replaces the listener of the server, which this layer does not know.
 pub type Serve = Arc<dyn Fn(Peer, Listener) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// Initial settings of a simulation.
