@@ -401,6 +401,7 @@ impl RaftHandle {
     }
 
     /// Returns a view of the state that includes all log entries that this node has applied so far.
+    #[inline]
     pub fn view(&self) -> state::View {
         self.node.state.view()
     }

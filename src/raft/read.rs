@@ -169,6 +169,7 @@ impl Barriers {
     }
 
     /// See [`crate::handle::RaftHandle::permit_any`].
+    #[inline]
     pub fn permit_any(&self) -> Permit {
         Permit::replica(self.freshness.proofs())
     }
@@ -189,6 +190,7 @@ impl Barriers {
         })
     }
 
+    #[inline]
     fn applied_index(&self) -> u64 {
         self.applied.borrow().map_or(0, |applied| applied.index)
     }

@@ -33,6 +33,7 @@ impl Faults {
     }
 
     /// Returns the fault that forces this node to stop, if there is one.
+    #[inline]
     pub fn get(&self) -> Option<String> {
         self.inner.fault.get().cloned()
     }
@@ -43,6 +44,7 @@ impl Faults {
     }
 
     /// Returns whether the node is being stopped on purpose.
+    #[inline]
     pub fn is_stopping(&self) -> bool {
         *self.inner.stopping.borrow()
     }

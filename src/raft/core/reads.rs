@@ -53,6 +53,7 @@ pub struct Permit {
 impl Permit {
     /// Creates the permit to read current data. The permit keeps `proofs` in case it is later used for older data
     /// ([`Permit::of_earlier_state`]).
+    #[inline]
     pub(crate) fn current(
         effective: ReadLevel,
         confirmed_at: Option<Instant>,
@@ -68,6 +69,7 @@ impl Permit {
     }
 
     /// Creates the permit to read the data of this node, however old the data is.
+    #[inline]
     pub(crate) fn replica(proofs: Proofs) -> Permit {
         Permit {
             effective: ReadLevel::Follower,
@@ -79,6 +81,7 @@ impl Permit {
 
     /// Returns the permit for a view that the caller has found to be current.
     #[must_use]
+    #[inline]
     pub fn confirmed(self) -> Permit {
         Permit::current(ReadLevel::Leader, None, self.proofs)
     }
@@ -86,6 +89,7 @@ impl Permit {
     /// Returns the permit for a view of an earlier state. For example, the second page of a list shows the same state as the
     /// first page.
     #[must_use]
+    #[inline]
     pub fn of_earlier_state(self) -> Permit {
         Permit {
             is_current: false,
@@ -94,6 +98,7 @@ impl Permit {
     }
 
     /// Returns an upper bound on the age of a view that ends at log index `index`. Returns `None` if nothing is proven.
+    #[inline]
     pub fn staleness(&self, index: u64) -> Option<Duration> {
         match self.is_current {
             true => Some(Duration::ZERO),

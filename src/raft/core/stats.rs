@@ -19,6 +19,7 @@ impl Role {
     ];
 
     /// Returns the name of the role in responses and metrics.
+    #[inline]
     pub fn name(self) -> &'static str {
         match self {
             Role::Leader => "leader",
@@ -34,6 +35,7 @@ impl ReadLevel {
     const ALL: [ReadLevel; 3] = [ReadLevel::Leader, ReadLevel::Lease, ReadLevel::Follower];
 
     /// Returns the name of the level in responses and metrics.
+    #[inline]
     pub fn name(self) -> &'static str {
         match self {
             ReadLevel::Leader => "leader",
@@ -250,6 +252,7 @@ impl Default for Counters {
 
 impl Counters {
     /// Counts a write by its result.
+    #[inline]
     pub fn wrote(&self, result: &Result<Written, WriteError>) {
         if result.as_ref().is_ok_and(|written| written.replayed) {
             self.replays.inc();
@@ -268,6 +271,7 @@ impl Counters {
     }
 
     /// Counts a read that was requested at `level`, by its result.
+    #[inline]
     pub fn read(&self, level: ReadLevel, result: &Result<Permit, ReadError>) {
         let counter = match result {
             Ok(permit) => self.reads.at(level).at(permit.effective),

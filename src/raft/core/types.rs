@@ -93,6 +93,7 @@ pub(crate) fn next_id(stored: &RaftStoredMembership) -> u64 {
 /// Returns the epoch of the cluster, or zero if there is no cluster. A cluster formed from new nodes has epoch 1. The epoch grows
 /// by one whenever the cluster is re-created from a remaining node or from a backup. The records of all members contain the
 /// epoch, so it is kept when members are removed.
+#[inline]
 pub(crate) fn epoch(stored: &RaftStoredMembership) -> u64 {
     match stored.nodes().next() {
         Some(_) => epoch_carried(stored).max(1),
@@ -102,6 +103,7 @@ pub(crate) fn epoch(stored: &RaftStoredMembership) -> u64 {
 
 /// Returns the epoch that the records of the members contain. In a cluster formed from new nodes, the records contain zero,
 /// although the cluster's epoch is 1.
+#[inline]
 pub(crate) fn epoch_carried(stored: &RaftStoredMembership) -> u64 {
     let known = stored.nodes().map(|(_, member)| member.epoch);
     known.max().unwrap_or(0)

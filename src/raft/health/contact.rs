@@ -135,6 +135,7 @@ pub fn leader(metrics: &RaftMetrics) -> Option<(u64, Member)> {
 }
 
 /// Returns the role of this node.
+#[inline]
 pub fn role(metrics: &RaftMetrics) -> Role {
     match metrics.state {
         ServerState::Leader => Role::Leader,

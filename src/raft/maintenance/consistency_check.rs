@@ -38,6 +38,7 @@ impl Consistency {
     ///
     /// # Errors
     /// If a dispute is open. The text describes it.
+    #[inline]
     pub fn check(&self) -> Result<(), String> {
         match &self.disputed {
             Some(dispute) => Err(dispute.why.clone()),

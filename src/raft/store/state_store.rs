@@ -85,10 +85,12 @@ pub trait StateStore: Send + Sync + 'static {
 }
 
 impl StateStore for State {
+    #[inline]
     fn applied(&self) -> Applied {
         State::applied(self)
     }
 
+    #[inline]
     fn level(&self) -> u8 {
         State::level(self)
     }
@@ -101,6 +103,7 @@ impl StateStore for State {
         State::apply_in_memory(self, entries)
     }
 
+    #[inline]
     fn resolve(&self, ids: &mut dyn Iterator<Item = &str>) -> Result<Vec<Option<u64>>, Fault> {
         State::resolve(self, ids)
     }

@@ -138,6 +138,7 @@ impl Queue {
     /// # Errors
     /// If the command is too large, the queue is full or closed, or the deadline would pass while the command waits in the
     /// queue. The command is certainly not applied.
+    #[inline]
     pub fn submit(
         self: &Arc<Queue>,
         bytes: Vec<u8>,
