@@ -14,8 +14,8 @@ use std::{io, vec};
 
 use quorate_client::refuse_password;
 use quorate_machine::entry::ENTRY_LEN_MAX;
+use quorate_machine::units::{self, DURATIONS, SIZES, Units, millis};
 use quorate_machine::{BATCH_LEN_MAX, VALUE_LEN_MAX};
-use quorate_storage::millis;
 
 use super::{Config, Layout, LogFormat};
 
@@ -391,29 +391,16 @@ pub enum Kind {
     List(&'static str),
 }
 
-/// Units of time, the largest first, each with its length in milliseconds.
-const TIMES: &[(&str, u64)] = &[("h", 3600 * SEC), ("m", 60 * SEC), ("s", SEC), ("ms", 1)];
-/// A further unit of time for input. Output stays in hours, which every release can read.
-const DAYS: (&str, u64) = ("d", 24 * 3600 * SEC);
-/// Units of size, the largest first, each with its number of bytes.
-const SIZES: &[(&str, u64)] = &[
-    ("TiB", 1 << 40),
-    ("GiB", GIB),
-    ("MiB", MIB),
-    ("KiB", KIB),
-    ("B", 1),
-];
+/// Units of a duration in output. They lack days, because not every release can read those.
+const UP_TO_HOURS: Units = DURATIONS.split_at(1).1;
 /// The unit of a number without a unit.
-const NO_UNIT: &[(&str, u64)] = &[("", 1)];
-
-/// Units of a number, each with its factor.
-type Units = &'static [(&'static str, u64)];
+const NO_UNIT: Units = &[("", 1)];
 
 impl Kind {
     /// Returns the units, the minimum and the maximum of a number.
     fn number(&self) -> Option<(Units, u64, u64)> {
         match *self {
-            Time(min, max) => Some((TIMES, min, max)),
+            Time(min, max) => Some((UP_TO_HOURS, min, max)),
             Bytes(min, max) => Some((SIZES, min, max)),
             Count(_, min, max) => Some((NO_UNIT, min, max)),
             Switch | Choice(_) | Address | Text(_) | List(_) => None,
@@ -427,8 +414,8 @@ impl Kind {
             u64::MAX => format!("{min} or more"),
             _ => format!(
                 "from {} to {}",
-                with_unit(min, units),
-                with_unit(max, units)
+                units::format(min, units),
+                units::format(max, units)
             ),
         })
     }
@@ -454,13 +441,6 @@ impl Kind {
             _ => "",
         }
     }
-}
-
-/// Returns `number` in the largest unit that needs no fraction.
-fn with_unit(number: u64, units: &[(&str, u64)]) -> String {
-    let fits = |(_, unit): &&(&str, u64)| *unit == 1 || number != 0 && number.is_multiple_of(*unit);
-    let (name, unit) = units.iter().find(fits).expect("the last unit is 1");
-    format!("{}{name}", number / unit)
 }
 
 /// Fails if `text` contains a control character, or begins or ends with a blank. These characters are invisible, but with them, a
@@ -508,17 +488,17 @@ trait Field: Sized {
 impl Field for u64 {
     fn show(&self, kind: &Kind) -> Option<String> {
         let (units, ..) = kind.number()?;
-        Some(with_unit(*self, units))
+        Some(units::format(*self, units))
     }
 
     fn read(kind: &Kind, text: &str) -> Result<u64, String> {
         let (units, min, max) = kind.number().expect("the table gives a number bounds");
-        let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-        let (number, unit) = text.split_at(digits);
-        let days = matches!(kind, Time(..)).then_some(&DAYS);
-        let unit = units.iter().chain(days).find(|(name, _)| *name == unit);
-        let parsed = unit.and_then(|(_, unit)| number.parse::<u64>().ok()?.checked_mul(*unit));
-        let parsed = parsed.ok_or_else(|| match kind {
+        let accepted = if let Time(..) = kind {
+            DURATIONS
+        } else {
+            units
+        };
+        let parsed = units::parse(text, accepted).map_err(|_| match kind {
             Time(..) => {
                 format!("{text:?} is not a time with its unit, such as 500ms, 5s, 2m, 1h or 7d")
             }
@@ -532,7 +512,7 @@ impl Field for u64 {
         })?;
         match kind.bounds() {
             Some(bounds) if !(min..=max).contains(&parsed) => {
-                Err(format!("{} is not {bounds}", with_unit(parsed, units)))
+                Err(format!("{} is not {bounds}", units::format(parsed, units)))
             }
             _ => Ok(parsed),
         }

@@ -1,8 +1,10 @@
-//! Parses amounts: whole numbers of minor units, or decimal numbers that the scale of a ledger converts to minor units.
+//! Amounts as people and spreadsheets write them, with a decimal comma or marks for thousands.
+//! This file finds their digits, and [`decimal`] converts those to minor units.
 
 use std::borrow::Cow;
 use std::fmt;
 
+use quorate_machine::decimal::{self, DecimalError};
 use quorate_machine::id::is_digits;
 
 use super::api::Remedy;
@@ -156,9 +158,8 @@ impl Decimal {
                 _ => "is not a number".into(),
             });
         };
-        let digits = format!("{whole}{fraction}");
         Ok(Decimal {
-            digits: digits.parse().map_err(|_| "is above 2^128 - 1")?,
+            digits: decimal::join(&whole, fraction).map_err(|_| "is above 2^128 - 1")?,
             places: u8::try_from(fraction.len()).map_err(|_| "has too many decimal places")?,
             is_ambiguous,
             text: text.to_owned(),
@@ -173,21 +174,21 @@ impl Decimal {
         while places > scale && digits.is_multiple_of(10) && !self.is_ambiguous {
             (digits, places) = (digits / 10, places - 1);
         }
-        let missing = scale.checked_sub(places).ok_or_else(|| {
+        decimal::rescale(digits, places, scale).map_err(|error| {
+            if error == DecimalError::TooLarge {
+                return format!("{text:?} is above 2^128 - 1 minor units");
+            }
             let have = self.places;
             let wrong = format!("{text:?} has {have} decimal places, the ledger has {scale}");
-            match self.is_ambiguous {
-                true => format!(
+            if self.is_ambiguous {
+                format!(
                     "{wrong}. If the mark separates thousands, write {}",
                     self.digits
-                ),
-                false => wrong,
+                )
+            } else {
+                wrong
             }
-        })?;
-        10u128
-            .checked_pow(missing.into())
-            .and_then(|factor| digits.checked_mul(factor))
-            .ok_or_else(|| format!("{text:?} is above 2^128 - 1 minor units"))
+        })
     }
 
     fn ambiguous(&self) -> Wrong {

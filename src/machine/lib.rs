@@ -9,6 +9,9 @@
 //! Data flow: `raft` passes the bytes of one [`entry`] to [`apply()`]. Each of the [`commands`] is executed on a [`Store`],
 //! unless [`idempotency`] finds that the command was executed before. The records go to the store, and [`apply()`]
 //! returns one [`Reply`] per command.
+//!
+//! The crate also has the text forms that node, client and command line share: [`decimal`]
+//! amounts, numbers with [`units`], and the [`position`] of a record.
 
 #![deny(
     clippy::disallowed_methods,
@@ -19,6 +22,7 @@
 mod apply;
 mod bytes;
 pub mod commands;
+pub mod decimal;
 pub mod digest;
 pub mod entry;
 #[cfg(feature = "fuzzing")]
@@ -28,12 +32,14 @@ pub mod idempotency;
 pub mod memory;
 pub mod metadata;
 pub mod mutants;
+pub mod position;
 pub mod record;
 pub mod reply;
 pub mod store;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod text;
+pub mod units;
 
 pub use apply::{Outcome, apply, apply_in_term};
 pub use commands::*;

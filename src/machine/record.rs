@@ -30,8 +30,6 @@
 #[cfg(test)]
 mod tests;
 
-use serde::{Deserialize, Serialize};
-
 use super::bytes::{Reader, push, utf8};
 use super::commands::{
     AccountRecord, ChangeRecord, EndedRecord, KvPutRecord, LedgerRecord, ModIndex, StepRecord,
@@ -40,21 +38,7 @@ use super::commands::{
 use super::idempotency::{ForgottenRecord, ReplyRecord};
 use super::store::{self, RowChange, Side};
 use crate::commands::timers;
-
-/// Position of a record in the journal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Position {
-    /// Log index of the entry that the record belongs to.
-    pub index: u64,
-    /// Number of the record within the entry, counted from 0.
-    pub record: u32,
-}
-
-impl std::fmt::Display for Position {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}.{}", self.index, self.record)
-    }
-}
+pub use crate::position::Position;
 
 /// One row of the journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::revisions::Reviser;
 use crate::bytes::Reader;
 use crate::mutants::{self, Mutant};
+use crate::position::{self, Position};
 use crate::{Fault, Rejection, Reply, Store};
 
 /// Maximum length of a key in the key-value store, in bytes.
@@ -389,11 +390,11 @@ fn key_len(key: &str) -> [u8; 2] {
 impl ModIndex {
     /// Parses the text form. The text must equal the output of [`Display`](std::fmt::Display), so it has no leading zeros.
     pub fn parse(text: &str) -> Option<ModIndex> {
-        let (index, command) = text.split_once('.')?;
-        let at = ModIndex {
-            index: index.parse().ok()?,
-            command: command.parse().ok()?,
-        };
+        let Position {
+            index,
+            record: command,
+        } = position::parse(text).ok()?;
+        let at = ModIndex { index, command };
         (at.to_string() == text).then_some(at)
     }
 
