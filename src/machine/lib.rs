@@ -35,6 +35,7 @@ pub mod mutants;
 pub mod position;
 pub mod record;
 pub mod reply;
+pub mod since;
 pub mod store;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;

@@ -61,6 +61,7 @@ use super::entry;
 use super::idempotency::KeyedCommand;
 use super::record::Record;
 use super::reply::{Rejection, Reply};
+use super::since;
 use super::store::{Fault, Store};
 use crate::mutants::{self, Mutant};
 
@@ -224,13 +225,18 @@ impl<'a> Command<'a> {
     pub fn level(&self) -> u8 {
         match self {
             Command::Keyed(once) => once.command.level(),
-            Command::KeysFrom(_) | Command::SkipRevisions { .. } => 4,
-            Command::Keys(command) if command.ops().iter().any(Op::needs_level_4) => 4,
-            Command::Transfers(batch) if batch.iter().any(NewTransfer::needs_level_3) => 3,
-            Command::CreateAccount(new) if !new.metadata.is_empty() => 3,
-            Command::Change(change) if change.transaction().is_some() => 4,
+            Command::KeysFrom(_) => since::KEYS_FROM,
+            Command::SkipRevisions { .. } => since::SKIP_REVISIONS,
+            Command::Keys(command) if command.ops().iter().any(Op::needs_level_4) => since::SELECT,
+            Command::Transfers(batch) if batch.iter().any(NewTransfer::needs_level_3) => {
+                since::HOLDS_AND_POSTINGS
+            }
+            Command::CreateAccount(new) if !new.metadata.is_empty() => since::CHANGES,
+            Command::Change(change) if change.transaction().is_some() => since::TRANSACTION_CHANGES,
             Command::Cut { .. } if mutants::on(Mutant::CutWithOldMember) => entry::RULES,
-            Command::Change(_) | Command::Window(_) | Command::Cut { .. } | Command::Keys(_) => 3,
+            Command::Change(_) => since::CHANGES,
+            Command::Window(_) | Command::Cut { .. } => since::RETENTION,
+            Command::Keys(_) => since::KEY_COMMANDS,
             Command::KvPut(_)
             | Command::KvDelete(_)
             | Command::CreateLedger(_)

@@ -1,0 +1,22 @@
+//! For each feature, the first [cluster version](crate::entry::CLUSTER_VERSION) that has it.
+//! Committed entries depend on these numbers, so they never change.
+
+/// Holds, captures, voids, refunds and the postings of transactions.
+pub const HOLDS_AND_POSTINGS: u8 = 3;
+/// Metadata of accounts, and changes of accounts and transfers.
+pub const CHANGES: u8 = 3;
+/// Transfers can be found by their metadata.
+pub const METADATA_SEARCH: u8 = 3;
+/// Retention limits and truncations.
+pub const RETENTION: u8 = 3;
+/// Transactions of keys, and leases.
+pub const KEY_COMMANDS: u8 = 3;
+
+/// [`Command::KeysFrom`](crate::Command::KeysFrom).
+pub const KEYS_FROM: u8 = 4;
+/// [`Op::Select`](crate::Op::Select).
+pub const SELECT: u8 = 4;
+/// [`Command::SkipRevisions`](crate::Command::SkipRevisions).
+pub const SKIP_REVISIONS: u8 = 4;
+/// One change of all postings of a transaction.
+pub const TRANSACTION_CHANGES: u8 = 4;
