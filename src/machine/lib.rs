@@ -49,5 +49,6 @@ pub use memory::Memory;
 pub use record::{Position, Record};
 pub use reply::{Exceeded, Rejection, Replayed, Reply, TransferResult};
 pub use store::{
-    Account, Archived, AuxiliaryRow, Fault, Ledger, OldReply, RowChange, Store, StoredReply,
+    Account, Archived, AuxiliaryRow, Fault, FaultKind, Ledger, OldReply, RowChange, Store,
+    StoredReply,
 };

@@ -12,8 +12,8 @@ use super::record::{Position, Record};
 use crate::commands::timers::Upcoming;
 use crate::mutants::{self, Mutant};
 
-/// A fault after which this node cannot continue: I/O has failed, or stored bytes are invalid. A client request never
-/// causes a fault.
+/// A failure of the storage: I/O has failed, stored bytes are invalid, or a period file is missing.
+/// `Fault::kind` says what the caller must do.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{what}")]
 pub struct Fault {
@@ -24,6 +24,17 @@ pub struct Fault {
     /// Set if a read needs a period file that this node cannot reach. This is no reason to stop, because applying entries needs no such
     /// file.
     pub archived: Option<Box<Archived>>,
+}
+
+/// What a [`Fault`] requires of the caller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FaultKind<'a> {
+    /// The node must stop. Its data may be intact, so the next start can succeed.
+    Fatal,
+    /// The node must stop, and its data must be repaired, because a retry would fail again.
+    Corrupt,
+    /// Only this read fails, because it needs a missing period file. The node continues.
+    Archived(&'a Archived),
 }
 
 /// A period file that a node cannot reach.
@@ -63,6 +74,17 @@ impl Fault {
             is_damage: true,
             ..Fault::new(what)
         }
+    }
+
+    /// Returns what the caller must do.
+    #[doc(hidden)]
+    pub fn kind(&self) -> FaultKind<'_> {
+        if self.is_damage {
+            return FaultKind::Corrupt;
+        }
+        self.archived
+            .as_deref()
+            .map_or(FaultKind::Fatal, FaultKind::Archived)
     }
 }
 
@@ -384,4 +406,24 @@ fn move_balance(held: &mut Balance, ledger: &mut Ledger, from: Balance, to: Bala
     ledger.debits = total(ledger.debits, from.debits, to.debits);
     ledger.credits = total(ledger.credits, from.credits, to.credits);
     *held = to;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_constructor_of_a_fault_gives_its_own_kind() {
+        assert_eq!(Fault::new("a write").kind(), FaultKind::Fatal);
+        assert_eq!(Fault::damage("a row").kind(), FaultKind::Corrupt);
+        let period = Archived {
+            file: "2026-03/000123.ledger".to_owned(),
+            hash: [0; 32],
+            times_ns: [1, 2],
+        };
+        assert_eq!(
+            Fault::from(period.clone()).kind(),
+            FaultKind::Archived(&period)
+        );
+    }
 }
