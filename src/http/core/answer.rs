@@ -212,20 +212,6 @@ impl IntoResponse for Answer {
     }
 }
 
-/// Formats an amount in minor units as a decimal number in major units. For example, `1250` at scale 2 becomes `12.50`.
-pub fn display(amount: u128, scale: u8) -> String {
-    let scale = usize::from(scale);
-    let digits = format!("{amount:0>width$}", width = scale + 1);
-    match scale {
-        0 => digits,
-        _ => format!(
-            "{}.{}",
-            &digits[..digits.len() - scale],
-            &digits[digits.len() - scale..]
-        ),
-    }
-}
-
 /// A read that this node may serve from its own state. Provides the values for the headers of the answer.
 #[derive(Clone, Debug)]
 pub struct Permitted {
@@ -266,22 +252,5 @@ impl Permitted {
             permit: self.permit.of_earlier_state(),
             ..self
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn amounts_are_shown_with_their_point() {
-        assert_eq!(display(1250, 2), "12.50");
-        assert_eq!(display(5, 2), "0.05");
-        assert_eq!(display(0, 2), "0.00");
-        assert_eq!(display(7, 0), "7");
-        assert_eq!(
-            display(u128::MAX, 38),
-            "3.40282366920938463463374607431768211455"
-        );
     }
 }

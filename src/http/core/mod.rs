@@ -11,7 +11,7 @@ pub mod read_terms;
 pub mod request;
 pub mod time;
 
-pub use answer::{Answer, Permitted, created_status, display, location};
+pub use answer::{Answer, Permitted, created_status, location};
 pub use budget::{Budget, Purpose, Share, Turn};
 pub use code::{Code, Outcome};
 pub use error::{
@@ -24,6 +24,7 @@ pub use headers::{
 };
 pub use limits::{BodyLimit, Bound, Limits, Repeat, Rules};
 pub use page::{LIMIT_DEFAULT, LIMIT_MAX, Range, list_params};
+pub use quorate_machine::decimal::format as display;
 pub use read_terms::{
     ON_STALE, READ_PARAMS, ROUTES, ReadTerms, SESSION, session_index_of, session_token,
 };

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use quorate_interchange::metadata_json;
 use quorate_machine::metadata::SEARCHED_LEN_MAX;
-use quorate_machine::{METADATA_KEY_LEN_MAX, ModIndex, id};
+use quorate_machine::{METADATA_KEY_LEN_MAX, ModIndex, id, units};
 use quorate_net::tls::names::Owner;
 use quorate_raft::{ReadLevel, WriteStages};
 
@@ -578,18 +578,7 @@ pub const DURATION_UNITS: &str = "a whole number with the unit ms, s, m, h or d"
 
 /// Parses a duration such as `500ms`, `5s`, `2m`, `1h` or `7d`. The text must be a whole number, followed by one of these units.
 pub fn parse_duration(text: &str) -> Option<Duration> {
-    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-    let (number, unit) = text.split_at(digits);
-    let number: u64 = number.parse().ok()?;
-    let millis = match unit {
-        "ms" => 1,
-        "s" => 1000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        "d" => 86_400_000,
-        _ => return None,
-    };
-    number.checked_mul(millis).map(Duration::from_millis)
+    units::parse_duration(text).ok()
 }
 
 /// The route that a request matches.

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_client::api::schema::size;
 use quorate_machine::{
     Attach, Compare, Done, KeyCommand, KeyRange, KvRow, OPS_MAX, Op, Rejection, Relation,
-    Selection, SortBy, SortOrder, TXN_BYTES_MAX, TXN_KEYS_MAX, Target,
+    Selection, SortBy, SortOrder, TXN_BYTES_MAX, TXN_KEYS_MAX, Target, since,
 };
 use quorate_storage::state::{View, When};
 
@@ -356,7 +356,7 @@ impl Request {
                 past.push(range);
                 vec![Op::Recall(*revision)]
             }
-            Request::Range(range) if cluster_version >= 4 => vec![Op::Select {
+            Request::Range(range) if cluster_version >= since::SELECT => vec![Op::Select {
                 range: range.keys.clone(),
                 selection: range.selection.clone(),
                 values: range.has_values,

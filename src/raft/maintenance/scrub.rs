@@ -7,6 +7,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use quorate_machine::FaultKind;
 use quorate_storage::log::Log;
 use quorate_storage::metrics::{CounterFamily, IntCounter, Metrics, counter};
 use quorate_storage::now;
@@ -127,7 +128,7 @@ impl Scrubber {
         let scrubbed = self.state.scrub(snapshot, &mut pace);
         let problems = match scrubbed {
             Ok(problems) => problems,
-            Err(fault) if fault.is_damage => return Err(stops_for(&fault.what)),
+            Err(fault) if fault.kind() == FaultKind::Corrupt => return Err(stops_for(&fault.what)),
             Err(fault) => return Err(fault.what),
         };
         for problem in &problems {

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
-use quorate_machine::Fault;
+use quorate_machine::{Fault, FaultKind};
 use quorate_storage::log::Log;
 use quorate_storage::state::State;
 use quorate_storage::{now, watch};
@@ -67,9 +67,9 @@ pub async fn watch_state(mut found: watch::Receiver<Option<Fault>>, faults: Faul
         // memory and never fails.
         return std::future::pending().await;
     };
-    let what = match fault.is_damage {
-        true => stops_for(&fault.what),
-        false => fault.what,
+    let what = match fault.kind() {
+        FaultKind::Corrupt => stops_for(&fault.what),
+        FaultKind::Fatal | FaultKind::Archived(_) => fault.what,
     };
     report_unless_stopping(&faults, &what).await;
 }

@@ -30,7 +30,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, bail, ensure};
-use quorate_machine::entry;
+use quorate_machine::{entry, since};
 use quorate_storage::backup::{BackupManifest, Summary};
 use quorate_storage::identity::{DataDir, Identity, Moved, Restoring};
 use quorate_storage::log::Log;
@@ -218,7 +218,8 @@ pub(crate) async fn skip_revisions(
 ) -> io::Result<()> {
     let began = identity.recovered.as_ref().map(|recovered| recovered.at);
     // While the log ends there, this node is the only member, so no other node must know the entry. No write can come before it.
-    let Some(at) = began.filter(|at| cluster_version >= 4 && log.state().last == Some(*at)) else {
+    let is_known = cluster_version >= since::SKIP_REVISIONS;
+    let Some(at) = began.filter(|at| is_known && log.state().last == Some(*at)) else {
         return Ok(());
     };
     let entry = LogEntry {
