@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_machine::{Command, entry, since};
+use quorate_machine::{Command, entry};
 use quorate_storage::state::State;
 use quorate_storage::{nanos, now};
 
@@ -69,7 +69,7 @@ impl ArchiveTask {
     /// Proposes a truncation if this node leads and one is due.
     async fn propose_truncation(&self) {
         // A node of an earlier release would stop at a truncation.
-        let is_known = self.state.level() >= since::RETENTION;
+        let is_known = self.state.level() >= Command::Cut { last: 0 }.level();
         let Some(now_ns) = self.ticker.now().filter(|_| is_known) else {
             return;
         };
