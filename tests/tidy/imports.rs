@@ -13,7 +13,7 @@ const CYCLE_MAX: usize = 5;
 /// commands, so these files are always in one cycle.
 const COMMANDS: &str = "src/machine/commands/";
 
-/// A path such as `crate::raft::Client`, without `crate`.
+/// A path from the folder `src`, such as `raft::handle::RaftHandle`.
 type Path = Vec<String>;
 
 /// The product's files by module, with everything that one of them takes from another.
@@ -127,11 +127,20 @@ impl<'a> House<'a> {
         }
     }
 
+    /// Returns the root of the crate that contains `module`.
+    fn crate_of(&self, module: &[String]) -> Path {
+        let folder: Path = module.iter().take(1).cloned().collect();
+        match self.files.get(&folder) {
+            Some(file) if file.ends_with("/lib.rs") => folder,
+            _ => Vec::new(),
+        }
+    }
+
     /// Returns `path`, as `module` writes it, from the root. `None` if it leads to another crate.
     fn absolute(&self, module: &[String], path: &[String]) -> Option<Path> {
         let (head, rest) = path.split_first()?;
         let start = match head.as_str() {
-            "crate" => Vec::new(),
+            "crate" => self.crate_of(module),
             "self" => module.to_vec(),
             "super" => {
                 let parent = module.split_last()?.1;
@@ -292,15 +301,16 @@ fn folders_within_a_layer_have_an_order() {
     assert_clean(&folders_in_a_circle(&project()));
     let file = |path, text| Source::new(path, text);
     let circle = [
+        file("src/raft/lib.rs", "mod a;\nmod b;"),
         file("src/raft/a/mod.rs", "mod one;\nmod two;"),
-        file("src/raft/a/one.rs", "use crate::raft::b::three::Three;"),
+        file("src/raft/a/one.rs", "use crate::b::three::Three;"),
         file("src/raft/a/two.rs", "pub struct Two;"),
         file("src/raft/b/mod.rs", "mod three;\nmod four;"),
         file("src/raft/b/three.rs", "pub struct Three;"),
-        file("src/raft/b/four.rs", "use crate::raft::a::two::Two;"),
+        file("src/raft/b/four.rs", "use crate::a::two::Two;"),
     ];
     assert_eq!(folders_in_a_circle(&circle).len(), 1);
-    assert_clean(&folders_in_a_circle(&circle[..5]));
+    assert_clean(&folders_in_a_circle(&circle[..6]));
 }
 
 #[test]
@@ -308,12 +318,12 @@ fn files_that_import_each_other_are_few_and_neighbours() {
     assert_clean(&large_cycles(&project()));
     let file = |path, text| Source::new(path, text);
     let circle = [
-        file("src/raft/mod.rs", "mod a;\nmod b;\npub use b::list::B;"),
+        file("src/raft/lib.rs", "mod a;\nmod b;\npub use b::list::B;"),
         file("src/raft/a.rs", "use super::B;\npub struct A;"),
         file("src/raft/b/mod.rs", "mod list;"),
         file(
             "src/raft/b/list.rs",
-            "fn f() -> crate::raft::a::A {}\npub struct B;",
+            "fn f() -> crate::a::A {}\npub struct B;",
         ),
     ];
     assert_eq!(large_cycles(&circle).len(), 1);

@@ -1,4 +1,4 @@
-//! The rules of the house, as tests: which layer may name which, what a file may look like, what may lie where.
+//! Rules of the source that the compiler cannot enforce: what a file may look like, and what may lie where.
 //!
 //! Each rule is a function from sources to complaints. It runs over the project, and over a small sample that breaks it:
 //! a rule that cannot fail is no rule.
@@ -11,62 +11,13 @@ mod mutants;
 mod names;
 mod steps;
 
-use std::collections::BTreeSet;
 use std::fs;
 
 use names::is_product;
 use source::{Source, root, rust_files};
 
-/// A layer and the layers it may name. `main` and `lib` stand outside: they wire, they do not decide.
-#[rustfmt::skip]
-const LAYERS: &[(&str, &[&str])] = &[
-    ("cli", &["node", "http", "client", "interchange", "laboratory", "storage", "machine", "mutants", "tls"]),
-    ("node", &["http", "client", "api", "raft", "storage", "machine", "tls"]),
-    ("http", &["api", "client", "interchange", "laboratory", "raft", "machine", "mutants", "tls"]),
-    ("client", &["api", "laboratory", "machine", "tls"]),
-    ("api", &["machine"]),
-    ("interchange", &["machine"]),
-    ("raft", &["laboratory", "storage", "machine", "mutants", "tls"]),
-    ("laboratory", &["api"]),
-    ("storage", &["machine", "mutants"]),
-    ("machine", &["mutants"]),
-    ("mutants", &[]),
-    ("tls", &[]),
-];
-
-/// A foreign crate and the only layers that may name it.
-const HOMES: &[(&str, &[&str])] = &[
-    ("axum", &["http"]),
-    ("utoipa", &["api", "http"]),
-    ("csv", &["interchange"]),
-    ("csv_core", &["interchange"]),
-    ("encoding_rs", &["interchange"]),
-    ("chrono", &["http"]),
-    ("percent_encoding", &["http"]),
-    ("itoa", &["http"]),
-    ("tower", &["node", "http"]),
-    ("openraft", &["raft"]),
-    ("httparse", &["cli"]),
-    ("tokio_rustls", &["tls"]),
-    ("rcgen", &["tls"]),
-    ("x509_parser", &["tls"]),
-    ("rocksdb", &["storage"]),
-    ("clap", &["cli", "config"]),
-    ("clap_complete", &["cli"]),
-    ("anyhow", &["cli", "node", "config", "raft", "storage"]),
-];
-
-/// All that the deterministic core may name: an encoding, hashes, shared buffers, error derives. No clock, no disk, no network.
-const MACHINE_CRATES: &[&str] = &[
-    "serde",
-    "thiserror",
-    "blake3",
-    "crc32c",
-    "postcard",
-    "serde_json",
-    "hashbrown",
-    "bytes",
-];
+/// The layers of the package `quorate`, from the lowest. All other layers are crates.
+const LAYERS: [&str; 3] = ["config", "node", "cli"];
 
 /// A file tells one story. Above this length it tells several.
 const LINES_MAX: usize = 1000;
@@ -146,64 +97,30 @@ fn heads(next: &str) -> Vec<String> {
 }
 
 fn layering(sources: &[Source]) -> Vec<String> {
+    let height = |name: &str| LAYERS.iter().position(|layer| *layer == name);
     let mut complaints = Vec::new();
-    for source in sources {
-        let Some((layer, allowed)) = LAYERS.iter().find(|(name, _)| source.layer() == Some(name))
-        else {
+    for source in sources.iter().filter(|source| is_product(&source.path)) {
+        let Some(own) = source.layer().and_then(height) else {
             continue;
         };
         for path in paths(&source.code) {
-            // The library's own name is how `main` and doc examples see it; inside the library `crate` is.
-            let inner = path[0] == "crate" || path[0] == "quorate";
-            let names_layer = LAYERS.iter().any(|(name, _)| *name == path[1]);
-            if inner && names_layer && path[1] != *layer && !allowed.contains(&path[1].as_str()) {
-                complaints.push(format!("{}: {layer} names {}", source.path, path[1]));
+            if path[0] == "crate" && height(&path[1]).is_some_and(|named| named > own) {
+                complaints.push(format!("{}: names {}", source.path, path[1]));
             }
         }
     }
     complaints
 }
 
-fn foreign_crates(sources: &[Source]) -> Vec<String> {
-    let mut complaints = Vec::new();
-    for source in sources {
-        let Some(layer) = source.layer() else {
-            continue;
-        };
-        for path in paths(&source.code) {
-            let home = HOMES.iter().find(|(name, _)| *name == path[0]);
-            if home.is_some_and(|(_, homes)| !homes.contains(&layer)) {
-                complaints.push(format!("{}: {layer} names {}", source.path, path[0]));
-            }
-        }
-    }
-    complaints
-}
-
-/// Crates that the manifest lists, as code names them.
-fn dependencies() -> BTreeSet<String> {
-    let manifest = fs::read_to_string(root().join("Cargo.toml")).expect("a manifest");
-    let list = manifest.split("[dependencies]").nth(1).expect("a list");
-    let list = list.split("\n[").next().expect("split gives one part");
-    list.lines()
-        .filter_map(|line| line.split_once('='))
-        .map(|(name, _)| name.trim().replace('-', "_"))
-        .collect()
-}
-
+/// The manifest of the machine keeps other crates out, but not the standard library.
 fn machine_purity(sources: &[Source]) -> Vec<String> {
-    let known = dependencies();
     let effects = ["fs", "net", "thread", "env", "process", "time", "io"];
     let mut complaints = Vec::new();
-    // What the machine may name must be as pure as itself.
-    let pure = [Some("machine"), Some("mutants")];
-    for source in sources.iter().filter(|s| pure.contains(&s.layer())) {
+    for source in sources.iter().filter(|s| s.layer() == Some("machine")) {
         for path in paths(&source.code) {
-            let foreign = known.contains(&path[0]) && !MACHINE_CRATES.contains(&path[0].as_str());
             // Unit tests choose a known bug by a variable. No bug is in the released program.
-            let is_choice = source.layer() == Some("mutants") && path[1] == "env";
-            let effect = path[0] == "std" && effects.contains(&path[1].as_str()) && !is_choice;
-            if foreign || effect {
+            let is_choice = source.path == mutants::HOME && path[1] == "env";
+            if path[0] == "std" && effects.contains(&path[1].as_str()) && !is_choice {
                 let named = path.join("::");
                 complaints.push(format!("{}: the pure core names {named}", source.path));
             }
@@ -288,85 +205,6 @@ fn top_level(entries: &[(String, bool)], ignored: &[String]) -> Vec<String> {
         .collect()
 }
 
-/// The paths in backticks in the `//!` prose of `lib`, such as `raft::batcher::Batcher::run`.
-fn named_in_prose(lib: &Source) -> Vec<String> {
-    let prose = lib.text.lines().filter(|line| line.starts_with("//!"));
-    let text = prose.collect::<Vec<_>>().join("\n");
-    text.split('`')
-        .skip(1)
-        .step_by(2)
-        .map(|span| span.trim_start_matches("crate::"))
-        .filter(|span| span.contains("::"))
-        .filter(|span| {
-            span.chars()
-                .all(|c| c.is_ascii_alphanumeric() || "_:".contains(c))
-        })
-        .filter(|span| {
-            LAYERS
-                .iter()
-                .any(|(layer, _)| span.split("::").next() == Some(layer))
-        })
-        .map(str::to_owned)
-        .collect()
-}
-
-fn declares(source: &Source, name: &str) -> bool {
-    [
-        "fn ", "struct ", "enum ", "trait ", "type ", "const ", "static ", "mod ",
-    ]
-    .iter()
-    .any(|keyword| {
-        source
-            .code
-            .match_indices(&format!("{keyword}{name}"))
-            .any(|(at, found)| {
-                let after = source.code[at + found.len()..].chars().next();
-                !after.is_some_and(|c| c.is_ascii_alphanumeric() || c == '_')
-            })
-    })
-}
-
-/// Whether `path` leads somewhere: its modules to a file or folder, its names to declarations in one file there.
-fn exists(path: &str, sources: &[Source]) -> bool {
-    let segments: Vec<&str> = path.split("::").collect();
-    let is_module = |depth: &usize| {
-        let base = format!("src/{}", segments[..*depth].join("/"));
-        let (file, folder) = (format!("{base}.rs"), format!("{base}/"));
-        sources
-            .iter()
-            .any(|s| s.path == file || s.path.starts_with(&folder))
-    };
-    let depth = (1..=segments.len())
-        .take_while(is_module)
-        .last()
-        .unwrap_or(0);
-    if depth == 0 {
-        return false;
-    }
-    let base = format!("src/{}", segments[..depth].join("/"));
-    let (file, folder) = (format!("{base}.rs"), format!("{base}/"));
-    let names = &segments[depth..];
-    names.is_empty()
-        || sources
-            .iter()
-            .filter(|source| source.path == file || source.path.starts_with(&folder))
-            .any(|source| {
-                let (last, types) = names.split_last().expect("not empty");
-                declares(source, last) && types.iter().all(|name| source.code.contains(name))
-            })
-}
-
-fn prose_is_true(sources: &[Source]) -> Vec<String> {
-    let Some(lib) = sources.iter().find(|source| source.path == "src/lib.rs") else {
-        return vec!["src/lib.rs is missing".to_owned()];
-    };
-    named_in_prose(lib)
-        .into_iter()
-        .filter(|path| !exists(path, sources))
-        .map(|path| format!("src/lib.rs names {path}, which is not there"))
-        .collect()
-}
-
 #[test]
 fn strings_and_comments_are_not_code() {
     let text =
@@ -382,46 +220,14 @@ fn strings_and_comments_are_not_code() {
 #[test]
 fn each_layer_names_only_those_below_it() {
     assert_clean(&layering(&project()));
-    assert_caught(layering, "src/http/kv.rs", "use crate::storage::log::Log;");
-    assert_caught(layering, "src/http/kv.rs", "use crate::{raft, storage};");
-    assert_caught(
-        layering,
-        "src/machine/mod.rs",
-        "fn f() { crate :: raft::go() }",
-    );
     assert_caught(layering, "src/node.rs", "use crate::cli::Args;");
-    assert_passed(
-        layering,
-        "src/http/kv.rs",
-        "// crate::storage\nuse crate::raft::View;",
-    );
-}
-
-#[test]
-fn each_foreign_crate_has_one_home() {
-    assert_clean(&foreign_crates(&project()));
-    assert_caught(foreign_crates, "src/raft/client.rs", "use axum::Router;");
-    assert_caught(
-        foreign_crates,
-        "src/http/kv.rs",
-        "fn f(x: openraft::Raft) {}",
-    );
-    assert_caught(foreign_crates, "src/raft/log.rs", "use rocksdb::DB;");
-    assert_passed(
-        foreign_crates,
-        "src/raft/log.rs",
-        "const A: &str = \"rocksdb::DB\";",
-    );
+    assert_caught(layering, "src/config/mod.rs", "use crate::{config, node};");
+    assert_passed(layering, "src/node.rs", "// crate::cli\nuse crate::config;");
 }
 
 #[test]
 fn the_machine_names_no_clock_disk_or_network() {
     assert_clean(&machine_purity(&project()));
-    assert_caught(
-        machine_purity,
-        "src/machine/kv/put.rs",
-        "use tokio::sync::watch;",
-    );
     assert_caught(
         machine_purity,
         "src/machine/apply.rs",
@@ -502,32 +308,4 @@ fn the_top_level_holds_only_what_was_agreed() {
     assert_clean(&top_level(&entries, &ignored));
     let stray = [("notes".to_owned(), true), ("Makefile".to_owned(), false)];
     assert_eq!(top_level(&stray, &[]).len(), 2);
-}
-
-#[test]
-fn functions_named_in_the_overview_exist() {
-    let sources = rust_files(&["src"]);
-    assert_clean(&prose_is_true(&sources));
-    let overview = sources
-        .iter()
-        .find(|source| source.path == "src/lib.rs")
-        .expect("an overview");
-    assert!(
-        named_in_prose(overview).len() >= 10,
-        "the story of a write and of a read names functions"
-    );
-    let lib = |prose: &str| Source::new("src/lib.rs", prose);
-    let batcher = Source::new(
-        "src/raft/batcher.rs",
-        "impl Batcher { fn run_all(self) {} }",
-    );
-    let all = |prose: &str| prose_is_true(&[lib(prose), Source::new(&batcher.path, &batcher.text)]);
-    assert_eq!(
-        all("//! 1. `raft::batcher::Batcher::run` collects").len(),
-        1
-    );
-    assert_eq!(all("//! 1. `raft::gone::Batcher::run_all`").len(), 1);
-    assert_clean(&all(
-        "//! 1. [`raft::batcher::Batcher::run_all`], then `raft::batcher`",
-    ));
 }

@@ -1,8 +1,9 @@
 //! Bugs that are built in on purpose stay where they belong: in builds that the fault tests alone make.
 
 use std::fs;
+use std::path::PathBuf;
 
-use super::source::{Source, root};
+use super::source::{Source, files, root};
 use super::{assert_clean, project};
 
 /// The one script that makes such builds.
@@ -10,18 +11,16 @@ const MAKER: &str = "scripts/faults.sh";
 /// The option of the script that builds the fuzzer.
 const HARMLESS: &str = "--features fuzzing ";
 /// Where they are named.
-const HOME: &str = "src/mutants.rs";
+pub(super) const HOME: &str = "src/machine/mutants.rs";
 
-/// Features that the manifest switches on by themselves, or that switch on the mutants.
+/// Lines of a manifest that turn on a feature of the fault tests, other than the feature of the same name.
 fn manifest(text: &str) -> Vec<String> {
-    let features = text.split("[features]").nth(1).unwrap_or_default();
-    let features = features.split("\n[").next().unwrap_or_default();
-    features
-        .lines()
-        .filter_map(|line| line.split_once('='))
-        .filter(|(name, list)| name.trim() == "default" || list.contains("mutants"))
-        .map(|(name, _)| format!("Cargo.toml: feature {} has mutants", name.trim()))
-        .collect()
+    let turns_on = |line: &&str| {
+        ["mutants", "simulation"].iter().any(|feature| {
+            line.contains(&format!("{feature}\"")) && !line.starts_with(&format!("{feature} = "))
+        })
+    };
+    text.lines().filter(turns_on).map(str::to_owned).collect()
 }
 
 /// Scripts, by path and text, that build with features.
@@ -124,10 +123,17 @@ fn nothing_of_the_crash_points_is_in_the_program() {
 
 #[test]
 fn no_mutant_is_built_unless_asked_for() {
-    let text = fs::read_to_string(root().join("Cargo.toml")).expect("a manifest");
+    let mut manifests = files(&["src", "tests"], "toml");
+    manifests.push(root().join("Cargo.toml"));
+    let read = |path| fs::read_to_string(path).expect("a manifest");
+    let text: String = manifests.iter().map(read).collect();
     assert!(text.contains("\nmutants = []\n"), "the feature is there");
     assert_clean(&manifest(&text));
-    for broken in ["default = [\"mutants\"]", "fast = [\"mutants\"]"] {
+    for broken in [
+        "default = [\"mutants\"]",
+        "fast = [\"quorate-machine/mutants\"]",
+        "quorate-raft = { workspace = true, features = [\"simulation\"] }",
+    ] {
         let broken = format!("[features]\nmutants = []\n{broken}\n[lints]\n");
         assert_eq!(manifest(&broken).len(), 1, "{broken}");
     }
@@ -138,21 +144,14 @@ fn no_mutant_is_built_unless_asked_for() {
 
 #[test]
 fn no_script_but_that_of_the_fault_tests_builds_mutants() {
-    let mut files = Vec::new();
-    let mut folders = vec!["scripts".to_owned(), ".ci".to_owned()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(root().join(&folder)).into_iter().flatten() {
-            let path = entry.expect("a folder can be read").path();
-            let name = path.file_name().expect("a name").to_string_lossy();
-            let name = format!("{folder}/{name}");
-            if path.is_dir() {
-                folders.push(name);
-            } else {
-                let text = fs::read_to_string(&path).expect("scripts are text");
-                files.push((name, text));
-            }
-        }
-    }
+    let mut paths = files(&["scripts", "tests", "benches"], "sh");
+    paths.push(root().join(".ci/run"));
+    let read = |path: &PathBuf| {
+        let name = path.strip_prefix(root()).expect("below the root");
+        let text = fs::read_to_string(path).expect("scripts are text");
+        (name.display().to_string(), text)
+    };
+    let files: Vec<(String, String)> = paths.iter().map(read).collect();
     let maker = files.iter().find(|(path, _)| path == MAKER);
     assert!(maker.is_some_and(|(_, text)| text.contains("--features mutants")));
     assert_clean(&scripts(&files));

@@ -23,7 +23,7 @@ impl Source {
         }
     }
 
-    /// The top folder below `src/` (`http` of `src/http/data/kv.rs`), or the file's stem (`node` of `src/node.rs`).
+    /// The top folder below `src/` (`http` of `src/http/kv/keys.rs`), or the file's stem (`node` of `src/node.rs`).
     pub(crate) fn layer(&self) -> Option<&str> {
         let below = self.path.strip_prefix("src/")?;
         let first = below.split('/').next()?;
@@ -36,14 +36,20 @@ pub(crate) fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Every Rust file below `folders` of the root, in order of path.
-pub(crate) fn rust_files(folders: &[&str]) -> Vec<Source> {
+/// Every file with this extension below `folders` of the root, in order of path.
+pub(crate) fn files(folders: &[&str], extension: &str) -> Vec<PathBuf> {
     let mut paths = Vec::new();
     for folder in folders {
         collect(&root().join(folder), &mut paths);
     }
+    paths.retain(|path| path.extension().is_some_and(|found| found == extension));
     paths.sort();
     paths
+}
+
+/// Every Rust file below `folders` of the root, in order of path.
+pub(crate) fn rust_files(folders: &[&str]) -> Vec<Source> {
+    files(folders, "rs")
         .iter()
         .map(|path| {
             let relative = path.strip_prefix(root()).expect("below the root");
@@ -58,7 +64,7 @@ fn collect(folder: &Path, paths: &mut Vec<PathBuf>) {
         let path = entry.path();
         if path.is_dir() {
             collect(&path, paths);
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
+        } else {
             paths.push(path);
         }
     }
