@@ -96,6 +96,7 @@ pub fn apply_in_term<S: Store>(
 /// Returns the log time of an entry. It is normally `stamp_ns`, the time that the leader set. If that time is not later
 /// than the log time of the previous entry, the result is one nanosecond later than the previous log time. Log time
 /// therefore always advances, even if the clock of a new leader is behind that of an earlier one.
+#[inline]
 fn log_time(last_time_ns: u64, stamp_ns: u64) -> Result<u64, String> {
     let earliest = last_time_ns
         .checked_add(1)

@@ -11,6 +11,7 @@ pub(super) struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     /// Creates a reader that starts at the beginning of `bytes`.
+    #[inline]
     pub(super) fn new(bytes: &'a [u8]) -> Reader<'a> {
         Reader { rest: bytes }
     }
@@ -40,21 +41,25 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads one byte.
+    #[inline]
     pub(super) fn u8(&mut self, what: &str) -> Result<u8, String> {
         self.array(what).map(|&[byte]| byte)
     }
 
     /// Reads a two-byte number.
+    #[inline]
     pub(super) fn u16(&mut self, what: &str) -> Result<u16, String> {
         self.array(what).map(|bytes| u16::from_le_bytes(*bytes))
     }
 
     /// Reads a four-byte number.
+    #[inline]
     pub(super) fn u32(&mut self, what: &str) -> Result<u32, String> {
         self.array(what).map(|bytes| u32::from_le_bytes(*bytes))
     }
 
     /// Reads an eight-byte number.
+    #[inline]
     pub(super) fn u64(&mut self, what: &str) -> Result<u64, String> {
         self.array(what).map(|bytes| u64::from_le_bytes(*bytes))
     }
@@ -89,11 +94,13 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the number of unread bytes.
+    #[inline]
     pub(super) fn len(&self) -> usize {
         self.rest.len()
     }
 
     /// Returns all unread bytes and leaves the reader empty.
+    #[inline]
     pub(super) fn remainder(&mut self) -> &'a [u8] {
         std::mem::take(&mut self.rest)
     }

@@ -27,6 +27,7 @@ pub struct Chain {
 impl Chain {
     /// Begins the computation for the entry at `index`, whose log time is `time_ns`. `prev` is the digest before this
     /// entry.
+    #[inline]
     pub fn start(prev: &[u8; 32], index: u64, time_ns: u64) -> Chain {
         let mut gathered = Vec::new();
         gathered.extend_from_slice(prev);
@@ -39,6 +40,7 @@ impl Chain {
     }
 
     /// Adds the next encoded record of the entry.
+    #[inline]
     pub fn record(&mut self, bytes: &[u8]) {
         let len = u32::try_from(bytes.len()).expect("the largest record is a little over 1 MiB");
         self.gathered.extend_from_slice(&len.to_le_bytes());
@@ -51,6 +53,7 @@ impl Chain {
 
     /// Adds several records, each preceded by its length as u32. The result is the same as calling [`Chain::record`]
     /// for each of them, but hashing them in one piece is several times as fast.
+    #[inline]
     pub fn framed(&mut self, records: &[u8]) {
         self.hasher.update(&self.gathered);
         self.gathered.clear();
@@ -58,6 +61,7 @@ impl Chain {
     }
 
     /// Returns the chain digest that the node has after this entry.
+    #[inline]
     pub fn finish(mut self) -> [u8; 32] {
         self.hasher.update(&self.gathered);
         *self.hasher.finalize().as_bytes()

@@ -36,6 +36,7 @@ pub const HEADER_LEN: usize = 16;
 ///
 /// # Panics
 /// If an id, a length or a count in the command is not valid. The caller must check these values first.
+#[inline]
 pub fn encode_command(command: &Command<'_>, out: &mut Vec<u8>) {
     let start = out.len();
     out.extend_from_slice(&[0; 4]);
@@ -46,6 +47,7 @@ pub fn encode_command(command: &Command<'_>, out: &mut Vec<u8>) {
 
 /// Writes the header of an entry with `count` commands into the first [`HEADER_LEN`] bytes of `entry`. `stamp_ns` is
 /// the time set by the leader.
+#[inline]
 pub fn write_header(entry: &mut [u8], count: u32, stamp_ns: u64) {
     entry[0] = FORMAT;
     entry[1] = RULES;
@@ -142,6 +144,7 @@ impl<'a> Entry<'a> {
     }
 
     /// Decodes the commands in order. If the entry is not valid, the last item is an `Err` that describes the problem.
+    #[inline]
     pub fn commands(&self) -> impl Iterator<Item = Result<Command<'a>, String>> + use<'a> {
         Commands {
             reader: Reader::new(self.body),
@@ -163,6 +166,7 @@ struct Commands<'a> {
 impl<'a> Iterator for Commands<'a> {
     type Item = Result<Command<'a>, String>;
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         if self.done {
             return None;

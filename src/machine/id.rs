@@ -26,6 +26,7 @@ const IN_ID: [bool; 256] = {
 };
 
 /// Returns true if `id` is a valid id for a ledger, an account or a transfer: `[A-Za-z0-9][A-Za-z0-9:_.@-]{0,127}`.
+#[inline]
 pub fn is_valid(id: &str) -> bool {
     has_form(id.as_bytes())
 }
@@ -65,6 +66,7 @@ pub fn is_posting(id: &str) -> bool {
 }
 
 /// Returns true if `id` is a valid id for a transfer in the log: one that a client chose, or one that [`posting`] made.
+#[inline]
 pub fn is_transfer(id: &str) -> bool {
     is_valid(id) || parse_posting(id.as_bytes()).is_some()
 }
@@ -96,6 +98,7 @@ fn parse_posting(bytes: &[u8]) -> Option<&str> {
 }
 
 /// Returns true if `text` consists of digits.
+#[inline]
 pub fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
@@ -113,6 +116,7 @@ pub(super) fn encoded_transfer_len(id: &str) -> u8 {
 }
 
 /// Returns the length of a text that has a limit below 256 bytes: an id, an asset or an idempotency key.
+#[inline]
 pub(super) fn short_len(text: &str) -> u8 {
     u8::try_from(text.len()).expect("ids, assets and idempotency keys are below 256 bytes")
 }
@@ -124,6 +128,7 @@ pub const KEY_LEN_MAX: usize = 255;
 pub const FINGERPRINT_LEN: usize = 32;
 
 /// Returns true if `key` is a valid idempotency key: 1 to [`KEY_LEN_MAX`] printable ASCII bytes, spaces included.
+#[inline]
 pub fn is_key(key: &[u8]) -> bool {
     (1..=KEY_LEN_MAX).contains(&key.len()) && key.iter().all(|byte| (b' '..=b'~').contains(byte))
 }

@@ -169,6 +169,7 @@ pub fn fingerprint(route: &str, command: &Command<'_>) -> [u8; FINGERPRINT_LEN] 
 }
 
 /// Returns the lifetime of a key, in nanoseconds of log time.
+#[inline]
 fn lifetime_ns() -> u64 {
     match mutants::on(Mutant::KeysForgotten) {
         true => 1_000_000_000,

@@ -5,6 +5,7 @@
 pub const SEARCHED_LEN_MAX: usize = 64;
 
 /// Returns the pairs of `metadata`, a canonical JSON object of strings, whose values have at most [`SEARCHED_LEN_MAX`] bytes.
+#[inline]
 pub fn pairs(metadata: &str) -> impl Iterator<Item = &str> {
     let mut rest = metadata.get(1..).unwrap_or_default();
     let next = move || {

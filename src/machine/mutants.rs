@@ -249,6 +249,7 @@ pub fn strikes(point: &str) -> Option<Strike> {
 
 /// Returns `None`, because this build has no crash points.
 #[cfg(not(feature = "mutants"))]
+#[inline]
 pub const fn strikes(_: &str) -> Option<Strike> {
     None
 }
@@ -319,6 +320,7 @@ pub fn on(mutant: Mutant) -> bool {
 
 /// Returns false, because this build has no mutants.
 #[cfg(not(feature = "mutants"))]
+#[inline]
 pub const fn on(_: Mutant) -> bool {
     false
 }

@@ -153,6 +153,7 @@ impl<'a> Record<'a> {
     }
 
     /// Returns the transfer in the record of a transfer or a step.
+    #[inline]
     pub fn transfer(&self) -> Option<&TransferRecord<'a>> {
         if let Record::Transfer(transfer) | Record::Step(StepRecord { transfer, .. }) = self {
             return Some(transfer);
@@ -161,6 +162,7 @@ impl<'a> Record<'a> {
     }
 
     /// Returns true if the record belongs to the books. Such a record moves to a period file when the journal is closed.
+    #[inline]
     pub fn is_of_ledger(&self) -> bool {
         matches!(
             self,
@@ -174,6 +176,7 @@ impl<'a> Record<'a> {
     }
 
     /// Returns the effects of the record on the balances of two accounts: see [`store::sides`].
+    #[inline]
     pub fn sides(&self) -> Option<[Side; 2]> {
         if let Record::Step(step) = self {
             return step.sides();
@@ -183,6 +186,7 @@ impl<'a> Record<'a> {
 
     /// Returns the small rows that the record sets or removes. They follow from the record and its position `at` alone, so
     /// deriving them again after a restart changes nothing.
+    #[inline]
     pub fn rows(&self, at: Position) -> Vec<RowChange> {
         match self {
             Record::Transfer(_)

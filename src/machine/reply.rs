@@ -97,6 +97,7 @@ pub enum TransferResult {
 
 impl TransferResult {
     /// Returns the position of the transfer's record, if the transfer is posted.
+    #[inline]
     pub fn position(&self) -> Option<Position> {
         match *self {
             TransferResult::Created(at) | TransferResult::Exists(at) => Some(at),

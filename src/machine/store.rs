@@ -138,6 +138,7 @@ pub fn mark_range() -> [&'static [u8]; 2] {
 }
 
 /// Returns the account and the mark that belong to the small row `key`, or `None` if the row is of another kind.
+#[inline]
 pub fn parse_mark(key: &[u8]) -> Option<(AccountNumber, u8)> {
     let (&[MARK, mark], account) = key.split_first_chunk()? else {
         return None;
@@ -147,6 +148,7 @@ pub fn parse_mark(key: &[u8]) -> Option<(AccountNumber, u8)> {
 
 impl Account {
     /// Sets or removes a mark.
+    #[inline]
     pub fn set_mark(&mut self, mark: u8, is_set: bool) {
         self.marks = match is_set {
             true => self.marks | mark,

@@ -41,12 +41,14 @@ pub struct Limits {
 impl Limits {
     /// Encodes the limits as a number: bit 0 is [`Limits::debits_must_not_exceed_credits`], and bit 1 is
     /// [`Limits::credits_must_not_exceed_debits`].
+    #[inline]
     pub fn to_bits(self) -> u8 {
         u8::from(self.debits_must_not_exceed_credits)
             | u8::from(self.credits_must_not_exceed_debits) << 1
     }
 
     /// Decodes the result of [`Limits::to_bits`]. Fails if `bits` contains an unknown bit.
+    #[inline]
     pub fn from_bits(bits: u8) -> Result<Limits, String> {
         if bits & !3 != 0 {
             return Err(format!("unknown limits {bits:#x}"));

@@ -429,6 +429,7 @@ impl Step {
     }
 
     /// Returns the position of the earlier transfer that the step refers to.
+    #[inline]
     pub fn of(&self) -> Option<Position> {
         match *self {
             Step::Transfer | Step::Hold { .. } => None,
@@ -437,6 +438,7 @@ impl Step {
     }
 
     /// Returns true if the step moves money, so that it is in the lists of its accounts.
+    #[inline]
     pub fn moves(&self) -> bool {
         match self {
             Step::Transfer | Step::Capture { .. } | Step::Refund { .. } => true,
@@ -544,6 +546,7 @@ impl<'a> StepRecord<'a> {
     }
 
     /// Returns the effects of the step on the balances of its accounts: see [`store::sides`].
+    #[inline]
     pub fn sides(&self) -> Option<[Side; 2]> {
         let moved = self.step.moves();
         moved.then(|| store::sides(&self.transfer)).flatten()

@@ -107,6 +107,7 @@ pub struct Revisions {
 
 impl Default for Revisions {
     /// Returns those of a key that was written before revisions began.
+    #[inline]
     fn default() -> Revisions {
         Revisions {
             created: 1,
@@ -153,6 +154,7 @@ pub struct KvRow {
 
 impl KvRow {
     /// Joins the parts of a key.
+    #[inline]
     pub fn new(key: &str, meta: KvMeta, value: Bytes) -> KvRow {
         KvRow {
             key: key.to_owned(),
@@ -202,6 +204,7 @@ impl KeyRange {
     }
 
     /// Returns true if `key` is in the range.
+    #[inline]
     pub fn contains(&self, key: &str) -> bool {
         (&self.from[..]..&self.to[..]).contains(&key.as_bytes())
     }
@@ -329,6 +332,7 @@ fn revise<S: Store>(store: &mut S, reviser: &mut Reviser, key: &str) -> Result<O
 }
 
 /// Checks the condition of a command. `current` is the metadata of the key, or `None` if the key does not exist.
+#[inline]
 fn check(expect: Expect, current: Option<KvMeta>) -> Result<(), Rejection> {
     let current = current.map(|meta| meta.modified);
     let holds = match expect {
@@ -382,6 +386,7 @@ fn decode_key<'a>(reader: &mut Reader<'a>) -> Result<(&'a str, Expect), String> 
     Ok((reader.text(len, "key")?, expect))
 }
 
+#[inline]
 fn key_len(key: &str) -> [u8; 2] {
     let len = u16::try_from(key.len()).expect("a key is at most 1 KiB");
     len.to_le_bytes()
@@ -398,11 +403,13 @@ impl ModIndex {
         (at.to_string() == text).then_some(at)
     }
 
+    #[inline]
     pub(crate) fn encode(self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.index.to_le_bytes());
         out.extend_from_slice(&self.command.to_le_bytes());
     }
 
+    #[inline]
     pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<ModIndex, String> {
         Ok(ModIndex {
             index: reader.u64("entry index")?,
@@ -412,6 +419,7 @@ impl ModIndex {
 }
 
 impl<'a> KvPutRecord<'a> {
+    #[inline]
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&key_len(self.key));
         self.meta.created.encode(out);
@@ -438,6 +446,7 @@ impl<'a> KvPutRecord<'a> {
     }
 
     /// Encodes the record with its revisions.
+    #[inline]
     pub(crate) fn encode_revised(&self, out: &mut Vec<u8>) {
         let Revisions {
             created,

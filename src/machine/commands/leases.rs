@@ -74,6 +74,7 @@ impl Lease {
     }
 
     /// Returns true unless the lease has ended.
+    #[inline]
     pub fn is_alive(&self) -> bool {
         self.ends_ns != 0
     }

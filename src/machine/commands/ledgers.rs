@@ -116,6 +116,7 @@ pub(super) fn unless_different<'a>(different: u16, existed: Reply) -> Decision<'
 }
 
 /// Returns `bit` if `different` is true, and 0 otherwise.
+#[inline]
 pub(super) fn bit(different: bool, bit: u16) -> u16 {
     if different { bit } else { 0 }
 }

@@ -119,6 +119,7 @@ const SKIP_REVISIONS: u8 = 12;
 type Decision<'a> = (Option<Record<'a>>, Reply);
 
 /// Returns the decision to refuse a command.
+#[inline]
 fn refuse<'a>(rejection: Rejection) -> Decision<'a> {
     (None, Reply::Rejected(rejection))
 }

@@ -213,11 +213,13 @@ impl Past {
     }
 
     /// Returns true if the transfer has changed balances.
+    #[inline]
     pub fn is_posted(&self) -> bool {
         self.refusal.is_none() && self.step.moves()
     }
 
     /// Returns true unless the transfer is known to have another id.
+    #[inline]
     pub fn may_be(&self, id: &str) -> bool {
         self.id.as_ref().is_none_or(|own| own == id)
     }

@@ -169,6 +169,7 @@ pub(crate) struct Reviser {
 
 impl Reviser {
     /// Begins the entry at `index`, whose log time is `time_ns`.
+    #[inline]
     pub(crate) fn new(index: u64, time_ns: u64) -> Reviser {
         Reviser {
             index,

@@ -81,6 +81,7 @@ impl<'a> Item<'a> {
     }
 
     /// Decodes the key of a small row. Returns `None` for a row that is not an item.
+    #[inline]
     fn parse(key: &'a [u8]) -> Option<Item<'a>> {
         let (&[ITEM, clock], rest) = key.split_first_chunk()? else {
             return None;
@@ -118,6 +119,7 @@ impl Upcoming {
     }
 
     /// Takes into account that the small row `key` was set.
+    #[inline]
     pub fn note(&mut self, key: &[u8]) {
         if let Some(item) = Item::parse(key) {
             let earliest = &mut self.0[item.clock as usize];

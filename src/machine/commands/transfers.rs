@@ -193,6 +193,7 @@ pub(crate) struct Touched {
 }
 
 impl Touched {
+    #[inline]
     fn add(&mut self, ledger: LedgerNumber) {
         if self.ledgers.last() != Some(&ledger) {
             self.ledgers.push(ledger);

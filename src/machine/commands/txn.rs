@@ -309,6 +309,7 @@ impl KeyCommand {
     }
 
     /// Returns the operations of a transaction. Other commands have none.
+    #[inline]
     pub fn ops(&self) -> &[Op] {
         match self {
             KeyCommand::Txn(ops) => ops,

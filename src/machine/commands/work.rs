@@ -23,6 +23,7 @@ pub(super) const ENDINGS_MAX: usize = 32 << 20;
 pub(super) const LOOKUP: usize = 1 << 10;
 
 /// Returns the work of visiting a stored key. The database reads the value together with the key, and a key is copied several times.
+#[inline]
 pub(super) fn of_key(key: &str, value_len: usize) -> usize {
     let of_name = key.len().saturating_mul(4);
     LOOKUP.saturating_add(of_name).saturating_add(value_len)
@@ -53,6 +54,7 @@ impl Allowance {
     };
 
     /// Counts `work`. The refusal tells whether a larger allowance could help.
+    #[inline]
     pub(super) fn spend(&mut self, work: usize) -> Result<(), Rejection> {
         self.used = self.used.saturating_add(work);
         if self.used <= self.max {
@@ -76,6 +78,7 @@ pub(super) struct Work {
 
 impl Work {
     /// Returns the allowance of the next transaction.
+    #[inline]
     pub(super) fn allow(&self, effort: Effort) -> Allowance {
         let left = match effort {
             Effort::Small => SMALL_SHARED.saturating_sub(self.small).min(SMALL_MAX),
@@ -88,6 +91,7 @@ impl Work {
     }
 
     /// Counts the work of a transaction, also if it was refused.
+    #[inline]
     pub(super) fn add(&mut self, effort: Effort, allowance: Allowance) {
         let total = match effort {
             Effort::Small => &mut self.small,
