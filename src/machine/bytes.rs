@@ -1,6 +1,34 @@
 //! Decodes fixed little-endian layouts. No input causes a panic, and memory is allocated only for error messages.
 
+use std::fmt::Display;
+
 use super::id;
+
+/// Bytes are not a valid encoding. Callers treat all causes alike, so there is only a description.
+/// The released public decoders return this description as a `String`.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct DecodeError(String);
+
+impl DecodeError {
+    #[cold]
+    pub(crate) fn new(description: impl Into<String>) -> DecodeError {
+        DecodeError(description.into())
+    }
+
+    /// Names the element of a list that has the error, such as `transfer 3`.
+    #[cold]
+    pub(crate) fn within(self, element: &str, number: impl Display) -> DecodeError {
+        DecodeError(format!("{element} {number}: {self}"))
+    }
+}
+
+impl From<DecodeError> for String {
+    #[inline]
+    fn from(error: DecodeError) -> String {
+        error.0
+    }
+}
 
 /// Reads a byte slice from front to back, and holds the part that is not yet read. Its methods take the name of the
 /// expected field as `what`, and every `Err` contains this name.
@@ -18,7 +46,7 @@ impl<'a> Reader<'a> {
 
     /// Returns the next `len` bytes.
     #[inline]
-    pub(super) fn take(&mut self, len: usize, what: &str) -> Result<&'a [u8], String> {
+    pub(super) fn take(&mut self, len: usize, what: &str) -> Result<&'a [u8], DecodeError> {
         match self.rest.split_at_checked(len) {
             Some((taken, rest)) => {
                 self.rest = rest;
@@ -30,7 +58,7 @@ impl<'a> Reader<'a> {
 
     /// Returns the next `N` bytes.
     #[inline]
-    pub(super) fn array<const N: usize>(&mut self, what: &str) -> Result<&'a [u8; N], String> {
+    pub(super) fn array<const N: usize>(&mut self, what: &str) -> Result<&'a [u8; N], DecodeError> {
         match self.rest.split_first_chunk() {
             Some((taken, rest)) => {
                 self.rest = rest;
@@ -42,53 +70,53 @@ impl<'a> Reader<'a> {
 
     /// Reads one byte.
     #[inline]
-    pub(super) fn u8(&mut self, what: &str) -> Result<u8, String> {
+    pub(super) fn u8(&mut self, what: &str) -> Result<u8, DecodeError> {
         self.array(what).map(|&[byte]| byte)
     }
 
     /// Reads a two-byte number.
     #[inline]
-    pub(super) fn u16(&mut self, what: &str) -> Result<u16, String> {
+    pub(super) fn u16(&mut self, what: &str) -> Result<u16, DecodeError> {
         self.array(what).map(|bytes| u16::from_le_bytes(*bytes))
     }
 
     /// Reads a four-byte number.
     #[inline]
-    pub(super) fn u32(&mut self, what: &str) -> Result<u32, String> {
+    pub(super) fn u32(&mut self, what: &str) -> Result<u32, DecodeError> {
         self.array(what).map(|bytes| u32::from_le_bytes(*bytes))
     }
 
     /// Reads an eight-byte number.
     #[inline]
-    pub(super) fn u64(&mut self, what: &str) -> Result<u64, String> {
+    pub(super) fn u64(&mut self, what: &str) -> Result<u64, DecodeError> {
         self.array(what).map(|bytes| u64::from_le_bytes(*bytes))
     }
 
     /// Returns the next `len` bytes as text. Fails if they are not UTF-8.
     #[inline]
-    pub(super) fn text(&mut self, len: usize, what: &str) -> Result<&'a str, String> {
+    pub(super) fn text(&mut self, len: usize, what: &str) -> Result<&'a str, DecodeError> {
         utf8(self.take(len, what)?, what)
     }
 
     /// Returns the next `len` bytes as the id of a ledger or an account.
     #[inline]
-    pub(super) fn id(&mut self, len: usize, what: &str) -> Result<&'a str, String> {
+    pub(super) fn id(&mut self, len: usize, what: &str) -> Result<&'a str, DecodeError> {
         id::parse(self.take(len, what)?)
-            .ok_or_else(|| format!("{what} of {len} bytes is not valid"))
+            .ok_or_else(|| DecodeError::new(format!("{what} of {len} bytes is not valid")))
     }
 
     /// Returns the next `len` bytes as the id of a transfer, which can be a posting of a transaction.
     #[inline]
-    pub(super) fn transfer_id(&mut self, len: usize) -> Result<&'a str, String> {
+    pub(super) fn transfer_id(&mut self, len: usize) -> Result<&'a str, DecodeError> {
         id::parse_transfer(self.take(len, "id")?)
-            .ok_or_else(|| format!("id of {len} bytes is not valid"))
+            .ok_or_else(|| DecodeError::new(format!("id of {len} bytes is not valid")))
     }
 
     /// Returns the next `len` bytes as an idempotency key.
-    pub(super) fn key(&mut self, len: usize) -> Result<&'a str, String> {
+    pub(super) fn key(&mut self, len: usize) -> Result<&'a str, DecodeError> {
         let key = self.take(len, "idempotency key")?;
         if !id::is_key(key) {
-            return Err("idempotency key is not valid".to_owned());
+            return Err(DecodeError::new("idempotency key is not valid"));
         }
         utf8(key, "idempotency key")
     }
@@ -107,19 +135,22 @@ impl<'a> Reader<'a> {
 
     /// Fails if any bytes have not been read.
     #[inline]
-    pub(super) fn end(&self, what: &str) -> Result<(), String> {
+    pub(super) fn end(&self, what: &str) -> Result<(), DecodeError> {
         if self.rest.is_empty() {
             Ok(())
         } else {
-            Err(format!("{} bytes after the end of {what}", self.rest.len()))
+            Err(DecodeError::new(format!(
+                "{} bytes after the end of {what}",
+                self.rest.len()
+            )))
         }
     }
 }
 
 /// Returns `bytes` as text. Fails if they are not UTF-8.
 #[inline]
-pub(super) fn utf8<'a>(bytes: &'a [u8], what: &str) -> Result<&'a str, String> {
-    std::str::from_utf8(bytes).map_err(|_| format!("{what} is not UTF-8"))
+pub(super) fn utf8<'a>(bytes: &'a [u8], what: &str) -> Result<&'a str, DecodeError> {
+    std::str::from_utf8(bytes).map_err(|_| DecodeError::new(format!("{what} is not UTF-8")))
 }
 
 /// Returns the `N` bytes of `layout` that begin at offset `at`. Panics if `layout` is too short.
@@ -138,6 +169,8 @@ pub(super) fn push(byte: u8, out: &mut Vec<u8>) -> &mut Vec<u8> {
 }
 
 #[cold]
-fn short(what: &str, wanted: usize, left: usize) -> String {
-    format!("too few bytes for {what}: {wanted} are needed, {left} are left")
+fn short(what: &str, wanted: usize, left: usize) -> DecodeError {
+    DecodeError::new(format!(
+        "too few bytes for {what}: {wanted} are needed, {left} are left"
+    ))
 }

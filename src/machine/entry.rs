@@ -13,7 +13,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::bytes::Reader;
+use super::bytes::{DecodeError, Reader};
 use super::commands::Command;
 
 /// Version of the layout of an entry.
@@ -146,16 +146,17 @@ impl<'a> Entry<'a> {
     /// Decodes the commands in order. If the entry is not valid, the last item is an `Err` that describes the problem.
     #[inline]
     pub fn commands(&self) -> impl Iterator<Item = Result<Command<'a>, String>> + use<'a> {
-        Commands {
+        let commands = Commands {
             reader: Reader::new(self.body),
             left: self.count,
             position: 0,
             done: false,
-        }
+        };
+        commands.map(|command| command.map_err(String::from))
     }
 }
 
-/// Iterator that [`Entry::commands`] returns.
+/// The iterator behind [`Entry::commands`].
 struct Commands<'a> {
     reader: Reader<'a>,
     left: u32,
@@ -164,7 +165,7 @@ struct Commands<'a> {
 }
 
 impl<'a> Iterator for Commands<'a> {
-    type Item = Result<Command<'a>, String>;
+    type Item = Result<Command<'a>, DecodeError>;
 
     #[inline]
     fn next(&mut self) -> Option<Self::Item> {
@@ -175,8 +176,8 @@ impl<'a> Iterator for Commands<'a> {
             self.done = true;
             return self.reader.end("the last command").err().map(Err);
         }
-        let item = next_command(&mut self.reader)
-            .map_err(|what| format!("command {}: {what}", self.position));
+        let item =
+            next_command(&mut self.reader).map_err(|error| error.within("command", self.position));
         self.left -= 1;
         self.position += 1;
         self.done = item.is_err();
@@ -184,10 +185,10 @@ impl<'a> Iterator for Commands<'a> {
     }
 }
 
-fn next_command<'a>(reader: &mut Reader<'a>) -> Result<Command<'a>, String> {
+fn next_command<'a>(reader: &mut Reader<'a>) -> Result<Command<'a>, DecodeError> {
     let len = reader.u32("length")?;
     let bytes = reader.take(
-        usize::try_from(len).map_err(|_| "length is out of range")?,
+        usize::try_from(len).map_err(|_| DecodeError::new("length is out of range"))?,
         "command",
     )?;
     Command::decode(&mut Reader::new(bytes))

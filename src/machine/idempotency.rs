@@ -22,7 +22,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::bytes::Reader;
+use super::bytes::{DecodeError, Reader};
 use super::commands::{Change, ChangeOf, Command};
 use super::entry;
 use super::id::{self, FINGERPRINT_LEN};
@@ -60,7 +60,7 @@ impl<'a> KeyedCommand<'a> {
         self.command.encode(out);
     }
 
-    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<KeyedCommand<'a>, String> {
+    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<KeyedCommand<'a>, DecodeError> {
         let key_len = reader.u8("idempotency key length")?;
         let key = reader.key(key_len.into())?;
         let fingerprint = *reader.array("fingerprint")?;
@@ -95,7 +95,7 @@ impl<'a> ReplyRecord<'a> {
         out.extend_from_slice(self.reply);
     }
 
-    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<ReplyRecord<'a>, String> {
+    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<ReplyRecord<'a>, DecodeError> {
         let key_len = reader.u8("key length")?;
         Ok(ReplyRecord {
             time_ns: reader.u64("log time")?,
@@ -123,7 +123,7 @@ impl<'a> ForgottenRecord<'a> {
         out.extend_from_slice(self.key.as_bytes());
     }
 
-    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<ForgottenRecord<'a>, String> {
+    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<ForgottenRecord<'a>, DecodeError> {
         let at = Position {
             index: reader.u64("entry index")?,
             record: reader.u32("record number")?,

@@ -30,7 +30,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::bytes::{Reader, push, utf8};
+use super::bytes::{DecodeError, Reader, push, utf8};
 use super::commands::{
     AccountRecord, ChangeRecord, EndedRecord, KvPutRecord, LedgerRecord, ModIndex, StepRecord,
     TransferRecord, Window, cut_key,
@@ -258,9 +258,11 @@ impl<'a> Record<'a> {
     }
 }
 
-fn check_revision(revision: u64) -> Result<u64, String> {
+fn check_revision(revision: u64) -> Result<u64, DecodeError> {
     match revision {
-        0 | 1 => Err(format!("no change has revision {revision}")),
+        0 | 1 => Err(DecodeError::new(format!(
+            "no change has revision {revision}"
+        ))),
         _ => Ok(revision),
     }
 }

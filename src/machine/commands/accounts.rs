@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::changes::{ChangeRecord, is_original};
 use super::ledgers::{bit, unless_different};
 use super::{Decision, refuse};
-use crate::bytes::Reader;
+use crate::bytes::{DecodeError, Reader};
 use crate::id::{self, AccountNumber, LedgerNumber};
 use crate::reply::{Existence, fields};
 use crate::{Fault, Record, Rejection, Reply, Store};
@@ -101,9 +101,9 @@ impl<'a> NewAccount<'a> {
         out.extend_from_slice(self.metadata.as_bytes());
     }
 
-    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<NewAccount<'a>, String> {
+    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<NewAccount<'a>, DecodeError> {
         let bits = reader.u8("limits")?;
-        let limits = Limits::from_bits(bits & !WITH_METADATA)?;
+        let limits = Limits::from_bits(bits & !WITH_METADATA).map_err(DecodeError::new)?;
         let code = reader.u32("code")?;
         let [id_len, ledger_len] = *reader.array("account")?;
         let mut new = NewAccount {
@@ -116,7 +116,7 @@ impl<'a> NewAccount<'a> {
         if bits & WITH_METADATA != 0 {
             new.metadata = reader.text(reader.len(), "metadata")?;
             if new.metadata.is_empty() {
-                return Err("the metadata of the account is missing".to_owned());
+                return Err(DecodeError::new("the metadata of the account is missing"));
             }
         }
         Ok(new)
@@ -181,13 +181,15 @@ impl<'a> AccountRecord<'a> {
         out.extend_from_slice(self.id.as_bytes());
     }
 
-    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<AccountRecord<'a>, String> {
+    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<AccountRecord<'a>, DecodeError> {
         let [limits, id_len, reserved] = *reader.array("account record")?;
         if reserved != 0 {
-            return Err("the reserved byte of an account record is not zero".to_owned());
+            return Err(DecodeError::new(
+                "the reserved byte of an account record is not zero",
+            ));
         }
         let record = AccountRecord {
-            limits: Limits::from_bits(limits)?,
+            limits: Limits::from_bits(limits).map_err(DecodeError::new)?,
             ledger: reader.u32("ledger number")?,
             number: reader.u64("account number")?,
             code: reader.u32("code")?,

@@ -49,7 +49,7 @@ use std::iter::once;
 use super::Past;
 use super::holds::{parse_position, position_bytes};
 use super::transfers::{METADATA_LEN_MAX, METADATA_PAIRS_MAX, account};
-use crate::bytes::Reader;
+use crate::bytes::{DecodeError, Reader};
 use crate::id::{self, AccountNumber};
 use crate::metadata::pairs;
 use crate::mutants::{self, Mutant};
@@ -217,12 +217,12 @@ impl<'a> Change<'a> {
         out.extend_from_slice(self.metadata.as_bytes());
     }
 
-    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<Change<'a>, String> {
+    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<Change<'a>, DecodeError> {
         let [object, id_len] = *reader.array("change")?;
         let len = id_len.into();
         let mut account = |closed| {
             let id = reader.id(len, "account id")?;
-            Ok::<_, String>(ChangeOf::Account { id, closed })
+            Ok::<_, DecodeError>(ChangeOf::Account { id, closed })
         };
         let of = match object {
             0 => account(None)?,
@@ -237,7 +237,11 @@ impl<'a> Change<'a> {
             }
             2 => account(Some(false))?,
             3 => account(Some(true))?,
-            object => return Err(format!("unknown object {object} of a change")),
+            object => {
+                return Err(DecodeError::new(format!(
+                    "unknown object {object} of a change"
+                )));
+            }
         };
         Ok(Change {
             of,
@@ -302,12 +306,12 @@ impl<'a> Change<'a> {
 }
 
 /// Decodes the id of a transaction, followed by [`ALL_POSTINGS`].
-fn decode_all_postings<'a>(reader: &mut Reader<'a>, len: usize) -> Result<&'a str, String> {
+fn decode_all_postings<'a>(reader: &mut Reader<'a>, len: usize) -> Result<&'a str, DecodeError> {
     let name = reader.text(len, "transaction id")?;
     if !name.strip_suffix(ALL_POSTINGS).is_some_and(id::is_valid) {
-        return Err(format!(
+        return Err(DecodeError::new(format!(
             "{name:?} does not name the postings of a transaction"
-        ));
+        )));
     }
     Ok(name)
 }
@@ -434,7 +438,7 @@ impl<'a> ChangeRecord<'a> {
         }
     }
 
-    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<ChangeRecord<'a>, String> {
+    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<ChangeRecord<'a>, DecodeError> {
         let [flags, id_len] = *reader.array("record of a change")?;
         let account = reader.u64("account number")?;
         let at = Position {
@@ -451,7 +455,11 @@ impl<'a> ChangeRecord<'a> {
                 is_closed: flags & IS_CLOSED != 0,
                 is_new: flags & IS_NEW != 0,
             },
-            _ => return Err("unknown flags of a change, or fields of another object".to_owned()),
+            _ => {
+                return Err(DecodeError::new(
+                    "unknown flags of a change, or fields of another object",
+                ));
+            }
         };
         Ok(ChangeRecord {
             of,

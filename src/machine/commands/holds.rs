@@ -43,7 +43,7 @@ use serde::{Deserialize, Serialize};
 use super::timers::{Clock, Item};
 use super::transfers::account;
 use super::{Balance, NewTransfer, TransferRecord};
-use crate::bytes::{Reader, fixed};
+use crate::bytes::{DecodeError, Reader, fixed};
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
 use crate::reply::fields;
@@ -465,7 +465,7 @@ impl Step {
         bytes
     }
 
-    pub(super) fn decode(bytes: &[u8; STEP_LEN]) -> Result<Step, String> {
+    pub(super) fn decode(bytes: &[u8; STEP_LEN]) -> Result<Step, DecodeError> {
         let number = u64::from_le_bytes(fixed(bytes, 2));
         let of = Position {
             index: number,
@@ -480,11 +480,13 @@ impl Step {
             },
             3 => Step::Void { of },
             4 => Step::Refund { of },
-            kind => return Err(format!("unknown step {kind}")),
+            kind => return Err(DecodeError::new(format!("unknown step {kind}"))),
         };
         match step.encode() == *bytes {
             true => Ok(step),
-            false => Err("unknown flags or reserved bytes of a step".to_owned()),
+            false => Err(DecodeError::new(
+                "unknown flags or reserved bytes of a step",
+            )),
         }
     }
 }
@@ -506,11 +508,14 @@ impl<'a> StepRecord<'a> {
     }
 
     /// Decodes the record in `bytes`, which begin with its kind.
-    pub(crate) fn decode(bytes: &'a [u8]) -> Result<StepRecord<'a>, String> {
+    pub(crate) fn decode(bytes: &'a [u8]) -> Result<StepRecord<'a>, DecodeError> {
         let parts = bytes.split_last_chunk::<TAIL_LEN>();
-        let (transfer, tail) = parts.ok_or("too few bytes for a step record")?;
+        let (transfer, tail) =
+            parts.ok_or_else(|| DecodeError::new("too few bytes for a step record"))?;
         if tail[14] > 1 || tail[15] != 0 {
-            return Err("unknown flags or reserved bytes of a step record".to_owned());
+            return Err(DecodeError::new(
+                "unknown flags or reserved bytes of a step record",
+            ));
         }
         Ok(StepRecord {
             transfer: TransferRecord::decode(transfer)?,
@@ -587,7 +592,7 @@ impl EndedRecord {
         }
     }
 
-    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<EndedRecord, String> {
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<EndedRecord, DecodeError> {
         let row: &[u8; 100] = reader.array("record of an expired hold")?;
         reader.end("the record of an expired hold")?;
         Ok(EndedRecord {

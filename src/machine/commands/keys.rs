@@ -15,7 +15,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::revisions::Reviser;
-use crate::bytes::Reader;
+use crate::bytes::{DecodeError, Reader};
 use crate::mutants::{self, Mutant};
 use crate::position::{self, Position};
 use crate::{Fault, Rejection, Reply, Store};
@@ -266,12 +266,14 @@ impl<'a> KvPut<'a> {
         out.extend_from_slice(self.value);
     }
 
-    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<KvPut<'a>, String> {
+    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<KvPut<'a>, DecodeError> {
         let (key, expect) = decode_key(reader)?;
         let value = reader.remainder();
         if value.len() > VALUE_LEN_MAX {
             let len = value.len();
-            return Err(format!("value has {len} bytes, more than {VALUE_LEN_MAX}"));
+            return Err(DecodeError::new(format!(
+                "value has {len} bytes, more than {VALUE_LEN_MAX}"
+            )));
         }
         Ok(KvPut { key, value, expect })
     }
@@ -301,7 +303,7 @@ impl<'a> KvDelete<'a> {
         encode_key(self.key, self.expect, out);
     }
 
-    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<KvDelete<'a>, String> {
+    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<KvDelete<'a>, DecodeError> {
         let (key, expect) = decode_key(reader)?;
         Ok(KvDelete { key, expect })
     }
@@ -366,7 +368,7 @@ fn encode_key(key: &str, expect: Expect, out: &mut Vec<u8>) {
     out.extend_from_slice(key.as_bytes());
 }
 
-fn decode_key<'a>(reader: &mut Reader<'a>) -> Result<(&'a str, Expect), String> {
+fn decode_key<'a>(reader: &mut Reader<'a>) -> Result<(&'a str, Expect), DecodeError> {
     let kind = reader.u8("expectation")?;
     let at = ModIndex::decode(reader)?;
     let expect = match kind {
@@ -374,14 +376,18 @@ fn decode_key<'a>(reader: &mut Reader<'a>) -> Result<(&'a str, Expect), String> 
         1 => Expect::Absent,
         2 => Expect::Present,
         3 => Expect::At(at),
-        _ => return Err(format!("unknown expectation {kind}")),
+        _ => return Err(DecodeError::new(format!("unknown expectation {kind}"))),
     };
     if kind != 3 && at != ModIndex::default() {
-        return Err("an expected index is set, but it is not compared".to_owned());
+        return Err(DecodeError::new(
+            "an expected index is set, but it is not compared",
+        ));
     }
     let len = usize::from(reader.u16("key length")?);
     if !(1..=KEY_LEN_MAX).contains(&len) {
-        return Err(format!("key has {len} bytes, which is not allowed"));
+        return Err(DecodeError::new(format!(
+            "key has {len} bytes, which is not allowed"
+        )));
     }
     Ok((reader.text(len, "key")?, expect))
 }
@@ -410,7 +416,7 @@ impl ModIndex {
     }
 
     #[inline]
-    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<ModIndex, String> {
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<ModIndex, DecodeError> {
         Ok(ModIndex {
             index: reader.u64("entry index")?,
             command: reader.u32("command position")?,
@@ -429,7 +435,7 @@ impl<'a> KvPutRecord<'a> {
         out.extend_from_slice(self.value);
     }
 
-    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<KvPutRecord<'a>, String> {
+    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<KvPutRecord<'a>, DecodeError> {
         let key_len = reader.u16("key length")?;
         let meta = KvMeta {
             created: ModIndex::decode(reader)?,
@@ -460,7 +466,7 @@ impl<'a> KvPutRecord<'a> {
         self.encode(out);
     }
 
-    pub(crate) fn decode_revised(reader: &mut Reader<'a>) -> Result<KvPutRecord<'a>, String> {
+    pub(crate) fn decode_revised(reader: &mut Reader<'a>) -> Result<KvPutRecord<'a>, DecodeError> {
         let revisions = Revisions {
             created: reader.u64("first revision")?,
             modified: reader.u64("revision")?,

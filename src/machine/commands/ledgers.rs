@@ -4,7 +4,7 @@
 //! exists. The only possible refusal is `exists_with_different_fields`.
 
 use super::{Balance, Decision, refuse};
-use crate::bytes::Reader;
+use crate::bytes::{DecodeError, Reader};
 use crate::id::{self, LedgerNumber};
 use crate::reply::{Existence, fields};
 use crate::{Fault, Record, Rejection, Reply, Store};
@@ -48,15 +48,17 @@ impl<'a> NewLedger<'a> {
         out.extend_from_slice(asset.as_bytes());
     }
 
-    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<NewLedger<'a>, String> {
+    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<NewLedger<'a>, DecodeError> {
         let [scale, id_len, asset_len] = *reader.array("ledger")?;
         if scale > SCALE_MAX {
-            return Err(format!("scale {scale} is above {SCALE_MAX}"));
+            return Err(DecodeError::new(format!(
+                "scale {scale} is above {SCALE_MAX}"
+            )));
         }
         let id = reader.id(id_len.into(), "ledger id")?;
         let asset = reader.text(asset_len.into(), "asset")?;
         if !is_asset(asset.as_bytes()) {
-            return Err("asset is not valid".to_owned());
+            return Err(DecodeError::new("asset is not valid"));
         }
         Ok(NewLedger { id, asset, scale })
     }
@@ -133,7 +135,7 @@ impl<'a> LedgerRecord<'a> {
         out.extend_from_slice(self.asset.as_bytes());
     }
 
-    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<LedgerRecord<'a>, String> {
+    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<LedgerRecord<'a>, DecodeError> {
         let [scale, id_len, asset_len] = *reader.array("ledger record")?;
         let record = LedgerRecord {
             number: reader.u32("ledger number")?,

@@ -56,7 +56,7 @@ pub use transfers::*;
 pub use txn::*;
 pub use work::{Effort, TXN_WORK_MAX};
 
-use super::bytes::{Reader, push};
+use super::bytes::{DecodeError, Reader, push};
 use super::entry;
 use super::idempotency::KeyedCommand;
 use super::record::Record;
@@ -146,7 +146,7 @@ impl<'a> Command<'a> {
     }
 
     /// Decodes a command from all unread bytes of `reader`.
-    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<Command<'a>, String> {
+    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<Command<'a>, DecodeError> {
         match reader.u8("kind")? {
             ONCE => KeyedCommand::decode(reader).map(Command::Keyed),
             kind => Command::decode_plain(kind, reader),
@@ -154,7 +154,10 @@ impl<'a> Command<'a> {
     }
 
     /// Decodes the fields of a command without an idempotency key.
-    pub(super) fn decode_plain(kind: u8, reader: &mut Reader<'a>) -> Result<Command<'a>, String> {
+    pub(super) fn decode_plain(
+        kind: u8,
+        reader: &mut Reader<'a>,
+    ) -> Result<Command<'a>, DecodeError> {
         let command = match kind {
             PUT => Command::KvPut(KvPut::decode(reader)?),
             DELETE => Command::KvDelete(KvDelete::decode(reader)?),
@@ -171,7 +174,7 @@ impl<'a> Command<'a> {
             CUT => Command::Cut {
                 last: reader.u64("last closed index")?,
             },
-            kind => return Err(format!("unknown kind {kind}")),
+            kind => return Err(DecodeError::new(format!("unknown kind {kind}"))),
         };
         reader.end("the command")?;
         Ok(command)

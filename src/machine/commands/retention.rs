@@ -16,7 +16,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Balance, Reviser, Step, StepRecord, TransferRecord, refusal};
-use crate::bytes::Reader;
+use crate::bytes::{DecodeError, Reader};
 use crate::id::AccountNumber;
 use crate::{Fault, Position, Record, Rejection, Reply, RowChange, Store};
 
@@ -66,7 +66,7 @@ impl Window {
         }
     }
 
-    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Window, String> {
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Window, DecodeError> {
         let window = Window {
             age_ns: reader.u64("age")?,
             entries: reader.u64("number of entries")?,

@@ -97,7 +97,7 @@ pub mod refusal;
 use super::holds::{self, Plan, STEP_LEN, Step, StepRecord};
 use super::ledgers::bit;
 use super::{Balance, Past};
-use crate::bytes::{Reader, fixed};
+use crate::bytes::{DecodeError, Reader, fixed};
 use crate::id::{self, AccountNumber, LedgerNumber};
 use crate::mutants::{self, Mutant};
 use crate::reply::fields;
@@ -762,10 +762,14 @@ fn encode_account(account: AccountRef<'_>) -> (u64, bool) {
 }
 
 /// Decodes a batch from all unread bytes of `reader`.
-pub(super) fn decode_batch<'a>(reader: &mut Reader<'a>) -> Result<Vec<NewTransfer<'a>>, String> {
+pub(super) fn decode_batch<'a>(
+    reader: &mut Reader<'a>,
+) -> Result<Vec<NewTransfer<'a>>, DecodeError> {
     let count = reader.u32("transfer count")? as usize;
     if !(1..=BATCH_LEN_MAX).contains(&count) {
-        return Err(format!("a batch of {count} transfers is not allowed"));
+        return Err(DecodeError::new(format!(
+            "a batch of {count} transfers is not allowed"
+        )));
     }
     // Memory is allocated only after the input has proved long enough for `count` rows. The allocation is therefore
     // never more than twice the size of the input.
@@ -774,31 +778,32 @@ pub(super) fn decode_batch<'a>(reader: &mut Reader<'a>) -> Result<Vec<NewTransfe
     let mut heap = Reader::new(reader.remainder());
     let mut batch = Vec::with_capacity(count);
     for (position, row) in rows.iter().enumerate() {
-        batch.push(
-            decode_row(row, &mut heap).map_err(|what| format!("transfer {position}: {what}"))?,
-        );
+        batch.push(decode_row(row, &mut heap).map_err(|error| error.within("transfer", position))?);
     }
     heap.end("the batch's texts")?;
     Ok(batch)
 }
 
 #[inline]
-fn decode_row<'a>(row: &[u8; ROW_LEN], heap: &mut Reader<'a>) -> Result<NewTransfer<'a>, String> {
+fn decode_row<'a>(
+    row: &[u8; ROW_LEN],
+    heap: &mut Reader<'a>,
+) -> Result<NewTransfer<'a>, DecodeError> {
     let flags = u16::from_le_bytes(fixed(row, 36));
     if flags & !(LINKED | DEBIT_BY_ID | CREDIT_BY_ID) != 0 {
-        return Err(format!("unknown flags {flags:#x}"));
+        return Err(DecodeError::new(format!("unknown flags {flags:#x}")));
     }
     let step = match row[STEP_AT..] == [0; ROW_LEN - STEP_AT] {
         true => Step::Transfer,
         false if row[ROW_END..] == [0; ROW_LEN - ROW_END] => Step::decode(&fixed(row, STEP_AT))?,
-        false => return Err("reserved bytes are not zero".to_owned()),
+        false => return Err(DecodeError::new("reserved bytes are not zero")),
     };
     let id_len = usize::from(u16::from_le_bytes(fixed(row, 38)));
     let metadata_len = usize::from(u16::from_le_bytes(fixed(row, 40)));
     if metadata_len > METADATA_LEN_MAX {
-        return Err(format!(
+        return Err(DecodeError::new(format!(
             "metadata has {metadata_len} bytes, more than {METADATA_LEN_MAX}"
-        ));
+        )));
     }
     Ok(NewTransfer {
         id: heap.transfer_id(id_len)?,
@@ -817,13 +822,14 @@ fn decode_account<'a>(
     field: [u8; 8],
     by_id: bool,
     heap: &mut Reader<'a>,
-) -> Result<AccountRef<'a>, String> {
+) -> Result<AccountRef<'a>, DecodeError> {
     let field = u64::from_le_bytes(field);
     if by_id {
-        let len = usize::try_from(field).map_err(|_| "account id is out of range".to_owned())?;
+        let len =
+            usize::try_from(field).map_err(|_| DecodeError::new("account id is out of range"))?;
         Ok(AccountRef::Id(heap.id(len, "account id")?))
     } else if field == 0 {
-        Err("account number 0 is not valid".to_owned())
+        Err(DecodeError::new("account number 0 is not valid"))
     } else {
         Ok(AccountRef::Number(field))
     }
@@ -888,11 +894,13 @@ impl<'a> TransferRecord<'a> {
     }
 
     /// Decodes the record in `bytes`, which begin with its kind.
-    pub(crate) fn decode(bytes: &'a [u8]) -> Result<TransferRecord<'a>, String> {
+    pub(crate) fn decode(bytes: &'a [u8]) -> Result<TransferRecord<'a>, DecodeError> {
         let mut reader = Reader::new(bytes);
         let row: &[u8; RECORD_LEN] = reader.array("transfer record")?;
         if row[1] > 1 || row[11] != 0 || row[14..16] != [0; 2] {
-            return Err("unknown flags or reserved bytes of a transfer record".to_owned());
+            return Err(DecodeError::new(
+                "unknown flags or reserved bytes of a transfer record",
+            ));
         }
         let balance = |[debits, credits]: [usize; 2]| Balance {
             debits: u128::from_le_bytes(fixed(row, debits)),
@@ -914,7 +922,10 @@ impl<'a> TransferRecord<'a> {
         };
         reader.end("the transfer record")?;
         if transfer.refusal > refusal::LAST {
-            return Err(format!("unknown refusal {}", transfer.refusal));
+            return Err(DecodeError::new(format!(
+                "unknown refusal {}",
+                transfer.refusal
+            )));
         }
         transfer.check_accounts()?;
         Ok(transfer)
@@ -948,12 +959,15 @@ impl<'a> TransferRecord<'a> {
     /// Checks that the record has either a number or an id for each account. Only the record of a refusal may have an
     /// id, which means that the account did not exist.
     #[inline]
-    fn check_accounts(&self) -> Result<(), String> {
+    fn check_accounts(&self) -> Result<(), DecodeError> {
         let by_number = self.debit != 0 && self.credit != 0;
         let named_once = (self.debit == 0) != self.debit_id.is_empty()
             && (self.credit == 0) != self.credit_id.is_empty();
         if !named_once || (self.refusal == 0 && !by_number) {
-            return Err(format!("transfer {:?} does not name its accounts", self.id));
+            return Err(DecodeError::new(format!(
+                "transfer {:?} does not name its accounts",
+                self.id
+            )));
         }
         Ok(())
     }

@@ -22,7 +22,7 @@ use super::{
     ACCESS_KEY, Effort, KEY_LEN_MAX, KeyRange, KvRow, ModIndex, Selection, Sender, VALUE_LEN_MAX,
     cluster_version,
 };
-use crate::bytes::Reader;
+use crate::bytes::{DecodeError, Reader};
 use crate::{Fault, Rejection, Reply, Store};
 
 /// Maximum number of conditions of a transaction, and of operations in one of its branches.
@@ -268,12 +268,17 @@ fn check_ttl(ttl: u64) -> Result<(), String> {
 }
 
 /// Decodes all unread bytes of `reader`.
-fn decode_whole<T: Serialize + DeserializeOwned>(reader: &mut Reader<'_>) -> Result<T, String> {
+fn decode_whole<T: Serialize + DeserializeOwned>(
+    reader: &mut Reader<'_>,
+) -> Result<T, DecodeError> {
     let bytes = reader.remainder();
-    let decoded: T = postcard::from_bytes(bytes).map_err(|error| error.to_string())?;
+    let decoded: T =
+        postcard::from_bytes(bytes).map_err(|error| DecodeError::new(error.to_string()))?;
     // Every other encoding of the same command is longer, so the lengths are enough for a comparison.
     if postcard::experimental::serialized_size(&decoded) != Ok(bytes.len()) {
-        return Err("the command for keys has another encoding".to_owned());
+        return Err(DecodeError::new(
+            "the command for keys has another encoding",
+        ));
     }
     Ok(decoded)
 }
@@ -288,9 +293,9 @@ impl KeyRequest {
         out.extend(postcard::to_allocvec(self).expect("a command is plain data"));
     }
 
-    pub(super) fn decode(reader: &mut Reader<'_>) -> Result<KeyRequest, String> {
+    pub(super) fn decode(reader: &mut Reader<'_>) -> Result<KeyRequest, DecodeError> {
         let request: KeyRequest = decode_whole(reader)?;
-        request.command.check()?;
+        request.command.check().map_err(DecodeError::new)?;
         Ok(request)
     }
 }
@@ -331,9 +336,9 @@ impl KeyCommand {
         out.extend(postcard::to_allocvec(self).expect("a command is plain data"));
     }
 
-    pub(super) fn decode(reader: &mut Reader<'_>) -> Result<KeyCommand, String> {
+    pub(super) fn decode(reader: &mut Reader<'_>) -> Result<KeyCommand, DecodeError> {
         let command: KeyCommand = decode_whole(reader)?;
-        command.check()?;
+        command.check().map_err(DecodeError::new)?;
         Ok(command)
     }
 
