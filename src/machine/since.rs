@@ -20,3 +20,9 @@ pub const SELECT: u8 = 4;
 pub const SKIP_REVISIONS: u8 = 4;
 /// One change of all postings of a transaction.
 pub const TRANSACTION_CHANGES: u8 = 4;
+/// Transactions of keys have a budget of work.
+pub(crate) const WORK_BUDGET: u8 = 4;
+/// The end of a lease has a budget of work, and a revocation reports whether keys are left.
+pub(crate) const BOUNDED_LEASE_ENDS: u8 = 4;
+/// The time up to the first entry of a new leader is not lease time.
+pub(crate) const STANDSTILL_AT_ELECTION: u8 = 4;

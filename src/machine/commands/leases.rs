@@ -14,7 +14,7 @@ use super::revisions::{RECORDS_MAX, Reviser};
 use super::timers::{self, Clock, GAP_MAX_NS, Item};
 use super::{Done, KeyRange, LEASES_MAX, ModIndex, Owner, Sender, cluster_version, work};
 use crate::mutants::{self, Mutant};
-use crate::{Fault, Rejection, Store};
+use crate::{Fault, Rejection, Store, since};
 
 /// Kind of the items of leases in the agenda.
 pub(super) const LEASE: u8 = 10;
@@ -218,7 +218,9 @@ pub(super) fn revoke<S: Store>(
     let now_ns = timers::now(store, Clock::Lease, reviser.time_ns)?;
     end(store, reviser, id, lease, now_ns)?;
     let mut results = vec![Done::Lease { id, ttl: lease.ttl }];
-    if cluster_version::of(store)? >= 4 && store.row(&lease_key(id))?.is_some() {
+    if cluster_version::of(store)? >= since::BOUNDED_LEASE_ENDS
+        && store.row(&lease_key(id))?.is_some()
+    {
         results.push(Done::KeysLeft);
     }
     Ok(Ok(results))
@@ -249,8 +251,8 @@ fn end<S: Store>(
     lease: Lease,
     now_ns: u64,
 ) -> Result<(), Fault> {
-    let is_level_4 = cluster_version::of(store)? >= 4;
-    let work_max = if is_level_4 {
+    let is_bounded = cluster_version::of(store)? >= since::BOUNDED_LEASE_ENDS;
+    let work_max = if is_bounded {
         work::ENDINGS_MAX
     } else {
         usize::MAX
@@ -280,7 +282,7 @@ fn end<S: Store>(
 
     if keys.len() < rows.len() {
         // A client may wait for the last key, so the rest comes before other leases that are due.
-        let first_ns = if is_level_4 {
+        let first_ns = if is_bounded {
             timers::first(store, Clock::Lease)?
         } else {
             None

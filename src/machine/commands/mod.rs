@@ -57,12 +57,11 @@ pub use txn::*;
 pub use work::{Effort, TXN_WORK_MAX};
 
 use super::bytes::{DecodeError, Reader, push};
-use super::entry;
 use super::idempotency::KeyedCommand;
 use super::record::Record;
 use super::reply::{Rejection, Reply};
-use super::since;
 use super::store::{Fault, Store};
+use super::{entry, since};
 use crate::mutants::{self, Mutant};
 
 /// One client command. A log entry can hold several commands, but a command is never split across entries.
@@ -231,8 +230,8 @@ impl<'a> Command<'a> {
             Command::Keyed(once) => once.command.level(),
             Command::KeysFrom(_) => since::KEYS_FROM,
             Command::SkipRevisions { .. } => since::SKIP_REVISIONS,
-            Command::Keys(command) if command.ops().iter().any(Op::needs_level_4) => since::SELECT,
-            Command::Transfers(batch) if batch.iter().any(NewTransfer::needs_level_3) => {
+            Command::Keys(command) if command.ops().iter().any(Op::is_select) => since::SELECT,
+            Command::Transfers(batch) if batch.iter().any(NewTransfer::is_step_or_posting) => {
                 since::HOLDS_AND_POSTINGS
             }
             Command::CreateAccount(new) if !new.metadata.is_empty() => since::CHANGES,

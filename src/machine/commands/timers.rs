@@ -21,7 +21,7 @@ mod tests;
 use super::{Reviser, cluster_version, holds, leases};
 use crate::idempotency::{self, FORGET_MIN};
 use crate::mutants::{self, Mutant};
-use crate::{Fault, Record, RowChange, Store};
+use crate::{Fault, Record, RowChange, Store, since};
 
 /// Maximum time between two entries that still counts as lease time, in nanoseconds.
 pub const GAP_MAX_NS: u64 = 1_000_000_000;
@@ -170,7 +170,7 @@ pub(super) fn first<S: Store>(store: &mut S, clock: Clock) -> Result<Option<u64>
 fn is_new_clock<S: Store>(store: &mut S, term: u64) -> Result<bool, Fault> {
     match store.row(CLOCK_TERM)? {
         Some(row) => Ok(row != term.to_le_bytes()),
-        None => Ok(cluster_version::of(store)? >= 4),
+        None => Ok(cluster_version::of(store)? >= since::STANDSTILL_AT_ELECTION),
     }
 }
 

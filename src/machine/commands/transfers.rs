@@ -837,7 +837,7 @@ fn decode_account<'a>(
 
 impl<'a> NewTransfer<'a> {
     /// Returns true if the transfer needs level 3: it is a hold, a step of an earlier transfer, or a later posting of a transaction.
-    pub(super) fn needs_level_3(&self) -> bool {
+    pub(super) fn is_step_or_posting(&self) -> bool {
         self.step != Step::Transfer || id::is_posting(self.id)
     }
 

@@ -23,7 +23,7 @@ use super::{
     cluster_version,
 };
 use crate::bytes::{DecodeError, Reader};
-use crate::{Fault, Rejection, Reply, Store};
+use crate::{Fault, Rejection, Reply, Store, since};
 
 /// Maximum number of conditions of a transaction, and of operations in one of its branches.
 pub const OPS_MAX: usize = 128;
@@ -230,7 +230,7 @@ impl Op {
         }
     }
 
-    pub(super) fn needs_level_4(&self) -> bool {
+    pub(super) fn is_select(&self) -> bool {
         matches!(self, Op::Select { .. })
     }
 
@@ -357,7 +357,7 @@ impl KeyCommand {
         let results = match *self {
             KeyCommand::Txn(ref ops) => {
                 let counter = *counter;
-                let allowance = if cluster_version::of(store)? >= 4 {
+                let allowance = if cluster_version::of(store)? >= since::WORK_BUDGET {
                     reviser.work.allow(effort)
                 } else {
                     Allowance::UNLIMITED
