@@ -116,7 +116,7 @@ pub struct Stop {
     /// Time for clients to close their connections themselves. During this time, every response asks the client to do
     /// so. Afterwards, the node closes idle connections.
     pub polite: Duration,
-    /// Time limit for answering the requests that are still in progress.
+    /// Time limit for responding to the requests that are still in progress.
     pub drain: Duration,
     /// Time limit for the writes that are in progress while consensus stops. Closing the database and the log may take
     /// up to ten more seconds.
@@ -387,7 +387,7 @@ fn has_port(address: &str) -> bool {
 /// - The memtables of RocksDB, which are flushed once they reach 96 MiB. If the disk falls far behind, they can grow to
 ///   about 230 MiB, but the node then does little other work.
 /// - Writes that wait to be proposed, logged or sent (`queue_bytes_max`, `unflushed_bytes_max`), and the bodies of
-///   requests and answers in progress (`bodies_bytes_max`). They share memory with the log entries that contain them,
+///   requests and responses in progress (`bodies_bytes_max`). They share memory with the log entries that contain them,
 ///   so they never reach all of these limits at once.
 /// - Buffers for connections, for a snapshot transfer and for the regular checks for damaged files. Each takes a few
 ///   MiB.

@@ -10,7 +10,7 @@ use crate::{entry, idempotency};
 pub struct Outcome {
     /// Log time of the entry, in nanoseconds since 1970. It is later than the log time of every earlier entry.
     pub time_ns: u64,
-    /// Level that the state has at least after the entry: see [`entry::CLUSTER_VERSION`].
+    /// Cluster version that the state has at least after the entry: see [`entry::CLUSTER_VERSION`].
     pub level: u8,
     /// The replies to the commands of the entry, in order.
     pub replies: Vec<Reply>,
@@ -52,7 +52,7 @@ pub fn apply_in_term<S: Store>(
     let time_ns = log_time(last_time_ns, entry.stamp_ns).map_err(wrong)?;
     let mut reviser = Reviser::new(index, time_ns);
     cluster_version::raise(store, &mut reviser, entry.level)?;
-    timers::step(store, &mut reviser, term, last_time_ns, entry.count)?;
+    timers::fire_due(store, &mut reviser, term, last_time_ns, entry.count)?;
     let mut replies =
         Vec::with_capacity(usize::try_from(entry.count).map_err(|err| wrong(err.to_string()))?);
     let mut touched = Touched::default();

@@ -18,13 +18,15 @@ use super::commands::Command;
 
 /// Version of the layout of an entry.
 pub const FORMAT: u8 = 1;
-/// Version of the rules for applying commands that an ordinary entry names. It is the level of the first release, so
-/// every node can apply such an entry. No release has ever written version 1.
+/// Version of the rules for applying commands that an ordinary entry names. It is the cluster
+/// version of the first release, so every node can apply such an entry. No release has ever written
+/// version 1.
 pub const RULES: u8 = 2;
-/// Highest *level* to which this release raises a cluster. The level is one number for the rules, the records, the replies
-/// and the format of the state. Each command states the level that it needs ([`Command::level`]). A release that adds
-/// commands adds one to this number. An entry that names a higher level than the state has raises the level of the state
-/// ([`switch`]). A node that does not know this level cannot apply the entry, and must be upgraded first.
+/// Highest cluster version to which this release raises a cluster. It is one number for the rules,
+/// the records, the replies and the format of the state. Each command states the version that it
+/// needs ([`Command::level`], [`crate::since`]). A release that adds commands adds one to this
+/// number. An entry that names a higher version than the state has raises the version of the state
+/// ([`switch`]). A node that does not know this version must be upgraded to apply the entry.
 pub const CLUSTER_VERSION: u8 = 4;
 /// Maximum size of an entry in bytes (4 MiB). The leader checks this limit before it proposes an entry. Decoding does
 /// not check it, because a committed entry must be applied even if it is larger.
@@ -56,23 +58,24 @@ pub fn write_header(entry: &mut [u8], count: u32, stamp_ns: u64) {
     entry[8..16].copy_from_slice(&stamp_ns.to_le_bytes());
 }
 
-/// Builds the entry that raises the level of the cluster. It has no commands. Only the leader proposes it, once every member
-/// knows the new level.
-pub fn switch(level: u8) -> Vec<u8> {
+/// Builds the entry that raises the cluster version. It has no commands. Only the leader proposes
+/// it, once every member knows the new cluster version.
+pub fn switch(version: u8) -> Vec<u8> {
     let mut entry = assemble(&[], 0);
-    entry[1] = level;
+    entry[1] = version;
     entry
 }
 
-/// Builds the first entry of a cluster that continues a backup or a single remaining node. It lets the revisions continue above those of the
-/// old cluster, and raises the level as far as this needs. `now_ns` is the time in nanoseconds since 1970.
+/// Builds the first entry of a cluster that continues a backup or a single remaining node. It lets
+/// the revisions continue above those of the old cluster, and raises the cluster version as far as
+/// this needs. `now_ns` is the time in nanoseconds since 1970.
 pub fn new_epoch(now_ns: u64) -> Vec<u8> {
     // The same backup can be restored twice, so a fixed step would repeat revisions. No cluster takes a revision each microsecond, and
     // clients with floating-point numbers can represent this count exactly.
     let command = Command::SkipRevisions { to: now_ns / 1000 };
-    let level = command.level();
+    let version = command.level();
     let mut entry = assemble(&[command], 0);
-    entry[1] = level;
+    entry[1] = version;
     entry
 }
 
@@ -94,7 +97,7 @@ pub struct Entry<'a> {
     /// Time that the leader set when it proposed the entry, in nanoseconds since 1970. It is zero if the leader did not
     /// know a time that a majority of the clocks agreed on.
     pub stamp_ns: u64,
-    /// Level that the state has at least after this entry.
+    /// Cluster version that the state has at least after this entry.
     pub level: u8,
     /// Number of commands. [`Entry::parse`] has checked that the entry is long enough for this number.
     pub count: u32,
@@ -112,14 +115,14 @@ impl<'a> Entry<'a> {
                 "entry has format {format}, but this node supports {FORMAT}"
             ));
         }
-        let level = reader.u8("rules version")?;
-        if !(RULES..=CLUSTER_VERSION).contains(&level) {
-            let remedy = match level > RULES {
+        let version = reader.u8("rules version")?;
+        if !(RULES..=CLUSTER_VERSION).contains(&version) {
+            let remedy = match version > RULES {
                 true => "run a newer version of Quorate",
                 false => "no release wrote such an entry",
             };
             return Err(format!(
-                "entry needs rules version {level}, but this node supports version {CLUSTER_VERSION}: {remedy}"
+                "entry needs rules version {version}, but this node supports version {CLUSTER_VERSION}: {remedy}"
             ));
         }
         if reader.u16("reserved")? != 0 {
@@ -137,7 +140,7 @@ impl<'a> Entry<'a> {
         }
         Ok(Entry {
             stamp_ns,
-            level,
+            level: version,
             count,
             body,
         })

@@ -219,15 +219,15 @@ pub(super) fn known<S: Store>(
     let bytes = store.record(found.at)?;
     let wrong = |what| Fault::new(format!("record {}: {what}", found.at));
     let other = || wrong(format!("is not the answer for key {:?}", once.key));
-    let Record::Answered(answer) = Record::decode(&bytes).map_err(wrong)? else {
+    let Record::Answered(stored) = Record::decode(&bytes).map_err(wrong)? else {
         return Err(other());
     };
-    if answer.key != once.key {
+    if stored.key != once.key {
         return Err(other());
     }
     Ok(Some(Reply::Replayed(Replayed {
         index: found.at.index,
-        reply: Box::new(Reply::from_bytes(answer.reply).map_err(wrong)?),
+        reply: Box::new(Reply::from_bytes(stored.reply).map_err(wrong)?),
     })))
 }
 

@@ -24,8 +24,8 @@ use super::store::{
 use crate::commands::timers::Upcoming;
 use crate::mutants::{self, Mutant};
 
-/// A [`Store`] in memory. A clone is an independent copy. If two stores are equal, they have the same state and the
-/// same history.
+/// A [`Store`] in memory. A clone is an independent copy. If two stores are equal, they have the
+/// same state and the same log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Memory {
     /// The ledger with number `n` is at index `n - 1`.
@@ -36,18 +36,19 @@ pub struct Memory {
     account_numbers: BTreeMap<String, AccountNumber>,
     transfers: BTreeMap<String, Position>,
     kv: BTreeMap<String, (KvMeta, Bytes)>,
-    /// References to the stored answers, by idempotency key.
-    answers: BTreeMap<String, StoredReply>,
-    /// Idempotency keys by the position of their answer, the oldest first.
-    answer_order: BTreeMap<Position, String>,
+    /// References to the stored replies, by idempotency key.
+    replies: BTreeMap<String, StoredReply>,
+    /// Idempotency keys by the position of their reply, the oldest first.
+    reply_order: BTreeMap<Position, String>,
     rows: BTreeMap<Vec<u8>, Vec<u8>>,
     upcoming: Upcoming,
-    /// Small rows that the open entry has changed, with the number of the record and the old value.
+    /// Auxiliary rows that the open entry has changed, with the number of the record and the old
+    /// value.
     old_rows: Vec<(u32, RowChange)>,
-    /// A number that is added to the count of stored answers, so that a test can reach the maximum without storing that
-    /// many answers.
+    /// A number that is added to the count of stored replies, so that a test can reach the maximum
+    /// without storing that many replies.
     #[cfg(test)]
-    pub(super) answers_pretended: u64,
+    pub(super) replies_pretended: u64,
     /// The encoded records of each entry, by log index. Entries without records are absent.
     journal: BTreeMap<u64, Vec<Vec<u8>>>,
     /// Log index of the last finished entry.
@@ -208,10 +209,10 @@ impl Memory {
                     && new.check(|number| self.account(number)).is_ok()
             }
             Record::Ended(_) | Record::Changed(_) => true,
-            Record::Answered(new) => !self.answers.contains_key(new.key),
+            Record::Answered(new) => !self.replies.contains_key(new.key),
             Record::StoodStill { .. } | Record::Window(_) | Record::Cut { .. } => true,
             Record::AnswerForgotten(old) => self
-                .answer_order
+                .reply_order
                 .first_key_value()
                 .is_some_and(|(at, key)| (*at, key.as_str()) == (old.at, old.key)),
         }
@@ -257,7 +258,7 @@ impl Memory {
         &mut self.open.as_mut().expect("an entry is open").1
     }
 
-    /// Sets or removes a small row. Returns its old value.
+    /// Sets or removes an auxiliary row. Returns its old value.
     fn replace_row(&mut self, (key, value): RowChange) -> RowChange {
         let old = match value {
             Some(value) => self.rows.insert(key.clone(), value),
@@ -340,23 +341,23 @@ impl Memory {
                 self.each_side(record, store::post);
             }
             Record::Answered(new) => {
-                let answer = StoredReply {
+                let stored = StoredReply {
                     at: position,
                     time_ns: new.time_ns,
                     fingerprint: new.fingerprint,
                 };
-                let before = self.answers.insert(new.key.to_owned(), answer);
+                let before = self.replies.insert(new.key.to_owned(), stored);
                 assert_eq!(before, None, "a key is answered once");
-                self.answer_order.insert(position, new.key.to_owned());
+                self.reply_order.insert(position, new.key.to_owned());
             }
             Record::AnswerForgotten(old) => {
-                let oldest = self.answer_order.pop_first();
+                let oldest = self.reply_order.pop_first();
                 assert_eq!(
                     oldest,
                     Some((old.at, old.key.to_owned())),
                     "the oldest answer is forgotten first"
                 );
-                self.answers.remove(old.key).expect("it is in their order");
+                self.replies.remove(old.key).expect("it is in their order");
             }
         }
     }
@@ -447,29 +448,29 @@ impl Store for Memory {
     }
 
     fn find_answer(&mut self, key: &str) -> Result<Option<StoredReply>, Fault> {
-        Ok(self.answers.get(key).copied())
+        Ok(self.replies.get(key).copied())
     }
 
     fn answer_count(&self) -> u64 {
-        let held = self.answers.len() as u64;
+        let held = self.replies.len() as u64;
         #[cfg(test)]
-        let held = held + self.answers_pretended;
+        let held = held + self.replies_pretended;
         held
     }
 
     fn oldest_answer_ns(&mut self) -> Result<Option<u64>, Fault> {
-        let oldest = self.answer_order.first_key_value();
-        Ok(oldest.map(|(_, key)| self.answers[key].time_ns))
+        let oldest = self.reply_order.first_key_value();
+        Ok(oldest.map(|(_, key)| self.replies[key].time_ns))
     }
 
     fn oldest_answers(&mut self, until_ns: u64, max: u32) -> Result<Vec<OldReply>, Fault> {
         let max = usize::try_from(max).expect("a usize has 32 bits");
-        let in_order = self.answer_order.iter().map(|(at, key)| OldReply {
+        let in_order = self.reply_order.iter().map(|(at, key)| OldReply {
             at: *at,
-            time_ns: self.answers[key].time_ns,
+            time_ns: self.replies[key].time_ns,
             key: key.clone(),
         });
-        let old = in_order.take_while(|answer| answer.time_ns <= until_ns);
+        let old = in_order.take_while(|stored| stored.time_ns <= until_ns);
         Ok(old.take(max).collect())
     }
 
@@ -477,7 +478,7 @@ impl Store for Memory {
         Ok(self.rows.get(key).cloned())
     }
 
-    /// Returns times that are always zero, because this store reads the agenda quickly.
+    /// Returns times that are always zero, because this store reads the timers quickly.
     fn upcoming(&mut self) -> &mut Upcoming {
         self.upcoming = Upcoming::default();
         &mut self.upcoming

@@ -8,19 +8,19 @@
 //! | 3 ledger created | scale u8, id length u8, asset length u8, number u32, id, asset |
 //! | 4 account created | limits u8, id length u8, reserved u8, ledger u32, number u64, code u32, id |
 //! | 5 transfer | see `commands/transfers.rs` |
-//! | 6 answered | key length u8, log time u64, fingerprint 32, key, reply |
-//! | 7 answer forgotten | entry u64, record u32, key |
-//! | 8 step | see `commands/steps.rs` |
+//! | 6 reply stored | key length u8, log time u64, fingerprint 32, key, reply |
+//! | 7 reply forgotten | entry u64, record u32, key |
+//! | 8 step | see `commands/holds.rs` |
 //! | 9 hold expired | entry u64, record u32, debit account u64, credit account u64, due time u64, pending sums as in a step |
 //! | 10 changed | see `commands/changes.rs` |
 //! | 11 stood still | total time u64 |
 //! | 12 key written in a revision | first revision u64, revision u64, lease u64, replaced write 12, then as kind 1 |
 //! | 13 key removed in a revision | revision u64, replaced write 12, key |
 //! | 14 copy of an old value | as kind 12 |
-//! | 15 small row set | key length u16, key, value |
-//! | 16 small row removed | key |
-//! | 18 window | age u64, entries u64, bytes u64 |
-//! | 19 cut | last closed log index u64 |
+//! | 15 auxiliary row set | key length u16, key, value |
+//! | 16 auxiliary row removed | key |
+//! | 18 retention | age u64, entries u64, bytes u64 |
+//! | 19 truncation | last truncated log index u64 |
 //!
 //! A modification index has 12 bytes: entry u64, command u32.
 //!
@@ -33,7 +33,7 @@ mod tests;
 use super::bytes::{DecodeError, Reader, push, utf8};
 use super::commands::{
     AccountRecord, ChangeRecord, EndedRecord, KvPutRecord, LedgerRecord, ModIndex, StepRecord,
-    TransferRecord, Window, cut_key,
+    TransferRecord, Window, truncation_key,
 };
 use super::idempotency::{ForgottenRecord, ReplyRecord};
 use super::store::{self, RowChange, Side};
@@ -56,7 +56,7 @@ pub enum Record<'a> {
     },
     /// The next change of a key replaces this value.
     KvWas(KvPutRecord<'a>),
-    /// A small row got this key and value, or was removed.
+    /// An auxiliary row got this key and value, or was removed.
     Row(&'a [u8], Option<&'a [u8]>),
     /// A ledger was created.
     LedgerCreated(LedgerRecord<'a>),
@@ -79,11 +79,11 @@ pub enum Record<'a> {
         /// Total time in which the cluster stood still, in nanoseconds.
         total_ns: u64,
     },
-    /// The limits of the journal were set.
+    /// The retention limits of the journal were set.
     Window(Window),
-    /// The journal was closed up to an entry.
+    /// The journal was truncated up to an entry.
     Cut {
-        /// Log index of the last closed entry.
+        /// Log index of the last truncated entry.
         last: u64,
     },
 }
@@ -93,7 +93,7 @@ const DELETED: u8 = 2;
 const LEDGER: u8 = 3;
 const ACCOUNT: u8 = 4;
 const TRANSFER: u8 = 5;
-const ANSWERED: u8 = 6;
+const STORED_REPLY: u8 = 6;
 const FORGOTTEN: u8 = 7;
 const STEP: u8 = 8;
 const ENDED: u8 = 9;
@@ -104,8 +104,8 @@ const REVISED_DELETED: u8 = 13;
 const WAS: u8 = 14;
 const ROW_SET: u8 = 15;
 const ROW_REMOVED: u8 = 16;
-const WINDOW: u8 = 18;
-const CUT: u8 = 19;
+const RETENTION: u8 = 18;
+const TRUNCATION: u8 = 19;
 
 impl<'a> Record<'a> {
     /// Appends the encoded record to `out`.
@@ -142,13 +142,13 @@ impl<'a> Record<'a> {
             Record::Step(step) => step.encode(push(STEP, out)),
             Record::Ended(ended) => ended.encode(push(ENDED, out)),
             Record::Changed(change) => change.encode(push(CHANGED, out)),
-            Record::Answered(answer) => answer.encode(push(ANSWERED, out)),
-            Record::AnswerForgotten(answer) => answer.encode(push(FORGOTTEN, out)),
+            Record::Answered(stored) => stored.encode(push(STORED_REPLY, out)),
+            Record::AnswerForgotten(stored) => stored.encode(push(FORGOTTEN, out)),
             Record::StoodStill { total_ns } => {
                 push(STOOD_STILL, out).extend_from_slice(&total_ns.to_le_bytes());
             }
-            Record::Window(window) => window.encode(push(WINDOW, out)),
-            Record::Cut { last } => push(CUT, out).extend_from_slice(&last.to_le_bytes()),
+            Record::Window(retention) => retention.encode(push(RETENTION, out)),
+            Record::Cut { last } => push(TRUNCATION, out).extend_from_slice(&last.to_le_bytes()),
         }
     }
 
@@ -161,7 +161,8 @@ impl<'a> Record<'a> {
         None
     }
 
-    /// Returns true if the record belongs to the books. Such a record moves to a period file when the journal is closed.
+    /// Returns true if the record belongs to the books. Such a record moves to a period file when
+    /// the journal is truncated.
     #[inline]
     pub fn is_of_ledger(&self) -> bool {
         matches!(
@@ -184,8 +185,8 @@ impl<'a> Record<'a> {
         store::sides(self.transfer()?)
     }
 
-    /// Returns the small rows that the record sets or removes. They follow from the record and its position `at` alone, so
-    /// deriving them again after a restart changes nothing.
+    /// Returns the auxiliary rows that the record sets or removes. They follow from the record and
+    /// its position `at` alone, so deriving them again after a restart changes nothing.
     #[inline]
     pub fn rows(&self, at: Position) -> Vec<RowChange> {
         match self {
@@ -202,8 +203,8 @@ impl<'a> Record<'a> {
             Record::Ended(ended) => ended.rows(),
             Record::Changed(change) => change.rows(),
             Record::StoodStill { total_ns } => vec![timers::standstill_row(*total_ns)],
-            Record::Window(window) => vec![window.row()],
-            Record::Cut { last } => vec![(cut_key(*last), Some(Vec::new()))],
+            Record::Window(retention) => vec![retention.row()],
+            Record::Cut { last } => vec![(truncation_key(*last), Some(Vec::new()))],
         }
     }
 
@@ -240,15 +241,15 @@ impl<'a> Record<'a> {
             ROW_REMOVED => Record::Row(reader.remainder(), None),
             LEDGER => Record::LedgerCreated(LedgerRecord::decode(&mut reader)?),
             ACCOUNT => Record::AccountCreated(AccountRecord::decode(&mut reader)?),
-            ANSWERED => Record::Answered(ReplyRecord::decode(&mut reader)?),
+            STORED_REPLY => Record::Answered(ReplyRecord::decode(&mut reader)?),
             FORGOTTEN => Record::AnswerForgotten(ForgottenRecord::decode(&mut reader)?),
             STOOD_STILL => {
                 let total_ns = reader.u64("total time")?;
                 reader.end("the record")?;
                 Record::StoodStill { total_ns }
             }
-            WINDOW => Record::Window(Window::decode(&mut reader)?),
-            CUT => {
+            RETENTION => Record::Window(Window::decode(&mut reader)?),
+            TRUNCATION => {
                 let last = reader.u64("last closed index")?;
                 reader.end("the record")?;
                 Record::Cut { last }

@@ -34,7 +34,7 @@ pub enum Reply {
     },
     /// The results of a batch of transfers: one per transfer, in the same order.
     Transfers(Vec<TransferResult>),
-    /// The account, the transfer or the window has the new values.
+    /// The account, the transfer or the retention has the new values.
     Changed,
     /// A command for keys or leases was executed.
     Keys {

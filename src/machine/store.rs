@@ -1,8 +1,8 @@
 //! The interface between the state machine and its storage. Calls are dispatched statically, and the most frequent
 //! lookups return small values without a heap allocation.
 //!
-//! There are two implementations. [`super::memory::Memory`] uses standard collections, and is meant for tests and
-//! models. `storage::state` uses RocksDB.
+//! There are two implementations. [`super::memory::Memory`] uses standard collections, and is meant
+//! for tests and models. `quorate_storage::state` uses RocksDB.
 
 use bytes::Bytes;
 
@@ -110,8 +110,9 @@ pub struct Account {
     pub limits: Limits,
     /// Total debits and total credits of the account.
     pub balance: Balance,
-    /// Marks of the account, such as [`HELD`]. A mark is set while its small row exists, see [`mark_key`]. The row is read only for
-    /// accounts with the mark, so that others need no look-up.
+    /// Marks of the account, such as [`HELD`]. A mark is set while its auxiliary row exists, see
+    /// [`mark_key`]. The row is read only for accounts with the mark, so that others need no
+    /// look-up.
     pub marks: u8,
 }
 
@@ -119,25 +120,26 @@ pub struct Account {
 pub const HELD: u8 = 1;
 /// Mark of an account that is closed.
 pub const CLOSED: u8 = 2;
-/// Mark of an account that has metadata. The small row contains the metadata.
+/// Mark of an account that has metadata. The auxiliary row contains the metadata.
 pub const HAS_METADATA: u8 = 4;
 /// Mark of an account that was debited by a transfer whose metadata was changed later.
 pub const HAS_CHANGES: u8 = 8;
 
-/// First byte of the keys of small rows that mark an account.
+/// First byte of the keys of auxiliary rows that mark an account.
 const MARK: u8 = b'm';
 
-/// Returns the key of the small row that gives `account` this mark. The row can have any value.
+/// Returns the key of the auxiliary row that gives `account` this mark. The row can have any value.
 pub fn mark_key(mark: u8, account: AccountNumber) -> Vec<u8> {
     [&[MARK, mark], &account.to_be_bytes()[..]].concat()
 }
 
-/// Returns the range of the keys of all small rows that mark an account.
+/// Returns the range of the keys of all auxiliary rows that mark an account.
 pub fn mark_range() -> [&'static [u8]; 2] {
     [&[MARK], &[MARK + 1]]
 }
 
-/// Returns the account and the mark that belong to the small row `key`, or `None` if the row is of another kind.
+/// Returns the account and the mark that belong to the auxiliary row `key`, or `None` if the row is
+/// of another kind.
 #[inline]
 pub fn parse_mark(key: &[u8]) -> Option<(AccountNumber, u8)> {
     let (&[MARK, mark], account) = key.split_first_chunk()? else {
@@ -157,32 +159,34 @@ impl Account {
     }
 }
 
-/// Metadata of the answer that is stored under an idempotency key. The answer itself is in the journal.
+/// Metadata of the reply that is stored under an idempotency key. The reply itself is in the
+/// journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoredReply {
-    /// Position of the record that holds the answer.
+    /// Position of the record that holds the reply.
     pub at: Position,
-    /// Log time of the entry with the answer, in nanoseconds since 1970.
+    /// Log time of the entry with the reply, in nanoseconds since 1970.
     pub time_ns: u64,
-    /// Fingerprint of the request that got the answer.
+    /// Fingerprint of the request that got the reply.
     pub fingerprint: [u8; crate::id::FINGERPRINT_LEN],
 }
 
-/// Metadata of a stored answer, with its idempotency key. [`Store::oldest_answers`] returns this type.
+/// Metadata of a stored reply, with its idempotency key. [`Store::oldest_answers`] returns this
+/// type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OldReply {
-    /// Position of the record that holds the answer.
+    /// Position of the record that holds the reply.
     pub at: Position,
-    /// Log time of the entry with the answer, in nanoseconds since 1970.
+    /// Log time of the entry with the reply, in nanoseconds since 1970.
     pub time_ns: u64,
-    /// Idempotency key of the answer.
+    /// Idempotency key of the reply.
     pub key: String,
 }
 
-/// Key and value of a small row.
+/// Key and value of an auxiliary row.
 pub type AuxiliaryRow = (Vec<u8>, Vec<u8>);
 
-/// Key and new value of a small row that changes. The value is `None` if the row is removed.
+/// Key and new value of an auxiliary row that changes. The value is `None` if the row is removed.
 pub type RowChange = (Vec<u8>, Option<Vec<u8>>);
 
 /// Receives a key, its metadata and the length of its value. Returns whether it wants the next key.
@@ -202,17 +206,17 @@ pub type KeyVisitor<'a> = dyn FnMut(&str, KvMeta, usize) -> bool + 'a;
 /// | transfer | maps its id to its position; if posted, updates both balances and the ledger's totals by [`post`] |
 /// | key written | sets the key's value and [`KvMeta`] |
 /// | key removed | removes the key |
-/// | answered | adds the [`StoredReply`] under its idempotency key, as the newest |
-/// | answer forgotten | removes the oldest answer |
-/// | step | the same as a transfer if it moves money, otherwise only maps its id to its position; changes the small rows in [`Record::rows`] |
-/// | any other record | sets and removes the small rows in [`Record::rows`] |
+/// | reply stored | adds the [`StoredReply`] under its idempotency key, as the newest |
+/// | reply forgotten | removes the oldest reply |
+/// | step | the same as a transfer if it moves money, otherwise only maps its id to its position; changes the auxiliary rows in [`Record::rows`] |
+/// | any other record | sets and removes the auxiliary rows in [`Record::rows`] |
 ///
-/// Small rows form one ordered map for everything that needs no structure of its own. A new kind of record that changes
-/// only small rows therefore needs no code in the stores. If a small row marks an account (see [`mark_key`]), the store also updates
-/// [`Account::marks`].
+/// Auxiliary rows form one ordered map for everything that needs no structure of its own. A new
+/// kind of record that changes only auxiliary rows therefore needs no code in the stores. If an
+/// auxiliary row marks an account (see [`mark_key`]), the store also updates [`Account::marks`].
 ///
-/// Only transfers, steps and small rows are ever undone: the store removes the ids of the transfers, [`unpost`] restores the
-/// balances, and small rows get their old values again.
+/// Only transfers, steps and auxiliary rows are ever undone: the store removes the ids of the
+/// transfers, [`unpost`] restores the balances, and auxiliary rows get their old values again.
 ///
 /// The totals of a ledger are computed from the *balances in the store*, not from the amount of the transfer. If the
 /// debit and the credit of a record did not match, the total debits and the total credits of the ledger would differ,
@@ -246,10 +250,10 @@ pub trait Store {
     /// Returns the position of the record of the transfer with this id. Returns `None` if no such transfer was posted
     /// or permanently refused.
     fn find_transfer(&mut self, id: &str) -> Result<Option<Position>, Fault>;
-    /// Returns the encoded record at this position. A missing or damaged record is a fault. Commands may ask only for stored
-    /// answers, because other records leave the journal.
+    /// Returns the encoded record at this position. A missing or damaged record is a fault.
+    /// Commands may ask only for stored replies, because other records leave the journal.
     fn record(&mut self, at: Position) -> Result<Vec<u8>, Fault>;
-    /// Returns what stays of the transfer at this position. A position without a transfer is a fault.
+    /// Returns the stub of the transfer at this position. A position without a transfer is a fault.
     fn past(&mut self, at: Position) -> Result<Past, Fault> {
         Past::decode(&self.record(at)?, at)
     }
@@ -272,38 +276,39 @@ pub trait Store {
         Ok(())
     }
 
-    /// Returns the stored answer for an idempotency key.
+    /// Returns the stored reply for an idempotency key.
     fn find_answer(&mut self, key: &str) -> Result<Option<StoredReply>, Fault>;
-    /// Returns the number of stored answers.
+    /// Returns the number of stored replies.
     fn answer_count(&self) -> u64;
-    /// Returns the log time of the oldest stored answer. This is called for every entry, so it should not read from the
-    /// disk.
+    /// Returns the log time of the oldest stored reply. This is called for every entry, so it
+    /// should not read from the disk.
     fn oldest_answer_ns(&mut self) -> Result<Option<u64>, Fault>;
-    /// Returns the stored answers whose log time is not later than `until_ns`, the oldest first, but at most `max` of
-    /// them.
+    /// Returns the stored replies whose log time is not later than `until_ns`, the oldest first,
+    /// but at most `max` of them.
     fn oldest_answers(&mut self, until_ns: u64, max: u32) -> Result<Vec<OldReply>, Fault>;
 
-    /// Returns the value of the small row with this key.
+    /// Returns the value of the auxiliary row with this key.
     fn row(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault>;
-    /// Returns the small rows with keys from `from` (inclusive) to `to` (exclusive), in the order of their keys, but at
-    /// most `max` of them.
+    /// Returns the auxiliary rows with keys from `from` (inclusive) to `to` (exclusive), in the
+    /// order of their keys, but at most `max` of them.
     fn rows(&mut self, from: &[u8], to: &[u8], max: usize) -> Result<Vec<AuxiliaryRow>, Fault>;
 
-    /// Returns the times before which no item of the agenda is due. The store keeps them in memory, and calls
-    /// [`Upcoming::note`] for each small row that a record sets.
+    /// Returns the times before which no timer is due. The store keeps them in memory, and calls
+    /// [`Upcoming::note`] for each auxiliary row that a record sets.
     fn upcoming(&mut self) -> &mut Upcoming;
 
     /// Journals `record` as the next record of this entry, and makes the changes that it describes. Returns the
     /// position of the record.
     fn append(&mut self, record: &Record<'_>) -> Result<Position, Fault>;
-    /// Journals a record that only sets or removes this small row.
+    /// Journals a record that only sets or removes this auxiliary row.
     fn set_row(&mut self, (key, value): RowChange) -> Result<(), Fault> {
         self.append(&Record::Row(&key, value.as_deref())).map(drop)
     }
     /// Returns the number of records that this entry has journaled so far, as a mark for [`Store::undo_to`].
     fn mark(&self) -> u32;
-    /// Removes the records of this entry from number `mark` on, the newest first, and undoes their changes. These
-    /// records contain only transfers and changes of small rows, because only linked chains of transfers are undone.
+    /// Removes the records of this entry from number `mark` on, the newest first, and undoes their
+    /// changes. These records contain only transfers and changes of auxiliary rows, because only
+    /// linked chains of transfers are undone.
     fn undo_to(&mut self, mark: u32) -> Result<(), Fault>;
 }
 

@@ -1,9 +1,10 @@
 //! The connection between a node and the laboratory of `quorate dev`.
 //!
-//! In the laboratory, a user delays and cuts the connections between the nodes of a local cluster, and pauses and kills the
-//! nodes. The process `quorate dev` contains the laboratory and runs each node as a child process. Its nodes make their
-//! connections to each other through this process. They also pass on requests about faults to it. Nodes that were started in any
-//! other way have no [`Laboratory`], and connect to each other directly.
+//! In the laboratory, a user delays and interrupts the connections between the nodes of a local
+//! cluster, and pauses and kills the nodes. The process `quorate dev` contains the laboratory and
+//! runs each node as a child process. Its nodes make their connections to each other through this
+//! process. They also pass on requests about faults to it. Nodes that were started in any other way
+//! have no [`Laboratory`], and connect to each other directly.
 //!
 //! A node begins every connection to the laboratory with a [`Message`], which is one line of JSON.
 
@@ -18,8 +19,8 @@ use tokio::time::timeout;
 
 pub use crate::faults::{Faults, LinkState, NodeProcess, Preset, PresetInfo, ProcessState};
 
-/// Maximum time for the answer to an order.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum time for the response to an order.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum delay of a connection, in milliseconds.
 pub const DELAY_MS_MAX: u32 = 10_000;
@@ -36,15 +37,15 @@ pub struct Laboratory {
 /// The first line of a connection to the laboratory.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Message {
-    /// Asks for a connection from node `from` to the address `to`. The laboratory answers with a [`Reply`], and then carries
-    /// bytes in both directions.
+    /// Asks for a connection from node `from` to the address `to`. The laboratory responds with a
+    /// [`Reply`], and then carries bytes in both directions.
     Connect {
         /// Id of the node that connects.
         from: u64,
         /// `host:port` of the other end.
         to: String,
     },
-    /// Gives an order. The answer is a `Result<Faults, Refusal>` in JSON.
+    /// Gives an order. The response is a `Result<Faults, Refusal>` in JSON.
     Order {
         /// Id of the node that received the order from a client.
         from: u64,
@@ -55,7 +56,7 @@ pub enum Message {
     },
 }
 
-/// The first byte of the answer to [`Message::Connect`].
+/// The first byte of the response to [`Message::Connect`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Reply {
@@ -111,7 +112,7 @@ impl Laboratory {
     /// Gives an order to the laboratory. `leader` is the current leader, if this node knows it.
     ///
     /// # Errors
-    /// If the laboratory does not answer. It may have executed the order.
+    /// If the laboratory does not respond. It may have executed the order.
     pub async fn order(
         &self,
         order: Order,
@@ -123,11 +124,14 @@ impl Laboratory {
             order,
         };
         let exchange = async {
-            let mut answer = Vec::new();
-            self.open(&message).await?.read_to_end(&mut answer).await?;
-            Ok(serde_json::from_slice(&answer)?)
+            let mut response = Vec::new();
+            self.open(&message)
+                .await?
+                .read_to_end(&mut response)
+                .await?;
+            Ok(serde_json::from_slice(&response)?)
         };
-        timeout(ANSWER_TIMEOUT, exchange).await?
+        timeout(RESPONSE_TIMEOUT, exchange).await?
     }
 
     async fn connect(&self, addr: &str) -> io::Result<TcpStream> {

@@ -33,8 +33,11 @@ pub mod commands {
     };
 
     pub mod agenda {
+        #[doc(hidden)]
+        #[deprecated(note = "renamed to `quorate_machine::timers::Timer`")]
+        pub use quorate_machine::commands::timers::Timer as Item;
         pub use quorate_machine::commands::timers::{
-            Clock, GAP_MAX_NS, Item, STANDSTILL, Upcoming, next_due, now, parse_standstill,
+            Clock, GAP_MAX_NS, STANDSTILL, Upcoming, next_due, now, parse_standstill,
         };
     }
 

@@ -348,7 +348,7 @@ fn a_record_is_read_as_it_was_written() {
 fn check_entry(bytes: &[u8]) -> Result<(), TestCaseError> {
     if let Ok((stamp_ns, commands)) = read(bytes) {
         let mut again = entry::assemble(&commands, stamp_ns);
-        // The damage can also have turned the entry into one that raises the level.
+        // The damage can also have turned the entry into one that raises the cluster version.
         again[1] = Entry::parse(bytes).map_or(0, |entry| entry.level);
         prop_assert_eq!(again, bytes);
         let _ = Memory::new().apply(1, bytes);

@@ -54,7 +54,7 @@ fn setting(name: &str) -> Option<u64> {
 
 /// One command, in terms of the pools.
 #[derive(Clone, Debug)]
-enum Step {
+enum Action {
     Plain(Ask),
     /// Transfers of the pool: which, what is changed in it, and whether accounts are named by number where they exist.
     Batch(Vec<(usize, Change, bool)>),
@@ -62,8 +62,8 @@ enum Step {
     Transaction(Vec<(usize, Change, bool)>),
     /// An earlier batch again.
     Again(usize),
-    /// A step under an idempotency key.
-    KeyedCommand(&'static str, Box<Step>),
+    /// An action under an idempotency key.
+    KeyedCommand(&'static str, Box<Action>),
     /// An earlier one of those again.
     OnceAgain(usize),
 }
@@ -84,7 +84,7 @@ enum Change {
 pub(crate) struct History {
     pool: Vec<Transfer>,
     /// Hours since the entry before, and what is asked.
-    entries: Vec<(u64, Vec<Step>)>,
+    entries: Vec<(u64, Vec<Action>)>,
 }
 
 fn amount() -> impl Strategy<Value = u128> {
@@ -188,7 +188,7 @@ fn changes() -> impl Strategy<Value = Ask> {
     })
 }
 
-fn step(pool: usize) -> impl Strategy<Value = Step> {
+fn action(pool: usize) -> impl Strategy<Value = Action> {
     let expect = prop_oneof![
         3 => Just(Expect::Any),
         1 => Just(Expect::Absent),
@@ -228,26 +228,26 @@ fn step(pool: usize) -> impl Strategy<Value = Step> {
             metadata,
         });
     let plain = prop_oneof![
-        2 => ledger.prop_map(Step::Plain),
-        6 => account.prop_map(Step::Plain),
+        2 => ledger.prop_map(Action::Plain),
+        6 => account.prop_map(Action::Plain),
         2 => (name(&KEYS), vec(any::<u8>(), 0..4), expect.clone())
-            .prop_map(|(key, value, expect)| Step::Plain(Ask::Put { key, value, expect })),
-        2 => (name(&KEYS), expect).prop_map(|(key, expect)| Step::Plain(Ask::Delete { key, expect })),
-        10 => vec((0..pool, change.clone(), any::<bool>()), 1..7).prop_map(Step::Batch),
-        3 => vec((0..pool, change, any::<bool>()), 2..5).prop_map(Step::Transaction),
-        3 => (0usize..20).prop_map(Step::Again),
-        4 => changes().prop_map(Step::Plain),
+            .prop_map(|(key, value, expect)| Action::Plain(Ask::Put { key, value, expect })),
+        2 => (name(&KEYS), expect).prop_map(|(key, expect)| Action::Plain(Ask::Delete { key, expect })),
+        10 => vec((0..pool, change.clone(), any::<bool>()), 1..7).prop_map(Action::Batch),
+        3 => vec((0..pool, change, any::<bool>()), 2..5).prop_map(Action::Transaction),
+        3 => (0usize..20).prop_map(Action::Again),
+        4 => changes().prop_map(Action::Plain),
     ];
     let key = prop::sample::select(&IDEMPOTENCY_KEYS[..]);
     prop_oneof![
         20 => plain.clone(),
-        5 => (key, plain).prop_map(|(key, step)| Step::KeyedCommand(key, Box::new(step))),
-        4 => (0usize..20).prop_map(Step::OnceAgain),
+        5 => (key, plain).prop_map(|(key, action)| Action::KeyedCommand(key, Box::new(action))),
+        4 => (0usize..20).prop_map(Action::OnceAgain),
     ]
 }
 
 /// The first entry: both ledgers and most accounts, mostly in one of them, so that most transfers have a chance.
-fn opening() -> impl Strategy<Value = Vec<Step>> {
+fn opening() -> impl Strategy<Value = Vec<Action>> {
     let ledgers = LEDGERS.map(|id| Ask::Ledger {
         id: id.to_owned(),
         asset: "ABC".to_owned(),
@@ -271,7 +271,7 @@ fn opening() -> impl Strategy<Value = Vec<Step>> {
         ledgers
             .into_iter()
             .chain(accounts.into_iter().flatten())
-            .map(Step::Plain)
+            .map(Action::Plain)
             .collect()
     })
 }
@@ -289,7 +289,7 @@ pub(crate) fn history() -> impl Strategy<Value = History> {
         pool,
         opening(),
         vec(
-            (prop_oneof![Just(0), 1u64..30], vec(step(POOL), 0..6)),
+            (prop_oneof![Just(0), 1u64..30], vec(action(POOL), 0..6)),
             1..12,
         ),
         prop::bool::weighted(0.9),
@@ -306,9 +306,9 @@ impl History {
     /// The commands, with which transfers prefer numbers.
     pub(crate) fn asks(&self) -> Vec<Vec<(Ask, Vec<bool>)>> {
         let (mut batches, mut keyed) = (Vec::new(), Vec::new());
-        let mut resolve = |step: &Step| match step {
-            Step::KeyedCommand(key, step) => {
-                let (ask, numbers) = self.resolve(step, &mut batches)?;
+        let mut resolve = |action: &Action| match action {
+            Action::KeyedCommand(key, action) => {
+                let (ask, numbers) = self.resolve(action, &mut batches)?;
                 let ask = Ask::KeyedCommand {
                     key: (*key).to_owned(),
                     ask: Box::new(ask),
@@ -316,12 +316,12 @@ impl History {
                 keyed.push((ask, numbers));
                 keyed.last().cloned()
             }
-            Step::OnceAgain(which) => keyed.get(*which % keyed.len().max(1)).cloned(),
-            step => self.resolve(step, &mut batches),
+            Action::OnceAgain(which) => keyed.get(*which % keyed.len().max(1)).cloned(),
+            action => self.resolve(action, &mut batches),
         };
         self.entries
             .iter()
-            .map(|(_, steps)| steps.iter().filter_map(&mut resolve).collect())
+            .map(|(_, actions)| actions.iter().filter_map(&mut resolve).collect())
             .collect()
     }
 
@@ -335,18 +335,18 @@ impl History {
 
     fn resolve(
         &self,
-        step: &Step,
+        action: &Action,
         batches: &mut Vec<(Ask, Vec<bool>)>,
     ) -> Option<(Ask, Vec<bool>)> {
-        match step {
-            Step::Plain(ask) => Some((ask.clone(), Vec::new())),
-            Step::Again(which) => batches.get(*which % batches.len().max(1)).cloned(),
-            Step::Batch(members) | Step::Transaction(members) => {
+        match action {
+            Action::Plain(ask) => Some((ask.clone(), Vec::new())),
+            Action::Again(which) => batches.get(*which % batches.len().max(1)).cloned(),
+            Action::Batch(members) | Action::Transaction(members) => {
                 let mut batch: Vec<Transfer> = members
                     .iter()
                     .map(|(which, change, _)| changed(&self.pool[*which], *change))
                     .collect();
-                if let Step::Transaction(_) = step {
+                if let Action::Transaction(_) = action {
                     let (id, count) = (batch[0].id.clone(), batch.len());
                     for (posting, number) in batch.iter_mut().zip(1..) {
                         posting.linked = number < count;
@@ -359,7 +359,7 @@ impl History {
                 batches.push((Ask::Transfers(batch), numbers));
                 batches.last().cloned()
             }
-            Step::KeyedCommand(..) | Step::OnceAgain(_) => panic!("a key within a key"),
+            Action::KeyedCommand(..) | Action::OnceAgain(_) => panic!("a key within a key"),
         }
     }
 }

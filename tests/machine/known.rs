@@ -1,4 +1,4 @@
-//! What the model answers when an id is taken.
+//! The reply of the model when an id is taken.
 
 use quorate_machine::reply::fields;
 use quorate_machine::{Balance, Rejection, TransferResult, refusal};
@@ -15,7 +15,7 @@ pub(crate) fn existing(bits: &[(bool, u16)]) -> Option<Rejection> {
     (fields != 0).then_some(Rejection::ExistsWithDifferentFields { fields })
 }
 
-/// What a transfer whose id is taken answers.
+/// The reply to a transfer whose id is taken.
 pub(crate) fn again(taken: &Taken, transfer: &Transfer) -> TransferResult {
     let held = &taken.transfer;
     // The accounts of a step are those of the earlier transfer, and not the client's choice.

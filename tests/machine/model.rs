@@ -80,7 +80,7 @@ pub(crate) struct Used {
 
 const DAY_NS: u64 = 86_400_000_000_000;
 
-/// The answer to a transfer whose id belongs to a transaction with other postings.
+/// The reply to a transfer whose id belongs to a transaction with other postings.
 const OTHER_CHAIN: TransferResult = TransferResult::Refused(Rejection::ExistsWithDifferentFields {
     fields: fields::LINKED,
 });
@@ -580,23 +580,23 @@ impl Model {
 
     /// A transaction whose id is taken: all of it exists, or one posting says why it does not.
     fn transaction_again(&self, group: &[Transfer]) -> Vec<TransferResult> {
-        let answers = group
+        let replies = group
             .iter()
             .map(|posting| Some(again(self.taken_as(&posting.id)?, posting)));
-        let answers: Vec<Option<TransferResult>> = answers.collect();
-        let exist = answers
+        let replies: Vec<Option<TransferResult>> = replies.collect();
+        let exist = replies
             .iter()
-            .map(|answer| answer.filter(|answer| matches!(answer, TransferResult::Exists(_))));
+            .map(|reply| reply.filter(|reply| matches!(reply, TransferResult::Exists(_))));
         if let Some(all) = exist.collect() {
             return all;
         }
         let failed = TransferResult::Refused(Rejection::ChainFailed);
-        let reason = answers.iter().position(|answer| {
-            matches!(answer, Some(TransferResult::Refused(_))) && *answer != Some(failed)
+        let reason = replies.iter().position(|reply| {
+            matches!(reply, Some(TransferResult::Refused(_))) && *reply != Some(failed)
         });
         let mut results = vec![failed; group.len()];
         results[reason.unwrap_or(0)] = match reason {
-            Some(place) => answers[place].expect("it has a reason"),
+            Some(place) => replies[place].expect("it has a reason"),
             None => OTHER_CHAIN,
         };
         results

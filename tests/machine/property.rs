@@ -234,7 +234,7 @@ fn check_state(store: &mut Memory, model: &Model) -> Result<(), TestCaseError> {
         let found = store.find_answer(key).expect("memory does not fail");
         let used = model.used.iter().find(|used| used.key == key);
         prop_assert_eq!(
-            found.map(|answer| (answer.at, answer.time_ns)),
+            found.map(|reply| (reply.at, reply.time_ns)),
             used.map(|used| (used.at, used.time_ns))
         );
     }

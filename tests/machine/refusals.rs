@@ -145,8 +145,9 @@ fn prepared() -> Memory {
     store
 }
 
-/// What a transfer answers that has all of `wrong` wrong with it, and whether its refusal was remembered.
-fn answer(wrong: &[Wrong]) -> (String, bool) {
+/// The reply to a transfer that has all of `wrong` wrong with it, and whether its refusal was
+/// remembered.
+fn reply_to(wrong: &[Wrong]) -> (String, bool) {
     let is = |what| wrong.contains(&what);
     let debit = match (is(NoDebit), is(ExceedsCredits)) {
         (true, _) => "ghost",
@@ -226,7 +227,7 @@ fn answer(wrong: &[Wrong]) -> (String, bool) {
 
 #[test]
 fn a_transfer_with_nothing_wrong_is_created() {
-    let (code, _) = answer(&[]);
+    let (code, _) = reply_to(&[]);
     assert!(code.contains("Created"), "{code}");
 }
 
@@ -238,7 +239,7 @@ fn each_refusal_has_its_cause() {
             NoDebit | NoCredit | Closed | Overflow | ExceedsCredits | ExceedsDebits
         );
         assert_eq!(
-            answer(&[wrong]),
+            reply_to(&[wrong]),
             (wrong.code().to_owned(), remembered),
             "{wrong:?}"
         );
@@ -246,13 +247,13 @@ fn each_refusal_has_its_cause() {
 }
 
 #[test]
-fn of_two_refusals_the_earlier_one_is_answered() {
+fn of_two_refusals_the_earlier_one_is_the_reply() {
     let mut pairs = 0;
     for first in ALL {
         for second in ALL.into_iter().filter(|second| first < *second) {
             if !NEVER_BOTH.contains(&(first, second)) {
                 assert_eq!(
-                    answer(&[first, second]).0,
+                    reply_to(&[first, second]).0,
                     first.code(),
                     "{first:?} and {second:?}"
                 );
@@ -265,7 +266,7 @@ fn of_two_refusals_the_earlier_one_is_answered() {
 
 /// The pairs that a known id can be in with itself: the transfer it was posted as, and one remembered as refused.
 #[test]
-fn a_known_id_answers_before_the_state_is_looked_at() {
+fn a_known_id_decides_before_the_state_is_looked_at() {
     let mut store = prepared();
     let refused = plain("late", "wallet", "shop", 8);
     let filled = plain("fill", "bank", "wallet", 5);

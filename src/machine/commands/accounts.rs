@@ -84,7 +84,8 @@ pub struct AccountRecord<'a> {
     pub limits: Limits,
 }
 
-/// Bit beside those of the limits in an encoded command. It is set if the command contains metadata, which needs level 3.
+/// Bit beside those of the limits in an encoded command. It is set if the command contains
+/// metadata, which needs cluster version 3.
 const WITH_METADATA: u8 = 4;
 
 impl<'a> NewAccount<'a> {

@@ -7,15 +7,17 @@
 //! original metadata, and `metadata_too_large`, checked in this order.
 //!
 //! # Transactions
-//! Each posting of a transaction has its own copy of the metadata. From level 4 on, one change can name all postings. It changes all
-//! of them or none, and writes a record for each posting that differs afterwards.
+//! Each posting of a transaction has its own copy of the metadata. From cluster version 4 on, one
+//! change can name all postings. It changes all of them or none, and writes a record for each
+//! posting that differs afterwards.
 //!
 //! # Original metadata
-//! A repeated create command is compared with the metadata that the account or the transfer got first. A change therefore never turns
-//! the answer *exists* into a refusal. For a transfer, this is the metadata in its record. Of an account, only a hash of it stays, so that
-//! a removed pair leaves the disks together with the journal records that contain it.
+//! A repeated create command is compared with the metadata that the account or the transfer got
+//! first. A change therefore never turns the reply *exists* into a refusal. For a transfer, this is
+//! the metadata in its record. Of an account, only a hash of it stays, so that a removed pair
+//! leaves the disks together with the journal records that contain it.
 //!
-//! # Small rows
+//! # Auxiliary rows
 //! Positions and account numbers in keys are big-endian.
 //!
 //! | key | value |
@@ -85,8 +87,8 @@ pub enum ChangeOf<'a> {
     Transfer {
         /// Id of the transfer. `o77/*` stands for all postings of the transaction `o77`.
         id: &'a str,
-        /// Metadata with which the transfer was posted. Of a closed transfer, the state has only the hash. It is ignored if the
-        /// metadata was changed before.
+        /// Metadata with which the transfer was posted. Of an archived transfer, the state has only
+        /// the hash. It is ignored if the metadata was changed before.
         original: &'a str,
     },
 }
@@ -138,24 +140,26 @@ fn read(metadata: &str) -> Result<Pairs, Fault> {
     }
 }
 
-/// Decodes the small row with the metadata of an account or a transfer. Without this row, there is none.
+/// Decodes the auxiliary row with the metadata of an account or a transfer. Without this row, there
+/// is none.
 pub fn parse_metadata(row: Option<Vec<u8>>) -> Result<Option<String>, Fault> {
     let text = row.map(String::from_utf8).transpose();
     text.map_err(|_| Fault::damage("a small row with metadata is not UTF-8"))
 }
 
-/// Returns the key of the small row with the metadata of the transfer at `at`. It exists if the metadata was changed.
+/// Returns the key of the auxiliary row with the metadata of the transfer at `at`. It exists if the
+/// metadata was changed.
 pub fn metadata_key(at: Position) -> Vec<u8> {
     [b"p", &position_bytes(at)[..]].concat()
 }
 
-/// Returns the key of the small row for an account that has `pair`. With the beginning of an id, this is the beginning of the keys of all
-/// accounts whose ids begin so.
+/// Returns the key of the auxiliary row for an account that has `pair`. With the beginning of an
+/// id, this is the beginning of the keys of all accounts whose ids begin so.
 pub fn account_pair_key(pair: &str, id: &str) -> Vec<u8> {
     [b"A", pair.as_bytes(), &[0], id.as_bytes()].concat()
 }
 
-/// Returns the key of the small row for the transfer at `at`, which has `pair` after a change.
+/// Returns the key of the auxiliary row for the transfer at `at`, which has `pair` after a change.
 pub fn changed_pair_key(pair: &str, at: Position) -> Vec<u8> {
     [b"M", pair.as_bytes(), &[0], &position_bytes(at)].concat()
 }
@@ -165,7 +169,8 @@ pub fn parse_changed_pair_key(key: &[u8]) -> Option<Position> {
     parse_position(key.last_chunk::<12>()?)
 }
 
-/// Returns the key of the small row with the hash of the metadata that the account got when it was created.
+/// Returns the key of the auxiliary row with the hash of the metadata that the account got when it
+/// was created.
 fn original_key(account: AccountNumber) -> Vec<u8> {
     [b"o", &account.to_be_bytes()[..]].concat()
 }
@@ -468,7 +473,7 @@ impl<'a> ChangeRecord<'a> {
         })
     }
 
-    /// Returns the small rows that the record sets or removes.
+    /// Returns the auxiliary rows that the record sets or removes.
     pub(crate) fn rows(&self) -> Vec<RowChange> {
         let key = |pair| match self.of {
             Changed::Account { id, .. } => account_pair_key(pair, id),
@@ -518,7 +523,7 @@ mod tests {
     }
 
     #[test]
-    fn only_new_forms_of_commands_need_the_new_level() {
+    fn only_new_forms_of_commands_need_the_new_version() {
         let mut new = account("a", "l", Limits::default());
         assert_eq!((new.level(), set("").level()), (RULES, 3));
         if let Command::CreateAccount(new) = &mut new {
@@ -528,7 +533,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_of_all_postings_has_its_own_object_number_and_needs_level_4() {
+    fn a_change_of_all_postings_has_its_own_object_number_and_needs_version_4() {
         let (id, original, metadata) = ("o/*", "{}", "{}");
         let of = ChangeOf::Transfer { id, original };
         let change = Change { of, metadata };

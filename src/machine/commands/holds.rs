@@ -14,7 +14,7 @@
 //! | `hold_ended` | the hold was captured or voided, or has expired |
 //! | `exceeds_remaining` | less is left of the earlier transfer |
 //!
-//! # Small rows
+//! # Auxiliary rows
 //! Positions and account numbers in keys are big-endian.
 //!
 //! | key | value |
@@ -40,7 +40,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::timers::{Clock, Item};
+use super::timers::{Clock, Timer};
 use super::transfers::account;
 use super::{Balance, NewTransfer, TransferRecord};
 use crate::bytes::{DecodeError, Reader, fixed};
@@ -153,7 +153,7 @@ pub(super) struct Plan {
     pub pending: [Balance; 2],
 }
 
-/// Kind of the items in the agenda at which holds end.
+/// Kind of the timers at which holds end.
 pub(super) const HOLD: u8 = 1;
 
 /// Decides what `transfer` does to its `accounts` besides moving money. Returns the refusal if its step is not possible.
@@ -278,16 +278,16 @@ pub(super) fn pending<S: Store>(store: &mut S, number: AccountNumber) -> Result<
     }
 }
 
-/// Decodes the small row with the pending sums of an account. Without this row, they are zero.
+/// Decodes the auxiliary row with the pending sums of an account. Without this row, they are zero.
 pub fn parse_pending(row: Option<&[u8]>) -> Balance {
     let row = row.and_then(|row| row.first_chunk::<32>());
     row.map_or_else(Balance::default, |row| decode_sums(row, 0))
 }
 
-/// Ends the hold of a due `item`.
-pub(super) fn expire<S: Store>(store: &mut S, item: &Item<'_>) -> Result<(), Fault> {
+/// Ends the hold of a due `timer`.
+pub(super) fn expire<S: Store>(store: &mut S, timer: &Timer<'_>) -> Result<(), Fault> {
     let wrong = |what: &str| Fault::new(format!("hold in the agenda: {what}"));
-    let hold = parse_position(item.object).ok_or_else(|| wrong("no position"))?;
+    let hold = parse_position(timer.object).ok_or_else(|| wrong("no position"))?;
     let past = store.past(hold)?;
     if !matches!(past.step, Step::Hold { .. }) {
         return Err(wrong("another record"));
@@ -300,7 +300,7 @@ pub(super) fn expire<S: Store>(store: &mut S, item: &Item<'_>) -> Result<(), Fau
     store.append(&Record::Ended(EndedRecord {
         hold,
         accounts,
-        ends_ns: item.due_ns,
+        ends_ns: timer.due_ns,
         pending,
     }))?;
     Ok(())
@@ -329,7 +329,7 @@ pub(super) fn differences(given: Step, recorded: Step) -> u16 {
 }
 
 impl Left {
-    /// Returns the remainder of a transfer with this `amount`. `row` is its small row.
+    /// Returns the remainder of a transfer with this `amount`. `row` is its auxiliary row.
     pub fn of(row: Option<&[u8]>, amount: u128) -> Left {
         let all = Left {
             ended: None,
@@ -350,22 +350,22 @@ impl Left {
     }
 }
 
-/// Returns the key of the small row with the remainder of the transfer at `at`.
+/// Returns the key of the auxiliary row with the remainder of the transfer at `at`.
 pub fn left_key(at: Position) -> Vec<u8> {
     [b"l", &position_bytes(at)[..]].concat()
 }
 
-/// Returns the beginning of the keys of all small rows with open holds of an account.
+/// Returns the beginning of the keys of all auxiliary rows with open holds of an account.
 pub fn holds_key(account: AccountNumber) -> Vec<u8> {
     [b"h", &account.to_be_bytes()[..]].concat()
 }
 
-/// Returns the key of the small row for the open hold at `at`.
+/// Returns the key of the auxiliary row for the open hold at `at`.
 pub fn hold_key(account: AccountNumber, at: Position) -> Vec<u8> {
     [&holds_key(account)[..], &position_bytes(at)].concat()
 }
 
-/// Returns the position of the hold in the key of its small row.
+/// Returns the position of the hold in the key of its auxiliary row.
 pub fn parse_hold_key(key: &[u8]) -> Option<Position> {
     parse_position(key.get(9..)?)
 }
@@ -385,7 +385,8 @@ pub(super) fn parse_position(bytes: &[u8]) -> Option<Position> {
     })
 }
 
-/// Returns the small rows that show a hold between `accounts` as open or as ended, with the new pending sums.
+/// Returns the auxiliary rows that show a hold between `accounts` as open or as ended, with the new
+/// pending sums.
 fn hold_rows(
     at: Position,
     accounts: [AccountNumber; 2],
@@ -399,7 +400,7 @@ fn hold_rows(
         let sums = (pending != Balance::default()).then(|| encode_sums(pending).to_vec());
         rows.push((mark_key(HELD, account), sums));
     }
-    let item = Item {
+    let timer = Timer {
         clock: Clock::Log,
         due_ns: ends_ns,
         kind: HOLD,
@@ -407,8 +408,8 @@ fn hold_rows(
     };
     match (ends_ns, is_open) {
         (0, _) => {}
-        (_, true) => rows.push(item.file()),
-        (_, false) => rows.push(item.remove()),
+        (_, true) => rows.push(timer.file()),
+        (_, false) => rows.push(timer.remove()),
     }
     rows
 }
@@ -527,7 +528,7 @@ impl<'a> StepRecord<'a> {
         })
     }
 
-    /// Returns the small rows that the record sets or removes. `at` is its position.
+    /// Returns the auxiliary rows that the record sets or removes. `at` is its position.
     pub(crate) fn rows(&self, at: Position) -> Vec<RowChange> {
         if self.transfer.refusal != 0 {
             return Vec::new();
@@ -606,7 +607,7 @@ impl EndedRecord {
         })
     }
 
-    /// Returns the small rows that the record sets or removes.
+    /// Returns the auxiliary rows that the record sets or removes.
     pub(crate) fn rows(&self) -> Vec<RowChange> {
         let left = Left {
             ended: Some(Ending::Expired),

@@ -1,7 +1,7 @@
 //! Leases: the keys of a lease are removed unless its owner renews it in time.
 //!
-//! Leases end on lease time (see [`timers`]), so an outage of the cluster does not end them. A renewal changes only the row of the lease.
-//! Its item in the agenda comes up too early, and is then filed again.
+//! Leases end on lease time (see [`timers`]), so an outage of the cluster does not end them. A
+//! renewal changes only the row of the lease. Its timer fires too early, and is then set again.
 //!
 //! | key | value |
 //! |---|---|
@@ -11,19 +11,20 @@
 use serde::{Deserialize, Serialize};
 
 use super::revisions::{RECORDS_MAX, Reviser};
-use super::timers::{self, Clock, GAP_MAX_NS, Item};
+use super::timers::{self, Clock, GAP_MAX_NS, Timer};
 use super::{Done, KeyRange, LEASES_MAX, ModIndex, Owner, Sender, cluster_version, work};
 use crate::mutants::{self, Mutant};
 use crate::{Fault, Rejection, Store, since};
 
-/// Kind of the items of leases in the agenda.
+/// Kind of the timers of leases.
 pub(super) const LEASE: u8 = 10;
-/// The beginnings of the keys of all small rows that belong to leases.
-pub const LEASE_ROWS: [&[u8]; 3] = [&timers::LEASE_ITEMS, b"e", b"k"];
+/// The beginnings of the keys of all auxiliary rows that belong to leases.
+pub const LEASE_ROWS: [&[u8]; 3] = [&timers::LEASE_TIMERS, b"e", b"k"];
 /// Maximum time to live of a lease, in seconds.
 pub const TTL_MAX: u64 = 9_000_000_000;
-/// Time by which a lease outlives its time to live, in nanoseconds. The entry with a renewal that was sent in time can be one gap later,
-/// and the agenda comes before the commands of that entry. Clocks that are set forward together use up the same gap.
+/// Time by which a lease outlives its time to live, in nanoseconds. The entry with a renewal that
+/// was sent in time can be one gap later, and timers fire before the commands of that entry. Clocks
+/// that are set forward together use up the same gap.
 const GRACE_NS: u64 = GAP_MAX_NS + 1;
 /// Maximum number of keys that the end of a lease removes in one revision.
 const KEYS_AT_ONCE: usize = 1000;
@@ -36,27 +37,29 @@ pub struct Lease {
     pub ttl: u64,
     /// Lease time at which the lease ends. It is 0 if the lease has ended, but some of its keys are left.
     ends_ns: u64,
-    /// Due time of its item in the agenda.
+    /// Due time of its timer.
     filed_ns: u64,
     /// Set if the lease was created for one key. It then ends when that key changes.
     pub(super) is_own: bool,
-    /// The client that has created the lease. Leases for one key, and those from before level 4, have no owner.
+    /// The client that has created the lease. Leases for one key, and those from before cluster
+    /// version 4, have no owner.
     #[serde(skip)]
     pub owner: Option<Owner>,
 }
 
-/// Returns the key of the small row with the lease `id`.
+/// Returns the key of the auxiliary row with the lease `id`.
 pub fn lease_key(id: u64) -> Vec<u8> {
     [&b"e"[..], &id.to_be_bytes()].concat()
 }
 
-/// Returns the range of the small rows with the keys of the lease `id`. Each of these rows has its key after the first bound.
+/// Returns the range of the auxiliary rows with the keys of the lease `id`. Each of these rows has
+/// its key after the first bound.
 pub fn lease_keys(id: u64) -> [Vec<u8>; 2] {
     [b"", &[u8::MAX][..]].map(|end| [&b"k"[..], &id.to_be_bytes(), end].concat())
 }
 
 impl Lease {
-    /// Decodes the small row of a lease.
+    /// Decodes the auxiliary row of a lease.
     pub fn of(row: Option<Vec<u8>>) -> Result<Option<Lease>, Fault> {
         let Some(row) = row else {
             return Ok(None);
@@ -110,25 +113,25 @@ fn ends_ns(ttl: u64, now_ns: u64) -> u64 {
         true => ttl.saturating_mul(SECOND_NS / 2),
         false => ttl.saturating_mul(SECOND_NS).saturating_add(GRACE_NS),
     };
-    // The agenda does not find an item at the highest time.
+    // A timer at the highest time never fires.
     now_ns.saturating_add(lasts_ns).min(u64::MAX - 1)
 }
 
-/// Replaces the lease `id`, and moves its item in the agenda.
+/// Replaces the lease `id`, and moves its timer.
 fn set<S: Store>(store: &mut S, id: u64, new: Option<Lease>) -> Result<(), Fault> {
     let (key, object) = (lease_key(id), id.to_be_bytes());
-    let item = |lease: Lease| Item {
+    let timer = |lease: Lease| Timer {
         clock: Clock::Lease,
         due_ns: lease.filed_ns,
         kind: LEASE,
         object: &object,
     };
-    let (old, item) = (Lease::of(store.row(&key)?)?.map(item), new.map(item));
-    if old != item {
+    let (old, timer) = (Lease::of(store.row(&key)?)?.map(timer), new.map(timer));
+    if old != timer {
         let mut rows = old
             .iter()
-            .map(Item::remove)
-            .chain(item.iter().map(Item::file));
+            .map(Timer::remove)
+            .chain(timer.iter().map(Timer::file));
         rows.try_for_each(|row| store.set_row(row))?;
     }
     store.set_row((key, new.as_ref().map(Lease::encode)))
@@ -226,15 +229,15 @@ pub(super) fn revoke<S: Store>(
     Ok(Ok(results))
 }
 
-/// Handles the item of a lease in the agenda. `now_ns` is the lease time.
+/// Handles the timer of a lease. `now_ns` is the lease time.
 pub(super) fn expire<S: Store>(
     store: &mut S,
     reviser: &mut Reviser,
-    item: &Item<'_>,
+    timer: &Timer<'_>,
     now_ns: u64,
 ) -> Result<(), Fault> {
     let wrong = || Fault::damage("the agenda names a lease that does not exist");
-    let id = u64::from_be_bytes(*item.object.first_chunk().ok_or_else(wrong)?);
+    let id = u64::from_be_bytes(*timer.object.first_chunk().ok_or_else(wrong)?);
     let lease = Lease::of(store.row(&lease_key(id))?)?.ok_or_else(wrong)?;
     if lease.ends_ns <= now_ns {
         return end(store, reviser, id, lease, now_ns);

@@ -15,8 +15,8 @@
 //! | transfers | 5, then a count u32, rows of 64 bytes and a heap of texts: see `commands/transfers.rs` |
 //! | any of these, once | 6, key length u8, key, fingerprint (32), then the bytes of the command |
 //! | change | 7, object u8 (0 account, 1 transfer, 2 account to reopen, 3 account to close, 4 all postings of a transaction), id length u8, id (with `/*` for object 4), for objects 1 and 4 the length u16 of its original metadata and this metadata, metadata |
-//! | set the window | 8, age u64, entries u64, bytes u64 |
-//! | cut | 9, last closed log index u64 |
+//! | set the retention | 8, age u64, entries u64, bytes u64 |
+//! | truncate | 9, last truncated log index u64 |
 //! | transaction of keys, lease or compaction | 10, then see `commands/txn.rs` |
 //! | the same with its sender and its effort | 11, then see `commands/txn.rs` |
 //! | skip revisions | 12, revision u64 |
@@ -80,11 +80,11 @@ pub enum Command<'a> {
     Transfers(Vec<NewTransfer<'a>>),
     /// Change the metadata of an account or a transfer, or close or reopen an account.
     Change(Change<'a>),
-    /// Set the limits of the journal.
+    /// Set the retention limits of the journal.
     Window(Window),
-    /// Close the journal up to an entry. Only the leader creates this command.
+    /// Truncate the journal up to an entry. Only the leader creates this command.
     Cut {
-        /// Log index of the last closed entry.
+        /// Log index of the last truncated entry.
         last: u64,
     },
     /// Execute a transaction of keys, or change a lease.
@@ -108,8 +108,8 @@ const ACCOUNT: u8 = 4;
 const TRANSFERS: u8 = 5;
 const ONCE: u8 = 6;
 const CHANGE: u8 = 7;
-const WINDOW: u8 = 8;
-const CUT: u8 = 9;
+const RETENTION: u8 = 8;
+const TRUNCATION: u8 = 9;
 const KEYS: u8 = 10;
 const KEYS_FROM: u8 = 11;
 const SKIP_REVISIONS: u8 = 12;
@@ -133,8 +133,8 @@ impl<'a> Command<'a> {
             Command::CreateAccount(new) => new.encode(push(ACCOUNT, out)),
             Command::Transfers(batch) => encode_batch(batch, push(TRANSFERS, out)),
             Command::Change(change) => change.encode(push(CHANGE, out)),
-            Command::Window(window) => window.encode(push(WINDOW, out)),
-            Command::Cut { last } => push(CUT, out).extend_from_slice(&last.to_le_bytes()),
+            Command::Window(retention) => retention.encode(push(RETENTION, out)),
+            Command::Cut { last } => push(TRUNCATION, out).extend_from_slice(&last.to_le_bytes()),
             Command::Keys(command) => command.encode(push(KEYS, out)),
             Command::KeysFrom(request) => request.encode(push(KEYS_FROM, out)),
             Command::SkipRevisions { to } => {
@@ -169,8 +169,8 @@ impl<'a> Command<'a> {
             SKIP_REVISIONS => Command::SkipRevisions {
                 to: reader.u64("revision")?,
             },
-            WINDOW => Command::Window(Window::decode(reader)?),
-            CUT => Command::Cut {
+            RETENTION => Command::Window(Window::decode(reader)?),
+            TRUNCATION => Command::Cut {
                 last: reader.u64("last closed index")?,
             },
             kind => return Err(DecodeError::new(format!("unknown kind {kind}"))),
@@ -210,8 +210,8 @@ impl<'a> Command<'a> {
                 return post_batch(store, batch, (at.index, time_ns), touched);
             }
             Command::Change(change) => return change.execute(store),
-            Command::Window(window) => (Some(Record::Window(*window)), Reply::Changed),
-            Command::Cut { last } => return cut(store, reviser, *last),
+            Command::Window(retention) => (Some(Record::Window(*retention)), Reply::Changed),
+            Command::Cut { last } => return truncate(store, reviser, *last),
             Command::Keyed(_) => {
                 return Err(Fault::new(
                     "an entry cannot have an idempotency key within another one",
@@ -224,7 +224,7 @@ impl<'a> Command<'a> {
         Ok(reply)
     }
 
-    /// Returns the level that the cluster must have for this command: see [`entry::CLUSTER_VERSION`].
+    /// Returns the cluster version that this command needs: see [`entry::CLUSTER_VERSION`].
     pub fn level(&self) -> u8 {
         match self {
             Command::Keyed(once) => once.command.level(),

@@ -1,4 +1,5 @@
-//! The owners of leases, and the number of leases that each one has. Leases have owners from level 4 on.
+//! The owners of leases, and the number of leases that each one has. Leases have owners from
+//! cluster version 4 on.
 //!
 //! | key | value |
 //! |---|---|

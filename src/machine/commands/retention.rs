@@ -1,17 +1,19 @@
-//! The window of the journal, and the cuts that end it.
+//! The retention limits of the journal, and its truncations.
 //!
-//! The journal is a window, not an archive. A *cut* says up to which log index the journal is closed. Each node then moves the closed
-//! part out of its journal, at its own pace. No command may therefore depend on whether a record is closed: of an earlier transfer,
-//! commands read only its [`Past`].
+//! After a truncation, each node archives the earlier records at its own pace. No command may
+//! therefore depend on whether a record is archived: of an earlier transfer, commands read only
+//! its stub, [`Past`].
 //!
-//! Both commands change only small rows. A node finds its work by reading them, so a restart or a snapshot needs no special case.
+//! Both commands change only auxiliary rows. A node finds its work by reading them, so a restart or
+//! a snapshot needs no special case.
 //!
 //! | key | value |
 //! |---|---|
 //! | `w` | the [`Window`], if it was ever set |
-//! | `x`, last closed log index u64 (big-endian) | empty; a cut |
+//! | `x`, last truncated log index u64 (big-endian) | empty; a truncation |
 //!
-//! In the log and in the journal, a window has its three limits and a cut has its log index, each as u64.
+//! In the log and in the journal, the retention has its three limits and a truncation has its log
+//! index, each as u64.
 
 use serde::{Deserialize, Serialize};
 
@@ -20,15 +22,16 @@ use crate::bytes::{DecodeError, Reader};
 use crate::id::AccountNumber;
 use crate::{Fault, Position, Record, Rejection, Reply, RowChange, Store};
 
-/// Key of the small row with the window.
+/// Key of the auxiliary row with the retention limits.
 pub const WINDOW_KEY: &[u8] = b"w";
-/// First byte of the key of a cut.
-const CUT: u8 = b'x';
+/// First byte of the key of a truncation.
+const TRUNCATION: u8 = b'x';
 
-/// Limits of the journal. An entry stays in the journal while it is within all three.
+/// Retention limits of the journal. An entry stays in the journal while it is within all three.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Window {
-    /// Maximum age of an entry, in nanoseconds of log time. With [`Window::FOREVER`], nothing is cut, whatever the other limits are.
+    /// Maximum age of an entry, in nanoseconds of log time. With [`Window::FOREVER`], nothing is
+    /// truncated, whatever the other limits are.
     pub age_ns: u64,
     /// Maximum number of later log entries.
     pub entries: u64,
@@ -51,10 +54,10 @@ impl Window {
     /// The age that keeps the whole journal.
     pub const FOREVER: u64 = u64::MAX;
 
-    /// Decodes the small row with the window. Without this row, the default applies.
+    /// Decodes the auxiliary row with the retention limits. Without this row, the default applies.
     pub fn of(row: Option<&[u8]>) -> Result<Window, Fault> {
-        let window = row.map(|row| Window::decode(&mut Reader::new(row)));
-        Ok(window
+        let retention = row.map(|row| Window::decode(&mut Reader::new(row)));
+        Ok(retention
             .transpose()
             .map_err(Fault::damage)?
             .unwrap_or_default())
@@ -67,13 +70,13 @@ impl Window {
     }
 
     pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Window, DecodeError> {
-        let window = Window {
+        let retention = Window {
             age_ns: reader.u64("age")?,
             entries: reader.u64("number of entries")?,
             bytes: reader.u64("size")?,
         };
         reader.end("the window")?;
-        Ok(window)
+        Ok(retention)
     }
 
     pub(crate) fn row(&self) -> RowChange {
@@ -83,25 +86,29 @@ impl Window {
     }
 }
 
-/// Returns the key of the small row for the cut after the entry at `last`.
-pub(crate) fn cut_key(last: u64) -> Vec<u8> {
-    [&[CUT], &last.to_be_bytes()[..]].concat()
+/// Returns the key of the auxiliary row for the truncation after the entry at `last`.
+pub(crate) fn truncation_key(last: u64) -> Vec<u8> {
+    [&[TRUNCATION], &last.to_be_bytes()[..]].concat()
 }
 
-/// Returns the range of the keys of all cuts that close more than the entry at `index`.
+/// Returns the range of the keys of all truncations that go beyond the entry at `index`.
 pub fn cuts_after(index: u64) -> [Vec<u8>; 2] {
-    [[&cut_key(index)[..], &[0]].concat(), vec![CUT + 1]]
+    [
+        [&truncation_key(index)[..], &[0]].concat(),
+        vec![TRUNCATION + 1],
+    ]
 }
 
-/// Returns the last closed log index in the key of a cut.
+/// Returns the last truncated log index in the key of a truncation.
 pub fn parse_cut_key(key: &[u8]) -> Option<u64> {
-    let last = key.strip_prefix(&[CUT])?.try_into().ok()?;
+    let last = key.strip_prefix(&[TRUNCATION])?.try_into().ok()?;
     Some(u64::from_be_bytes(last))
 }
 
-/// Executes a cut after the entry at `last`. All nodes must close the same periods, so a cut has no effect unless it goes beyond every
-/// earlier one. A former leader may have proposed it long ago.
-pub(super) fn cut<S: Store>(
+/// Executes a truncation after the entry at `last`. All nodes must archive the same periods, so a
+/// truncation has no effect unless it goes beyond every earlier one. A former leader may have
+/// proposed it long ago.
+pub(super) fn truncate<S: Store>(
     store: &mut S,
     reviser: &mut Reviser,
     last: u64,
@@ -109,16 +116,18 @@ pub(super) fn cut<S: Store>(
     let is_forever = Window::of(store.row(WINDOW_KEY)?.as_deref())?.age_ns == Window::FOREVER;
     let is_next = (1..reviser.index).contains(&last)
         && !is_forever
-        && store.rows(&cut_key(last), &[CUT + 1], 1)?.is_empty();
+        && store
+            .rows(&truncation_key(last), &[TRUNCATION + 1], 1)?
+            .is_empty();
     if is_next {
         store.append(&Record::Cut { last })?;
-        reviser.cut(store, last)?;
+        reviser.truncate(store, last)?;
     }
     Ok(Reply::Changed)
 }
 
-/// Everything that later commands can ask about a transfer. It stays on every node for ever, so its encoding with `postcard` must not
-/// change.
+/// The stub of a transfer: everything that later commands can ask about it. It stays on every node
+/// for ever, so its encoding with `postcard` must not change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Past {
     /// The id, while the whole record is at hand. It serves only to detect damage.
@@ -147,7 +156,7 @@ pub struct Past {
 }
 
 impl Past {
-    /// Returns what stays of `record`, or `None` if it is not the record of a transfer or a step.
+    /// Returns the stub of `record`, or `None` if it is not the record of a transfer or a step.
     pub fn of(record: &Record<'_>) -> Option<Past> {
         let transfer = record.transfer()?;
         let mut past = Past {
@@ -231,7 +240,7 @@ mod tests {
     use crate::{Command, Memory, entry};
 
     #[test]
-    fn a_cut_counts_only_between_the_last_cut_and_its_own_entry() {
+    fn a_truncation_counts_only_between_the_last_one_and_its_own_entry() {
         let forever = Command::Window(Window {
             age_ns: Window::FOREVER,
             ..Window::default()
@@ -244,7 +253,7 @@ mod tests {
         memory.apply(10, &entry::assemble(&commands, 0)).unwrap();
         let [from, to] = cuts_after(0);
         let rows = memory.rows(&from, &to, 10).unwrap();
-        let cuts: Vec<_> = rows.iter().map(|(key, _)| parse_cut_key(key)).collect();
-        assert_eq!(cuts, [Some(5), Some(7)]);
+        let truncations: Vec<_> = rows.iter().map(|(key, _)| parse_cut_key(key)).collect();
+        assert_eq!(truncations, [Some(5), Some(7)]);
     }
 }

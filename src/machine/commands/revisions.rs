@@ -1,7 +1,8 @@
 //! Revisions, and the past of keys.
 //!
-//! A command that changes at least one key takes the next *revision*, and all its changes share it. The log index cannot serve as this
-//! number, because one entry has many commands. Revisions begin when the cluster reaches level 3. Earlier keys have revision 1.
+//! A command that changes at least one key takes the next *revision*, and all its changes share it.
+//! The log index cannot serve as this number, because one entry has many commands. Revisions begin
+//! when the cluster reaches version 3. Earlier keys have revision 1.
 //!
 //! The past of keys is in the journal. The record of a change names the write that it replaces. That write leaves the journal first, so
 //! a copy of an old value precedes the change. Values that were written since the last *mark* need no copy, which keeps frequent writes
@@ -10,7 +11,7 @@
 //!
 //! | key | value |
 //! |---|---|
-//! | `r` | the [`Counter`]; from level 4 on followed by its [`Removals`] |
+//! | `r` | the [`Counter`]; from cluster version 4 on followed by its [`Removals`] |
 //! | `R`, revision u64 (big-endian) | log index u64 of the entry with this revision; a mark |
 
 use serde::{Deserialize, Serialize};
@@ -21,7 +22,7 @@ use super::{KvMeta, KvPutRecord, ModIndex, Revisions, leases};
 use crate::mutants::{self, Mutant};
 use crate::{AuxiliaryRow, Fault, Record, Rejection, Store};
 
-/// Key of the small row with the [`Counter`].
+/// Key of the auxiliary row with the [`Counter`].
 pub const COUNTER_KEY: &[u8] = b"r";
 /// First byte of the key of a mark.
 const MARK: u8 = b'R';
@@ -49,7 +50,7 @@ pub struct Counter {
     mark: u64,
     /// Log time of the last mark.
     mark_ns: u64,
-    /// Not known before level 4.
+    /// Not known before cluster version 4.
     #[serde(skip)]
     removals: Option<Removals>,
 }
@@ -64,7 +65,7 @@ struct Removals {
 }
 
 impl Counter {
-    /// Decodes the small row with the counter. Without this row, revisions have not begun.
+    /// Decodes the auxiliary row with the counter. Without this row, revisions have not begun.
     pub fn of(row: Option<Vec<u8>>) -> Result<Option<Counter>, Fault> {
         let counter = row.map(|row| Counter::decode(&row)).transpose();
         counter.map_err(|error| Fault::damage(format!("the counter of revisions: {error}")))
@@ -144,7 +145,7 @@ impl Counter {
     }
 }
 
-/// Returns the key of the small row for a mark at `revision`.
+/// Returns the key of the auxiliary row for a mark at `revision`.
 pub fn revision_key(revision: u64) -> Vec<u8> {
     [&[MARK], &revision.to_be_bytes()[..]].concat()
 }
@@ -282,8 +283,8 @@ impl Reviser {
         Ok(())
     }
 
-    /// Gives up the past up to the entry at `last`, which a cut has closed.
-    pub(super) fn cut<S: Store>(&mut self, store: &mut S, last: u64) -> Result<(), Fault> {
+    /// Gives up the past up to the entry at `last`, after which the journal was truncated.
+    pub(super) fn truncate<S: Store>(&mut self, store: &mut S, last: u64) -> Result<(), Fault> {
         let Some(counter) = self.counter(store)? else {
             return Ok(());
         };

@@ -1,19 +1,23 @@
-//! The agenda: everything that ends by itself, in the order of time.
+//! Timers: everything that ends by itself, in the order of time.
 //!
-//! An [`Item`] is a small row without a value. Its key is `a`, the clock u8, the due time u64 (big-endian), the kind u8 and the
-//! object. At the beginning of each entry, the due items are handled, the oldest first. As with idempotency keys, an entry
-//! with `n` commands handles at most [`FORGET_MIN`] plus `n` of them. Leases [have a pace](leases_max). If an object is prolonged, its item can
-//! stay where it is: when the item comes up, the object is asked, and files the item again.
+//! A [`Timer`] is an auxiliary row without a value. Its key is `a`, the clock u8, the due time u64
+//! (big-endian), the kind u8 and the object. At the beginning of each entry, the due timers are
+//! handled, the oldest first. As with idempotency keys, an entry with `n` commands handles at most
+//! [`FORGET_MIN`] plus `n` of them. Leases [have a pace](leases_max). If an object is prolonged,
+//! its timer can stay where it is: when the timer fires, the object is asked, and sets the timer
+//! again.
 //!
 //! # Clocks
-//! A hold must end at the time that its owner was told. A lease must not end because the cluster stood still and its owner
-//! could not renew it. Items therefore use one of two clocks: log time, or *lease time*, which is log time minus the time in
-//! which the cluster stood still. A cluster stands still while two entries are more than [`GAP_MAX_NS`] apart. While an item
-//! on lease time exists, an idle leader therefore writes ticks ([`next_due`]). The total is a small row, too. It grows only
-//! while such an item exists, because nothing else uses it.
+//! A hold must end at the time that its owner was told. A lease must not end because the cluster
+//! stood still and its owner could not renew it. Items therefore use one of two clocks: log time,
+//! or *lease time*, which is log time minus the time in which the cluster stood still. A cluster
+//! stands still while two entries are more than [`GAP_MAX_NS`] apart. While a timer on lease time
+//! exists, an idle leader therefore writes ticks ([`next_due`]). The total is an auxiliary row,
+//! too. It grows only while such a timer exists, because nothing else uses it.
 //!
-//! The clock of a new leader can be ahead of the last one. From level 4 on, the whole time up to its first entry therefore counts as a
-//! standstill. Another small row has the term whose clock log time follows.
+//! The clock of a new leader can be ahead of the last one. From cluster version 4 on, the whole
+//! time up to its first entry therefore counts as a standstill. Another auxiliary row has the term
+//! whose clock log time follows.
 
 #[cfg(test)]
 mod tests;
@@ -25,22 +29,24 @@ use crate::{Fault, Record, RowChange, Store, since};
 
 /// Maximum time between two entries that still counts as lease time, in nanoseconds.
 pub const GAP_MAX_NS: u64 = 1_000_000_000;
-/// Time after the last entry at which an idle leader writes a tick while an item on lease time exists, in nanoseconds.
+/// Time after the last entry at which an idle leader writes a tick while a timer on lease time
+/// exists, in nanoseconds.
 const LEASE_TICK_NS: u64 = GAP_MAX_NS / 2;
-/// Log time for each item on lease time while many are due, in nanoseconds.
+/// Log time for each timer on lease time while many are due, in nanoseconds.
 const LEASE_PACE_NS: u64 = 450_000;
-/// Maximum number of such items that an entry handles after a pause.
+/// Maximum number of such timers that an entry handles after a pause.
 const PACED_LEASES_MAX: u32 = 64;
-/// First byte of the key of an item.
-const ITEM: u8 = b'a';
-/// The beginning of the keys of all items on lease time.
-pub(super) const LEASE_ITEMS: [u8; 2] = [ITEM, Clock::Lease as u8];
-/// Key of the small row with the total time in which the cluster stood still.
+/// First byte of the key of a timer.
+const TIMER: u8 = b'a';
+/// The beginning of the keys of all timers on lease time.
+pub(super) const LEASE_TIMERS: [u8; 2] = [TIMER, Clock::Lease as u8];
+/// Key of the auxiliary row with the total time in which the cluster stood still.
 pub const STANDSTILL: &[u8] = b"c";
-/// Key of the small row with the last term whose leader has set the log time while an item on lease time existed.
+/// Key of the auxiliary row with the last term whose leader has set the log time while a timer on
+/// lease time existed.
 const CLOCK_TERM: &[u8] = b"T";
 
-/// The clock that decides when an item is due.
+/// The clock that decides when a timer is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Clock {
     /// Log time.
@@ -49,12 +55,12 @@ pub enum Clock {
     Lease = 1,
 }
 
-/// An item of the agenda.
+/// The time at which a hold or a lease expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Item<'a> {
+pub struct Timer<'a> {
     /// Clock of the due time.
     pub clock: Clock,
-    /// Time at which the item is due, in nanoseconds since 1970.
+    /// Time at which the timer is due, in nanoseconds since 1970.
     pub due_ns: u64,
     /// Kind of the object.
     pub kind: u8,
@@ -62,13 +68,13 @@ pub struct Item<'a> {
     pub object: &'a [u8],
 }
 
-impl<'a> Item<'a> {
-    /// Returns the small row that files the item.
+impl<'a> Timer<'a> {
+    /// Returns the auxiliary row that sets the timer.
     pub fn file(&self) -> RowChange {
         (self.key(), Some(Vec::new()))
     }
 
-    /// Returns the small row that removes the item.
+    /// Returns the auxiliary row that removes the timer.
     pub fn remove(&self) -> RowChange {
         (self.key(), None)
     }
@@ -80,15 +86,15 @@ impl<'a> Item<'a> {
         key
     }
 
-    /// Decodes the key of a small row. Returns `None` for a row that is not an item.
+    /// Decodes the key of an auxiliary row. Returns `None` for a row that is not a timer.
     #[inline]
-    fn parse(key: &'a [u8]) -> Option<Item<'a>> {
-        let (&[ITEM, clock], rest) = key.split_first_chunk()? else {
+    fn parse(key: &'a [u8]) -> Option<Timer<'a>> {
+        let (&[TIMER, clock], rest) = key.split_first_chunk()? else {
             return None;
         };
         let (due_ns, rest) = rest.split_first_chunk()?;
         let (&kind, object) = rest.split_first()?;
-        Some(Item {
+        Some(Timer {
             clock: [Clock::Log, Clock::Lease]
                 .into_iter()
                 .find(|known| *known as u8 == clock)?,
@@ -99,18 +105,18 @@ impl<'a> Item<'a> {
     }
 }
 
-/// Returns the beginning of the keys of all items that are due at `due_ns`.
+/// Returns the beginning of the keys of all timers that are due at `due_ns`.
 fn key(clock: Clock, due_ns: u64) -> Vec<u8> {
-    [&[ITEM, clock as u8], &due_ns.to_be_bytes()[..]].concat()
+    [&[TIMER, clock as u8], &due_ns.to_be_bytes()[..]].concat()
 }
 
-/// For each clock, a time before which no item is due. A store keeps these times in memory, so that most entries need not
-/// read the agenda. They are zero after a start.
+/// For each clock, a time before which no timer is due. A store keeps these times in memory, so
+/// that most entries need not read the timers. They are zero after a start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Upcoming([u64; 2]);
 
 impl Upcoming {
-    /// Returns the times after a start, when the agenda was not read yet.
+    /// Returns the times after a start, when the timers were not read yet.
     pub fn unread() -> Upcoming {
         match mutants::on(Mutant::ItemLostAtRestart) {
             true => Upcoming([u64::MAX; 2]),
@@ -118,12 +124,12 @@ impl Upcoming {
         }
     }
 
-    /// Takes into account that the small row `key` was set.
+    /// Takes into account that the auxiliary row `key` was set.
     #[inline]
     pub fn note(&mut self, key: &[u8]) {
-        if let Some(item) = Item::parse(key) {
-            let earliest = &mut self.0[item.clock as usize];
-            *earliest = item.due_ns.min(*earliest);
+        if let Some(timer) = Timer::parse(key) {
+            let earliest = &mut self.0[timer.clock as usize];
+            *earliest = timer.due_ns.min(*earliest);
         }
     }
 }
@@ -141,18 +147,18 @@ fn standstill<S: Store>(store: &mut S) -> Result<u64, Fault> {
     store.row(STANDSTILL).map(parse_standstill)
 }
 
-/// Decodes the small row [`STANDSTILL`].
+/// Decodes the auxiliary row [`STANDSTILL`].
 pub fn parse_standstill(row: Option<Vec<u8>>) -> u64 {
     let total = row.and_then(|row| row.first_chunk().copied());
     total.map_or(0, u64::from_le_bytes)
 }
 
-/// Returns the small row for this total time in which the cluster stood still.
+/// Returns the auxiliary row for this total time in which the cluster stood still.
 pub(crate) fn standstill_row(total_ns: u64) -> RowChange {
     (STANDSTILL.to_vec(), Some(total_ns.to_le_bytes().to_vec()))
 }
 
-/// Returns the time of the first item of `clock`.
+/// Returns the time of the first timer of `clock`.
 pub(super) fn first<S: Store>(store: &mut S, clock: Clock) -> Result<Option<u64>, Fault> {
     let earliest = store.upcoming().0[clock as usize];
     if earliest == u64::MAX {
@@ -160,8 +166,8 @@ pub(super) fn first<S: Store>(store: &mut S, clock: Clock) -> Result<Option<u64>
     }
     let (from, to) = (key(clock, earliest), key(clock, u64::MAX));
     let first = store.rows(&from, &to, 1)?;
-    let first = first.first().and_then(|(key, _)| Item::parse(key));
-    let first = first.map(|item| item.due_ns);
+    let first = first.first().and_then(|(key, _)| Timer::parse(key));
+    let first = first.map(|timer| timer.due_ns);
     store.upcoming().0[clock as usize] = first.unwrap_or(u64::MAX);
     Ok(first)
 }
@@ -177,8 +183,8 @@ fn is_new_clock<S: Store>(store: &mut S, term: u64) -> Result<bool, Fault> {
 /// Records at the end of an entry that its log time is the time of the leader of `term`.
 pub(crate) fn follow_clock<S: Store>(store: &mut S, term: u64) -> Result<(), Fault> {
     // The cheapest check comes first, because most entries end here.
-    let may_have_items = store.upcoming().0[Clock::Lease as usize] != u64::MAX;
-    if may_have_items && is_new_clock(store, term)? && first(store, Clock::Lease)?.is_some() {
+    let may_have_timers = store.upcoming().0[Clock::Lease as usize] != u64::MAX;
+    if may_have_timers && is_new_clock(store, term)? && first(store, Clock::Lease)?.is_some() {
         store.set_row((CLOCK_TERM.to_vec(), Some(term.to_le_bytes().to_vec())))?;
     }
     Ok(())
@@ -186,7 +192,7 @@ pub(crate) fn follow_clock<S: Store>(store: &mut S, term: u64) -> Result<(), Fau
 
 /// Handles everything that is due at the beginning of the entry of `reviser`, which is of `term`. `last_time_ns` is the log time of the
 /// previous entry, and `commands` is the number of commands.
-pub(crate) fn step<S: Store>(
+pub(crate) fn fire_due<S: Store>(
     store: &mut S,
     reviser: &mut Reviser,
     term: u64,
@@ -232,42 +238,44 @@ pub(crate) fn step<S: Store>(
             Clock::Lease => leases_max([last_time_ns, time_ns], commands),
         };
         let due = store.rows(&from, &to, max as usize)?;
-        // The next entry begins its scan at the first item that is left, or shortly before it.
-        match due.first().and_then(|(key, _)| Item::parse(key)) {
-            Some(item) => store.upcoming().0[clock as usize] = item.due_ns,
+        // The next entry begins its scan at the first timer that is left, or shortly before it.
+        match due.first().and_then(|(key, _)| Timer::parse(key)) {
+            Some(timer) => store.upcoming().0[clock as usize] = timer.due_ns,
             None => drop(first(store, clock)?),
         }
         for (key, _) in due {
-            // The end of an earlier item can remove this one.
+            // The end of an earlier timer can remove this one.
             if store.row(&key)?.is_none() {
                 continue;
             }
-            let item = Item::parse(&key).expect("the range contains only items");
-            end(store, reviser, &item, now_ns)?;
+            let timer = Timer::parse(&key).expect("the range contains only items");
+            end(store, reviser, &timer, now_ns)?;
         }
     }
     Ok(())
 }
 
-/// Returns the number of items on lease time that an entry may handle, from the log times of the previous entry and of this one. The end of a
-/// lease changes four rows. Many ends are therefore spread evenly over the entries, so that no write waits for long.
+/// Returns the number of timers on lease time that an entry may handle, from the log times of the
+/// previous entry and of this one. The end of a lease changes four rows. Many ends are therefore
+/// spread evenly over the entries, so that no write waits for long.
 fn leases_max(times_ns: [u64; 2], commands: u32) -> u32 {
     let [before, now] = times_ns.map(|time_ns| time_ns / LEASE_PACE_NS);
     let paced = u32::try_from(now.saturating_sub(before)).unwrap_or(u32::MAX);
-    // Each command can add an item, so fewer would let the agenda fall behind.
+    // Each command can add a timer, so fewer would let the timers fall behind.
     paced.clamp(1, PACED_LEASES_MAX).max(commands)
 }
 
-/// Lets the commands of its object handle a due item. They must remove it or file it again. `now_ns` is the time of its clock.
+/// Lets the commands of its object handle a due timer. They must remove it or set it again.
+/// `now_ns` is the time of its clock.
 fn end<S: Store>(
     store: &mut S,
     reviser: &mut Reviser,
-    item: &Item<'_>,
+    timer: &Timer<'_>,
     now_ns: u64,
 ) -> Result<(), Fault> {
-    match item.kind {
-        holds::HOLD => holds::expire(store, item),
-        leases::LEASE => leases::expire(store, reviser, item, now_ns),
+    match timer.kind {
+        holds::HOLD => holds::expire(store, timer),
+        leases::LEASE => leases::expire(store, reviser, timer, now_ns),
         kind => Err(Fault::new(format!("unknown kind {kind} in the agenda"))),
     }
 }
@@ -276,7 +284,7 @@ fn end<S: Store>(
 /// entry. Returns `None` if nothing ends by itself.
 pub fn next_due<S: Store>(store: &mut S, last_time_ns: u64) -> Result<Option<u64>, Fault> {
     let lease = first(store, Clock::Lease)?;
-    // If the last entry has left due items, the next one is needed at once.
+    // If the last entry has left due timers, the next one is needed at once.
     let pause_ns = match lease {
         Some(due_ns) if due_ns <= now(store, Clock::Lease, last_time_ns)? => 0,
         _ => LEASE_TICK_NS,

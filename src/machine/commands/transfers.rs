@@ -4,9 +4,10 @@
 //! After every log entry, the total debits of each ledger therefore equal its total credits. A node that finds a
 //! difference stops.
 //!
-//! Clients choose all ids, so a request that is repeated with the same id takes effect only once. If any field differs,
-//! the request is refused, and the refusal names the fields that differ. The id is looked up before the rest of the state
-//! is checked, so a retry gets the same answer even if the state has changed since.
+//! Clients choose all ids, so a request that is repeated with the same id takes effect only once.
+//! If any field differs, the request is refused, and the refusal names the fields that differ. The
+//! id is looked up before the rest of the state is checked, so a retry gets the same reply even if
+//! the state has changed since.
 //!
 //! # Order of refusals
 //! A transfer gets the first refusal in this table that applies:
@@ -16,7 +17,7 @@
 //! | 1 | `chain_open`: the chain has no end, and this is its last transfer (the others: `chain_failed`) | |
 //! | 2 | `chain_failed`: an earlier member of its chain was refused | |
 //! | 3 | `amount_must_not_be_zero` | |
-//! | 4 | its id is known: the answer is *exists*, the remembered refusal, or `exists_with_different_fields` | |
+//! | 4 | its id is known: the reply is *exists*, the remembered refusal, or `exists_with_different_fields` | |
 //! | 5 | `accounts_must_differ` | |
 //! | 6 | `debit_account_not_found`, then `credit_account_not_found` | yes |
 //! | 7 | `ledger_mismatch` | |
@@ -67,7 +68,7 @@
 //! | 36..38 | flags u16: 1 linked, 2 debit account by id, 4 credit account by id |
 //! | 38..40 | length of the transfer's id u16 |
 //! | 40..42 | length of its metadata u16 |
-//! | 42..56 | what the transfer does: see `commands/steps.rs` (0 for an ordinary transfer) |
+//! | 42..56 | what the transfer does: see `commands/holds.rs` (0 for an ordinary transfer) |
 //! | 56..64 | reserved (0) |
 //!
 //! The strings of a transfer are stored without separators. They are its id, the id of the debit account, the id of the
@@ -836,7 +837,8 @@ fn decode_account<'a>(
 }
 
 impl<'a> NewTransfer<'a> {
-    /// Returns true if the transfer needs level 3: it is a hold, a step of an earlier transfer, or a later posting of a transaction.
+    /// Returns true if the transfer is a hold, a step of an earlier transfer, or a later posting of
+    /// a transaction.
     pub(super) fn is_step_or_posting(&self) -> bool {
         self.step != Step::Transfer || id::is_posting(self.id)
     }

@@ -52,7 +52,7 @@ pub enum KeyCommand {
     Compact(u64),
 }
 
-/// A command for keys or leases, with the facts that the leader adds from level 4 on.
+/// A command for keys or leases, with the facts that the leader adds from cluster version 4 on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyRequest {
     /// The client.

@@ -1,4 +1,4 @@
-//! The budget of a log entry for work on stored keys. It applies from level 4 on.
+//! The budget of a log entry for work on stored keys. It applies from cluster version 4 on.
 //!
 //! The work of most commands grows only with their size, which is limited. A short transaction, or the end of a lease, can visit any amount
 //! of stored data, and no other write is applied meanwhile. Both therefore pay for each key that they visit.
@@ -47,7 +47,7 @@ pub(super) struct Allowance {
 }
 
 impl Allowance {
-    /// The allowance before level 4.
+    /// The allowance before cluster version 4.
     pub(super) const UNLIMITED: Allowance = Allowance {
         max: usize::MAX,
         used: 0,

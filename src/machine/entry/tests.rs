@@ -148,14 +148,14 @@ fn an_entry_of_another_version_is_refused() {
 }
 
 #[test]
-fn a_transaction_needs_the_level_that_knows_its_ids() {
-    let level = |ids: &[&'static str]| {
+fn a_transaction_needs_the_version_that_knows_its_ids() {
+    let version = |ids: &[&'static str]| {
         let chain = ids.iter().copied().map(transfer).collect();
         Command::Transfers(chain).level()
     };
-    assert_eq!(level(&["o77", "o78"]), RULES);
-    assert_eq!(level(&["o77", "o77/2", "o77/3"]), 3);
-    assert_eq!(level(&["o77", "o77/1000"]), 3);
+    assert_eq!(version(&["o77", "o78"]), RULES);
+    assert_eq!(version(&["o77", "o77/2", "o77/3"]), 3);
+    assert_eq!(version(&["o77", "o77/1000"]), 3);
 }
 
 /// Builds a batch that claims `count` transfers and has `rows` rows, each changed by `change`, and the texts `heap`.

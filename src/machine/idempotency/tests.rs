@@ -30,7 +30,7 @@ fn written(reply: &Reply) -> bool {
 fn a_new_key_is_refused_while_as_many_as_may_be_are_held() {
     let mut store = Memory::new();
     assert!(written(&apply_one(&mut store, under("known", put(b"x")))));
-    store.answers_pretended = KEYS_MAX - 2;
+    store.replies_pretended = KEYS_MAX - 2;
     assert!(written(&apply_one(&mut store, under("last", put(b"x")))));
     let full = Reply::Rejected(Rejection::IdempotencyKeysFull);
     for _ in 0..2 {
@@ -44,7 +44,7 @@ fn a_new_key_is_refused_while_as_many_as_may_be_are_held() {
     let known = apply_one(&mut store, under("known", put(b"x")));
     assert!(matches!(known, Reply::Replayed(_)), "{known:?}");
     assert!(written(&apply_one(&mut store, put(b"z"))), "without a key");
-    store.answers_pretended -= 1;
+    store.replies_pretended -= 1;
     assert!(
         written(&apply_one(&mut store, under("new", put(b"y")))),
         "the refusal was not remembered"
@@ -76,7 +76,7 @@ fn an_entry_forgets_at_most_1024_keys_and_one_for_each_command() {
 }
 
 #[test]
-fn a_fingerprint_tells_apart_whatever_changes_the_effect_or_the_answer() {
+fn a_fingerprint_tells_apart_whatever_changes_the_effect_or_the_reply() {
     let delete = testing::delete("a");
     let absent = Command::KvPut(KvPut {
         key: "a",

@@ -7,9 +7,9 @@ use super::Memory;
 use crate::store::Store;
 
 impl Memory {
-    /// Returns the complete state as text with one line per item. The items are ledgers with their totals, accounts
-    /// with their balances, keys with their values, transfer ids and idempotency keys with their positions, small
-    /// rows, all records, and the digest.
+    /// Returns the complete state as text with one line per item. The items are ledgers with their
+    /// totals, accounts with their balances, keys with their values, transfer ids and idempotency
+    /// keys with their positions, auxiliary rows, all records, and the digest.
     pub fn dump(&self) -> String {
         let mut out = String::new();
         self.write(&mut out)
@@ -68,14 +68,14 @@ impl Memory {
         for (id, at) in &self.transfers {
             writeln!(out, "transfer {id} at {at}")?;
         }
-        for (at, key) in &self.answer_order {
-            let answer = self.answers[key];
-            assert_eq!(answer.at, *at, "an answer stands where its order says");
+        for (at, key) in &self.reply_order {
+            let stored = self.replies[key];
+            assert_eq!(stored.at, *at, "an answer stands where its order says");
             writeln!(
                 out,
                 "answer {key:?} at {at} time {} to {}",
-                answer.time_ns,
-                blake3::Hash::from_bytes(answer.fingerprint)
+                stored.time_ns,
+                blake3::Hash::from_bytes(stored.fingerprint)
             )?;
         }
         for (key, value) in &self.rows {

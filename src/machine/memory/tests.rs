@@ -76,7 +76,7 @@ fn an_entry_is_the_same_whether_or_not_something_was_taken_back_in_it() {
 }
 
 #[test]
-fn a_full_batch_is_answered_one_by_one() {
+fn a_full_batch_gets_a_result_for_each_transfer() {
     let ids: Vec<String> = (0..8190).map(|number| format!("t{number}")).collect();
     let batch = ids.iter().map(|id| transfer(id, 1)).collect();
     let batch = assemble(&[Command::Transfers(batch)], 0);

@@ -34,9 +34,12 @@ fn grant(ttl: u64) -> Command<'static> {
     Command::Keys(KeyCommand::Grant { id: 1, ttl })
 }
 
-/// Returns the number of items.
+/// Returns the number of timers.
 fn count(store: &mut Memory) -> usize {
-    store.rows(&[ITEM], &[ITEM + 1], usize::MAX).unwrap().len()
+    store
+        .rows(&[TIMER], &[TIMER + 1], usize::MAX)
+        .unwrap()
+        .len()
 }
 
 fn due(store: &mut Memory) -> Option<u64> {
@@ -45,7 +48,7 @@ fn due(store: &mut Memory) -> Option<u64> {
 }
 
 #[test]
-fn an_item_is_handled_at_its_time() {
+fn a_timer_is_handled_at_its_time() {
     let mut store = two_accounts();
     assert_eq!(due(&mut store), None);
     at(&mut store, 100, &[hold("h1", 50), hold("h2", 100)]);
@@ -61,7 +64,7 @@ fn an_item_is_handled_at_its_time() {
 }
 
 #[test]
-fn a_renewed_lease_stays_when_its_item_comes_up() {
+fn a_renewed_lease_stays_when_its_timer_fires() {
     let mut store = Memory::new();
     let filed = |store: &mut Memory| first(store, Clock::Lease).unwrap();
     at(&mut store, SECOND_NS, &[grant(1)]);
@@ -72,7 +75,7 @@ fn a_renewed_lease_stays_when_its_item_comes_up() {
         &[Command::Keys(KeyCommand::Renew(1))],
     );
     at(&mut store, due_ns - 1, &[]);
-    assert_eq!(filed(&mut store), Some(due_ns), "the item did not move");
+    assert_eq!(filed(&mut store), Some(due_ns), "the timer did not move");
     at(&mut store, due_ns, &[]);
     assert_eq!(filed(&mut store), Some(due_ns + SECOND_NS));
     at(&mut store, due_ns + SECOND_NS, &[]);
@@ -80,7 +83,7 @@ fn a_renewed_lease_stays_when_its_item_comes_up() {
 }
 
 #[test]
-fn an_entry_handles_a_limited_number_of_items() {
+fn an_entry_handles_a_limited_number_of_timers() {
     let mut store = two_accounts();
     let ids: Vec<String> = (0..2100).map(|number| format!("{number:04}")).collect();
     let holds: Vec<Command<'_>> = ids.iter().map(|id| hold(id, 5)).collect();

@@ -23,15 +23,15 @@ struct Keys {
 
 impl Keys {
     fn new() -> Keys {
-        Keys::at_level(entry::CLUSTER_VERSION)
+        Keys::at_version(entry::CLUSTER_VERSION)
     }
 
-    fn at_level(level: u8) -> Keys {
+    fn at_version(version: u8) -> Keys {
         let mut memory = Memory::new();
         memory
             .apply(1, &entry::assemble(&[put("old", b"")], 0))
             .unwrap();
-        memory.apply(2, &entry::switch(level)).unwrap();
+        memory.apply(2, &entry::switch(version)).unwrap();
         let now_ns = 100 * SECOND_NS;
         Keys {
             memory,
@@ -76,7 +76,7 @@ impl Keys {
         Some([revisions.created, revisions.modified])
     }
 
-    /// Returns the number of small rows that belong to leases.
+    /// Returns the number of auxiliary rows that belong to leases.
     fn lease_rows(&mut self) -> usize {
         self.memory.rows(b"a", b"b", 9).unwrap().len()
             + self.memory.rows(b"e", b"l", 9).unwrap().len()
@@ -377,9 +377,9 @@ fn visits(count: usize) -> KeyCommand {
 }
 
 #[test]
-fn the_work_of_a_transaction_is_limited_only_from_level_4_on() {
-    for (level, refusal) in [(3, None), (4, Some(Rejection::TxnTooLarge))] {
-        let mut keys = Keys::at_level(level);
+fn the_work_of_a_transaction_is_limited_only_from_version_4_on() {
+    for (version, refusal) in [(3, None), (4, Some(Rejection::TxnTooLarge))] {
+        let mut keys = Keys::at_version(version);
         keys.entry(&[put("large", &vec![0; VALUE_LEN_MAX])]);
         assert_eq!(keys.run(visits(255)).err(), None);
         assert_eq!(keys.run(visits(256)).err(), refusal);
@@ -431,9 +431,12 @@ fn a_deferred_transaction_keeps_its_idempotency_key() {
 }
 
 #[test]
-fn a_lease_with_large_values_ends_in_steps_only_from_level_4_on() {
-    for (level, left) in [(3, 0), (4, 8)] {
-        let (mut keys, value) = (Keys::at_level(level), Bytes::from(vec![0; VALUE_LEN_MAX]));
+fn a_lease_with_large_values_ends_in_steps_only_from_version_4_on() {
+    for (version, left) in [(3, 0), (4, 8)] {
+        let (mut keys, value) = (
+            Keys::at_version(version),
+            Bytes::from(vec![0; VALUE_LEN_MAX]),
+        );
         keys.run(KeyCommand::Grant { id: 7, ttl: 500 }).unwrap();
         let ops = (0..40).map(|key| Op::Put {
             key: format!("k/{key}"),
@@ -496,9 +499,9 @@ fn an_owner_has_a_limited_number_of_leases_and_others_do_not_find_them() {
 }
 
 #[test]
-fn the_lead_of_a_new_clock_is_no_lease_time_from_level_4_on() {
-    for (level, survives) in [(3, false), (4, true)] {
-        let mut keys = Keys::at_level(level);
+fn the_lead_of_a_new_clock_is_no_lease_time_from_version_4_on() {
+    for (version, survives) in [(3, false), (4, true)] {
+        let mut keys = Keys::at_version(version);
         keys.run(KeyCommand::Txn(vec![write("a", Attach::Own(5))]))
             .unwrap();
         for term in 2..6 {

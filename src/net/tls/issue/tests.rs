@@ -69,7 +69,8 @@ async fn both(
     };
     let connecting = async {
         let mut stream = connector.connect(stream, name).await?;
-        // With TLS 1.3, a client learns only from the first answer whether the server accepts its certificate.
+        // With TLS 1.3, a client learns only from the first response whether the server accepts its
+        // certificate.
         stream.read_u8().await?;
         Ok::<_, io::Error>(stream.get_ref().1.handshake_kind())
     };
@@ -275,7 +276,7 @@ async fn nodes_resume_their_connections_after_their_certificates_have_expired() 
         };
         let connecting = async {
             let mut stream = two.connect(stream, 1).await.unwrap();
-            // The data for the next connection arrives before the first answer.
+            // The data for the next connection arrives before the first response.
             stream.read_u8().await.unwrap();
             stream.get_ref().1.handshake_kind()
         };
@@ -427,8 +428,8 @@ async fn a_connection_without_tls_is_recognized() {
     assert!(matches!(accepted, Accepted::Plain(_)));
 
     let (mut server, stream) = connection().await;
-    let answer = b"HTTP/1.1 400 Bad Request\r\n\r\n";
-    server.write_all(answer).await.unwrap();
+    let response = b"HTTP/1.1 400 Bad Request\r\n\r\n";
+    server.write_all(response).await.unwrap();
     let connecting = node.connector().connect(stream, "node-2.quorate.internal");
     assert!(connector::is_plain(&connecting.await.err().unwrap()));
 }
