@@ -1,6 +1,6 @@
 //! Whole numbers with a unit: durations such as `500ms`, and sizes such as `64MiB`.
 
-use std::time::Duration;
+use core::time::Duration;
 
 /// The names of units with their factors, the largest first. The list is not empty.
 pub type Units = &'static [(&'static str, u64)];
