@@ -14,7 +14,8 @@ const ACCOUNTS: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
 pub(crate) const KEYS: [&str; 3] = ["k", "k/l", "\u{fc}"];
 pub(crate) const IDEMPOTENCY_KEYS: [&str; 4] = ["once", "Once", "~ ", "1"];
 /// An unoptimized build draws only the first cases, so that the verdict after an edit comes soon.
-pub(crate) const CASES: u32 = if cfg!(debug_assertions) { 400 } else { 4000 };
+pub(crate) const IS_SHORT_RUN: bool = cfg!(debug_assertions);
+pub(crate) const CASES: u32 = if IS_SHORT_RUN { 400 } else { 4000 };
 const POOL: usize = 20;
 const HOUR_NS: u64 = 3_600_000_000_000;
 

@@ -14,7 +14,7 @@ use quorate_machine::{
     parse_pending,
 };
 
-use crate::draw::{CASES, IDEMPOTENCY_KEYS, KEYS, for_all, history};
+use crate::draw::{CASES, IDEMPOTENCY_KEYS, IS_SHORT_RUN, KEYS, for_all, history};
 use crate::history::assert_rebuilds;
 use crate::model::{Ask, Does, Model, Object, Pairs, Taken};
 
@@ -472,9 +472,11 @@ fn any_history_gives_what_the_model_gives() {
         "idempotency_key_reused",
         "forgotten",
     ];
+    // The share of a rare outcome varies too much in a short run, where it only has to occur.
+    let too_few = if IS_SHORT_RUN { 0 } else { CASES / 40 };
     for name in names {
         assert!(
-            seen.get(name).is_some_and(|&times| times > CASES / 40),
+            seen.get(name).is_some_and(|&times| times > too_few),
             "{name} was hardly seen: {seen:?}"
         );
     }
