@@ -483,12 +483,12 @@ impl Step {
             4 => Step::Refund { of },
             kind => return Err(DecodeError::new(format!("unknown step {kind}"))),
         };
-        match step.encode() == *bytes {
-            true => Ok(step),
-            false => Err(DecodeError::new(
+        if step.encode() != *bytes {
+            return Err(DecodeError::new(
                 "unknown flags or reserved bytes of a step",
-            )),
+            ));
         }
+        Ok(step)
     }
 }
 

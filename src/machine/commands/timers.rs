@@ -248,7 +248,7 @@ pub(crate) fn fire_due<S: Store>(
             if store.row(&key)?.is_none() {
                 continue;
             }
-            let timer = Timer::parse(&key).expect("the range contains only items");
+            let timer = Timer::parse(&key).expect("the range contains only timers");
             end(store, reviser, &timer, now_ns)?;
         }
     }
