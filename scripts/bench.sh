@@ -31,8 +31,8 @@
 # primary in PostgreSQL (which a deposed primary would answer too). kv-get-follower is a serializable range in etcd, getData in
 # ZooKeeper, and a select on any node in PostgreSQL. Only Quorate has kv-get-lease.
 set -euo pipefail
-# shellcheck source=scripts/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=scripts/lib/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 
 CLIENTS=64 SECONDS_EACH=5 ROUNDS=5 TO=leader JSON='' DIR='' AGAINST='' EARLIER='' COST_MAX='' WINDOW=''
 WORKLOADS=kv-put,kv-get-leader,kv-get-lease,kv-get-follower,transfer,transfer-batch
@@ -83,8 +83,8 @@ if [[ -n $EARLIER ]]; then
   peers+=(earlier)
 fi
 
-# shellcheck source=scripts/peers.sh
-source "$ROOT/scripts/peers.sh"
+# shellcheck source=benches/compare/peers.sh
+source "$ROOT/benches/compare/peers.sh"
 
 if [[ -n $DIR ]]; then
   mkdir --parents "$DIR"
@@ -273,7 +273,7 @@ noise() {
 build_fast_binary
 PEERS_TARGET=${CARGO_TARGET_DIR:-$ROOT/target}/peers
 CARGO_TARGET_DIR=$PEERS_TARGET progress "building the load generator" 120 \
-  cargo build --release --locked --manifest-path "$ROOT/benches/peers/Cargo.toml" >&2
+  cargo build --release --locked --manifest-path "$ROOT/benches/compare/peers/Cargo.toml" >&2
 PEERS=$PEERS_TARGET/release/peers
 
 trap clean_up EXIT

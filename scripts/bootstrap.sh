@@ -21,8 +21,8 @@
 # The script creates the settings DIR/quorate.toml. Change them there, and repeat the command to copy them to the hosts. Running nodes
 # read them at their next start. Keep DIR secret, because it contains the keys of the cluster.
 set -euo pipefail
-# shellcheck source=scripts/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=scripts/lib/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 
 CLIENT_PORT=7001
 PEER_PORT=7101

@@ -20,8 +20,8 @@
 #   QUORATE_FLAGS more flags for `quorate serve`
 #   QUORATE_ETCD_PORT  if set, node N also serves clients of etcd on QUORATE_ETCD_PORT + N
 set -euo pipefail
-# shellcheck source=scripts/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=scripts/lib/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 
 DIR=$(realpath --canonicalize-missing "${QUORATE_DIR:-$ROOT/.quorate}")
 PORT=${QUORATE_PORT:-7000}

@@ -10,8 +10,8 @@
 #   QUORATE_DEMO_CLIENTS  number of concurrent clients (default 4)
 #   QUORATE_DEMO_STEP     transfers to acknowledge before, during and after the crash (default 400)
 set -euo pipefail
-# shellcheck source=scripts/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=scripts/lib/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 help_if_asked "$@"
 
 CLIENTS=${QUORATE_DEMO_CLIENTS:-4}

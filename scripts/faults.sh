@@ -53,8 +53,8 @@
 #
 # A first run: scripts/faults.sh run --nodes 5 --faults kill,partition; then open timeline.html in the directory that it prints.
 set -euo pipefail
-# shellcheck source=scripts/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=scripts/lib/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 
 RUNS=${QUORATE_FAULTS_DIR:-${CARGO_TARGET_DIR:-$ROOT/target}/faults}
 HARNESS=

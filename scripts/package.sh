@@ -15,8 +15,8 @@
 #   CARGO_TARGET_DIR   the folder to use instead of target/
 #   SOURCE_DATE_EPOCH  the time that all files get (default: the time of the last commit)
 set -euo pipefail
-# shellcheck source=scripts/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=scripts/lib/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 help_if_asked "$@"
 
 TARGET=${CARGO_TARGET_DIR:-$ROOT/target}
@@ -159,7 +159,7 @@ else
   say "dpkg-deb is missing: no .deb is built"
 fi
 progress "building the .tar.gz" 5 build_tar
-progress "building the clients" 15 "$ROOT/scripts/package-clients.sh" "$WORK/out"
+progress "building the clients" 15 "$ROOT/scripts/package/package-clients.sh" "$WORK/out"
 (cd "$WORK/out" && sha256sum -- * >"$WORK/SHA256SUMS" && mv "$WORK/SHA256SUMS" .)
 rm --recursive --force "$TARGET/packages"
 mv "$WORK/out" "$TARGET/packages"

@@ -8,8 +8,8 @@
 #
 # Ends with 0 only if every statement that it prints was measured and is true.
 set -euo pipefail
-# shellcheck source=scripts/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=scripts/lib/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 help_if_asked "$@"
 
 PORT=${QUORATE_PLAYGROUND_PORT:-7001}

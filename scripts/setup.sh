@@ -5,13 +5,13 @@
 #
 #   scripts/setup.sh         what `cargo build` needs
 #   scripts/setup.sh first   the same. While it compiles RocksDB, it also starts the unoptimized build of Quorate
-#   scripts/setup.sh checks  also what scripts/check.sh and `scripts/test.sh quick` need
+#   scripts/setup.sh checks  also what `scripts/test.sh check` and `scripts/test.sh quick` need
 #   scripts/setup.sh tests   also what all other tests need, such as a browser
 #
 # Rust itself is only checked, not installed: see https://rustup.rs.
 set -euo pipefail
-# shellcheck source=scripts/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=scripts/lib/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 
 CHECKS=
 TESTS=
@@ -92,5 +92,5 @@ if [[ -n $TESTS ]]; then
   fi
 fi
 
-"$ROOT/scripts/rocksdb.sh" "${BESIDE[@]}"
-"$ROOT/scripts/cache.sh" crates
+"$ROOT/scripts/lib/rocksdb.sh" "${BESIDE[@]}"
+"$ROOT/scripts/lib/cache.sh" crates

@@ -2,6 +2,7 @@
 # Runs the tests in steps. A failed step does not end the run: the other steps go on. A table at the end shows the result and the time of
 # each step, and the file with the output of a failed one.
 #
+#   scripts/test.sh check             format, all lints, documentation and rules of the source
 #   scripts/test.sh quick             format, lints, rules of the source, unit tests and a small cluster: six minutes after the build
 #   scripts/test.sh                   everything that must succeed before a change is merged: 75 minutes on two cores
 #   scripts/test.sh --list            lists the steps with their usual duration
@@ -11,9 +12,10 @@
 # A step is skipped if a step that it needs has failed, or if this machine lacks something. The exit code is 1 if a step has failed, and 130
 # after Ctrl-C.
 set -euo pipefail
-# shellcheck source=scripts/steps.sh
-source "$(dirname "${BASH_SOURCE[0]}")/steps.sh"
+# shellcheck source=scripts/lib/steps.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib/steps.sh"
 
+CHECK=format,scripts,lints,other-lints,fault-lints,bench-lints,documentation,rules
 QUICK=format,scripts,lints,rules,units,demo
 # For the largest tests the optimizer takes longer than they run.
 UNOPTIMIZED="--release --locked --config profile.release.package.quorate.opt-level=0"
@@ -21,13 +23,13 @@ UNOPTIMIZED="--release --locked --config profile.release.package.quorate.opt-lev
 step setup 60 '' "the tools for the build and the checks, and RocksDB, which is compiled once per machine" \
   'scripts/setup.sh checks'
 step format 5 setup "the format of the Rust code" \
-  "$(printf 'cargo fmt --check --manifest-path %q; ' "$ROOT"/{.,benches/*}/Cargo.toml)"
+  "$(printf 'cargo fmt --check --manifest-path %q; ' "$ROOT"/{.,benches/compare/*}/Cargo.toml)"
 step scripts 15 setup "mistakes in shell scripts" \
-  'shellcheck --external-sources scripts/*.sh .ci/run'
+  'shellcheck --external-sources scripts/*.sh {scripts,tests,benches}/*/*.sh .ci/run'
 step lints 240 setup "the lints of the compiler and of Clippy" \
   'cargo clippy --release --all-targets --locked -- --deny warnings'
 step demo 240 setup "the first command of the README, built as on its first run" \
-  'scripts/demo-check.sh'
+  'tests/install/demo-check.sh'
 step unit-build 240 setup "the build of the unit tests and of a program without optimization" \
   "cargo test $UNOPTIMIZED --no-run --lib --test tidy"
 # Only the optimizer removes the crash points of the fault tests from the program. The step `build` looks for them.
@@ -40,38 +42,38 @@ step units 60 unit-build "the unit tests" \
 step test-tools 60 setup "the tools that only the following steps need, such as a browser" \
   'scripts/setup.sh tests'
 step other-lints 45 '' "the lints and the types of Python, JavaScript and TypeScript" \
-  'scripts/lint.sh'
+  'scripts/lint/lint.sh'
 step fault-lints 120 setup "the lints of the code that only the fault tests build" \
   'scripts/faults.sh lint'
 step bench-lints 60 setup "the lints of the load generators, which are packages of their own" \
-  "source scripts/lib.sh; install_protoc; export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-target}/bench-lints
-   $(printf 'cargo clippy --all-targets --locked --manifest-path %q -- --deny warnings; ' "$ROOT"/benches/*/Cargo.toml)"
+  "source scripts/lib/lib.sh; install_protoc; export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-target}/bench-lints
+   $(printf 'cargo clippy --all-targets --locked --manifest-path %q -- --deny warnings; ' "$ROOT"/benches/compare/*/Cargo.toml)"
 step documentation 60 setup "the documentation of the source" \
   'RUSTDOCFLAGS="--deny warnings" cargo doc --document-private-items --release --no-deps --locked'
 step api 180 unit-build "every request to the API" \
   "cargo test $UNOPTIMIZED --quiet --test api"
 step build 240 setup "the optimized program" \
-  "source scripts/lib.sh; build_binary; cargo test --release --locked --quiet --test tidy $CRASH_POINTS"
+  "source scripts/lib/lib.sh; build_binary; cargo test --release --locked --quiet --test tidy $CRASH_POINTS"
 step clusters 300 'build test-tools' "clusters of real processes" \
   'cargo test --release --locked --quiet --bins --test cluster'
 step models 240 build "models of the ledger and of votes, and the checkers of the fault tests" \
   'QUORATE_SEED=1 cargo test --release --locked --test machine --test model --test faults'
 step description 60 'build test-tools' "the answers to generated requests match the description of the API" \
-  'scripts/schemathesis.sh short'
+  'tests/compat/schemathesis.sh short'
 step browser 60 'build test-tools' "the console in a browser" \
-  'scripts/browser.sh'
+  'tests/browser/browser.sh'
 step clients 160 'build test-tools' "the clients for Python and TypeScript, and the recipes of their manual" \
-  'scripts/client-check.sh'
+  'tests/clients/client-check.sh'
 step journals 90 'build test-tools' "journals of hledger, ledger and beancount keep all balances" \
-  'scripts/journals.sh'
+  'tests/journals/journals.sh'
 step etcd 90 'build test-tools' "a real etcd gives the same answers, as JSON and to etcdctl" \
-  'scripts/etcd.sh; scripts/etcdctl.sh'
+  'tests/compat/etcd.sh; tests/compat/etcdctl.sh'
 step grpc 120 'build test-tools' "long calls, many calls and silent calls of gRPC, and 2,000 leases on one call" \
-  'scripts/grpc.sh'
-step limits 45 'build test-tools' "some of the most expensive requests neither end nor stall a node; scripts/limits.sh sends all" \
-  "scripts/limits.sh /v3/kv/txn /v3/auth 'kv/range: largest' 'kv-txn: above' Watch/Watch"
+  'tests/clients/grpc.sh'
+step limits 45 'build test-tools' "some of the most expensive requests neither end nor stall a node; tests/limits/limits.sh sends all" \
+  "tests/limits/limits.sh /v3/kv/txn /v3/auth 'kv/range: largest' 'kv-txn: above' Watch/Watch"
 step postgres 30 'build test-tools' "the copy of the ledger in PostgreSQL" \
-  'scripts/postgres.sh'
+  'tests/postgres/postgres.sh'
 step playground 70 build "the tour of replication in the terminal" \
   'scripts/playground.sh'
 step simulation 180 build "a simulated cluster, from fixed seeds and from those that once failed; a known bug must be found there" \
@@ -92,17 +94,18 @@ step full-disks 30 'build test-tools' "the same with full disks" \
 step damage 40 'build test-tools' "files are damaged, and a node must repair the damage or refuse to start" \
   'scripts/faults.sh flips --seed 7 --flips 1500'
 step fuzzing 120 setup "generated inputs for every function that reads untrusted bytes" \
-  'scripts/fuzz.sh ci'
+  'tests/fuzz/fuzz.sh ci'
 step packages 180 'build test-tools' "the packages and the installation from source" \
-  'scripts/package-check.sh'
+  'tests/install/package-check.sh'
 step bootstrap 120 'build test-tools' "new, changed and replaced hosts over ssh" \
-  'scripts/bootstrap-check.sh'
+  'tests/install/bootstrap-check.sh'
 step kubernetes 10 'build test-tools' "the manifest for Kubernetes" \
-  'scripts/kubernetes-check.sh'
+  'tests/install/kubernetes-check.sh'
 step manual 120 'build test-tools' "every command of the README and of the tour" \
-  'scripts/manual.sh'
+  'tests/install/manual.sh'
 
 case ${1:-} in
+  check) run_steps --only "$CHECK" "${@:2}" ;;
   quick)
     # After a small change, an incremental build takes a fraction of the time.
     export CARGO_INCREMENTAL=1

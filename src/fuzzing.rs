@@ -1,4 +1,4 @@
-//! Functions that read untrusted bytes, for `scripts/fuzz.sh`: request bodies and headers, messages of peers, files.
+//! Functions that read untrusted bytes, for `tests/fuzz/fuzz.sh`: request bodies and headers, messages of peers, files.
 //!
 //! Each function passes any bytes to the code of the product. It panics if this code panics, or if an accepted input
 //! breaks a promise: a decoded value that is encoded again must be the same value, and the next layer must be able to

@@ -1,4 +1,4 @@
-// The rules for JavaScript and TypeScript. scripts/lint.sh copies this file to the packages that it imports.
+// The rules for JavaScript and TypeScript. scripts/lint/lint.sh copies this file to the packages that it imports.
 
 import js from "@eslint/js";
 import { defineConfig } from "eslint/config";

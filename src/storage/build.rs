@@ -1,6 +1,6 @@
 //! Cargo's build script. It keeps cargo from linking a RocksDB that belongs to another version of the bindings.
 //!
-//! `scripts/rocksdb.sh` compiles RocksDB once and names the library in `.cargo/config.toml`. After an upgrade of the bindings, that
+//! `scripts/lib/rocksdb.sh` compiles RocksDB once and names the library in `.cargo/config.toml`. After an upgrade of the bindings, that
 //! library would still link, and calls between the two versions could damage data.
 
 use std::path::Path;

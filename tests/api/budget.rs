@@ -1,4 +1,4 @@
-//! The budget that all requests share, and limits whose refusal must change nothing. `scripts/limits.sh` tests every route under load.
+//! The budget that all requests share, and limits whose refusal must change nothing. `tests/limits/limits.sh` tests every route under load.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use futures_util::future::join_all;

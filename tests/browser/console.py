@@ -1,5 +1,5 @@
 """Opens every page of the console in headless Chromium, operates it against a running cluster of `quorate dev`, and checks what it
-shows. scripts/browser.sh starts the cluster and this program.
+shows. tests/browser/browser.sh starts the cluster and this program.
 
 usage: console.py CHROMIUM URL FOLDER    (URL of node 1; screenshots are written to the folder)
 """

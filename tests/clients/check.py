@@ -1,4 +1,4 @@
-"""Tests of the clients for Python and TypeScript. scripts/client-check.sh runs them."""
+"""Tests of the clients for Python and TypeScript. tests/clients/client-check.sh runs them."""
 
 import itertools
 import os

@@ -1,4 +1,4 @@
-"""Long calls, many calls and silent calls of gRPC against real nodes. scripts/grpc.sh sets the environment."""
+"""Long calls, many calls and silent calls of gRPC against real nodes. tests/clients/grpc.sh sets the environment."""
 
 import asyncio
 import collections

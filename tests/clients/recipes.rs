@@ -1,4 +1,4 @@
-//! The Rust recipes of `docs/clients.md` as one program. `scripts/client-check.sh` compares it with that page, and runs it.
+//! The Rust recipes of `docs/clients.md` as one program. `tests/clients/client-check.sh` compares it with that page, and runs it.
 
 #![expect(clippy::print_stdout, reason = "the recipes show their results")]
 

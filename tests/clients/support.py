@@ -1,4 +1,4 @@
-"""Clusters, proxies that misbehave on purpose, and the clients under test. scripts/client-check.sh sets the environment."""
+"""Clusters, proxies that misbehave on purpose, and the clients under test. tests/clients/client-check.sh sets the environment."""
 
 import http.client
 import itertools

@@ -1,4 +1,4 @@
-//! Runs one reader of [`quorate::fuzzing`] with inputs that libFuzzer generates. `scripts/fuzz.sh` starts this program.
+//! Runs one reader of [`quorate::fuzzing`] with inputs that libFuzzer generates. `tests/fuzz/fuzz.sh` starts this program.
 //!
 //! The environment variable `QUORATE_READER` selects the reader. Without it, the program prints the names of all readers.
 #![no_main]

@@ -1,4 +1,4 @@
-/* Replaces the random bytes of the system with the same sequence in every run. `scripts/fuzz.sh ci` preloads this library. The keys of
+/* Replaces the random bytes of the system with the same sequence in every run. `tests/fuzz/fuzz.sh ci` preloads this library. The keys of
  * Rust's hash tables come from here. They influence which code an input reaches, and thus which inputs the fuzzer keeps. */
 #include <stdlib.h>
 #include <sys/random.h>

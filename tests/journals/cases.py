@@ -1,4 +1,4 @@
-"""Difficult imports and exports, each on a new node, with hledger, ledger and beancount as judges. scripts/journals.sh starts this program.
+"""Difficult imports and exports, each on a new node, with hledger, ledger and beancount as judges. tests/journals/journals.sh starts this program.
 
 usage: cases.py QUORATE PORT FOLDER BEANCOUNT [TEST...]    (files are written to FOLDER; BEANCOUNT has the programs of beancount 3)
 """

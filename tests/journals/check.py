@@ -1,5 +1,5 @@
 """Imports each journal of this folder and a large generated one into a new node, and exports it again. Every account must have the same
-balance in every commodity in hledger, ledger, beancount and Quorate. scripts/journals.sh starts this program.
+balance in every commodity in hledger, ledger, beancount and Quorate. tests/journals/journals.sh starts this program.
 
 usage: check.py QUORATE PORT FOLDER    (files are written to the folder)
 """

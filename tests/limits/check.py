@@ -1,4 +1,4 @@
-"""Runs the cases of cases.py against a node. See scripts/limits.sh."""
+"""Runs the cases of cases.py against a node. See tests/limits/limits.sh."""
 
 import argparse
 import multiprocessing

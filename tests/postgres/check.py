@@ -1,4 +1,4 @@
-"""Tests of the copy in PostgreSQL: `check.py BINARY PORT POSTGRES-FOLDER`. scripts/postgres.sh runs them."""
+"""Tests of the copy in PostgreSQL: `check.py BINARY PORT POSTGRES-FOLDER`. tests/postgres/postgres.sh runs them."""
 
 import http.client
 import itertools

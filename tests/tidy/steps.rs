@@ -1,4 +1,4 @@
-//! Tests of `scripts/steps.sh`, which runs the test steps: the selection of steps, failures, Ctrl-C, and the table at the end.
+//! Tests of `scripts/lib/steps.sh`, which runs the test steps: the selection of steps, failures, Ctrl-C, and the table at the end.
 
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::process::CommandExt;
@@ -10,7 +10,7 @@ use super::source::root;
 
 /// Steps of each kind. They stand for builds and tests.
 const STEPS: &str = r#"
-source "$ROOT/scripts/steps.sh"
+source "$ROOT/scripts/lib/steps.sh"
 step build 1 '' 'a step that others need' 'true'
 step broken 1 build 'a failure' 'echo RED: the cause; seq 100; false; echo not reached'
 step after 1 broken 'a step that needs the broken one' 'true'

@@ -1,0 +1,83 @@
+#!/usr/bin/env bash
+# Shares build results between the checkouts of one user. A second checkout of the same source compiles nothing, and a checkout of
+# different source compiles only Quorate.
+#
+#   scripts/lib/cache.sh crates    before the first build of a checkout: copies the compiled dependencies into it. Cargo decides which
+#                                  of them it can use: it compares versions, features, flags and the compiler
+#   scripts/lib/cache.sh binary    copies the binary of the same source to its place; fails if there is none
+#   scripts/lib/cache.sh keep SUM  after a build: keeps the binary and the dependencies. SUM is the output of `sum` before the build
+#   scripts/lib/cache.sh sum       prints a checksum of everything that the binary depends on
+#
+#   PROFILE  the folder of the build below target/: release (default) or debug
+set -euo pipefail
+# shellcheck source=scripts/lib/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+cd "$ROOT"
+
+PROFILE=${PROFILE:-release}
+BUILT=${CARGO_TARGET_DIR:-target}/$PROFILE
+# Binaries of this many sources are kept.
+BINARIES_MAX=5
+
+# sum: prints a checksum of the compiler version, of all settings that cargo reads from the environment and from files, and of the
+# source.
+sum() {
+  {
+    rustc --verbose --version
+    env | grep --extended-regexp '^(CARGO_(BUILD|PROFILE|TARGET_[A-Z0-9_]*_)|RUSTFLAGS|ROCKSDB_)' | sort || true
+    cat "${CARGO_HOME:-$HOME/.cargo}"/config.toml .cargo/config.toml 2>/dev/null || true
+    # The clients in other languages are not part of the binary.
+    find src Cargo.toml Cargo.lock '(' -path src/client/python -o -path src/client/typescript ')' -prune -o -type f -print0 |
+      sort --zero-terminated | xargs --null sha256sum
+  } | sha256sum | cut --delimiter=' ' --fields=1
+}
+
+# copy_crates FROM TO: copies the compiled dependencies, but not Quorate itself. Cargo uses file times to decide whether Quorate
+# is up to date, and these times mean nothing in another checkout. Fingerprints are copied first. Cargo writes a fingerprint after
+# the files that it describes, so the copy contains all of these files.
+copy_crates() {
+  local new=$2.$$
+  rm --recursive --force "$new"
+  mkdir --parents "$new"
+  tar --create --directory "$1" --exclude '*quorate*' .fingerprint build deps | tar --extract --directory "$new"
+  # Fails if another checkout was faster. Its copy is as good.
+  mv --no-target-directory "$new" "$2" 2>/dev/null || rm --recursive --force "$new"
+}
+
+# copy_file FROM TO: copies a file completely or not at all. It replaces the file at TO instead of overwriting it, because cargo
+# may have linked that file to another place.
+copy_file() {
+  mkdir --parents "$(dirname "$2")"
+  cp "$1" "$2.$$"
+  mv --force "$2.$$" "$2"
+}
+
+keep() {
+  local crates
+  # A different checksum after the build means that the source changed during the build.
+  [[ $(sum) == "$1" ]] || return 0
+  copy_file "$BUILT/quorate" "$CACHE/$PROFILE/binaries/$1"
+  find "$CACHE/$PROFILE/binaries" -type f -printf '%T@ %p\n' | sort --numeric-sort --reverse | tail --lines "+$((BINARIES_MAX + 1))" |
+    cut --delimiter=' ' --fields=2- | xargs --no-run-if-empty --delimiter='\n' rm --force
+  crates=$CACHE/$PROFILE/crates/$( (rustc --verbose --version && cat Cargo.lock Cargo.toml) | sha256sum | cut --characters=1-12)
+  [[ ! -d $crates ]] || return 0
+  rm --recursive --force "$CACHE/$PROFILE/crates"
+  copy_crates "$BUILT" "$crates"
+}
+
+case ${1:-} in
+  sum) sum ;;
+  keep) keep "$2" ;;
+  crates)
+    for crates in "$CACHE/$PROFILE"/crates/????????????/; do
+      [[ -d $BUILT/deps || ! -d $crates/deps ]] || copy_crates "$crates" "$BUILT"
+    done
+    ;;
+  binary)
+    kept=$CACHE/$PROFILE/binaries/$(sum)
+    [[ -f $kept ]] || exit 1
+    cmp --silent "$kept" "$BUILT/quorate" || copy_file "$kept" "$BUILT/quorate"
+    ;;
+  help | --help | -h) usage ;;
+  *) die "a command is missing; see --help" ;;
+esac

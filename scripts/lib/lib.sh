@@ -1,0 +1,275 @@
+# shellcheck shell=bash
+# Functions that the scripts share: paths, the binary, progress of long steps, and waiting. Other scripts source this file.
+#
+#   CARGO_TARGET_DIR  directory in which cargo builds (default: target/)
+#   QUORATE_BIN       a built binary; with it, nothing is compiled or installed
+
+ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+
+# Files that all checkouts of one user share: compiled code, and how long each step took.
+CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/quorate
+
+say() { printf '%s\n' "$*"; }
+die() {
+  printf '%s: %s\n' "$(basename "$0")" "$*" >&2
+  exit 1
+}
+has() { command -v "$1" >/dev/null 2>&1; }
+
+# usage: prints the header comment of the calling script, with its purpose and its usage.
+usage() { sed --quiet '2,/^[^#]/s/^# \{0,1\}//p' "$0"; }
+
+# help_if_asked "$@": for a script without arguments. Prints the usage on request and refuses any other argument.
+help_if_asked() {
+  case ${1:-} in
+    '') return ;;
+    help | --help | -h) usage && exit ;;
+    *) die "takes no argument, but was given $1; see --help" ;;
+  esac
+}
+
+# binary: the path of the binary: QUORATE_BIN, or the file that `cargo build --release` creates.
+binary() { printf '%s' "${QUORATE_BIN:-${CARGO_TARGET_DIR:-$ROOT/target}/release/quorate}"; }
+
+# The API test tool is installed in a Python environment of its own, one per version.
+SCHEMATHESIS_VERSION=4.32.5
+schemathesis() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/schemathesis-$SCHEMATHESIS_VERSION"; }
+
+# The library that controls a browser is installed in the same way.
+PLAYWRIGHT_VERSION=1.66.1
+playwright() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/playwright-$PLAYWRIGHT_VERSION"; }
+
+# So is the type checker for Python.
+MYPY_VERSION=2.5.0
+mypy_folder() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/mypy-$MYPY_VERSION"; }
+
+# And the library for gRPC. install_grpcio provides it.
+GRPCIO_VERSION=1.86.1
+grpcio() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/grpcio-$GRPCIO_VERSION"; }
+install_grpcio() {
+  "$(grpcio)/bin/python" -c 'import grpc' 2>/dev/null || install_python "$(grpcio)" "grpcio==$GRPCIO_VERSION" ||
+    die "grpcio cannot be installed from PyPI"
+}
+
+# find_chromium: the path of the browser for the tests, or nothing.
+find_chromium() { printf '%s' "${QUORATE_CHROMIUM:-$(command -v chromium || command -v chromium-browser || command -v google-chrome || true)}"; }
+
+# duration SECONDS: prints a duration in words, such as "1 min 20 s".
+duration() {
+  if (($1 < 60)); then printf '%d s' "$1"; else printf '%d min %d s' "$(($1 / 60))" "$(($1 % 60))"; fi
+}
+
+# expected NAME SECONDS: prints the duration of the last successful run of a step on this machine, or SECONDS before the first one.
+expected() { cat "$CACHE/durations/${1//[^A-Za-z0-9]/-}" 2>/dev/null || say "$2"; }
+
+# progress NAME SECONDS COMMAND...: runs a command, and reports its progress at least every ten seconds, with an estimate of the
+# remaining time. A command that prints lines such as "part 2 of 8" corrects the estimate. Cargo's lines for each crate become part of
+# the report; other lines pass through.
+progress() {
+  # The command can be a function, which sees these variables instead of the ones that it means. Hence the prefix.
+  local step_name=$1 step_expected step_key=${1//[^A-Za-z0-9]/-} step_began=$SECONDS
+  local step_crates=0 step_crate='' step_parts='' step_line='' step_piece
+  local step_status step_output step_pid step_ended='' step_shown='' step_interval=8 step_reported
+  step_expected=$(expected "$1" "$2")
+  shift 2
+  [[ ! -t 2 ]] || step_interval=1
+  # The first report comes after two seconds, so that a step with nothing to do stays silent.
+  step_reported=$((SECONDS + 2 - step_interval))
+  exec {step_output}< <(PROGRESS=yes "$@" 2>&1)
+  step_pid=$!
+  while true; do
+    step_status=0
+    IFS= read -r -t 1 -u "$step_output" step_piece || step_status=$?
+    step_line+=$step_piece
+    # Above 128, the second passed without a whole line. Otherwise it is the end of the output.
+    ((step_status == 0 || step_status > 128)) || break
+    # A process that the command left behind can keep the output open. What the command wrote last is read before the end.
+    if ((step_status > 128)) && ! kill -0 "$step_pid" 2>/dev/null; then
+      [[ -z $step_ended ]] || break
+      step_ended=yes
+    fi
+    if ((step_status == 0)); then
+      if [[ $step_line =~ ^\ +(Compiling|Checking|Documenting|Downloaded)\ ([^ ]+) ]]; then
+        step_crates=$((step_crates + 1)) step_crate=${BASH_REMATCH[2]}
+      elif [[ $step_line =~ ^part\ ([0-9]+)\ of\ ([0-9]+)$ ]]; then
+        step_parts="$step_line, "
+        step_expected=$(((SECONDS - step_began) * BASH_REMATCH[2] / BASH_REMATCH[1]))
+      elif [[ -n $step_line ]]; then
+        [[ ! -t 2 || -z $step_shown ]] || printf '\r\033[K' >&2
+        step_shown=''
+        printf '%s\n' "$step_line"
+        step_reported=$SECONDS
+      fi
+      step_line=''
+    fi
+    if ((SECONDS - step_reported >= step_interval)); then
+      step_reported=$SECONDS
+      [[ ! -t 2 || -z $step_shown ]] || printf '\r\033[K' >&2
+      step_shown="  $step_name: $step_parts${step_crate:+crate $step_crates: $step_crate, }$(duration "$((SECONDS - step_began))"), $(remaining "$((step_expected - SECONDS + step_began))")"
+      if [[ -t 2 ]]; then printf '%s' "${step_shown:0:${COLUMNS:-100}}" >&2; else printf '%s\n' "$step_shown" >&2; fi
+    fi
+  done
+  exec {step_output}<&-
+  [[ -z $step_line ]] || printf '%s\n' "$step_line"
+  [[ ! -t 2 || -z $step_shown ]] || printf '\r\033[K' >&2
+  step_status=0
+  wait "$step_pid" || step_status=$?
+  ((step_status == 0)) || return "$step_status"
+  ((SECONDS - step_began < 3)) || printf '%s: done in %s\n' "$step_name" "$(duration "$((SECONDS - step_began))")" >&2
+  # A step that found its work already done would spoil the estimate for the next full run.
+  if ((SECONDS - step_began >= 10)) && mkdir --parents "$CACHE/durations" 2>/dev/null; then
+    printf '%d\n' "$((SECONDS - step_began))" >"$CACHE/durations/$step_key" || true
+  fi
+}
+
+# watch_itself SECONDS "$@": reports the progress of the calling script, for scripts with long silent phases. To do so, it runs
+# the script again with `progress`, unless a caller already reports the progress.
+watch_itself() {
+  [[ -z ${PROGRESS:-} ]] || return 0
+  local expected=$1
+  shift
+  progress "$(basename "$0" .sh)${1:+ $1}" "$expected" "$0" "$@" || exit $?
+  exit 0
+}
+
+remaining() {
+  if (($1 <= 0)); then printf 'longer than expected'; else printf 'about %s left' "$(duration "$1")"; fi
+}
+
+# as_root COMMAND...: runs a command as root. Without a terminal, it fails instead of asking for a password.
+as_root() {
+  if [[ $(id --user) -eq 0 ]]; then
+    "$@"
+  elif has sudo && { [[ -t 0 ]] || sudo --non-interactive true 2>/dev/null; }; then
+    sudo "$@"
+  else
+    return 1
+  fi
+}
+
+# install_packages NAME...: installs Debian packages.
+install_packages() {
+  as_root apt-get update --quiet=2 &&
+    as_root env DEBIAN_FRONTEND=noninteractive apt-get install --yes --quiet=2 --no-install-recommends "$@" >/dev/null
+}
+
+# has_venv: whether Python can create virtual environments. Debian has a separate package for this.
+has_venv() { python3 -c 'import ensurepip, venv' 2>/dev/null; }
+
+# install_python FOLDER PACKAGE...: installs packages with their dependencies in a Python environment of their own.
+install_python() {
+  has_venv || install_packages python3-venv || return
+  rm --recursive --force "$1"
+  mkdir --parents "$(dirname "$1")"
+  python3 -m venv "$1"
+  "$1/bin/pip" install --quiet --disable-pip-version-check "${@:2}" || { rm --recursive --force "$1" && return 1; }
+}
+
+# build_binary: prepares the machine and builds the binary, unless QUORATE_BIN names an existing one.
+build_binary() {
+  if [[ -n ${QUORATE_BIN:-} ]]; then
+    [[ -x $QUORATE_BIN ]] || die "QUORATE_BIN=$QUORATE_BIN is not a program"
+    return
+  fi
+  "$ROOT/scripts/setup.sh"
+  "$ROOT/scripts/lib/cache.sh" binary || build_profile release 300 --release
+}
+
+# build_first_binary: provides a binary for a first look at Quorate, for which a short build matters more than a fast program. If
+# there is no optimized binary yet, it builds one without optimization, which takes half of the time. Sets QUORATE_BIN.
+build_first_binary() {
+  if [[ -n ${QUORATE_BIN:-} ]]; then
+    build_binary
+    return
+  fi
+  "$ROOT/scripts/setup.sh" first
+  if "$ROOT/scripts/lib/cache.sh" binary; then
+    QUORATE_BIN=$(binary)
+  else
+    PROFILE=debug "$ROOT/scripts/lib/cache.sh" crates
+    PROFILE=debug "$ROOT/scripts/lib/cache.sh" binary || build_profile debug 200
+    QUORATE_BIN=${CARGO_TARGET_DIR:-$ROOT/target}/debug/quorate
+  fi
+}
+
+# build_fast_binary: provides the binary that the packages contain. Its build takes the longest. Sets QUORATE_BIN.
+build_fast_binary() {
+  if [[ -n ${QUORATE_BIN:-} ]]; then
+    build_binary
+    return
+  fi
+  "$ROOT/scripts/setup.sh"
+  PROFILE=dist "$ROOT/scripts/lib/cache.sh" crates
+  PROFILE=dist "$ROOT/scripts/lib/cache.sh" binary || build_profile dist 700 --profile dist
+  export QUORATE_BIN=${CARGO_TARGET_DIR:-$ROOT/target}/dist/quorate
+}
+
+# install_protoc: provides the compiler for Protocol Buffers and its standard definitions, which the clients of benches/compare/etcd need.
+install_protoc() {
+  protoc --descriptor_set_out=/dev/null google/protobuf/descriptor.proto &>/dev/null ||
+    install_packages protobuf-compiler libprotobuf-dev ||
+    die "protoc cannot be installed (Debian: protobuf-compiler and libprotobuf-dev)"
+}
+
+# postgres_folder: the folder with the programs of PostgreSQL, which it installs if necessary.
+postgres_folder() {
+  local server pattern='/usr/lib/postgresql/*/bin/postgres'
+  compgen -G "$pattern" >/dev/null || install_packages postgresql >&2 || true
+  server=$(compgen -G "$pattern" | sort --version-sort | tail -1) ||
+    die "PostgreSQL is not here and could not be installed (Debian: postgresql)"
+  dirname "$server"
+}
+
+# build_crowds: builds the clients of benches/compare/etcd. crowds: the path of their program.
+crowds() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/crowds/release/crowds"; }
+build_crowds() {
+  install_protoc
+  cargo_step "building the clients of etcd" 150 build --release --locked --manifest-path benches/compare/etcd/Cargo.toml \
+    --target-dir "${CARGO_TARGET_DIR:-$ROOT/target}/crowds" >&2
+}
+
+# build_profile PROFILE SECONDS [FLAG]: builds the binary and keeps the results for other checkouts.
+build_profile() {
+  local sum
+  sum=$(PROFILE=$1 "$ROOT/scripts/lib/cache.sh" sum)
+  # A first build is much faster without the files for incremental builds.
+  CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0} cargo_step "building Quorate ($1)" "$2" build --locked --bin quorate "${@:3}"
+  PROFILE=$1 "$ROOT/scripts/lib/cache.sh" keep "$sum"
+}
+
+# cargo_step NAME SECONDS ARGUMENT...: runs cargo in the checkout, and reports its progress.
+cargo_step() {
+  local name=$1 expected=$2
+  shift 2
+  (cd "$ROOT" && progress "$name" "$expected" cargo "$@")
+}
+
+# wait_until SECONDS COMMAND...: polls until the command succeeds; fails when the time is up.
+wait_until() {
+  local deadline=$((SECONDS + $1))
+  shift
+  until "$@"; do
+    ((SECONDS < deadline)) || return 1
+    sleep 0.05
+  done
+}
+
+# now_ms: wall clock in milliseconds, without starting a process.
+now_ms() {
+  local now=${EPOCHREALTIME/[.,]/}
+  printf '%s' "$((now / 1000))"
+}
+
+# check_row NAME VALUE CONDITION: prints a line of a table, in the columns of ROW_FORMAT. The line is marked as failed unless the awk
+# condition is true. all_hold tells whether every condition was true.
+FAILED_ROWS=0
+check_row() {
+  local verdict=ok
+  if ! awk "BEGIN { exit !($3) }"; then
+    verdict=FAILED
+    FAILED_ROWS=$((FAILED_ROWS + 1))
+  fi
+  # shellcheck disable=SC2059
+  printf "  ${ROW_FORMAT:-%-62s %12s}   %s\n" "$1" "$2" "$verdict"
+}
+all_hold() { ((FAILED_ROWS == 0)); }

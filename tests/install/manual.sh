@@ -1,0 +1,70 @@
+#!/usr/bin/env bash
+# Runs every command of README.md and docs/tour.md as written, in order, and fails if one does not do what the text says. A line
+# that ends with "# refused: ..." must fail; every other command must succeed. Tables in the text must have the columns that the commands
+# print.
+#
+#   tests/install/manual.sh [FILE...]
+#
+# Needs the ports 7001 to 7003 and 7101 to 7103. `cargo install` installs into a temporary directory. scripts/test.sh is
+# left out: this script is part of it.
+set -euo pipefail
+# shellcheck source=scripts/lib/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
+case ${1:-} in help | --help | -h) usage && exit ;; esac
+cd "$ROOT"
+
+WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-manual.XXXXXX")
+export CARGO_INSTALL_ROOT=$WORK/installed WORK
+export PATH=$CARGO_INSTALL_ROOT/bin:$PATH
+for name in "${!QUORATE_@}"; do unset "$name"; done
+
+cleanup() {
+  local pid
+  if [[ -f $WORK/started ]]; then
+    while read -r pid; do kill "$pid" 2>/dev/null || true; done <"$WORK/started"
+  fi
+  rm --recursive --force "$WORK" tour-data
+}
+trap cleanup EXIT
+
+# commands FILE: prints the blocks marked `sh` as a script. All other lines are empty, so that line numbers match those of the
+# file.
+commands() {
+  awk '
+    /^```sh$/ { inside = 1; print ""; next }
+    /^```/ { inside = 0 }
+    !inside || /^scripts\/test\.sh/ { print ""; next }
+    # The next command needs the cluster, which a reader sees become ready.
+    /^quorate dev.*&$/ { print $0 " echo $! >>\"$WORK/started\"; until quorate status >/dev/null 2>&1; do sleep 0.1; done"; next }
+    { print }' "$1"
+}
+
+# headings FILE: prints the headings of all tables in the blocks marked `text`, with single spaces.
+headings() { awk '/^```text$/ { inside = 1; next } /^```/ { inside = 0 } inside && /^[A-Z][A-Z ]+$/ { $1 = $1; print }' "$1"; }
+
+# Read by the shell of the commands before they begin, and by no shell that they start.
+cat >"$WORK/prelude" <<'SH'
+unset BASH_ENV
+set -o pipefail
+trap 'printf "%s\n" "$LINENO" >>"$WORK/failed"' ERR
+SH
+
+# run FILE: runs all commands of the file in one shell, as a reader who copies them does.
+run() {
+  local file=$1 refused heading
+  : >"$WORK/failed"
+  commands "$file" >"$WORK/commands"
+  BASH_ENV=$WORK/prelude bash "$WORK/commands" </dev/null | tee "$WORK/output" || true
+  refused=$(grep --line-number '# refused' "$WORK/commands" | cut --delimiter=: --fields=1 || true)
+  diff <(sort --numeric-sort --unique "$WORK/failed") <(printf '%s' "${refused:+$refused$'\n'}" | sort --numeric-sort) >"$WORK/difference" ||
+    die "$file: commands on these lines failed (<) or should have been refused (>):
+$(grep '^[<>]' "$WORK/difference")"
+  while read -r heading; do
+    grep --quiet --line-regexp --fixed-strings "$heading" <(sed 's/  */ /g; s/ $//' "$WORK/output") ||
+      die "$file: no command prints a table with the columns $heading"
+  done < <(headings "$file")
+  say "$file: all commands did what it says"
+}
+
+(($# > 0)) || set -- README.md docs/tour.md
+for file in "$@"; do progress "running the commands of $file" 90 run "$file"; done

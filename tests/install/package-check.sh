@@ -1,0 +1,251 @@
+#!/usr/bin/env bash
+# Checks the packages as a first user would: it builds them, installs Quorate in two ways, and moves money with each installation.
+#
+#   tests/install/package-check.sh
+#
+# 1. From the package. As root on Debian, Ubuntu and similar systems, dpkg installs the .deb and removes it at the end. On other
+#    systems, and if Quorate is already installed, the script uses the .tar.gz in a temporary folder.
+# 2. From the source, with `cargo install --git`. The source is that of the last commit, without later changes.
+#
+#   QUORATE_BIN       a built binary to package; with it, nothing is compiled, so the script leaves out the second way
+#   CARGO_TARGET_DIR  the folder to use instead of target/
+set -euo pipefail
+# shellcheck source=scripts/lib/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
+help_if_asked "$@"
+
+TARGET=$(realpath --canonicalize-missing "${CARGO_TARGET_DIR:-$ROOT/target}")
+SECONDS_MAX=60
+WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-check.XXXXXX")
+mkdir "$WORK/tmp"
+export TMPDIR=$WORK/tmp
+# The installed binary, the process in the background, and changes of the system to undo.
+PROGRAM=
+RUNNING=
+HAS_DEB=
+HAS_USER=
+
+cleanup() {
+  [[ -z $RUNNING ]] || kill -KILL "$RUNNING" 2>/dev/null || true
+  [[ -z $HAS_DEB ]] || remove_deb >/dev/null 2>&1 || say "the package quorate could not be removed" >&2
+  rm --recursive --force "$WORK" "$TARGET/package-check.$$"
+}
+trap cleanup EXIT
+trap 'exit 130' INT TERM
+
+# fail LOG TEXT: ends the script with an error, after showing the end of that log.
+fail() {
+  tail --lines 20 "$WORK/$1.log" >&2 || true
+  die "$2"
+}
+
+# ---- processes -------------------------------------------------------------------------------------------------------
+
+# free_port: a port without a listener. The port 100 above it, which the peer listener uses, is free too. The function reads the
+# kernel's table and opens no connection.
+free_port() {
+  local port taken
+  taken=$(cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | awk '{print $2}')
+  while true; do
+    port=$((20000 + RANDOM % 10000))
+    grep --quiet --extended-regexp ":($(printf '%04X|%04X' "$port" "$((port + 100))"))\$" <<<"$taken" || break
+  done
+  printf '%s' "$port"
+}
+
+# start LOG COMMAND...: runs a command in the background, with its output in that log.
+start() {
+  local log=$1
+  shift
+  # The background process opens its log later. Until then, the caller must not find the lines of an earlier process there.
+  : >"$WORK/$log.log"
+  "$@" >"$WORK/$log.log" 2>&1 </dev/null &
+  RUNNING=$!
+}
+
+ended() { ! kill -0 "$RUNNING" 2>/dev/null; }
+
+# stop LOG SIGNAL: sends the signal to the background command. The command must end with exit code 0, and leave no process of
+# Quorate.
+stop() {
+  local status=0 process
+  kill "-$2" "$RUNNING"
+  wait_until "$SECONDS_MAX" ended || fail "$1" "$1 did not end within $SECONDS_MAX s after SIG$2"
+  wait "$RUNNING" || status=$?
+  RUNNING=
+  ((status == 0)) || fail "$1" "$1 ended with exit code $status after SIG$2"
+  for process in /proc/[0-9]*; do
+    [[ $(readlink "$process/exe" 2>/dev/null) != "$PROGRAM" ]] || fail "$1" "process ${process#/proc/} is left after the end of $1"
+  done
+}
+
+# ---- what a first user does ------------------------------------------------------------------------------------------
+
+# The last line of the message must be complete.
+dev_is_ready() { ended || grep --quiet --extended-regexp 'transfer send .* --amount [0-9]+$' "$WORK/dev.log"; }
+
+# try_dev: starts `quorate dev`, runs the commands that it prints, and compares the balance.
+try_dev() {
+  local commands account amount
+  start dev "$PROGRAM" dev --port "$(free_port)"
+  wait_until "$SECONDS_MAX" dev_is_ready || fail dev "dev was not ready after $SECONDS_MAX s"
+  ! ended || fail dev "dev ended"
+  commands=$(sed --quiet '/^Try in another terminal:/,$ s/^  //p' "$WORK/dev.log")
+  [[ $commands =~ --credit\ ([^ ]+)\ --amount\ ([0-9]+) ]] || fail dev "dev prints no transfer to try"
+  account=${BASH_REMATCH[1]} amount=${BASH_REMATCH[2]}
+  bash -euo pipefail -c "$commands
+    $PROGRAM account show $account --output json" >"$WORK/commands.log" 2>&1 || fail commands "a command that dev prints failed"
+  grep --quiet "\"credits_posted\": *\"$amount\"" "$WORK/commands.log" || fail commands "$account did not get $amount"
+  stop dev INT
+  [[ -z $(ls "$TMPDIR") ]] || die "dev left files behind: $(ls "$TMPDIR")"
+  say "quorate dev: its commands work, $account has $amount, and nothing is left"
+}
+
+# try_node SETTINGS: starts a node with the packaged settings, on other ports and another directory, and forms a cluster of it.
+try_node() {
+  local port peer
+  port=$(free_port)
+  peer=127.0.0.1:$((port + 100))
+  export QUORATE_ENDPOINTS=http://127.0.0.1:$port
+  "$PROGRAM" config check "$1" >"$WORK/config.log" 2>&1 || fail config "the packaged settings are wrong"
+  start node env QUORATE_DATA_DIR="$WORK/node" QUORATE_LISTEN="127.0.0.1:$port" QUORATE_PEER_LISTEN="$peer" \
+    "$PROGRAM" serve --config "$1"
+  "$PROGRAM" init --member "1=$peer,$QUORATE_ENDPOINTS" >"$WORK/init.log" 2>&1 || fail node "$(<"$WORK/init.log")"
+  wait_until "$SECONDS_MAX" "$PROGRAM" status >"$WORK/status.log" 2>&1 || fail status "the node is not healthy"
+  stop node TERM
+  unset QUORATE_ENDPOINTS
+  say "quorate serve: a node runs with the packaged settings"
+}
+
+# is_healthy: runs the health check of the container image. Its only escaped characters are backslashes.
+is_healthy() {
+  bash -c "$(sed --quiet 's/^HEALTHCHECK CMD \["bash", "-c", "\(.*\)"\]$/\1/p' "$ROOT/scripts/package/Containerfile" | sed 's/\\\\/\\/g')" >"$WORK/health.log" 2>&1
+}
+
+# try_health_check LISTEN [NAME=VALUE...]: the check must fail until a node with these settings runs, and then succeed. The node waits for
+# its cluster.
+try_health_check() {
+  export QUORATE_LISTEN=$1
+  ! is_healthy || die "the image is healthy without a node at $1"
+  start node env "${@:2}" "$PROGRAM" serve --node-id 1 --data-dir "$WORK/health" --peer-listen "127.0.0.1:$(free_port)"
+  wait_until "$SECONDS_MAX" is_healthy || fail node "the image calls a living node unhealthy: $* $(<"$WORK/health.log")"
+  stop node TERM
+  unset QUORATE_LISTEN
+}
+
+try_health_checks() {
+  local certs=$WORK/certs
+  "$PROGRAM" certs --dir "$certs" 1=localhost >/dev/null
+  local encrypted=("QUORATE_TLS_CERT=$certs/node-1.pem" "QUORATE_TLS_KEY=$certs/node-1.key" "QUORATE_TLS_CA=$certs/ca.pem")
+  try_health_check "127.0.0.1:$(free_port)"
+  try_health_check "127.0.0.1:$(free_port)" "${encrypted[@]}"
+  try_health_check "0.0.0.0:$(free_port)" "${encrypted[@]}" QUORATE_ADVERTISE_CLIENT_URL=https://localhost:7001
+  say "the health check of the image: right with and without encryption"
+}
+
+# ---- from the package ------------------------------------------------------------------------------------------------
+
+# why_not_deb: prints the reason if the .deb cannot be installed on this system.
+why_not_deb() {
+  if [[ $(id --user) -ne 0 ]]; then
+    say "only root can install the .deb"
+  elif ! has dpkg-deb; then
+    say "this system has no dpkg"
+  elif dpkg-query --status quorate >/dev/null 2>&1 || [[ -e /usr/bin/quorate || -e /etc/quorate || -e /var/lib/quorate ]]; then
+    say "this system has a Quorate already"
+  fi
+}
+
+install_deb() {
+  getent passwd quorate >/dev/null || HAS_USER=yes
+  HAS_DEB=yes
+  progress "installing the .deb" 10 dpkg --install "$TARGET"/packages/quorate_*.deb
+}
+
+# remove_deb: removes the package, and the system user if the installation created it. The package itself keeps the user as the
+# owner of the data.
+remove_deb() {
+  dpkg --purge quorate
+  [[ -z $HAS_USER ]] || ! getent passwd quorate >/dev/null || userdel quorate
+}
+
+# check_unit: checks the systemd unit. This requires systemd-analyze, but no running systemd.
+check_unit() {
+  has systemd-analyze || return 0
+  systemd-analyze verify --man=no quorate.service >"$WORK/unit.log" 2>&1 || fail unit "the systemd unit is wrong"
+  systemd-analyze security --offline=yes --threshold=15 quorate.service >"$WORK/unit.log" 2>&1 || fail unit "the unit protects too little"
+}
+
+# check_pages FOLDER: fails if the formatter reports a problem in a manual page.
+check_pages() {
+  local page
+  for page in "$1"/quorate*; do
+    if has man; then
+      { man --warnings --local-file "$page" >/dev/null; } 2>&1
+    else
+      gzip --decompress --stdout "$page" | grep --quiet '^\.TH ' || say "$page has no title"
+    fi
+  done >"$WORK/man.log"
+  [[ ! -s $WORK/man.log ]] || fail man "a manual page is wrong"
+}
+
+check_package() {
+  local reason root=
+  # The check needs no fast binary, and the build of one takes long.
+  build_binary
+  QUORATE_BIN=$(binary) "$ROOT/scripts/package.sh"
+  (cd "$TARGET/packages" && sha256sum --check --strict --quiet SHA256SUMS)
+  reason=$(why_not_deb)
+  if [[ -z $reason ]]; then
+    install_deb
+    check_unit
+  else
+    say "$reason, so the .tar.gz is checked"
+    tar --extract --directory "$WORK" --file "$TARGET"/packages/quorate-*.tar.gz
+    root=$(echo "$WORK"/quorate-*)
+  fi
+  PROGRAM=$root/usr/bin/quorate
+  progress "checking the manual pages" 10 check_pages "$root/usr/share/man/man1"
+  try_dev
+  try_node "$root/etc/quorate/quorate.toml"
+  try_health_checks
+  if [[ -n $HAS_DEB ]]; then
+    progress "removing the .deb" 5 remove_deb
+    HAS_DEB=
+    reason=$(why_not_deb)
+    [[ -z $reason ]] || die "$reason after the removal of the package"
+  fi
+}
+
+# ---- from the source -------------------------------------------------------------------------------------------------
+
+# copy_crates FOLDER: copies the compiled dependencies of Quorate, but not Quorate itself. Cargo does not check the file times of
+# source that comes from a repository, so it could otherwise install a binary of other source. For the same reason, the folder is
+# not shared.
+copy_crates() {
+  mkdir --parents "$1"
+  tar --create --format=posix --directory "$TARGET" --exclude='*quorate*' release/.fingerprint release/build release/deps |
+    tar --extract --directory "$1"
+}
+
+check_source() {
+  local target=$TARGET/package-check.$$ library
+  progress "copying compiled crates" 15 copy_crates "$target"
+  # Cargo reads no .cargo/config.toml during an installation.
+  library=$(sed --quiet 's/^ROCKSDB_LIB_DIR = { value = "\(.*\)", relative = true }$/\1/p' "$ROOT/.cargo/config.toml" 2>/dev/null || true)
+  [[ -z $library ]] || export ROCKSDB_LIB_DIR=$ROOT/$library
+  # The check needs no fast binary, and the optimizer takes most of the time of an installation.
+  (cd "$WORK" && progress "installing from the source" 90 \
+    cargo install --git "file://$ROOT" quorate --locked --root "$WORK/source" --target-dir "$target" \
+    --config 'profile.release.package.quorate.opt-level=0')
+  PROGRAM=$WORK/source/bin/quorate
+  try_dev
+}
+
+check_package
+if [[ -n ${QUORATE_BIN:-} ]]; then
+  say "QUORATE_BIN is set: the installation from source is not checked"
+else
+  check_source
+fi
+say "the packages are right"
