@@ -10,6 +10,7 @@ pub mod connector;
 pub mod files;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
+#[cfg(any(test, feature = "issue"))]
 pub mod issue;
 pub mod names;
 pub mod node;

@@ -49,6 +49,7 @@ pub fn owner(certificate: &CertificateDer<'_>) -> Option<Owner> {
 }
 
 /// Returns whether `certificate` contains the public key `key`.
+#[cfg(any(test, feature = "issue"))]
 pub(super) fn has_key(certificate: &CertificateDer<'_>, key: &[u8]) -> bool {
     let parsed = X509Certificate::from_der(certificate);
     parsed.is_ok_and(|(_, parsed)| *parsed.public_key().subject_public_key.data == *key)
