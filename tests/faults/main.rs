@@ -20,21 +20,21 @@
 //! |---|---|
 //! | a workload, a fault | its file and its line, see [`harness`] |
 //! | something that is harmed on the disk | see [`flips`] |
-//! | a promise | its file in `promises/`, its line in `promises::ALL`, claims about it |
-//! | a rule of coverage | its line in a table of `promises::coverage` |
+//! | a promise | its file in `promises/`, its line in `checkers::ALL`, claims about it |
+//! | a rule of coverage | its line in a table of `checkers::coverage` |
 //! | a claim | its function, its line in the `ALL` of its file |
 
-mod flips;
+mod corruption;
 mod harness;
 mod history;
 mod random;
 
 #[path = "../support/answer.rs"]
 mod answer;
+mod checkers;
 mod claims;
 #[path = "../support/ports.rs"]
 mod ports;
-mod promises;
 mod report;
 mod run;
 mod statistics;
@@ -49,10 +49,10 @@ use std::time::Duration;
 
 use clap::{Parser, Subcommand};
 
+use checkers::Limits;
 use harness::options::Options;
-use harness::volume::Outage;
-use harness::{mutants, scenarios, volume};
-use promises::Limits;
+use harness::outages::Outage;
+use harness::{mutants, outages, scenarios};
 use report::Report;
 use run::Evidence;
 
@@ -101,17 +101,17 @@ enum Command {
     #[cfg(feature = "simulation")]
     Sim(Box<sim::Options>),
     /// Harm files, and see that whatever is harmed is found.
-    Flips(Box<flips::Options>),
+    Flips(Box<corruption::Options>),
     /// Run builds that are broken on purpose until each is found out.
     Mutants(Box<mutants::Options>),
     /// Kill nodes by the hundreds under a load of transfers by the million, and hold the books against what was acknowledged.
-    Kills(Box<volume::Options>),
+    Kills(Box<outages::Options>),
     /// The same with power cuts, which take root and loop devices.
-    Cuts(Box<volume::Options>),
+    Cuts(Box<outages::Options>),
     /// The same with disks that are filled to the last block, which take the same.
-    Full(Box<volume::Options>),
+    Full(Box<outages::Options>),
     /// The same with nodes that end at crash points, in a build that has them.
-    Points(Box<volume::Options>),
+    Points(Box<outages::Options>),
     /// List the workloads, faults, scenarios, promises and known bugs.
     List,
     /// Judge a run directory again, and write its report anew.
@@ -155,12 +155,12 @@ fn run_command(command: Command) -> anyhow::Result<bool> {
         Command::Scenario(options) => scenarios::play(&options, say),
         #[cfg(feature = "simulation")]
         Command::Sim(options) => sim::play(&options, say),
-        Command::Flips(options) => flips::play(&options, say),
+        Command::Flips(options) => corruption::play(&options, say),
         Command::Mutants(options) => mutants::hunt(&options, say),
-        Command::Kills(options) => volume::play(Outage::Kill, &options, say),
-        Command::Cuts(options) => volume::play(Outage::Cut, &options, say),
-        Command::Full(options) => volume::play(Outage::Fill, &options, say),
-        Command::Points(options) => volume::play(Outage::Point, &options, say),
+        Command::Kills(options) => outages::play(Outage::Kill, &options, say),
+        Command::Cuts(options) => outages::play(Outage::PowerCut, &options, say),
+        Command::Full(options) => outages::play(Outage::Fill, &options, say),
+        Command::Points(options) => outages::play(Outage::Point, &options, say),
         Command::List => {
             for workload in harness::workloads::ALL {
                 say(&format!(
@@ -175,8 +175,8 @@ fn run_command(command: Command) -> anyhow::Result<bool> {
             for (name, says) in scenarios::list() {
                 say(&format!("scenario {name:16} {says}"));
             }
-            for promise in promises::ALL {
-                say(&format!("promise  {:10} {}", promise.name, promise.says));
+            for checker in checkers::ALL {
+                say(&format!("promise  {:10} {}", checker.name, checker.says));
             }
             for bug in mutants::list() {
                 say(&format!("bug      {bug}"));
@@ -208,10 +208,10 @@ fn make(options: &Options) -> anyhow::Result<bool> {
 /// Judges a run directory and leaves the report in `out`; whether the run is green.
 fn check(dir: &Path, out: &Path, limits: &Limits) -> anyhow::Result<bool> {
     let evidence = Evidence::load(dir)?;
-    let report = Report::new(&evidence, promises::judge(&evidence, limits));
+    let report = Report::new(&evidence, checkers::judge(&evidence, limits));
     report.write(&evidence, out)?;
     say(&report::summary::markdown(&report));
-    if promises::coverage::is_too_little(&evidence, &report.promises) {
+    if checkers::coverage::is_too_little(&evidence, &report.promises) {
         say("TOO LITTLE happened in this run, but no promise of the nodes was broken");
     }
     Ok(report.verdict == "green")

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
+use crate::checkers::log_oracle::merge;
 use crate::history::nemesis::Done;
 use crate::history::{Answer, Happening, History, Level, Operation};
-use crate::promises::witness::merge;
 use crate::run::Evidence;
 
 /// Everything that `run.json` says about the run apart from the verdicts.

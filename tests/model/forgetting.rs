@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use stateright::Model;
 
-use crate::promises::serves_lease_reads;
+use crate::properties::serves_lease_reads;
 use crate::protocol::{Cluster, Memory};
 use crate::state::{IN_FLIGHT_MAX, NODES, Role, Since, State};
 

@@ -74,7 +74,7 @@ mod transfer;
 
 mod reduce;
 
-mod promises;
+mod properties;
 
 mod forgetting;
 
@@ -155,12 +155,12 @@ fn the_model_has_the_products_settings() {
 }
 
 #[test]
-fn drifting_clocks_and_a_restart_break_no_promise() {
+fn drifting_clocks_and_a_restart_break_no_property() {
     holds("continuous time", Cluster::new(Grid::Fine, SMALL));
 }
 
 #[test]
-fn drifting_clocks_and_a_transfer_break_no_promise() {
+fn drifting_clocks_and_a_transfer_break_no_property() {
     let bounds = Bounds {
         transfers: 1,
         restarts: 2,
@@ -174,7 +174,7 @@ fn drifting_clocks_and_a_transfer_break_no_promise() {
 }
 
 #[test]
-fn rival_elections_break_no_promise() {
+fn rival_elections_break_no_property() {
     let bounds = Bounds {
         campaigns: 2,
         ..SMALL
@@ -183,7 +183,7 @@ fn rival_elections_break_no_promise() {
 }
 
 #[test]
-fn late_requests_and_two_restarts_break_no_promise() {
+fn late_requests_and_two_restarts_break_no_property() {
     let bounds = Bounds {
         restarts: 2,
         in_flight: 2,
@@ -193,7 +193,7 @@ fn late_requests_and_two_restarts_break_no_promise() {
 }
 
 #[test]
-fn a_late_request_around_a_transfer_breaks_no_promise() {
+fn a_late_request_around_a_transfer_breaks_no_property() {
     let bounds = Bounds {
         transfers: 1,
         ..SMALL
@@ -205,7 +205,7 @@ fn a_late_request_around_a_transfer_breaks_no_promise() {
 }
 
 #[test]
-fn a_transfer_among_rivals_from_any_first_leader_breaks_no_promise() {
+fn a_transfer_among_rivals_from_any_first_leader_breaks_no_property() {
     let bounds = Bounds {
         campaigns: 2,
         transfers: 1,

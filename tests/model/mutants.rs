@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use stateright::{Checker, HasDiscoveries, Model};
 
-use crate::promises::{LEADER_IS_ONE, LEASE_READ_IS_FRESH, LOG_ID_IS_UNIQUE, WRITE_IS_KEPT};
+use crate::properties::{LEADER_IS_ONE, LEASE_READ_IS_FRESH, LOG_ID_IS_UNIQUE, WRITE_IS_KEPT};
 use crate::protocol::{Cluster, Flaw};
 use crate::settings::{Bounds, Grid, PRODUCT, Settings};
 use crate::{SMALL, report};

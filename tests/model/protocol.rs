@@ -3,7 +3,7 @@
 use stateright::{Model, Property};
 
 use crate::log::{Entry, LOG_MAX, Log, Vote};
-use crate::promises;
+use crate::properties;
 use crate::settings::{Bounds, Grid, Limits, PRODUCT, Settings};
 use crate::state::{Append, IN_FLIGHT_MAX, NODES, Node, Reads, Role, Since, State, WRITES_MAX};
 
@@ -254,7 +254,7 @@ impl Model for Cluster {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        promises::all(self)
+        properties::all(self)
     }
 }
 

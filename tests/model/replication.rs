@@ -1,7 +1,7 @@
 //! Steps of replication: proposing, appending, acknowledging, and the lease that acknowledgements carry.
 
 use crate::log::{Entry, Vote};
-use crate::promises::serves_lease_reads;
+use crate::properties::serves_lease_reads;
 use crate::protocol::{Cluster, Flaw};
 use crate::state::{Append, NODES, Node, Reads, Role, Since, State};
 

@@ -1,6 +1,6 @@
 //! Steps of a leadership transfer, as the product prepares it and as openraft does it.
 
-use crate::promises::serves_lease_reads;
+use crate::properties::serves_lease_reads;
 use crate::protocol::{Cluster, Flaw};
 use crate::state::{Handover, Reads, Role, Since, State, bit};
 

@@ -8,7 +8,7 @@ mod writes;
 
 use crate::run::Evidence;
 
-use super::tale::evidence;
+use super::history_builder::evidence;
 use super::{Claim, assert_green, assert_red};
 
 /// Claims of these files.
@@ -37,18 +37,18 @@ pub(super) const OPEN: &str = r#"
 "#;
 const OPEN_LOG: &str = "1 o0 [\"done\"]\n2 o1 [\"done\"]\n3 o2 [\"done\"]\n4 o3 [\"done\"]\n5 o4 [\"done\"]\n6 o5 [\"done\"]\n";
 
-pub(super) fn of(tale: &str, log: &str) -> Evidence {
-    evidence(&format!("{OPEN}{tale}"), &[&format!("{OPEN_LOG}{log}")])
+pub(super) fn of(script: &str, log: &str) -> Evidence {
+    evidence(&format!("{OPEN}{script}"), &[&format!("{OPEN_LOG}{log}")])
 }
 
 #[track_caller]
-pub(super) fn green(tale: &str, log: &str) {
-    assert_green("witness", &of(tale, log));
+pub(super) fn green(script: &str, log: &str) {
+    assert_green("witness", &of(script, log));
 }
 
 #[track_caller]
-pub(super) fn red(tale: &str, log: &str, words: &str) {
-    assert_red("witness", &of(tale, log), words);
+pub(super) fn red(script: &str, log: &str, words: &str) {
+    assert_red("witness", &of(script, log), words);
 }
 
 /// A transfer as JSON.

@@ -2,7 +2,7 @@
 
 use crate::history::History;
 
-use super::tale::history;
+use super::history_builder::history;
 use super::{Claim, claim};
 
 /// Claims of this file.
@@ -95,14 +95,14 @@ fn a_history_that_cannot_have_happened_is_refused_with_its_line() {
 fn windows_are_paired_by_class_and_id() {
     let step =
         |id: u64, outcome: &str| format!("{{\"id\":{id},\"nodes\":[2],\"outcome\":\"{outcome}\"}}");
-    let tale = [
+    let script = [
         format!("-1 install kill {}", step(1, "installed")),
         format!("-1 install pause {}", step(1, "installed")),
         format!("-1 install kill {}", step(2, "skipped")),
         format!("-1 heal kill {}", step(1, "installed")),
         "-1 phase final".to_owned(),
     ];
-    let windows = history(&tale.join("\n")).windows();
+    let windows = history(&script.join("\n")).windows();
     let shown: Vec<_> = windows
         .iter()
         .map(|w| (w.fault.as_str(), w.start, w.end))

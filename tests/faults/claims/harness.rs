@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::harness::api::{Asked, Said, said};
 use crate::harness::applied::translate;
-use crate::harness::follow::{Piece, holes};
+use crate::harness::collectors::{Piece, holes};
 use crate::harness::http::Reply;
 use crate::harness::mutants;
 use crate::history::{Answer, Call, Level};

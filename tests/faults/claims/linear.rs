@@ -10,12 +10,12 @@ use todc_utils::linearizability::WGLChecker;
 use todc_utils::linearizability::history::{Action, History as Actions};
 use todc_utils::specifications::Specification;
 
+use crate::checkers::linear::{OfKey, of_key};
+use crate::checkers::{Limits, Verdict, linear};
 use crate::history::{Answer, Call, Event, History, Kind, Level, Operation, Outcome};
-use crate::promises::linear::{OfKey, of_key};
-use crate::promises::{Limits, Verdict, linear};
 use crate::run::Evidence;
 
-use super::tale::{evidence, history};
+use super::history_builder::{evidence, history};
 use super::{Claim, assert_green, assert_red, claim};
 
 /// Claims of this file.
@@ -34,12 +34,12 @@ pub(crate) const ALL: &[Claim] = &[
     claim!(another_search_agrees_on_small_histories),
 ];
 
-fn red(tale: &str, words: &str) {
-    assert_red("linear", &evidence(tale, &[]), words);
+fn red(script: &str, words: &str) {
+    assert_red("linear", &evidence(script, &[]), words);
 }
 
-fn green(tale: &str) {
-    assert_green("linear", &evidence(tale, &[]));
+fn green(script: &str) {
+    assert_green("linear", &evidence(script, &[]));
 }
 
 fn a_read_may_see_a_write_that_overlaps_it_or_not() {
@@ -55,20 +55,20 @@ fn a_read_may_see_a_write_that_overlaps_it_or_not() {
 }
 
 fn a_lost_write_is_caught() {
-    let tale = "0 > write k 1\n0 ok\n0 > write k 2\n0 ok @2\n1 > read k leader\n1 ok =1";
+    let script = "0 > write k 1\n0 ok\n0 > write k 2\n0 ok @2\n1 > read k leader\n1 ok =1";
     red(
-        tale,
+        script,
         "read of k = 1 [ok at 0.005 s, history index 4-5], after write of 2 to k [ok at 0.003 s, history index 2-3, log 2] was \
          acknowledged",
     );
-    green(&tale.replace("=1", "=2"));
+    green(&script.replace("=1", "=2"));
 }
 
 fn a_stale_read_is_caught_at_each_level_that_promises_it() {
-    let tale = "0 > write k 1\n0 ok\n0 > write k 2\n0 ok\n1 > read k LEVEL\n1 ok =1";
-    red(&tale.replace("LEVEL", "leader"), "leader read of k = 1");
-    red(&tale.replace("LEVEL", "lease"), "lease read of k = 1");
-    green(&tale.replace("LEVEL", "follower"));
+    let script = "0 > write k 1\n0 ok\n0 > write k 2\n0 ok\n1 > read k LEVEL\n1 ok =1";
+    red(&script.replace("LEVEL", "leader"), "leader read of k = 1");
+    red(&script.replace("LEVEL", "lease"), "lease read of k = 1");
+    green(&script.replace("LEVEL", "follower"));
 }
 
 fn a_value_from_nowhere_is_caught_at_every_level() {
@@ -86,9 +86,9 @@ fn a_value_from_nowhere_is_caught_at_every_level() {
 }
 
 fn a_write_that_failed_must_not_be_seen() {
-    let tale = "0 > write k 1\n1 > read k leader\n1 ok =1\n0 END";
-    red(&tale.replace("END", "fail"), "did not happen");
-    green(&tale.replace("END", "info"));
+    let script = "0 > write k 1\n1 > read k leader\n1 ok =1\n0 END";
+    red(&script.replace("END", "fail"), "did not happen");
+    green(&script.replace("END", "info"));
     red(
         "0 > write k 1\n0 ok\n0 > cas k 2 3\n0 ok no\n1 > read k leader\n1 ok =3",
         "did not happen",
@@ -96,9 +96,9 @@ fn a_write_that_failed_must_not_be_seen() {
 }
 
 fn reads_must_not_go_back_and_forth() {
-    let tale = "0 > write k 1\n0 ok\n1 > write k 2\n0 > read k leader\n0 ok =2\n0 > read k leader\n0 ok =SECOND\n1 ok";
-    red(&tale.replace("SECOND", "1"), "leader read of k = 1");
-    green(&tale.replace("SECOND", "2"));
+    let script = "0 > write k 1\n0 ok\n1 > write k 2\n0 > read k leader\n0 ok =2\n0 > read k leader\n0 ok =SECOND\n1 ok";
+    red(&script.replace("SECOND", "1"), "leader read of k = 1");
+    green(&script.replace("SECOND", "2"));
 }
 
 fn a_refused_cas_observes_too() {
@@ -116,10 +116,10 @@ fn a_refused_cas_observes_too() {
 }
 
 fn an_unknown_write_may_come_late_but_not_twice() {
-    let tale = "1 > write k 9\n1 info\n0 > write k 1\n0 ok\n0 > read k leader\n0 ok =1\n0 > read k leader\n0 ok =9";
-    green(tale);
+    let script = "1 > write k 9\n1 info\n0 > write k 1\n0 ok\n0 > read k leader\n0 ok =1\n0 > read k leader\n0 ok =9";
+    green(script);
     red(
-        &format!("{tale}\n0 > write k 2\n0 ok\n0 > read k leader\n0 ok =9"),
+        &format!("{script}\n0 > write k 2\n0 ok\n0 > read k leader\n0 ok =9"),
         "leader read of k = 9",
     );
 }
@@ -135,8 +135,8 @@ fn absent_is_a_value() {
 
 /// Each of the two reads is right by itself; together they are not.
 fn levels_are_judged_alone_and_together() {
-    let tale = "0 > write k 1\n0 ok\n1 > write k 2\n0 > read k leader\n0 ok =2\n0 > read k lease\n0 ok =1\n1 ok";
-    let history = history(tale);
+    let script = "0 > write k 1\n0 ok\n1 > write k 2\n0 > read k leader\n0 ok =2\n0 > read k lease\n0 ok =1\n1 ok";
+    let history = history(script);
     let operations: Vec<&Operation> = history.operations.iter().collect();
     let of =
         |levels: &[Level]| of_key(&operations, levels, Instant::now() + Duration::from_secs(9));
@@ -146,19 +146,19 @@ fn levels_are_judged_alone_and_together() {
         of(&[Level::Leader, Level::Lease]),
         OfKey::Broken(_)
     ));
-    red(tale, "lease read of k = 1");
+    red(script, "lease read of k = 1");
 }
 
 /// Sixteen writes at once and a read that none of them explains: every order has to be tried.
 fn a_search_out_of_time_is_unknown_and_red() {
-    let mut tale: String = (0..16)
+    let mut script: String = (0..16)
         .map(|process| format!("{process} > write k {process}\n"))
         .collect();
-    tale.push_str("16 > cas k 90 91\n16 ok no\n");
-    tale.extend((0..16).map(|process| format!("{process} ok\n")));
-    tale.push_str("20 > write k 90\n20 ok\n21 > read k leader\n21 ok =3\n");
-    let evidence = evidence(&tale, &[]);
-    let verdict = (linear::PROMISE.check)(
+    script.push_str("16 > cas k 90 91\n16 ok no\n");
+    script.extend((0..16).map(|process| format!("{process} ok\n")));
+    script.push_str("20 > write k 90\n20 ok\n21 > read k leader\n21 ok =3\n");
+    let evidence = evidence(&script, &[]);
+    let verdict = (linear::CHECKER.check)(
         &evidence,
         &Limits {
             time: Duration::ZERO,
@@ -311,7 +311,7 @@ fn another_search_agrees_on_small_histories() {
             history: history.clone(),
             ..Default::default()
         };
-        let ours = (linear::PROMISE.check)(&evidence, &Limits::default()).is_green();
+        let ours = (linear::CHECKER.check)(&evidence, &Limits::default()).is_green();
         let theirs = is_linear_by_another(&operations);
         let (linear, broken) = counts.get();
         counts.set(if theirs {

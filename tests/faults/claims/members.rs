@@ -2,13 +2,13 @@
 
 use serde_json::json;
 
+use crate::checkers::Verdict;
 use crate::harness::operator::membership;
 use crate::history::Membership;
-use crate::promises::Verdict;
 use crate::run::Evidence;
 
+use super::history_builder::evidence;
 use super::others::ended;
-use super::tale::evidence;
 use super::{Claim, assert_green, assert_red, claim, red, verdict};
 
 /// Claims of this file.
@@ -22,17 +22,17 @@ pub(crate) const ALL: &[Claim] = &[
 
 /// A run that begins with nodes 1 to 3: `CHANGED` voters after the last change, `N:VOTERS:LEARNERS` reported by node N.
 fn of_members(changed: &[&str], told: &[(u64, &str, &str)]) -> Evidence {
-    let mut tale = String::new();
+    let mut script = String::new();
     for members in changed {
-        tale.push_str(&format!("-1 changed {members}\n"));
+        script.push_str(&format!("-1 changed {members}\n"));
     }
     for (node, voters, learners) in told {
         let members = format!("{{\"voters\":{voters},\"learners\":{learners}}}");
-        tale.push_str(&format!(
+        script.push_str(&format!(
             "-1 members {{\"node\":{node},\"members\":{members}}}\n"
         ));
     }
-    let mut evidence = evidence(&tale, &[]);
+    let mut evidence = evidence(&script, &[]);
     evidence.plan.nodes = vec![1, 2, 3];
     evidence
 }

@@ -7,12 +7,12 @@
 pub(crate) mod books;
 pub(crate) mod format;
 pub(crate) mod harness;
+pub(crate) mod history_builder;
 pub(crate) mod linear;
+pub(crate) mod log_oracle;
 pub(crate) mod members;
 pub(crate) mod others;
 pub(crate) mod reports;
-pub(crate) mod tale;
-pub(crate) mod witness;
 
 use std::panic::catch_unwind;
 use std::time::Instant;
@@ -43,7 +43,7 @@ pub(crate) use claim;
 const ALL: &[(&str, &[Claim])] = &[
     ("format", format::ALL),
     ("linear", linear::ALL),
-    ("witness", witness::ALL),
+    ("witness", log_oracle::ALL),
     ("books", books::WRITES),
     ("books", books::READS),
     ("books", books::SPELLED),
@@ -116,7 +116,7 @@ pub(crate) fn run(filters: &[String], is_exact: bool) -> bool {
 
 /// The names of the promises that are not kept.
 pub(crate) fn red(evidence: &Evidence) -> Vec<&'static str> {
-    let judgements = crate::promises::judge(evidence, &crate::promises::Limits::default());
+    let judgements = crate::checkers::judge(evidence, &crate::checkers::Limits::default());
     let red = judgements
         .iter()
         .filter(|judgement| !judgement.verdict.is_green());
@@ -124,32 +124,32 @@ pub(crate) fn red(evidence: &Evidence) -> Vec<&'static str> {
 }
 
 /// The verdict on one promise.
-pub(crate) fn verdict(promise: &str, evidence: &Evidence) -> crate::promises::Verdict {
-    let promise = crate::promises::ALL
+pub(crate) fn verdict(checker: &str, evidence: &Evidence) -> crate::checkers::Verdict {
+    let checker = crate::checkers::ALL
         .iter()
-        .find(|known| known.name == promise)
-        .expect("a known promise");
-    (promise.check)(evidence, &crate::promises::Limits::default())
+        .find(|known| known.name == checker)
+        .expect("a known checker");
+    (checker.check)(evidence, &crate::checkers::Limits::default())
 }
 
 /// Fails unless the promise is kept, and there was something to check.
 #[track_caller]
-pub(crate) fn assert_green(promise: &str, evidence: &Evidence) {
-    let verdict = verdict(promise, evidence);
+pub(crate) fn assert_green(checker: &str, evidence: &Evidence) {
+    let verdict = verdict(checker, evidence);
     let is_green =
-        matches!(verdict, crate::promises::Verdict::Valid { checked, .. } if checked > 0);
-    assert!(is_green, "{promise} must be green: {verdict:#?}");
+        matches!(verdict, crate::checkers::Verdict::Valid { checked, .. } if checked > 0);
+    assert!(is_green, "{checker} must be green: {verdict:#?}");
 }
 
 /// Fails unless the promise is broken, and one of the facts says so in these words.
 #[track_caller]
-pub(crate) fn assert_red(promise: &str, evidence: &Evidence, words: &str) {
-    let verdict = verdict(promise, evidence);
-    let crate::promises::Verdict::Violated { facts, .. } = &verdict else {
-        panic!("{promise} must be red: {verdict:#?}");
+pub(crate) fn assert_red(checker: &str, evidence: &Evidence, words: &str) {
+    let verdict = verdict(checker, evidence);
+    let crate::checkers::Verdict::Violated { facts, .. } = &verdict else {
+        panic!("{checker} must be red: {verdict:#?}");
     };
     assert!(
         facts.iter().any(|fact| fact.what.contains(words)),
-        "{promise} must say {words:?}: {verdict:#?}"
+        "{checker} must say {words:?}: {verdict:#?}"
     );
 }

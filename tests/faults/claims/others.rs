@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::promises::{Judgement, Verdict, coverage, crash, is_green, judge};
+use crate::checkers::{Judgement, Verdict, coverage, crash, is_green, judge};
 use crate::run::{Evidence, Exit, FinalState, Installs, Mark, Snapshots};
 
-use super::tale::evidence;
+use super::history_builder::evidence;
 use super::{Claim, assert_green, assert_red, claim, verdict};
 
 /// Claims of this file.
@@ -21,12 +21,12 @@ pub(crate) const ALL: &[Claim] = &[
     claim!(entries_that_the_harness_skipped_are_not_lost),
     claim!(a_crash_is_seen_unless_it_was_planned),
     claim!(each_rule_of_coverage_can_fail),
-    claim!(a_promise_with_nothing_to_check_is_unknown),
+    claim!(a_checker_with_nothing_to_check_is_unknown),
 ];
 
 fn a_bank_keeps_its_money_its_accounts_and_its_limits() {
-    let tale = "-1 accounts {\"balances\":{\"a\":5,\"b\":0,\"mint\":0},\"overdraft\":[\"mint\"]}\n1 > read * follower\n1 ok =READ @1 n2";
-    let of = |read: &str| evidence(&tale.replace("READ", read), &[]);
+    let script = "-1 accounts {\"balances\":{\"a\":5,\"b\":0,\"mint\":0},\"overdraft\":[\"mint\"]}\n1 > read * follower\n1 ok =READ @1 n2";
+    let of = |read: &str| evidence(&script.replace("READ", read), &[]);
     assert_green("bank", &of(r#"{"a":1,"b":5,"mint":-1}"#));
     assert_red(
         "bank",
@@ -45,9 +45,9 @@ fn a_bank_keeps_its_money_its_accounts_and_its_limits() {
 }
 
 fn an_element_that_was_added_stays() {
-    let tale = "0 > add s 1\n0 ok\n1 > read s LEVEL\n1 ok =[]\n1 > read s leader\n1 ok =LAST";
+    let script = "0 > add s 1\n0 ok\n1 > read s LEVEL\n1 ok =[]\n1 > read s leader\n1 ok =LAST";
     let of = |level: &str, last: &str| {
-        evidence(&tale.replace("LEVEL", level).replace("LAST", last), &[])
+        evidence(&script.replace("LEVEL", level).replace("LAST", last), &[])
     };
     assert_red("set", &of("leader", "[1]"), "stale: leader read of s");
     assert_red("set", &of("lease", "[1]"), "stale: lease read of s");
@@ -63,8 +63,9 @@ fn an_element_that_was_added_stays() {
 }
 
 fn a_set_has_nothing_twice_and_nothing_strange() {
-    let tale = "0 > add s 1\n0 END\n1 > read s follower\n1 ok =READ";
-    let of = |end: &str, read: &str| evidence(&tale.replace("END", end).replace("READ", read), &[]);
+    let script = "0 > add s 1\n0 END\n1 > read s follower\n1 ok =READ";
+    let of =
+        |end: &str, read: &str| evidence(&script.replace("END", end).replace("READ", read), &[]);
     assert_green("set", &of("ok", "[1]"));
     assert_red("set", &of("ok", "[1,1]"), "1 is there twice");
     assert_red("set", &of("ok", "[1,2]"), "has 2, which nobody added");
@@ -73,10 +74,10 @@ fn a_set_has_nothing_twice_and_nothing_strange() {
 }
 
 fn a_write_sent_again_is_answered_as_before() {
-    let tale = "0 > cas k - 1\n0 ok FIRST @1\n1 > again o0\n1 ok SECOND @1 n2";
+    let script = "0 > cas k - 1\n0 ok FIRST @1\n1 > again o0\n1 ok SECOND @1 n2";
     let of = |first: &str, second: &str| {
-        let tale = tale.replace("FIRST", first).replace("SECOND", second);
-        evidence(&tale, &["1 o0 yes\n2 o0 yes dup"])
+        let script = script.replace("FIRST", first).replace("SECOND", second);
+        evidence(&script, &["1 o0 yes\n2 o0 yes dup"])
     };
     assert_green("once", &of("yes", "yes"));
     assert_green("once", &of("no", "no"));
@@ -91,7 +92,7 @@ fn a_write_sent_again_is_answered_as_before() {
     let silent = "0 > write k 1\n0 ok @1\n1 > again o0\n1 info";
     assert!(verdict("once", &evidence(silent, &["1 o0"])).is_green());
     let twice = evidence(
-        &tale.replace("FIRST", "yes").replace("SECOND", "yes"),
+        &script.replace("FIRST", "yes").replace("SECOND", "yes"),
         &["1 o0 yes\n2 o0 yes"],
     );
     assert_red("witness", &twice, "was applied twice");
@@ -275,10 +276,10 @@ fn covered() -> String {
     )
 }
 
-/// The run of a tale, under a plan that demands all that [`covered`] has.
-fn planned(tale: &str) -> Evidence {
-    let mut run = evidence(tale, &[]);
-    // A tale's words have no place for the level that was reached.
+/// The run of a script, under a plan that demands all that [`covered`] has.
+fn planned(script: &str) -> Evidence {
+    let mut run = evidence(script, &[]);
+    // A script's words have no place for the level that was reached.
     for operation in &mut run.history.operations {
         operation.reached = operation.level.filter(|_| operation.answer().is_some());
     }
@@ -296,12 +297,12 @@ fn planned(tale: &str) -> Evidence {
 }
 
 fn each_rule_of_coverage_can_fail() {
-    let (tale, of) = (covered(), planned);
-    assert_green("coverage", &of(&tale));
-    let mut upgraded = of(&tale);
+    let (script, of) = (covered(), planned);
+    assert_green("coverage", &of(&script));
+    let mut upgraded = of(&script);
     upgraded.history.operations[0].reached = None;
     let with_snapshots = |output: &str, due: Snapshots| {
-        let mut run = of(&tale);
+        let mut run = of(&script);
         run.output.insert("n1.log".to_owned(), output.to_owned());
         run.plan.expect.snapshots = due;
         run.finals = ended([2, 2], ["d", "d"]).finals;
@@ -315,32 +316,32 @@ fn each_rule_of_coverage_can_fail() {
         purged,
     };
     assert_green("coverage", &with_snapshots(said, due(1, 1, false)));
-    let sealed = |due: u64| {
+    let flushed = |due: u64| {
         let mut run = with_snapshots(said, Snapshots::default());
         run.finals[0].seals = 3;
         run.finals[1].seals = 2;
         run.plan.expect.seals = due;
         run
     };
-    assert_green("coverage", &sealed(2));
-    let mut slow = of(&tale);
+    assert_green("coverage", &flushed(2));
+    let mut slow = of(&script);
     slow.plan.expect.rate_min = 1e6;
     let cases = [
-        (of(&format!("{tale}\n-1 failure disk")), "disk"),
+        (of(&format!("{script}\n-1 failure disk")), "disk"),
         (
-            of(&tale.replace("installed", "skipped")),
+            of(&script.replace("installed", "skipped")),
             "kill: installed 0 times of 1",
         ),
         (
-            of(&tale.replace("\"on_leader\":true", "\"on_leader\":false")),
+            of(&script.replace("\"on_leader\":true", "\"on_leader\":false")),
             "kill: met the leader 0 times of 1",
         ),
         (
-            of(&tale.replace("installed", "indeterminate")),
+            of(&script.replace("installed", "indeterminate")),
             "history index 3: kill",
         ),
         (
-            of(&tale
+            of(&script
                 .replace("0 ok @1", "0 info")
                 .replace("0 > read k lease\n0 ok =1", "7 > read k lease\n7 ok =1")),
             "no write was answered",
@@ -358,14 +359,14 @@ fn each_rule_of_coverage_can_fail() {
             with_snapshots(said, due(1, 1, true)),
             "the log of node 2 was never purged",
         ),
-        (sealed(3), "node 2: sealed 2 times of 3"),
+        (flushed(3), "node 2: sealed 2 times of 3"),
         (upgraded, "0 % of 1 lease reads were served by a lease"),
         (
-            of(&tale.replace("phase final", "phase other")),
+            of(&script.replace("phase final", "phase other")),
             "there was no final phase",
         ),
         (
-            of(&tale.replace("0 > read k lease\n0 ok =1 @1", "")),
+            of(&script.replace("0 > read k lease\n0 ok =1 @1", "")),
             "k was not read at level lease",
         ),
     ];
@@ -383,14 +384,14 @@ fn each_rule_of_coverage_can_fail() {
         };
         coverage::is_too_little(run, &red.iter().map(judgement).collect::<Vec<_>>())
     };
-    assert!(is_too_little(&sealed(3), &["coverage"]));
-    assert!(!is_too_little(&sealed(3), &["bank", "coverage"]));
+    assert!(is_too_little(&flushed(3), &["coverage"]));
+    assert!(!is_too_little(&flushed(3), &["bank", "coverage"]));
     assert!(!is_too_little(&cases[0].0, &["coverage"]));
 }
 
-fn a_promise_with_nothing_to_check_is_unknown() {
+fn a_checker_with_nothing_to_check_is_unknown() {
     let mut evidence = Evidence::default();
-    let of = |evidence: &Evidence| judge(evidence, &crate::promises::Limits::default());
+    let of = |evidence: &Evidence| judge(evidence, &crate::checkers::Limits::default());
     assert!(is_green(&of(&evidence)));
     evidence.plan.expect.promises = vec!["bank".to_owned()];
     let judged: Vec<Judgement> = of(&evidence);

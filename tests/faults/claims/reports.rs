@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::promises::{Limits, judge};
+use crate::checkers::{Limits, judge};
 use crate::report::Report;
 use crate::report::summary::markdown;
 use crate::run::Evidence;
@@ -90,8 +90,11 @@ fn a_directory_that_breaks_its_format_is_refused_with_file_and_line() {
 }
 
 fn a_report_names_the_stale_read_and_the_acknowledged_write() {
-    let tale = "0 > write k 1\n0 ok @1\n0 > write k 2\n0 ok @2\n1 > read k lease\n1 ok =1 @1";
-    let text = markdown(&report(&super::tale::evidence(tale, &["1 o0\n2 o1"])));
+    let script = "0 > write k 1\n0 ok @1\n0 > write k 2\n0 ok @2\n1 > read k lease\n1 ok =1 @1";
+    let text = markdown(&report(&super::history_builder::evidence(
+        script,
+        &["1 o0\n2 o1"],
+    )));
     let fact = "- lease read of k = 1 [ok at 0.005 s, history index 4-5, applied 1], after write of 2 to k [ok at 0.003 s, \
                 history index 2-3, log 2] was acknowledged; write of 1 to k [ok at 0.001 s, history index 0-1, log 1] is older\n";
     assert!(text.contains(fact), "{text}");

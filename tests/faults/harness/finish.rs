@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::harness::api::{self, Told};
 use crate::harness::client::Client;
-use crate::harness::follow::{Collected, Piece, holes};
+use crate::harness::collectors::{Collected, Piece, holes};
 use crate::harness::nodes::Nodes;
 use crate::harness::operator::membership;
 use crate::harness::watch::wait_for;
@@ -80,7 +80,7 @@ pub(crate) fn wait_applied(nodes: &Nodes, index: u64) -> anyhow::Result<()> {
 }
 
 /// Lets the journal keep entries of this `age`, and at most 64 KiB of them. Returns once every node knows that.
-pub(crate) fn set_window(nodes: &Nodes, age: &str) -> anyhow::Result<()> {
+pub(crate) fn set_retention(nodes: &Nodes, age: &str) -> anyhow::Result<()> {
     let body = json!({"age": age, "bytes": "64KiB"}).to_string();
     let set = |id: &u64| {
         let reply = http::ask(
@@ -205,17 +205,17 @@ fn answered(
 }
 
 /// Stops every node and leaves what they applied in `dir`: what is in their logs, and the pieces that were collected before; and
-/// what is damaged of it. `has_cuts` says whether the journal was cut.
+/// what is damaged of it. `has_truncations` says whether the journal was cut.
 pub(crate) fn collect(
     nodes: &mut Nodes,
     dir: &Path,
     binary: &Path,
     earlier: Collected,
-    has_cuts: bool,
+    has_truncations: bool,
 ) -> anyhow::Result<()> {
     nodes.stop_all(STOPPED)?;
     let mut damage = different_periods(nodes)?;
-    let collected = collect_sound(nodes, dir, binary, earlier, has_cuts, &mut damage);
+    let collected = collect_sound(nodes, dir, binary, earlier, has_truncations, &mut damage);
     leave(dir, &damage)?;
     collected
 }
@@ -226,7 +226,7 @@ fn collect_sound(
     dir: &Path,
     binary: &Path,
     mut earlier: Collected,
-    has_cuts: bool,
+    has_truncations: bool,
     damage: &mut Vec<String>,
 ) -> anyhow::Result<()> {
     let mut ends = Vec::new();
@@ -251,7 +251,7 @@ fn collect_sound(
             continue;
         };
         // An export after a cut lacks some outcomes.
-        if !has_cuts {
+        if !has_truncations {
             last_pieces.push(Piece {
                 node: *id,
                 from: end.first,
@@ -276,14 +276,14 @@ fn collect_sound(
     last_pieces.append(&mut earlier.pieces);
     leave_logs(dir, &last_pieces)?;
     anyhow::ensure!(
-        !has_cuts || floors().all(|floor| floor > 0),
+        !has_truncations || floors().all(|floor| floor > 0),
         "a node has closed nothing"
     );
     // A leader that stops adds entries without commands, after the last look at the running nodes.
     let collected = last_pieces.iter().map(|piece| piece.upto).max();
     let holes = holes(
         &last_pieces,
-        collected.filter(|_| has_cuts).unwrap_or(until),
+        collected.filter(|_| has_truncations).unwrap_or(until),
     );
     // Missing entries may be in a damaged log.
     anyhow::ensure!(

@@ -23,11 +23,11 @@ pub(crate) mod api;
 pub(crate) mod applied;
 pub(crate) mod client;
 pub(crate) mod clocks;
+pub(crate) mod collectors;
 pub(crate) mod disks;
 pub(crate) mod errors;
 pub(crate) mod faults;
 pub(crate) mod finish;
-pub(crate) mod follow;
 pub(crate) mod http;
 pub(crate) mod known;
 pub(crate) mod mutants;
@@ -36,11 +36,11 @@ pub(crate) mod net;
 pub(crate) mod nodes;
 pub(crate) mod operator;
 pub(crate) mod options;
+pub(crate) mod outages;
 pub(crate) mod plan;
 pub(crate) mod roster;
 pub(crate) mod scenarios;
 pub(crate) mod secure;
-pub(crate) mod volume;
 pub(crate) mod watch;
 pub(crate) mod workloads;
 pub(crate) mod world;
@@ -56,8 +56,8 @@ use anyhow::Context as _;
 use serde_json::json;
 
 use self::client::Client;
+use self::collectors::Collectors;
 use self::faults::Need;
-use self::follow::Followers;
 use self::nemesis::{Nemesis, Turns};
 use self::nodes::{Nodes, Pace};
 use self::options::Options;
@@ -134,7 +134,7 @@ pub(crate) fn run(options: &Options, say: impl Fn(&str)) -> anyhow::Result<PathB
     ));
     let binary = options.common.binary();
     let mut flags = options.node_flag.clone();
-    flags.extend(options.cuts.then(|| "--cut-every=1s".to_owned()));
+    flags.extend(options.truncations.then(|| "--cut-every=1s".to_owned()));
     let pace = Pace::of_lease(Duration::from_millis(options.lease_ms));
     let mut nodes = Nodes::new(&dir, &binary, options.nodes, pace, &flags)?;
     nodes.set_length(options.faulty());
@@ -145,16 +145,16 @@ pub(crate) fn run(options: &Options, say: impl Fn(&str)) -> anyhow::Result<PathB
     let history = File::create(dir.join("history.jsonl"))?;
     let world = Arc::new(World::new(history, nodes.roster()));
     let has_bank = workloads.iter().any(|workload| workload.needs_bank());
-    let followers =
-        (options.snapshots || options.cuts).then(|| Followers::start(&world, options.cuts));
+    let collectors = (options.snapshots || options.truncations)
+        .then(|| Collectors::start(&world, options.truncations));
     match begin(&mut nodes, options, has_bank) {
         Ok(()) => work(options, seed, &world, &mut nodes, &workloads, &faults),
         Err(error) => world.fail(format!("the cluster does not form: {error:#}")),
     }
-    let collected = followers
-        .map(|followers| followers.end(&world))
+    let collected = collectors
+        .map(|collectors| collectors.end(&world))
         .unwrap_or_default();
-    if let Err(error) = finish::collect(&mut nodes, &dir, &binary, collected, options.cuts) {
+    if let Err(error) = finish::collect(&mut nodes, &dir, &binary, collected, options.truncations) {
         world.fail(format!("{error:#}"));
     }
     for failure in world.failures() {
@@ -223,8 +223,8 @@ fn begin(nodes: &mut Nodes, options: &Options, has_bank: bool) -> anyhow::Result
     if options.secure {
         first_token(nodes)?;
     }
-    if options.cuts {
-        finish::set_window(nodes, "1s")?;
+    if options.truncations {
+        finish::set_retention(nodes, "1s")?;
     }
     if !has_bank {
         return Ok(());
@@ -304,8 +304,13 @@ fn work(
     // A cluster that does not come back would only let each question run into its time limit.
     if healed.is_ok() {
         finish::final_phase(world, has_bank, random.next());
-        let last_cut = options.cuts.then(|| finish::set_window(nodes, "forever"));
-        if let Err(error) = last_cut.transpose().and_then(|_| finish::converge(nodes)) {
+        let last_truncation = options
+            .truncations
+            .then(|| finish::set_retention(nodes, "forever"));
+        if let Err(error) = last_truncation
+            .transpose()
+            .and_then(|_| finish::converge(nodes))
+        {
             world.fail(format!("after the final phase: {error:#}"));
         }
         finish::members(world, nodes);

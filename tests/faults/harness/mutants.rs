@@ -17,7 +17,7 @@ use quorate_machine::mutants::{self, Mutant};
 use serde_json::Value;
 
 use self::cases::{By, CASES, Case, FAILED, INVARIANT, SILENT, STALE};
-use crate::promises;
+use crate::checkers;
 
 /// Mutants, each run until it is found.
 #[derive(Clone, Debug, Args)]
@@ -141,7 +141,7 @@ fn find(options: &Options, case: &Case) -> anyhow::Result<Outcome> {
         let all = run(options, name, &case.by, seed, &dir, start)?;
         let (broken, other): (Vec<String>, Vec<String>) = all
             .into_iter()
-            .partition(|promise| case.breaks.contains(&promise.as_str()));
+            .partition(|checker| case.breaks.contains(&checker.as_str()));
         beside.extend(other);
         let took = start.elapsed();
         let is_skipped = beside.iter().any(|one| one == SKIPPED);
@@ -178,7 +178,7 @@ fn run(
                 (!ended.status.success()).then(|| FAILED.to_owned()),
             ));
         }
-        By::Flips(_) | By::Sim(..) => Command::new(&options.harness),
+        By::Corruption(_) | By::Sim(..) => Command::new(&options.harness),
         // This very program, though it may be built anew meanwhile.
         _ => {
             let mut command = Command::new("/proc/self/exe");
@@ -221,12 +221,12 @@ fn arguments(by: &By, seed: u64, left: u64) -> Vec<String> {
             words.extend([*scenario, "--until-red", "--tries", &numbers[0]]);
             "scenario"
         }
-        By::Volume(outages, hits) => {
+        By::Outages(outages, hits) => {
             words.extend(["--hits", hits, "--batch", "100"]);
             words.extend(["--transfers", "60000"]);
             outages
         }
-        By::Flips(flips) => {
+        By::Corruption(flips) => {
             numbers = vec![flips.to_string()];
             words.extend(["--flips", &numbers[0]]);
             "flips"
@@ -274,15 +274,15 @@ fn broken(by: &By, dir: &Path) -> anyhow::Result<Vec<String>> {
             }
             Ok(broken)
         }
-        By::Volume(..) if !dir.join("volume.json").exists() => Ok(vec![SKIPPED.to_owned()]),
-        By::Volume(..) => {
+        By::Outages(..) if !dir.join("volume.json").exists() => Ok(vec![SKIPPED.to_owned()]),
+        By::Outages(..) => {
             let report = json_file(&dir.join("volume.json"))?;
             let findings = report["findings"].as_array().context("no findings")?;
             let kinds = findings.iter().filter_map(|one| one["kind"].as_str());
             let kinds: BTreeSet<&str> = kinds.collect();
             Ok(kinds.into_iter().map(str::to_owned).collect())
         }
-        By::Flips(_) => {
+        By::Corruption(_) => {
             let report = json_file(&dir.join("flips.json"))?;
             let silent = report["silent"].as_u64().context("no count")?;
             Ok(Vec::from_iter((silent > 0).then(|| SILENT.to_owned())))
@@ -301,7 +301,7 @@ fn broken(by: &By, dir: &Path) -> anyhow::Result<Vec<String>> {
 /// The promise that a finding of the simulation is about. What is about none is an invariant, or a node's own check that ended it.
 fn kind_of(what: &str) -> &str {
     let named = what.split_once(": ").map_or("", |(name, _)| name);
-    match promises::ALL.iter().any(|promise| promise.name == named) {
+    match checkers::ALL.iter().any(|checker| checker.name == named) {
         true => named,
         false if what.contains("no progress") => "(no progress)",
         false => INVARIANT,
@@ -318,8 +318,8 @@ fn place(by: &By) -> (&'static str, &'static str) {
     match *by {
         By::Run(workload, faults, _) | By::Long(workload, faults, _) => (workload, faults),
         By::Scenario(name) => ("probe", name),
-        By::Volume(outages, _) => ("batches", outages),
-        By::Flips(_) => ("files", "flips"),
+        By::Outages(outages, _) => ("batches", outages),
+        By::Corruption(_) => ("files", "flips"),
         By::Sim(scenario, _) => ("(simulation)", scenario.unwrap_or("by chance")),
         By::Test(name) => ("(unit test)", name),
     }

@@ -42,7 +42,7 @@ pub(crate) struct Tally {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Quality {
     /// Nothing comes through.
-    pub(crate) cut: bool,
+    pub(crate) partitioned: bool,
     /// Cut and whole by turns of this length.
     pub(crate) flaps: Option<Duration>,
     /// Every piece is late by something up to this.
@@ -57,10 +57,10 @@ pub(crate) struct Quality {
 
 impl Quality {
     /// Whether nothing comes through at this moment.
-    fn is_cut(self) -> bool {
+    fn is_partitioned(self) -> bool {
         static START: OnceLock<Instant> = OnceLock::new();
         let Some(turn) = self.flaps else {
-            return self.cut;
+            return self.partitioned;
         };
         let turns = START.get_or_init(Instant::now).elapsed().as_millis() / turn.as_millis().max(1);
         turns.is_multiple_of(2)

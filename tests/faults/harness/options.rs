@@ -74,8 +74,8 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) snapshots: bool,
     /// The journal has a window of 64 KiB and one second, and is cut about once a second. The run is red if a node has closed nothing.
-    #[arg(long)]
-    pub(crate) cuts: bool,
+    #[arg(long = "cuts")]
+    pub(crate) truncations: bool,
     /// All connections are encrypted, and the nodes require tokens. The fault `odd` then has no effect, because it must read the
     /// messages between nodes.
     #[arg(long)]
@@ -135,7 +135,7 @@ impl Options {
         if self.snapshots {
             line.push_str(" --snapshots");
         }
-        if self.cuts {
+        if self.truncations {
             line.push_str(" --cuts");
         }
         if self.secure {

@@ -9,7 +9,7 @@ use super::faults::{Fault, Need};
 use super::nodes::Nodes;
 use super::options::Options;
 use super::workloads::Workload;
-use crate::promises::crash;
+use crate::checkers::crash;
 use crate::run::{Expect, Installs, Plan, Snapshots};
 
 /// Answered operations a second that a run must have had at least.
@@ -23,7 +23,7 @@ const SECONDS_IN_A_TURN: u64 = 2;
 /// The same where the members change, which now and then leaves nobody to lead, and others to wait for that.
 const SECONDS_AN_INSTALL_BESIDE: u64 = 15;
 /// Seconds in which each node must have sealed its state once: a few times as many as it takes on a slow machine.
-const SECONDS_A_SEAL: u64 = 20;
+const SECONDS_PER_INDEX_FLUSH: u64 = 20;
 
 /// Writes `plan.json`.
 pub(crate) fn write(
@@ -72,7 +72,7 @@ fn expect(
     let mut promises: Vec<String> = Vec::new();
     let mut operations = Vec::new();
     for workload in workloads {
-        promises.extend(workload.promises().iter().map(|name| (*name).to_owned()));
+        promises.extend(workload.checkers().iter().map(|name| (*name).to_owned()));
         operations.extend(workload.expects());
     }
     promises.extend(["crash", "coverage"].map(str::to_owned));
@@ -92,7 +92,7 @@ fn expect(
         lease_served_min_percent: if is_idle { 0.0 } else { LEASE_MIN },
         snapshots: snapshots(options, faults),
         seals: if options.snapshots && !is_idle {
-            (options.seconds / SECONDS_A_SEAL).max(1)
+            (options.seconds / SECONDS_PER_INDEX_FLUSH).max(1)
         } else {
             0
         },

@@ -9,9 +9,9 @@ use std::path::Path;
 use anyhow::Context as _;
 use serde::Serialize;
 
+use crate::checkers::{Judgement, is_green};
 use crate::history::History;
 use crate::history::event::NEMESIS;
-use crate::promises::{Judgement, is_green};
 use crate::run::{Evidence, Plan};
 use crate::statistics::{Statistics, measure};
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::promises::{Judgement, Verdict};
+use crate::checkers::{Judgement, Verdict};
 use crate::statistics::Statistics;
 
 use super::Report;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+use crate::checkers::Verdict;
 use crate::history::{History, Operation, Outcome, Window};
-use crate::promises::Verdict;
 use crate::run::Evidence;
 use crate::statistics::{kind, leaders, phases};
 

@@ -12,7 +12,7 @@ enum Fault {
     /// The power of these machines fails at once.
     Power(Vec<u64>),
     /// Nothing passes on these ways, each from a node to another.
-    Cut(&'static str, Vec<(u64, u64)>),
+    Partition(&'static str, Vec<(u64, u64)>),
     /// Everything from and to a node takes long.
     Slow(u64),
     /// Its disk takes long.
@@ -24,7 +24,7 @@ impl Fault {
         match self {
             Fault::Kill(_) => "kill",
             Fault::Power(_) => "power",
-            Fault::Cut(name, _) => name,
+            Fault::Partition(name, _) => name,
             Fault::Slow(_) => "slow",
             Fault::Disk(_) => "disk",
         }
@@ -34,7 +34,7 @@ impl Fault {
         match self {
             Fault::Kill(id) | Fault::Slow(id) | Fault::Disk(id) => vec![*id],
             Fault::Power(ids) => ids.clone(),
-            Fault::Cut(_, ways) => ways.iter().map(|(from, _)| *from).collect(),
+            Fault::Partition(_, ways) => ways.iter().map(|(from, _)| *from).collect(),
         }
     }
 }
@@ -81,7 +81,7 @@ impl Nemesis {
                     stage.world.cut_power(*id);
                 }
             }
-            Fault::Cut(_, ways) => set_cut(stage, ways, true),
+            Fault::Partition(_, ways) => set_partitioned(stage, ways, true),
             Fault::Slow(id) => set_slow(stage, *id, true),
             Fault::Disk(id) => stage.world.set_slow_disk(*id, true),
         }
@@ -109,7 +109,7 @@ fn heal(stage: &mut Stage, number: u64, fault: &Fault) -> Result<(), String> {
                 }
             }
         }
-        Fault::Cut(_, ways) => set_cut(stage, ways, false),
+        Fault::Partition(_, ways) => set_partitioned(stage, ways, false),
         Fault::Slow(id) => set_slow(stage, *id, false),
         Fault::Disk(id) => stage.world.set_slow_disk(*id, false),
     }
@@ -117,9 +117,9 @@ fn heal(stage: &mut Stage, number: u64, fault: &Fault) -> Result<(), String> {
     Ok(())
 }
 
-fn set_cut(stage: &mut Stage, ways: &[(u64, u64)], is_cut: bool) {
+fn set_partitioned(stage: &mut Stage, ways: &[(u64, u64)], is_partitioned: bool) {
     for (from, to) in ways {
-        stage.world.set_cut(*from, *to, is_cut);
+        stage.world.set_cut(*from, *to, is_partitioned);
     }
 }
 
@@ -148,10 +148,10 @@ fn draw(stage: &mut Stage) -> Option<(Fault, u64)> {
         34..42 => return Some((Fault::Power(ids), down_ms(stage))),
         42..54 => {
             let both = |other: &u64| [(target, *other), (*other, target)];
-            Fault::Cut("partition", others.iter().flat_map(both).collect())
+            Fault::Partition("partition", others.iter().flat_map(both).collect())
         }
-        54..66 => Fault::Cut("bridge", vec![(target, other), (other, target)]),
-        66..76 => Fault::Cut("one-way", vec![(target, other)]),
+        54..66 => Fault::Partition("bridge", vec![(target, other), (other, target)]),
+        66..76 => Fault::Partition("one-way", vec![(target, other)]),
         76..82 => Fault::Slow(target),
         82..88 => Fault::Disk(target),
         88..94 => {

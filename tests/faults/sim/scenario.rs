@@ -50,7 +50,7 @@ fn bridge_restart(seed: u64) -> Played {
         let lease_ms = lease_ms();
         read_and_write(stage, leader, [wants, restarts]);
         stage.install("partition", &[leader]);
-        stage.set_cut(leader, restarts, true);
+        stage.set_partitioned(leader, restarts, true);
         stage.install("kill", &[restarts]);
         stage.world.kill(restarts);
         let back_ms = stage.random.between(1, 100);
@@ -119,7 +119,7 @@ fn bridge(stage: &mut Stage) -> Result<(u64, u64, u64), String> {
     write(stage, leader)?;
     stage.pass(200)?;
     stage.install("bridge", &[leader, wants]);
-    stage.set_cut(leader, wants, true);
+    stage.set_partitioned(leader, wants, true);
     // It hears nobody for a lease, then asks for votes every half to whole one: how far it is with that is chance.
     let wait_ms = 2 * lease_ms + stage.random.below(lease_ms * 3 / 4);
     stage.pass(wait_ms)?;
@@ -286,7 +286,7 @@ fn clocks_in_turn(seed: u64) -> Played {
                 continue;
             }
             for other in ids.iter().filter(|other| *other != id) {
-                stage.set_cut(*id, *other, true);
+                stage.set_partitioned(*id, *other, true);
             }
         }
         set_ahead(stage, &first, 0);

@@ -12,11 +12,11 @@ use quorate_raft::{Options, ReadLevel, ScrubOptions};
 use super::Played;
 use super::clients::{Client, Planned};
 use super::run::Files;
+use crate::checkers::{self, Judgement, Limits, Verdict};
 use crate::harness::applied;
 use crate::history::event::Recorder;
 use crate::history::nemesis::{Done, Step};
 use crate::history::{Call, Event, Happening, Level};
-use crate::promises::{self, Judgement, Limits, Verdict};
 use crate::random::Random;
 use crate::run::{Expect, FinalState, Plan};
 
@@ -219,9 +219,9 @@ impl Stage {
     }
 
     /// Cuts both ways between two nodes, or heals them.
-    pub(crate) fn set_cut(&mut self, a: u64, b: u64, is_cut: bool) {
-        self.world.set_cut(a, b, is_cut);
-        self.world.set_cut(b, a, is_cut);
+    pub(crate) fn set_partitioned(&mut self, a: u64, b: u64, is_partitioned: bool) {
+        self.world.set_cut(a, b, is_partitioned);
+        self.world.set_cut(b, a, is_partitioned);
     }
 
     /// Makes everything whole.
@@ -359,7 +359,7 @@ impl Stage {
 
 /// The complaints of the checkers.
 fn judge(files: &Files) -> Vec<String> {
-    let judged = promises::judge(&files.evidence(), &Limits::default()).into_iter();
+    let judged = checkers::judge(&files.evidence(), &Limits::default()).into_iter();
     let complaint = |judgement: Judgement| {
         let what = match judgement.verdict {
             Verdict::Valid { .. } => return None,

@@ -1,6 +1,6 @@
 //! Reads of the ledger, and the least number of them.
 
-use super::super::tale::evidence;
+use super::super::history_builder::evidence;
 use super::super::{Claim, assert_green, assert_red, claim};
 use super::{OPEN, PAID_LOG, green, item, linked, paid, red, refused};
 
@@ -193,8 +193,8 @@ fn a_list_shows_every_row_of_one_moment() {
 
 fn the_books_must_be_read_in_the_end_and_each_refusal_met() {
     let look = "0 > trial leader {\"trial\":\"l\"}\n0 ok =\"absent\" @7\n0 > list-accounts leader {\"list-accounts\":{\"ledger\":\"l\",\"limit\":9}}\n0 ok ={\"accounts\":{\"rows\":[],\"more\":false}} @7\n";
-    let with = |tale: &str, operations: &[&str]| {
-        let mut evidence = evidence(tale, &[]);
+    let with = |script: &str, operations: &[&str]| {
+        let mut evidence = evidence(script, &[]);
         evidence.plan.expect.final_phase = true;
         let operations = operations.iter().map(|kind| (*kind).to_owned());
         evidence.plan.expect.operations = operations.collect();
@@ -206,9 +206,9 @@ fn the_books_must_be_read_in_the_end_and_each_refusal_met() {
         .take(2)
         .map(|line| format!("{line}\n"))
         .collect();
-    let tale = format!("{opened}-1 phase final\n{look}");
+    let script = format!("{opened}-1 phase final\n{look}");
     let due = ["trial/leader", "list-accounts/leader", "open-ledger"];
-    assert_green("coverage", &with(&tale, &due));
+    assert_green("coverage", &with(&script, &due));
     let unread = format!("{opened}{look}-1 phase final\n");
     assert_red(
         "coverage",
@@ -222,7 +222,7 @@ fn the_books_must_be_read_in_the_end_and_each_refusal_met() {
     );
     assert_red(
         "coverage",
-        &with(&tale, &["refused/chain_open"]),
+        &with(&script, &["refused/chain_open"]),
         "no refused/chain_open was answered",
     );
     let value = format!("{{\"transfers\":[{}]}}", linked("o1", "a", "b", "1"));
@@ -234,7 +234,7 @@ fn the_books_must_be_read_in_the_end_and_each_refusal_met() {
     // That it was answered the first time is not enough.
     let (answer, due) = (r#"=[{"result":"created"}] @1"#, ["again/open-ledger"]);
     let words = "no again/open-ledger was answered";
-    assert_red("coverage", &with(&tale, &due), words);
+    assert_red("coverage", &with(&script, &due), words);
     let resent = |end: &str| format!("{opened}1 > again o0\n1 {end}\n-1 phase final\n{look}");
     assert_red("coverage", &with(&resent("info"), &due), words);
     assert_green("coverage", &with(&resent(&format!("ok {answer}")), &due));

@@ -1,6 +1,6 @@
 //! Holds, refunds and transactions: each thing that must not be accepted, and the legal neighbour.
 
-use super::super::tale::evidence;
+use super::super::history_builder::evidence;
 use super::super::{Claim, assert_green, assert_red, claim};
 use super::{PAID_LOG, green, paid, red};
 use crate::run::Evidence;
@@ -10,7 +10,7 @@ pub(super) const ALL: &[Claim] = &[
     claim!(a_step_is_answered_as_the_rules_have_it),
     claim!(a_transaction_is_posted_whole_or_not_at_all),
     claim!(a_read_shows_what_is_held),
-    claim!(what_steps_move_fits_their_payment),
+    claim!(captures_and_refunds_fit_their_payment),
     claim!(nothing_held_is_spent_or_released_early),
 ];
 
@@ -23,9 +23,9 @@ fn item(id: &str, more: &str) -> String {
     format!(r#"{{"id":"{id}",{accounts},"code":0,{more}}}"#)
 }
 
-/// Steps at these log times, as a tale and its log. `a` has 5 before them. The first one is `o7`, at log index 8.
-fn tale(steps: &[(u64, &str, &str)]) -> (String, String) {
-    let (mut tale, mut log) = (paid(), PAID_LOG.to_owned());
+/// Steps at these log times, as a script and its log. `a` has 5 before them. The first one is `o7`, at log index 8.
+fn script(steps: &[(u64, &str, &str)]) -> (String, String) {
+    let (mut script, mut log) = (paid(), PAID_LOG.to_owned());
     for ((seconds, more, answer), number) in steps.iter().zip(7..) {
         let kind = ["hold", "capture", "void", "refund"];
         let kind = kind
@@ -38,14 +38,14 @@ fn tale(steps: &[(u64, &str, &str)]) -> (String, String) {
             why => format!(r#","fields":["{why}"]"#),
         };
         let at = number + 1;
-        tale.push_str(&format!(
+        script.push_str(&format!(
             "0 > {} {{\"transfers\":[{item}]}}\n",
             kind.unwrap_or("post")
         ));
-        tale.push_str(&format!("0 ok =[{{\"result\":\"{code}\"{why}}}] @{at}\n"));
+        script.push_str(&format!("0 ok =[{{\"result\":\"{code}\"{why}}}] @{at}\n"));
         log.push_str(&format!("{at} o{number} [\"{code}\"] ~{seconds}\n"));
     }
-    (tale, log)
+    (script, log)
 }
 
 const HOLD: (u64, &str, &str) = (
@@ -99,7 +99,7 @@ fn a_step_is_answered_as_the_rules_have_it() {
         ],
     ];
     for case in cases {
-        let (told, log) = tale(case);
+        let (told, log) = script(case);
         green(&told, &log);
         let mut other = case.to_vec();
         let last = other.last_mut().expect("there are steps");
@@ -107,10 +107,10 @@ fn a_step_is_answered_as_the_rules_have_it() {
             "created" => "exceeds_credits",
             _ => "created",
         };
-        let (told, log) = tale(&other);
+        let (told, log) = script(&other);
         red(&told, &log, "the model says");
     }
-    let (told, log) = tale(&[
+    let (told, log) = script(&[
         HOLD,
         (10, PART, "created"),
         (10, PART, "exceeds_remaining 2"),
@@ -142,18 +142,18 @@ fn a_transaction_is_posted_whole_or_not_at_all() {
     let failed = "chain_failed";
     let short = [failed, failed, "exceeds_credits"];
     // Nothing stays of the first two postings, so that all 5 can be spent.
-    let (tale, log) = told("4", short, "created");
-    green(&tale, &log);
-    let (tale, log) = told("4", short, "exceeds_credits");
-    red(&tale, &log, "the model says");
-    let (tale, log) = told("3", ["created"; 3], "exceeds_credits");
-    green(&tale, &log);
-    let (tale, log) = told("3", ["created", failed, "created"], "exceeds_credits");
-    red(&tale, &log, "the model says");
+    let (script, log) = told("4", short, "created");
+    green(&script, &log);
+    let (script, log) = told("4", short, "exceeds_credits");
+    red(&script, &log, "the model says");
+    let (script, log) = told("3", ["created"; 3], "exceeds_credits");
+    green(&script, &log);
+    let (script, log) = told("3", ["created", failed, "created"], "exceeds_credits");
+    red(&script, &log, "the model says");
 }
 
 fn a_read_shows_what_is_held() {
-    let (told, log) = tale(&[HOLD]);
+    let (told, log) = script(&[HOLD]);
     let read = |look: &str, index: u64, sums: &str, more: &str| {
         let new = r#"{"id":"a","ledger":"l","code":1,"limits":1}"#;
         let balance = if sums.ends_with("\"0\"") { 0 } else { 5 };
@@ -205,8 +205,8 @@ fn listed(told: &str, rows: &[(&str, &str, &str)]) -> Evidence {
     evidence(&format!("{told}{end}"), &[])
 }
 
-fn what_steps_move_fits_their_payment() {
-    let (told, _) = tale(&[HOLD, (10, PART, "created"), (10, REST, "created")]);
+fn captures_and_refunds_fit_their_payment() {
+    let (told, _) = script(&[HOLD, (10, PART, "created"), (10, REST, "created")]);
     let of = r#""kind":"capture","of":"o7","#;
     let refund = r#""kind":"refund","of":"o8","#;
     let parts = [("o6", "", "5"), ("o8", of, "3"), ("o9", of, "1")];
@@ -241,7 +241,7 @@ fn what_steps_move_fits_their_payment() {
 
 fn nothing_held_is_spent_or_released_early() {
     let account = |available: &str| {
-        let (told, _) = tale(&[HOLD]);
+        let (told, _) = script(&[HOLD]);
         let new = r#"{"id":"a","ledger":"l","code":1,"limits":1}"#;
         let row = format!(
             r#"{{"new":{new},"sums":["0","5"],"balance":"5","created":2,"available":"{available}"}}"#
@@ -254,10 +254,10 @@ fn nothing_held_is_spent_or_released_early() {
     };
     assert_green("shop", &account("0"));
     assert_red("shop", &account("-1"), "a has -1 available");
-    // A line of a tale takes a millisecond.
+    // A line of a script takes a millisecond.
     let ended = |lasts: &str| {
         let hold = HOLD.1.replace("2000ms", lasts);
-        let (told, _) = tale(&[
+        let (told, _) = script(&[
             (10, hold.as_str(), "created"),
             (10, REST, "hold_ended expired"),
         ]);

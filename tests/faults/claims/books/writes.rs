@@ -113,14 +113,14 @@ fn a_refused_transfer_stays_refused() {
     // `a` has nothing when it pays first, and enough when that is sent again.
     let pays = format!("{{\"transfers\":[{}]}}", item("o6", "a", "b", "5"));
     let funds = format!("{{\"transfers\":[{}]}}", item("o7", "b", "a", "9"));
-    let tale = format!(
+    let script = format!(
         "0 > post {pays}\n0 ok ={} @7\n0 > post {funds}\n0 ok =[{{\"result\":\"created\",\"sums\":[[\"9\",\"0\"],[\"0\",\"9\"]]}}] @8\n\
          1 > again o6\n1 ok =ANSWER @9\n",
         refused("exceeds_credits")
     );
     let log = "7 o6 [\"exceeds_credits\"]\n8 o7 [\"created\"]\n9 o6 [\"RETRY\"] dup\n";
-    let no = tale.replace("ANSWER", &refused("exceeds_credits"));
-    let yes = tale.replace("ANSWER", r#"[{"result":"created"}]"#);
+    let no = script.replace("ANSWER", &refused("exceeds_credits"));
+    let yes = script.replace("ANSWER", r#"[{"result":"created"}]"#);
     green(&no, &log.replace("RETRY", "exceeds_credits"));
     assert_green("once", &of(&no, log));
     red(

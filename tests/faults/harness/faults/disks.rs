@@ -1,7 +1,7 @@
 //! Faults of disks: their power, their errors and their content.
 
 use super::{Fault, Installed, Need, NotInstalled, minority, part, targets};
-use crate::flips;
+use crate::corruption;
 use crate::harness::errors::{self, Error};
 use crate::harness::nodes::Nodes;
 use crate::random::Random;
@@ -106,7 +106,7 @@ fn rot(
         let why = "a voter was wiped, and without this one nothing would go on";
         return Err(NotInstalled::Skipped(why.to_owned()));
     }
-    let harm = nodes.rot(id, |home| flips::directory::draw(home, random))?;
+    let harm = nodes.rot(id, |home| corruption::directory::draw(home, random))?;
     let lasts = part(nodes.pace().election_max, *random.pick(&[150, 300, 600]));
     Ok(Installed {
         how: Some(format!("n{id}: {harm}")),

@@ -33,12 +33,12 @@ fn partition(
 ) -> Result<Installed, NotInstalled> {
     let order = leader_first(&nodes.ids(), leader, random);
     let shape = random.pick(SHAPES);
-    let directions = (shape.cuts)(&order);
+    let directions = (shape.blocks)(&order);
     let flaps = random
         .percent(20)
         .then(|| Duration::from_millis(random.between(100, 900)));
     nodes.net.change(&directions, |quality| {
-        (quality.cut, quality.flaps) = (true, flaps);
+        (quality.partitioned, quality.flaps) = (true, flaps);
     })?;
     let lease = nodes.pace().election_max;
     let lasts = part(lease, *random.pick(&[80, 200, 400]));
@@ -58,7 +58,7 @@ struct Shape {
     /// A word.
     name: &'static str,
     /// The cut directions. The node to hit is the first in the order.
-    cuts: fn(&[u64]) -> Directions,
+    blocks: fn(&[u64]) -> Directions,
     /// The nodes that are worse off than the others, of the same.
     aims: fn(&[u64]) -> Vec<u64>,
     /// For people.
@@ -77,13 +77,13 @@ impl Shape {
 const SHAPES: &[Shape] = &[
     Shape {
         name: "alone",
-        cuts: alone,
+        blocks: alone,
         aims: |order| vec![order[0]],
         tells: |order| parts(&order[..1], &order[1..]),
     },
     Shape {
         name: "halves",
-        cuts: halves,
+        blocks: halves,
         aims: |order| order[..(order.len() - 1) / 2].to_vec(),
         tells: |order| {
             let (few, many) = order.split_at((order.len() - 1) / 2);
@@ -92,14 +92,14 @@ const SHAPES: &[Shape] = &[
     },
     Shape {
         name: "ring",
-        cuts: ring,
+        blocks: ring,
         // No side is the better one.
         aims: |order| touched(&ring(order)),
         tells: |order| format!("each sees its neighbours only of {}", named_nodes(order)),
     },
     Shape {
         name: "bridge",
-        cuts: two_sides,
+        blocks: two_sides,
         // All but the one that sees both.
         aims: |order| touched(&two_sides(order)),
         tells: |order| {
@@ -110,13 +110,13 @@ const SHAPES: &[Shape] = &[
     },
     Shape {
         name: "deaf",
-        cuts: deaf,
+        blocks: deaf,
         aims: |order| vec![order[0]],
         tells: |order| format!("n{} hears nobody", order[0]),
     },
     Shape {
         name: "dumb",
-        cuts: dumb,
+        blocks: dumb,
         aims: |order| vec![order[0]],
         tells: |order| format!("n{} is heard by nobody", order[0]),
     },
@@ -429,23 +429,23 @@ fn bridge(
     let mut others = shuffled(&nodes.ids(), random);
     others.retain(|id| *id != leader);
     let heir = others.remove(0);
-    let cut = |a: u64, b: u64| [(a, b), (b, a)];
-    nodes
-        .net
-        .change(&cut(leader, heir), |quality| quality.cut = true)?;
+    let both_ways = |a: u64, b: u64| [(a, b), (b, a)];
+    nodes.net.change(&both_ways(leader, heir), |quality| {
+        quality.partitioned = true
+    })?;
     let lease = nodes.pace().election_max;
     // Until the heir wants to be elected; how far it is with that is up to chance.
     thread::sleep(part(
         lease,
         150 + u32::try_from(random.below(100)).unwrap_or(0),
     ));
-    let mut directions = cut(leader, heir).to_vec();
+    let mut directions = both_ways(leader, heir).to_vec();
     for other in &others {
-        directions.extend(cut(leader, *other));
+        directions.extend(both_ways(leader, *other));
     }
     nodes
         .net
-        .change(&directions, |quality| quality.cut = true)?;
+        .change(&directions, |quality| quality.partitioned = true)?;
     for other in &others {
         nodes.kill(*other)?;
         nodes.start(*other)?;
@@ -511,7 +511,7 @@ fn away(
     } else {
         nodes
             .net
-            .change(&directions, |quality| quality.cut = true)?;
+            .change(&directions, |quality| quality.partitioned = true)?;
     }
     // Later entries do not reach it, whatever it had received before.
     let lacks = nodes.last_index().unwrap_or(0) + 1;

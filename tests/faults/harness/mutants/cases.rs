@@ -11,9 +11,9 @@ pub(super) enum By {
     /// A scenario, by name.
     Scenario(&'static str),
     /// Outages under volume, by their command, so many.
-    Volume(&'static str, &'static str),
+    Outages(&'static str, &'static str),
     /// Harm to files: so many flips.
-    Flips(u64),
+    Corruption(u64),
     /// The simulation: the scenario, if it is one, and so many seeds at most.
     Sim(Option<&'static str>, u64),
     /// A unit test of the product, by its path.
@@ -49,12 +49,12 @@ pub(super) const CASES: &[Case] = &[
         &["set", "witness", "linear", "crash"],
     ),
     case(Mutant::AckBeforeSync, By::Scenario("held-syncs"), &[STALE]),
-    case(Mutant::AckBeforeSync, By::Volume("kills", "60"), FOUND),
-    case(Mutant::AckBeforeSync, By::Volume("cuts", "60"), FOUND),
-    case(Mutant::AckBeforeSync, By::Volume("points", "40"), FOUND),
+    case(Mutant::AckBeforeSync, By::Outages("kills", "60"), FOUND),
+    case(Mutant::AckBeforeSync, By::Outages("cuts", "60"), FOUND),
+    case(Mutant::AckBeforeSync, By::Outages("points", "40"), FOUND),
     case(
         Mutant::TransferPostedAgain,
-        By::Volume("kills", "20"),
+        By::Outages("kills", "20"),
         FOUND,
     ),
     case(
@@ -93,7 +93,7 @@ pub(super) const CASES: &[Case] = &[
         By::Sim(Some("late-answers"), 400),
         IN_SIM,
     ),
-    case(Mutant::StateNotAtomic, By::Volume("kills", "30"), FOUND),
+    case(Mutant::StateNotAtomic, By::Outages("kills", "30"), FOUND),
     case(
         Mutant::LeaseKeptInTransfer,
         By::Sim(Some("deaf-transfer"), 400),
@@ -154,7 +154,7 @@ pub(super) const CASES: &[Case] = &[
         By::Run("ledger", "away", 16),
         &["witness", "once", "crash"],
     ),
-    case(Mutant::ChainNotAtomic, By::Volume("kills", "20"), FOUND),
+    case(Mutant::ChainNotAtomic, By::Outages("kills", "20"), FOUND),
     case(
         Mutant::PurgeBeyondSnapshot,
         By::Run("register", "kill,away", 25),
@@ -189,7 +189,7 @@ pub(super) const CASES: &[Case] = &[
     ),
     case(
         Mutant::MarksIgnored,
-        By::Volume("full", "20"),
+        By::Outages("full", "20"),
         &["unnoticed", "late", "reads", "crash"],
     ),
     case(
@@ -202,8 +202,8 @@ pub(super) const CASES: &[Case] = &[
         By::Scenario("failed-sync"),
         &[STALE],
     ),
-    case(Mutant::DamageBelieved, By::Flips(4000), &[SILENT]),
-    case(Mutant::LogDamageSkipped, By::Flips(4000), &[SILENT]),
+    case(Mutant::DamageBelieved, By::Corruption(4000), &[SILENT]),
+    case(Mutant::LogDamageSkipped, By::Corruption(4000), &[SILENT]),
     case(Mutant::LogDamageSkipped, By::Scenario("amnesia"), &[STALE]),
     case(
         Mutant::RefusalLeavesLeg,

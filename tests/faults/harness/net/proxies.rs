@@ -372,7 +372,7 @@ pub(super) async fn run(
     let writing = async move {
         while let Some((due, piece)) = pieces.recv().await {
             tokio::time::sleep_until(due.into()).await;
-            while quality(&table).is_cut() && quality(&table).generation == born {
+            while quality(&table).is_partitioned() && quality(&table).generation == born {
                 let _ = tokio::time::timeout(LOOK, table.changed()).await;
             }
             if quality(&table).generation != born {

@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use rustix::process::Signal;
 
-use crate::flips::files_below;
-use crate::flips::harm::{self, Harm, Harmed};
+use crate::corruption::files_below;
+use crate::corruption::harm::{self, Harm, Harmed};
 use crate::harness::disks::Disks;
 use crate::harness::errors::{Error, Errors, Place};
 use crate::harness::nodes::Nodes;

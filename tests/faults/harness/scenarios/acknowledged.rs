@@ -73,7 +73,7 @@ fn snapshot_cut(stage: &mut Stage) -> anyhow::Result<Tried> {
         Ok(stage.nodes.all_purged(away, lacks).then_some(()))
     })?;
 
-    stage.cut(&pairs);
+    stage.partition(&pairs);
     let since = Instant::now();
     stage.nodes.start(away)?;
     stage.back(&[away], since)?;

@@ -14,7 +14,7 @@ use anyhow::Context as _;
 
 use super::probe::{Probe, ms};
 use super::{Scenario, Stage, Tried};
-use crate::flips::harm::Harm;
+use crate::corruption::harm::Harm;
 use crate::harness::http::Connection;
 use crate::harness::watch::wait_for;
 use crate::history::Level;
@@ -41,7 +41,7 @@ fn amnesia(stage: &mut Stage) -> anyhow::Result<Tried> {
     let (leader, others) = stage.cast()?;
     let (short, harmed) = (others[0], others[1]);
     let probe = stage.probe(leader)?;
-    stage.cut(&[(leader, short), (harmed, short)]);
+    stage.partition(&[(leader, short), (harmed, short)]);
     let before = Written::of(&stage.nodes.data_dir(harmed))?;
     let (target, mut connection) = (stage.target(leader), Connection::default());
     let acked = (0..WRITES).filter_map(|_| probe.write(target, &mut connection));
@@ -49,7 +49,7 @@ fn amnesia(stage: &mut Stage) -> anyhow::Result<Tried> {
         stage.heal()?;
         return Ok(Tried::skipped("the leader did not go on with one voter"));
     }
-    stage.cut(&[(leader, harmed)]);
+    stage.partition(&[(leader, harmed)]);
     let readers = [short, harmed].map(|id| stage.target(id));
     let played = thread::scope(|scope| {
         for reader in readers {

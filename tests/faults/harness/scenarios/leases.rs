@@ -97,7 +97,7 @@ fn fast_followers(stage: &mut Stage) -> anyhow::Result<Tried> {
     }
     let probe = stage.probe(leader)?;
     let (early, late) = (others[0], others[1]);
-    stage.cut(&[(leader, early)]);
+    stage.partition(&[(leader, early)]);
     // After a lease without messages, the node asks for votes. It repeats this at intervals of half a lease to a whole one. The
     // random wait ends at any moment of such an interval.
     let wait = stage.part(200) + stage.chance(stage.part(75));
@@ -109,7 +109,7 @@ fn fast_followers(stage: &mut Stage) -> anyhow::Result<Tried> {
     let reader = stage.target(leader);
     let writers = [stage.target(early), stage.target(late)];
     let window = stage.part(160);
-    let cut = thread::scope(|scope| {
+    let partitioned_at = thread::scope(|scope| {
         for _ in 0..2 {
             scope.spawn(|| probe.keep_reading(reader, Level::Lease));
         }
@@ -117,21 +117,21 @@ fn fast_followers(stage: &mut Stage) -> anyhow::Result<Tried> {
             let probe = &probe;
             scope.spawn(move || probe.keep_writing(writer));
         }
-        let (cut, since) = (probe.now(), Instant::now());
-        stage.cut(&[(leader, late)]);
+        let (partitioned_at, since) = (probe.now(), Instant::now());
+        stage.partition(&[(leader, late)]);
         thread::sleep(window.saturating_sub(since.elapsed()));
         probe.stop();
-        cut
+        partitioned_at
     });
     stage.heal()?;
     let seen = probe.seen();
-    let led = seen.led_by_another(leader, cut);
+    let led = seen.led_by_another(leader, partitioned_at);
     Ok(Tried {
         skipped: None,
         is_set: true,
         // The clock of the old leader is slow. In this time, its lease had not ended on that clock.
         is_reached: led.is_some_and(|led| led < stage.lease() * 100 / 81),
-        told: seen.told(leader, cut),
+        told: seen.told(leader, partitioned_at),
         stale: seen.stale,
     })
 }

@@ -89,18 +89,18 @@ impl Stage {
     }
 
     /// Cuts pairs from each other, both ways.
-    pub(crate) fn cut(&self, pairs: &[(u64, u64)]) {
+    pub(crate) fn partition(&self, pairs: &[(u64, u64)]) {
         let ways: Vec<_> = pairs
             .iter()
             .flat_map(|(a, b)| [(*a, *b), (*b, *a)])
             .collect();
-        self.cut_ways(&ways);
+        self.partition_one_way(&ways);
     }
 
     /// Cuts single directions, the sender first.
-    pub(crate) fn cut_ways(&self, ways: &[(u64, u64)]) {
-        let cut = |quality: &mut net::Quality| quality.cut = true;
-        let changed = self.nodes.net.change(ways, cut);
+    pub(crate) fn partition_one_way(&self, ways: &[(u64, u64)]) {
+        let partition = |quality: &mut net::Quality| quality.partitioned = true;
+        let changed = self.nodes.net.change(ways, partition);
         changed.expect("proxies take every change");
     }
 

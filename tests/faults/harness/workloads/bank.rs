@@ -64,7 +64,7 @@ impl Workload for Bank {
         [reads_at_every_level(), vec!["transfer".to_owned()]].concat()
     }
 
-    fn promises(&self) -> &'static [&'static str] {
+    fn checkers(&self) -> &'static [&'static str] {
         &["witness", "bank", "durable", "digests"]
     }
 

@@ -65,7 +65,7 @@ impl Workload for Ledger {
         all.chain(of_bank).collect()
     }
 
-    fn promises(&self) -> &'static [&'static str] {
+    fn checkers(&self) -> &'static [&'static str] {
         &["witness", "bank", "once", "durable", "digests"]
     }
 

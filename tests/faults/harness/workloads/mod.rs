@@ -104,7 +104,7 @@ pub(crate) trait Workload: Sync {
     /// Kinds of operation that must have been answered for a run to count.
     fn expects(&self) -> Vec<String>;
     /// Promises that must have found something to check.
-    fn promises(&self) -> &'static [&'static str];
+    fn checkers(&self) -> &'static [&'static str];
     /// The next operation of a client.
     fn next(&self, world: &World, random: &mut Random) -> Planned;
 }
@@ -156,7 +156,7 @@ impl Workload for Idle {
         reads_at_every_level()
     }
 
-    fn promises(&self) -> &'static [&'static str] {
+    fn checkers(&self) -> &'static [&'static str] {
         &["linear", "witness", "durable", "digests"]
     }
 
@@ -223,7 +223,7 @@ impl Workload for Register {
         [reads_at_every_level(), writes.to_vec()].concat()
     }
 
-    fn promises(&self) -> &'static [&'static str] {
+    fn checkers(&self) -> &'static [&'static str] {
         &["linear", "witness", "durable", "digests"]
     }
 
@@ -251,7 +251,7 @@ impl Workload for Session {
         [reads_at_every_level(), more.to_vec()].concat()
     }
 
-    fn promises(&self) -> &'static [&'static str] {
+    fn checkers(&self) -> &'static [&'static str] {
         &["linear", "witness", "durable", "digests"]
     }
 
@@ -288,7 +288,7 @@ impl Workload for Set {
         [reads_at_every_level(), vec!["add".to_owned()]].concat()
     }
 
-    fn promises(&self) -> &'static [&'static str] {
+    fn checkers(&self) -> &'static [&'static str] {
         &["witness", "set", "durable", "digests"]
     }
 

@@ -55,7 +55,7 @@ impl Workload for Shop {
             .collect()
     }
 
-    fn promises(&self) -> &'static [&'static str] {
+    fn checkers(&self) -> &'static [&'static str] {
         &["witness", "shop", "once", "durable", "digests"]
     }
 

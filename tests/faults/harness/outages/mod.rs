@@ -5,12 +5,12 @@
 //! end the books must say what all of them together come to ([`audit`]): each batch, sent once more, is found whole, and each
 //! account has on every node the debits and credits of every batch exactly once.
 //!
-//! The seed determines the outages ([`outages`]): one node, a majority or all nodes are killed, lose their power, have a full disk, or end
+//! The seed determines the outages ([`schedule`]): one node, a majority or all nodes are killed, lose their power, have a full disk, or end
 //! at a crash point, between two steps that make something durable.
 
 mod audit;
 mod load;
-mod outages;
+mod schedule;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -24,7 +24,7 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use self::load::Load;
-use self::outages::Outages;
+use self::schedule::Schedule;
 use super::nodes::{Nodes, Pace};
 use super::{Common, disks};
 use crate::statistics::Snapshots;
@@ -35,7 +35,7 @@ pub(crate) enum Outage {
     /// SIGKILL.
     Kill,
     /// Its power is cut: its process ends, and what was not synced is gone.
-    Cut,
+    PowerCut,
     /// Its disk is filled to the last block, and it must live on.
     Fill,
     /// It ends at a crash point ([`quorate_machine::mutants::CRASH_POINTS`]), and half of the times loses its power there too, where there are
@@ -73,7 +73,7 @@ pub(crate) struct Options {
 
 /// The long form: hits, transfers.
 const KILLS: (u64, u64) = (1000, 1_000_000);
-const CUTS: (u64, u64) = (300, 300_000);
+const POWER_CUTS: (u64, u64) = (300, 300_000);
 const FILLS: (u64, u64) = (50, 50_000);
 const POINTS: (u64, u64) = (400, 200_000);
 
@@ -136,7 +136,7 @@ impl Outage {
     fn command(self) -> &'static str {
         match self {
             Outage::Kill => "kills",
-            Outage::Cut => "cuts",
+            Outage::PowerCut => "cuts",
             Outage::Fill => "full",
             Outage::Point => "points",
         }
@@ -152,7 +152,7 @@ pub(crate) fn play(outage: Outage, options: &Options, say: impl Fn(&str)) -> any
     );
     let (hits, transfers) = match outage {
         Outage::Kill => KILLS,
-        Outage::Cut => CUTS,
+        Outage::PowerCut => POWER_CUTS,
         Outage::Fill => FILLS,
         Outage::Point => POINTS,
     };
@@ -246,18 +246,18 @@ fn under_load(
     say: &impl Fn(&str),
 ) -> (Value, Vec<Finding>) {
     let failed = |error: anyhow::Error| Finding::new("failure", format!("{error:#}"));
-    let mut outages = Outages::new(outage, seed, aim);
-    let begun = outages
+    let mut schedule = Schedule::new(outage, seed, aim);
+    let begun = schedule
         .begin(nodes)
         .and_then(|()| super::form(nodes))
         .and_then(|()| load::open(nodes))
-        .and_then(|()| super::finish::set_window(nodes, "1s"));
+        .and_then(|()| super::finish::set_retention(nodes, "1s"));
     if let Err(error) = begun {
         return (json!({}), vec![failed(error)]);
     }
     let load = Arc::new(Load::new(nodes, seed, options.batch, options.think_ms));
     let clients = load::start(&load, options.clients);
-    let mut findings: Vec<Finding> = outages
+    let mut findings: Vec<Finding> = schedule
         .play(nodes, &load, say)
         .map_err(failed)
         .err()
@@ -269,7 +269,7 @@ fn under_load(
     }
     let sent = load::end(&load, clients);
     findings.extend(load.findings());
-    findings.extend(outages.findings(&load));
+    findings.extend(schedule.findings(&load));
     if findings.is_empty() {
         // A node must recognize repeated transfers without their files.
         let _ = fs::remove_dir_all(nodes.data_dir(nodes.ids()[0]).join("periods"));
@@ -277,7 +277,7 @@ fn under_load(
     }
     findings.extend(audit::of_nodes(nodes, binary).unwrap_or_else(|e| vec![failed(e)]));
     let told = json!({
-        "outages": outages.told(), "load": load.told(), "snapshots": Snapshots::of(&outputs(nodes)),
+        "outages": schedule.told(), "load": load.told(), "snapshots": Snapshots::of(&outputs(nodes)),
     });
     (told, findings)
 }
@@ -305,7 +305,7 @@ fn conclude(
     say: impl Fn(&str),
 ) -> anyhow::Result<bool> {
     let is_green = findings.is_empty();
-    for finding in findings.iter().take(crate::promises::FACTS_MAX) {
+    for finding in findings.iter().take(crate::checkers::FACTS_MAX) {
         say(&format!(
             "{}: {}",
             finding.kind.to_uppercase(),

@@ -11,11 +11,11 @@ pub(crate) mod crash;
 pub(crate) mod digests;
 pub(crate) mod durable;
 pub(crate) mod linear;
+pub(crate) mod log_oracle;
 pub(crate) mod members;
 pub(crate) mod once;
 pub(crate) mod set;
 pub(crate) mod shop;
-pub(crate) mod witness;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
@@ -25,7 +25,7 @@ use serde::Serialize;
 use crate::run::Evidence;
 
 /// A promise and how to check it.
-pub(crate) struct Promise {
+pub(crate) struct Checker {
     /// A word.
     pub(crate) name: &'static str,
     /// A sentence.
@@ -35,18 +35,18 @@ pub(crate) struct Promise {
 }
 
 /// Every promise, in the order of the report.
-pub(crate) const ALL: &[Promise] = &[
-    linear::PROMISE,
-    witness::PROMISE,
-    bank::PROMISE,
-    set::PROMISE,
-    shop::PROMISE,
-    once::PROMISE,
-    durable::PROMISE,
-    digests::PROMISE,
-    members::PROMISE,
-    crash::PROMISE,
-    coverage::PROMISE,
+pub(crate) const ALL: &[Checker] = &[
+    linear::CHECKER,
+    log_oracle::CHECKER,
+    bank::CHECKER,
+    set::CHECKER,
+    shop::CHECKER,
+    once::CHECKER,
+    durable::CHECKER,
+    digests::CHECKER,
+    members::CHECKER,
+    crash::CHECKER,
+    coverage::CHECKER,
 ];
 
 /// How much a checker may use.
@@ -188,7 +188,7 @@ pub(crate) struct Judgement {
 /// Asks every promise.
 pub(crate) fn judge(evidence: &Evidence, limits: &Limits) -> Vec<Judgement> {
     ALL.iter()
-        .map(|promise| ask(promise, evidence, limits))
+        .map(|checker| ask(checker, evidence, limits))
         .collect()
 }
 
@@ -199,16 +199,16 @@ pub(crate) fn is_green(judgements: &[Judgement]) -> bool {
         .all(|judgement| judgement.verdict.is_green())
 }
 
-fn ask(promise: &Promise, evidence: &Evidence, limits: &Limits) -> Judgement {
+fn ask(checker: &Checker, evidence: &Evidence, limits: &Limits) -> Judgement {
     let start = Instant::now();
-    let checked = catch_unwind(AssertUnwindSafe(|| (promise.check)(evidence, limits)));
+    let checked = catch_unwind(AssertUnwindSafe(|| (checker.check)(evidence, limits)));
     let verdict = checked.unwrap_or_else(|_| Verdict::unknown("the checker crashed"));
     let is_due = evidence
         .plan
         .expect
         .promises
         .iter()
-        .any(|name| name == promise.name);
+        .any(|name| name == checker.name);
     let verdict = match verdict {
         Verdict::Valid { checked: 0, .. } if is_due => {
             Verdict::unknown("the run left nothing to check")
@@ -216,8 +216,8 @@ fn ask(promise: &Promise, evidence: &Evidence, limits: &Limits) -> Judgement {
         verdict => verdict,
     };
     Judgement {
-        promise: promise.name,
-        says: promise.says,
+        promise: checker.name,
+        says: checker.says,
         verdict,
         took_ms: u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX),
     }

@@ -10,10 +10,10 @@ use crate::history::{Answer, Call, Happening, Level, Operation};
 use crate::run::Evidence;
 use crate::statistics;
 
-use super::{Fact, Judgement, Limits, Promise, Verdict};
+use super::{Checker, Fact, Judgement, Limits, Verdict};
 
 /// Enough happened.
-pub(crate) const PROMISE: Promise = Promise {
+pub(crate) const CHECKER: Checker = Checker {
     name: "coverage",
     says: "what was planned happened often enough to prove something",
     check,
@@ -33,7 +33,10 @@ const OF_CHANCE: &[(&str, Rule)] = &[
     ),
     ("each kind of operation was answered", answered),
     ("snapshots were made and installed as planned", snapshots),
-    ("every node sealed its state as often as planned", seals),
+    (
+        "every node sealed its state as often as planned",
+        index_flushes,
+    ),
 ];
 
 /// The other rules.
@@ -60,7 +63,7 @@ pub(crate) const RULES: usize = OF_CHANCE.len() + STRICT.len();
 /// Returns whether a run is red only because too little happened. Such a run proves nothing, and another one may take its place.
 pub(crate) fn is_too_little(evidence: &Evidence, judgements: &[Judgement]) -> bool {
     let red = judgements.iter().filter(|one| !one.verdict.is_green());
-    red.map(|one| one.promise).eq([PROMISE.name])
+    red.map(|one| one.promise).eq([CHECKER.name])
         && STRICT
             .iter()
             .all(|(_, missing)| missing(evidence).is_empty())
@@ -197,7 +200,7 @@ fn snapshots(evidence: &Evidence) -> Vec<String> {
     missing
 }
 
-fn seals(evidence: &Evidence) -> Vec<String> {
+fn index_flushes(evidence: &Evidence) -> Vec<String> {
     let due = evidence.plan.expect.seals;
     let few = evidence.finals.iter().filter(|end| end.seals < due);
     few.map(|end| format!("node {}: sealed {} times of {due}", end.node, end.seals))

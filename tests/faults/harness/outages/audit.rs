@@ -10,9 +10,9 @@ use serde_json::Value;
 
 use super::Finding;
 use super::load::Load;
+use crate::checkers::{self, Verdict};
 use crate::harness::nodes::Nodes;
 use crate::harness::{api, finish, http};
-use crate::promises::{self, Verdict};
 use crate::run::Evidence;
 
 /// How long stopping may take.
@@ -70,17 +70,17 @@ pub(super) fn shown(nodes: &Nodes, id: u64) -> anyhow::Result<Sums> {
 /// Stops the nodes, has each directory verified, compares digests, and looks for crashes.
 pub(super) fn of_nodes(nodes: &mut Nodes, binary: &Path) -> anyhow::Result<Vec<Finding>> {
     // A cut would move the end of the log while the nodes stop one after another.
-    let last_cut = finish::set_window(nodes, "forever");
-    let stopped = nodes.stop_all(STOPPED).and(last_cut);
+    let last_truncation = finish::set_retention(nodes, "forever");
+    let stopped = nodes.stop_all(STOPPED).and(last_truncation);
     let mut evidence = Evidence {
         output: super::outputs(nodes),
         ..Evidence::default()
     };
     evidence.plan.exits = nodes.exits().to_vec();
     evidence.plan.expect.crash_lines =
-        promises::crash::expected(nodes.has_errors(), nodes.rotted());
+        checkers::crash::expected(nodes.has_errors(), nodes.rotted());
     let mut findings = Vec::new();
-    let crash = (promises::crash::PROMISE.check)(&evidence, &promises::Limits::default());
+    let crash = (checkers::crash::CHECKER.check)(&evidence, &checkers::Limits::default());
     if let Verdict::Violated { facts, .. } = crash {
         findings.extend(
             facts

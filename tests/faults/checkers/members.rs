@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use crate::history::{Happening, Membership};
 use crate::run::Evidence;
 
-use super::{Fact, Limits, Promise, Verdict};
+use super::{Checker, Fact, Limits, Verdict};
 
 /// One membership everywhere, and that which was asked for.
-pub(crate) const PROMISE: Promise = Promise {
+pub(crate) const CHECKER: Checker = Checker {
     name: "members",
     says: "in the end every member says who belongs to the cluster as the last completed change of the members left it",
     check,

@@ -29,16 +29,16 @@ use crate::history::books::{self, LOOKS};
 use crate::history::{Event, History, Kind, Level};
 use crate::run::Evidence;
 
-/// The history of a tale.
+/// The history of a script.
 #[track_caller]
-pub(crate) fn history(tale: &str) -> History {
-    History::from_events("tale", events(tale)).expect("a tale must keep the format")
+pub(crate) fn history(script: &str) -> History {
+    History::from_events("script", events(script)).expect("a script must keep the format")
 }
 
-/// The history of a tale, and the applied logs of nodes 1, 2, ...
+/// The history of a script, and the applied logs of nodes 1, 2, ...
 #[track_caller]
-pub(crate) fn evidence(tale: &str, logs: &[&str]) -> Evidence {
-    let history = history(tale);
+pub(crate) fn evidence(script: &str, logs: &[&str]) -> Evidence {
+    let history = history(script);
     let logs = (1..).zip(logs).map(|(node, log)| NodeLog {
         node,
         entries: entries(&history, log),
@@ -50,9 +50,12 @@ pub(crate) fn evidence(tale: &str, logs: &[&str]) -> Evidence {
     }
 }
 
-/// The events of a tale.
-pub(crate) fn events(tale: &str) -> Vec<Event> {
-    let lines = tale.lines().map(str::trim).filter(|line| !line.is_empty());
+/// The events of a script.
+pub(crate) fn events(script: &str) -> Vec<Event> {
+    let lines = script
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty());
     let mut open: BTreeMap<i64, Event> = BTreeMap::new();
     let mut writes = 0;
     let mut events = Vec::new();
@@ -83,7 +86,7 @@ fn nemesis(words: &[&str]) -> Event {
 
 fn again(process: i64, op: &str, events: &[Event]) -> Event {
     let is_first = |event: &&Event| event.op.as_deref() == Some(op);
-    let first = events.iter().find(is_first).expect("a write of the tale");
+    let first = events.iter().find(is_first).expect("a write of the script");
     Event {
         process,
         again: true,
@@ -170,7 +173,7 @@ fn entries(history: &History, log: &str) -> Vec<Entry> {
             .events
             .iter()
             .find(|event| event.op.as_deref() == Some(words[1]));
-        let begun = begun.expect("an entry of an operation in the tale");
+        let begun = begun.expect("an entry of an operation in the script");
         let time = words.iter().find_map(|word| word.strip_prefix('~'));
         let seconds: u64 = time.map_or(0, |time| time.parse().expect("seconds"));
         let result = words[2..]

@@ -1,7 +1,7 @@
 //! The bank, from the history alone: conditions for every single read of all accounts, at every level.
 //!
 //! A read is a snapshot, so money is neither made nor lost in it, whatever transfers are under way. Conservation does not
-//! see a transfer that was applied twice; [`super::witness`] does.
+//! see a transfer that was applied twice; [`super::log_oracle`] does.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,10 +9,10 @@ use crate::history::nemesis::Accounts;
 use crate::history::{Answer, Happening, Operation};
 use crate::run::Evidence;
 
-use super::{Fact, Limits, Promise, Verdict};
+use super::{Checker, Fact, Limits, Verdict};
 
 /// Money is conserved in every read.
-pub(crate) const PROMISE: Promise = Promise {
+pub(crate) const CHECKER: Checker = Checker {
     name: "bank",
     says: "every read of the bank shows every account, the same total, and no balance below what is allowed",
     check,

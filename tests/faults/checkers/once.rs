@@ -1,6 +1,6 @@
 //! A write that was answered and is sent again, to whichever node, is answered as before.
 //!
-//! That it does nothing the second time is not seen here but in the applied log, by [`super::witness`].
+//! That it does nothing the second time is not seen here but in the applied log, by [`super::log_oracle`].
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,10 @@ use crate::history::books::{CREATED, Fate, Item, What, Write};
 use crate::history::{Answer, Call, Operation};
 use crate::run::Evidence;
 
-use super::{Fact, Limits, Promise, Verdict};
+use super::{Checker, Fact, Limits, Verdict};
 
 /// One answer for ever.
-pub(crate) const PROMISE: Promise = Promise {
+pub(crate) const CHECKER: Checker = Checker {
     name: "once",
     says: "a write that is sent again under its name is answered as it was the first time",
     check,

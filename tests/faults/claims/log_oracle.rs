@@ -1,6 +1,6 @@
 //! The witness: each thing that it must not accept, and the legal neighbour.
 
-use super::tale::evidence;
+use super::history_builder::evidence;
 use super::{Claim, assert_green, assert_red, claim};
 
 /// Claims of this file.
@@ -27,12 +27,12 @@ pub(crate) const ALL: &[Claim] = &[
     claim!(without_logs_nothing_is_known),
 ];
 
-fn red(tale: &str, logs: &[&str], words: &str) {
-    assert_red("witness", &evidence(tale, logs), words);
+fn red(script: &str, logs: &[&str], words: &str) {
+    assert_red("witness", &evidence(script, logs), words);
 }
 
-fn green(tale: &str, logs: &[&str]) {
-    assert_green("witness", &evidence(tale, logs));
+fn green(script: &str, logs: &[&str]) {
+    assert_green("witness", &evidence(script, logs));
 }
 
 const TWO_WRITES: &str = "0 > write k 1\n0 ok @1\n0 > write k 2\n0 ok @2";
@@ -47,11 +47,11 @@ fn nodes_must_agree_on_every_index() {
 }
 
 fn a_node_may_be_behind_or_begin_late_but_not_skip() {
-    let tale = format!("{TWO_WRITES}\n0 > write k 3\n0 ok @3");
-    green(&tale, &["1 o0\n2 o1\n3 o2", "1 o0"]);
-    green(&tale, &["1 o0\n2 o1\n3 o2", "3 o2"]);
+    let script = format!("{TWO_WRITES}\n0 > write k 3\n0 ok @3");
+    green(&script, &["1 o0\n2 o1\n3 o2", "1 o0"]);
+    green(&script, &["1 o0\n2 o1\n3 o2", "3 o2"]);
     red(
-        &tale,
+        &script,
         &["1 o0\n2 o1\n3 o2", "1 o0\n3 o2"],
         "log index 2: node 1 applied write k 2 (op o1, term 1), node 2 nothing",
     );
@@ -77,27 +77,27 @@ fn a_retry_is_recognised_and_answered_as_before() {
         &["1 o0 dup\n2 o1"],
         "of which there is no original",
     );
-    let tale = "0 > cas k - 1\n0 ok yes @1";
-    green(tale, &["1 o0 yes\n2 o0 yes dup"]);
-    green(&tale.replace("@1", "@2"), &["1 o0 yes\n2 o0 yes dup"]);
-    red(tale, &["1 o0 yes\n2 o0 no dup"], "but the original is");
+    let script = "0 > cas k - 1\n0 ok yes @1";
+    green(script, &["1 o0 yes\n2 o0 yes dup"]);
+    green(&script.replace("@1", "@2"), &["1 o0 yes\n2 o0 yes dup"]);
+    red(script, &["1 o0 yes\n2 o0 no dup"], "but the original is");
 }
 
 fn a_failed_write_is_in_no_log() {
-    let tale = "0 > write k 1\n0 END";
+    let script = "0 > write k 1\n0 END";
     red(
-        &tale.replace("END", "fail"),
+        &script.replace("END", "fail"),
         &["1 o0"],
         "is said not to have happened, but was applied at log index 1",
     );
-    green(&tale.replace("END", "info"), &["1 o0"]);
+    green(&script.replace("END", "info"), &["1 o0"]);
 }
 
 fn an_unknown_write_is_in_the_log_at_most_once() {
-    let tale = "0 > write k 1\n0 info";
-    green(tale, &["1 o0\n2 o0 dup"]);
-    green(tale, &[""]);
-    red(tale, &["1 o0\n2 o0"], "was applied twice");
+    let script = "0 > write k 1\n0 info";
+    green(script, &["1 o0\n2 o0 dup"]);
+    green(script, &[""]);
+    red(script, &["1 o0\n2 o0"], "was applied twice");
 }
 
 fn the_log_carries_what_was_asked_and_nothing_else() {
@@ -123,10 +123,10 @@ fn an_answer_is_the_one_in_the_log() {
 }
 
 fn the_model_explains_every_result() {
-    let tale = "0 > write k 1\n0 ok @1\n0 > cas k 1 2\n0 ok ANSWER @2";
-    green(&tale.replace("ANSWER", "yes"), &["1 o0\n2 o1 yes"]);
+    let script = "0 > write k 1\n0 ok @1\n0 > cas k 1 2\n0 ok ANSWER @2";
+    green(&script.replace("ANSWER", "yes"), &["1 o0\n2 o1 yes"]);
     red(
-        &tale.replace("ANSWER", "no"),
+        &script.replace("ANSWER", "no"),
         &["1 o0\n2 o1 no"],
         "the model says true",
     );
@@ -149,17 +149,17 @@ fn the_order_of_the_log_is_not_against_real_time() {
 }
 
 fn a_fresh_read_is_not_below_what_was_shown_before_it_began() {
-    let tale = "0 > write k 1\n0 ok @1\n0 > write j 2\n0 ok @2\n1 > read k LEVEL\n1 ok =1 @1";
+    let script = "0 > write k 1\n0 ok @1\n0 > write j 2\n0 ok @2\n1 > read k LEVEL\n1 ok =1 @1";
     let logs = &["1 o0\n2 o1"];
     red(
-        &tale.replace("LEVEL", "leader"),
+        &script.replace("LEVEL", "leader"),
         logs,
         "saw the state at 1, though write of 2 to j",
     );
-    red(&tale.replace("LEVEL", "lease"), logs, "stale");
-    green(&tale.replace("LEVEL", "follower"), logs);
+    red(&script.replace("LEVEL", "lease"), logs, "stale");
+    green(&script.replace("LEVEL", "follower"), logs);
     green(
-        &tale.replace("LEVEL", "leader").replace("=1 @1", "=1 @2"),
+        &script.replace("LEVEL", "leader").replace("=1 @1", "=1 @2"),
         logs,
     );
     // A follower has applied only committed entries, so a fresh read must not be behind it either.
@@ -170,23 +170,24 @@ fn a_fresh_read_is_not_below_what_was_shown_before_it_began() {
 }
 
 fn a_read_shows_exactly_its_prefix() {
-    let tale = "0 > write k 1\n0 ok @1\n0 > write k 2\n0 ok @2\n1 > read k follower\n1 ok =SEEN n1";
+    let script =
+        "0 > write k 1\n0 ok @1\n0 > write k 2\n0 ok @2\n1 > read k follower\n1 ok =SEEN n1";
     let logs = &["1 o0\n2 o1"];
-    green(&tale.replace("SEEN", "1 @1"), logs);
-    green(&tale.replace("SEEN", "- @0"), logs);
-    green(&tale.replace("SEEN", "2 @9"), logs);
+    green(&script.replace("SEEN", "1 @1"), logs);
+    green(&script.replace("SEEN", "- @0"), logs);
+    green(&script.replace("SEEN", "2 @9"), logs);
     red(
-        &tale.replace("SEEN", "2 @1"),
+        &script.replace("SEEN", "2 @1"),
         logs,
         "but at that index k = 1",
     );
     red(
-        &tale.replace("SEEN", "1 @2"),
+        &script.replace("SEEN", "1 @2"),
         logs,
         "but at that index k = 2",
     );
     red(
-        &tale.replace("SEEN", "1"),
+        &script.replace("SEEN", "1"),
         logs,
         "does not say which index it saw",
     );
@@ -202,40 +203,40 @@ fn a_read_shows_exactly_its_prefix() {
 }
 
 fn no_read_sees_what_was_not_asked_yet() {
-    let tale = "1 > read k follower\n1 ok =SEEN n1\n0 > write j 1\n0 ok @1";
+    let script = "1 > read k follower\n1 ok =SEEN n1\n0 > write j 1\n0 ok @1";
     red(
-        &tale.replace("SEEN", "- @1"),
+        &script.replace("SEEN", "- @1"),
         &["1 o0"],
         "which was not asked for yet",
     );
-    green(&tale.replace("SEEN", "- @0"), &["1 o0"]);
+    green(&script.replace("SEEN", "- @0"), &["1 o0"]);
 }
 
 fn one_client_does_not_go_back_at_one_node() {
-    let tale = "0 > write k 1\n0 ok @1\n1 > read k follower\n1 ok =1 @1 n2\n1 > read k follower\n1 ok =- @0 n";
-    red(&format!("{tale}2"), &["1 o0"], "process 1 at node 2");
-    green(&format!("{tale}3"), &["1 o0"]);
+    let script = "0 > write k 1\n0 ok @1\n1 > read k follower\n1 ok =1 @1 n2\n1 > read k follower\n1 ok =- @0 n";
+    red(&format!("{script}2"), &["1 o0"], "process 1 at node 2");
+    green(&format!("{script}3"), &["1 o0"]);
 }
 
 fn a_demanded_index_is_seen() {
-    let tale = "0 > write k 1\n0 ok @1\n0 > read k follower min=1\n0 ok =SEEN n2";
+    let script = "0 > write k 1\n0 ok @1\n0 > read k follower min=1\n0 ok =SEEN n2";
     red(
-        &tale.replace("SEEN", "- @0"),
+        &script.replace("SEEN", "- @0"),
         &["1 o0"],
         "demanded to see index 1",
     );
-    green(&tale.replace("SEEN", "1 @1"), &["1 o0"]);
+    green(&script.replace("SEEN", "1 @1"), &["1 o0"]);
 }
 
 fn a_bound_on_age_holds() {
     // Written at 1 ms, not seen by a read that begins at 4 ms: at least 3 ms old.
-    let tale = "0 > write k 1\n0 ok @1\n-1 phase a\n-1 phase b\n1 > read k follower max=BOUND\n1 ok =- @0 n2";
+    let script = "0 > write k 1\n0 ok @1\n-1 phase a\n-1 phase b\n1 > read k follower max=BOUND\n1 ok =- @0 n2";
     red(
-        &tale.replace("BOUND", "2"),
+        &script.replace("BOUND", "2"),
         &["1 o0"],
         "is 3 ms old, its bound is 2 ms: it misses write of 1 to k",
     );
-    green(&tale.replace("BOUND", "3"), &["1 o0"]);
+    green(&script.replace("BOUND", "3"), &["1 o0"]);
 }
 
 fn log_time_does_not_run_backwards() {
@@ -260,10 +261,10 @@ fn log_time_does_not_run_backwards() {
 }
 
 fn several_commands_may_share_an_entry() {
-    let tale = "0 > write k 1\n1 > write k 2\n0 ok @1\n1 ok @1\n2 > read k leader\n2 ok =SEEN @1";
-    green(&tale.replace("SEEN", "2"), &["1 o0\n1 o1"]);
+    let script = "0 > write k 1\n1 > write k 2\n0 ok @1\n1 ok @1\n2 > read k leader\n2 ok =SEEN @1";
+    green(&script.replace("SEEN", "2"), &["1 o0\n1 o1"]);
     red(
-        &tale.replace("SEEN", "1"),
+        &script.replace("SEEN", "1"),
         &["1 o0\n1 o1"],
         "but at that index k = 2",
     );

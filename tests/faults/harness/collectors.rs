@@ -58,15 +58,15 @@ pub(crate) struct Collected {
 type Exports = Arc<Mutex<BTreeMap<u64, ExportPages>>>;
 
 /// Threads that ask.
-pub(crate) struct Followers {
+pub(crate) struct Collectors {
     stop: Arc<AtomicBool>,
     starting: JoinHandle<Vec<JoinHandle<Collected>>>,
 }
 
-impl Followers {
-    /// Starts one thread per node, also for later nodes, because a request to a frozen node blocks its thread. `has_cuts` says
+impl Collectors {
+    /// Starts one thread per node, also for later nodes, because a request to a frozen node blocks its thread. `has_truncations` says
     /// whether the journal is cut.
-    pub(crate) fn start(world: &Arc<World>, has_cuts: bool) -> Followers {
+    pub(crate) fn start(world: &Arc<World>, has_truncations: bool) -> Collectors {
         let exports = Exports::default();
         let stop = Arc::new(AtomicBool::new(false));
         let (world, ends) = (Arc::clone(world), Arc::clone(&stop));
@@ -75,9 +75,10 @@ impl Followers {
             loop {
                 let is_last = ends.load(Ordering::Relaxed);
                 for (node, addr) in world.roster.ever().split_off(threads.len()) {
-                    let follower = Follower::new(node, addr, Arc::clone(&exports), has_cuts);
+                    let collector =
+                        Collector::new(node, addr, Arc::clone(&exports), has_truncations);
                     let (world, ends) = (Arc::clone(&world), Arc::clone(&ends));
-                    threads.push(thread::spawn(move || follower.run(&world, &ends)));
+                    threads.push(thread::spawn(move || collector.run(&world, &ends)));
                 }
                 if is_last {
                     return threads;
@@ -85,7 +86,7 @@ impl Followers {
                 thread::sleep(PACE);
             }
         });
-        Followers { stop, starting }
+        Collectors { stop, starting }
     }
 
     /// Asks every node a last time. Returns everything that was collected.
@@ -110,11 +111,11 @@ impl Followers {
 }
 
 /// Asks one node.
-struct Follower {
+struct Collector {
     addr: SocketAddr,
     connection: Connection,
     exports: Exports,
-    has_cuts: bool,
+    has_truncations: bool,
     /// The piece under way, as far as an export was complete.
     piece: Piece,
     /// Lines of the export under way.
@@ -122,13 +123,13 @@ struct Follower {
     collected: Collected,
 }
 
-impl Follower {
-    fn new(node: u64, addr: SocketAddr, exports: Exports, has_cuts: bool) -> Follower {
-        Follower {
+impl Collector {
+    fn new(node: u64, addr: SocketAddr, exports: Exports, has_truncations: bool) -> Collector {
+        Collector {
             addr,
             connection: Connection::default(),
             exports,
-            has_cuts,
+            has_truncations,
             piece: Piece {
                 node,
                 ..Piece::default()
@@ -215,7 +216,7 @@ impl Follower {
     fn wanted(&mut self) -> (u64, Option<u64>) {
         let mut exports = self.exports.lock();
         if !exports.contains_key(&self.piece.node) {
-            let others = exports.values().filter(|_| self.has_cuts);
+            let others = exports.values().filter(|_| self.has_truncations);
             // The lines of an unfinished export may still be discarded.
             let finished = others.filter(|pages| pages.wanted().1.is_none());
             let furthest = finished.max_by_key(|pages| pages.wanted().0).cloned();

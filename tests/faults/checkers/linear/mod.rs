@@ -4,19 +4,19 @@
 //! with all of them. The search is in [`search`], what is taken off its shoulders first in [`prepare`].
 //!
 //! Reads at level `follower` promise less; here they are only asked whether anybody ever wrote what they returned, and
-//! [`super::witness`] compares them with the log.
+//! [`super::log_oracle`] compares them with the log.
 
 pub(crate) mod search;
 
 use std::time::Instant;
 
+use crate::checkers::linear::search::{Found, invented, is_over, prepare, search};
+use crate::checkers::{Checker, Fact, Limits, Verdict};
 use crate::history::{Answer, Call, Level, Operation, Outcome};
-use crate::promises::linear::search::{Found, invented, is_over, prepare, search};
-use crate::promises::{Fact, Limits, Promise, Verdict};
 use crate::run::Evidence;
 
 /// Every register is linearizable at each level that promises it.
-pub(crate) const PROMISE: Promise = Promise {
+pub(crate) const CHECKER: Checker = Checker {
     name: "linear",
     says: "every register is linearizable, for leader reads, for lease reads and for both together",
     check,

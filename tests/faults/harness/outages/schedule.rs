@@ -26,7 +26,7 @@ const LOOK: Duration = Duration::from_millis(2);
 const HUNG: &str = "cannot go on: the disk of the log has not finished a write for ";
 
 /// See the module.
-pub(super) struct Outages {
+pub(super) struct Schedule {
     outage: Outage,
     random: Random,
     aim: Aim,
@@ -44,9 +44,9 @@ pub(super) struct Outages {
     points: points::Points,
 }
 
-impl Outages {
-    pub(super) fn new(outage: Outage, seed: u64, aim: Aim) -> Outages {
-        Outages {
+impl Schedule {
+    pub(super) fn new(outage: Outage, seed: u64, aim: Aim) -> Schedule {
+        Schedule {
             outage,
             random: Random::new(seed),
             aim,
@@ -65,7 +65,7 @@ impl Outages {
         let [one, some, all] = self.sizes;
         let done = match self.outage {
             Outage::Kill => "killed",
-            Outage::Cut => "without power",
+            Outage::PowerCut => "without power",
             Outage::Fill => "with a full disk",
             Outage::Point => "at crash points",
         };
@@ -125,7 +125,7 @@ impl Outages {
         let chosen = self.choose(nodes, trap.map(|trap| trap.point));
         match self.outage {
             Outage::Kill => chosen.iter().try_for_each(|id| nodes.kill(*id))?,
-            Outage::Cut => nodes.cut_power(&chosen)?,
+            Outage::PowerCut => nodes.cut_power(&chosen)?,
             Outage::Fill => fill(nodes, &chosen, true)?,
             Outage::Point => {}
         }
@@ -135,7 +135,7 @@ impl Outages {
         };
         let lease = nodes.pace().election_max;
         let away = match self.outage {
-            Outage::Kill | Outage::Cut | Outage::Point => {
+            Outage::Kill | Outage::PowerCut | Outage::Point => {
                 *self.random.pick(&[0, 0, 10, 60, 130, 250])
             }
             // The nodes need a moment to notice it, and this moment is not under test.
@@ -150,7 +150,7 @@ impl Outages {
             if nodes.is_running(*id) {
                 continue;
             }
-            if self.outage == Outage::Cut {
+            if self.outage == Outage::PowerCut {
                 nodes.restore_power(*id)?;
             }
             nodes.start(*id)?;

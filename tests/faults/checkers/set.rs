@@ -10,10 +10,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::history::{Answer, Call, Operation, Outcome};
 use crate::run::Evidence;
 
-use super::{Fact, Limits, Promise, Verdict};
+use super::{Checker, Fact, Limits, Verdict};
 
 /// Added elements stay.
-pub(crate) const PROMISE: Promise = Promise {
+pub(crate) const CHECKER: Checker = Checker {
     name: "set",
     says: "an element that was added is in every later leader or lease read, once; nothing else is in any read",
     check,

@@ -20,13 +20,13 @@ pub(crate) mod replay;
 
 use std::collections::BTreeMap;
 
+use crate::checkers::{Checker, Fact, Limits, Verdict};
 use crate::history::applied::{Entry, NodeLog};
 use crate::history::{History, Operation};
-use crate::promises::{Fact, Limits, Promise, Verdict};
 use crate::run::Evidence;
 
 /// Everything is explained by one log.
-pub(crate) const PROMISE: Promise = Promise {
+pub(crate) const CHECKER: Checker = Checker {
     name: "witness",
     says: "one log, the same on every node, explains every answer, in an order that real time does not contradict",
     check,

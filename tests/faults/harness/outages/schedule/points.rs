@@ -13,8 +13,8 @@ use anyhow::Context as _;
 use quorate_machine::mutants::CRASH_POINTS;
 
 use crate::harness::nodes::Nodes;
-use crate::harness::volume::outages::{HUNG, LOOK, Outages};
-use crate::harness::volume::{FLUSH_ABORT, Finding, Outage};
+use crate::harness::outages::schedule::{HUNG, LOOK, Schedule};
+use crate::harness::outages::{FLUSH_ABORT, Finding, Outage};
 use crate::harness::{finish, http};
 use crate::random::Random;
 
@@ -195,7 +195,7 @@ impl Points {
     }
 }
 
-impl Outages {
+impl Schedule {
     /// Tests the points before the cluster is formed: a node ends or sleeps while it makes its directory, and then serves from it.
     pub(in super::super) fn begin(&mut self, nodes: &mut Nodes) -> anyhow::Result<()> {
         if self.outage != Outage::Point {

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use crate::run::{Evidence, FinalState, Mark};
 
-use super::{Fact, Limits, Promise, Verdict};
+use super::{Checker, Fact, Limits, Verdict};
 
 /// One state everywhere.
-pub(crate) const PROMISE: Promise = Promise {
+pub(crate) const CHECKER: Checker = Checker {
     name: "digests",
     says: "after the last heal all nodes are at one index and have one digest, and their snapshots had that of their time",
     check,

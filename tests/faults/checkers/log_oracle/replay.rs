@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+use crate::checkers::Fact;
 use crate::history::applied::{self, Entry};
 use crate::history::books::Fate;
 use crate::history::nemesis::Accounts;
 use crate::history::{Answer, Call, Happening, Operation};
-use crate::promises::Fact;
 
 use super::model::Model;
 use super::{Claim, books};
-use crate::promises::witness::told;
+use crate::checkers::log_oracle::told;
 
 /// Replays the log; stops at the first result that the model does not give, since everything after is suspect.
 pub(crate) fn check(claim: &Claim<'_>) -> Vec<Fact> {

@@ -1,5 +1,5 @@
 //! Holds, refunds and transactions, from the answers alone: what clients asked for, what they were told, and the transfers that the
-//! accounts list in the end. [`super::witness`] checks the same against the log.
+//! accounts list in the end. [`super::log_oracle`] checks the same against the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,10 +9,10 @@ use crate::history::books::{
 use crate::history::{Answer, Call, Operation};
 use crate::run::Evidence;
 
-use super::{Fact, Limits, Promise, Verdict};
+use super::{Checker, Fact, Limits, Verdict};
 
 /// Nobody gets more than was paid.
-pub(crate) const PROMISE: Promise = Promise {
+pub(crate) const CHECKER: Checker = Checker {
     name: "shop",
     says: "no step exceeds its payment, nothing held is spent, no hold ends early, and no transaction is half done or half refunded",
     check,

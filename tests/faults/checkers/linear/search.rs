@@ -12,8 +12,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Instant;
 
+use crate::checkers::Fact;
 use crate::history::{Answer, Call, Operation, Outcome};
-use crate::promises::Fact;
 
 /// The result of the search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -35,7 +35,7 @@ pub(crate) enum Harm {
     /// A bit flips.
     Flip { file: String, byte: usize, bit: u8 },
     /// The file ends there.
-    Cut { file: String, len: usize },
+    Truncated { file: String, len: usize },
     /// A sector is all zeros.
     Zero { file: String, sector: usize },
     /// The file is gone.
@@ -49,7 +49,7 @@ impl Harm {
     pub(crate) fn kind(&self) -> &'static str {
         match self {
             Harm::Flip { .. } => FLIP,
-            Harm::Cut { .. } => "cut off",
+            Harm::Truncated { .. } => "cut off",
             Harm::Zero { .. } => "a sector zeroed",
             Harm::Delete { .. } => "deleted",
             Harm::Swap { .. } => "swapped",
@@ -60,7 +60,7 @@ impl Harm {
     pub(crate) fn file(&self) -> &str {
         match self {
             Harm::Flip { file, .. }
-            | Harm::Cut { file, .. }
+            | Harm::Truncated { file, .. }
             | Harm::Zero { file, .. }
             | Harm::Delete { file }
             | Harm::Swap { file, .. } => file,
@@ -80,7 +80,7 @@ impl Harm {
         let mut bytes = tree[self.file()].clone();
         match self {
             Harm::Flip { byte, bit, .. } => bytes[*byte] ^= 1 << bit,
-            Harm::Cut { len, .. } => bytes.truncate(*len),
+            Harm::Truncated { len, .. } => bytes.truncate(*len),
             Harm::Zero { sector, .. } => {
                 let end = bytes.len().min((sector + 1) * SECTOR);
                 bytes[sector * SECTOR..end].fill(0);
@@ -137,7 +137,7 @@ impl fmt::Display for Harm {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Harm::Flip { file, byte, bit } => write!(f, "{file}, byte {byte}, bit {bit} flipped"),
-            Harm::Cut { file, len } => write!(f, "{file} cut to {len} bytes"),
+            Harm::Truncated { file, len } => write!(f, "{file} cut to {len} bytes"),
             Harm::Zero { file, sector } => write!(f, "{file}, sector {sector} zeroed"),
             Harm::Delete { file } => write!(f, "{file} deleted"),
             Harm::Swap { file, other } => write!(f, "{file} and {other} swapped"),
@@ -194,7 +194,7 @@ pub(crate) fn draw(
             harms.push(Harm::Swap { file, other });
         }
         for _ in 0..if bytes.is_empty() { 0 } else { spots } {
-            harms.push(Harm::Cut {
+            harms.push(Harm::Truncated {
                 file: file.clone(),
                 len: below(random, bytes.len()),
             });

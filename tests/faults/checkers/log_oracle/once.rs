@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
+use crate::checkers::Fact;
 use crate::history::applied::Entry;
 use crate::history::{Answer, Call, Operation, Outcome};
-use crate::promises::Fact;
 
 use super::Claim;
-use crate::promises::witness::told;
+use crate::checkers::log_oracle::told;
 
 /// Compares every operation with its entries, and every entry with its operation.
 pub(crate) fn check(claim: &Claim<'_>) -> Vec<Fact> {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use crate::checkers::Fact;
+use crate::checkers::log_oracle::{Claim, told};
 use crate::history::{Level, Operation};
-use crate::promises::Fact;
-use crate::promises::witness::{Claim, told};
 
 /// Writes among each other, then reads against the writes.
 pub(crate) fn check(claim: &Claim<'_>) -> Vec<Fact> {

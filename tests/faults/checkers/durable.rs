@@ -1,14 +1,14 @@
 //! After the last heal, every node has everything that was ever acknowledged.
 //!
-//! That what they have is right is the business of [`super::witness`]; here it is only asked whether anybody fell short.
+//! That what they have is right is the business of [`super::log_oracle`]; here it is only asked whether anybody fell short.
 
 use crate::history::Operation;
 use crate::run::Evidence;
 
-use super::{Fact, Limits, Promise, Verdict};
+use super::{Checker, Fact, Limits, Verdict};
 
 /// Nothing acknowledged is missing at the end, anywhere.
-pub(crate) const PROMISE: Promise = Promise {
+pub(crate) const CHECKER: Checker = Checker {
     name: "durable",
     says: "after the last heal every node has applied every acknowledged write",
     check,

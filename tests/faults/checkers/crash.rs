@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use crate::run::Evidence;
 
-use super::{Fact, Limits, Promise, Verdict};
+use super::{Checker, Fact, Limits, Verdict};
 
 /// Nobody crashed.
-pub(crate) const PROMISE: Promise = Promise {
+pub(crate) const CHECKER: Checker = Checker {
     name: "crash",
     says: "no node panics, aborts, ends for no reason, or finds its state damaged or unreadable that nobody harmed",
     check,
