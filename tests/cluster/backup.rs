@@ -8,13 +8,13 @@ use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use quorate_test_support::cluster::{Cluster, PATIENCE, SMALL, VALUE, metric, said};
+use quorate_test_support::http::Connection;
+use quorate_test_support::load::Load;
+use quorate_test_support::wait::wait_for;
 use serde_json::Value;
 
 use crate::join::node;
-use crate::support::cluster::{Cluster, PATIENCE, SMALL, VALUE, metric, said};
-use crate::support::http::Connection;
-use crate::support::load::Load;
-use crate::support::wait::wait_for;
 use crate::{assert_books_agree, open_books, write_until_done};
 
 /// Clients at work.

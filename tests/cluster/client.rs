@@ -13,14 +13,15 @@ use quorate_client::answer::Created;
 use quorate_client::kv::{Condition, Put, Stored};
 use quorate_client::transfers::{NewTransfer, Transfer};
 use quorate_client::{Client, Error, Options, Written};
+use quorate_test_support::cluster::{Cluster, PATIENCE};
+use quorate_test_support::endpoint::{Endpoint, member};
+use quorate_test_support::http::Connection;
+use quorate_test_support::random;
+use quorate_test_support::wait::wait_for;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Handle, Runtime};
-
-use super::support::cluster::{Cluster, PATIENCE};
-use super::support::http::Connection;
-use super::support::wait::wait_for;
 
 /// Logical writes, all workers together.
 const WRITES: u64 = 10_000;
@@ -220,16 +221,17 @@ impl Lossy {
             .build()
             .expect("threads");
         let cluster = Cluster::unformed(3);
-        let mut members = cluster.members(3);
+        let mut members = Vec::new();
         let mut proxies = Vec::new();
         for (number, address) in (0..).zip(cluster.addrs()) {
             let proxy = Proxy::start(runtime.handle(), address, seed + number);
-            members = members.replace(&address.to_string(), &proxy.address.to_string());
+            let id = number + 1;
+            members.push(member(id, cluster.peer_addr(id), proxy.address));
             proxies.push(proxy);
         }
         // The node answers 503 while it starts.
         let formed = wait_for("a node that has started", PATIENCE, || {
-            let answer = cluster.ask(1, "POST", "/v1/cluster/init", &members);
+            let answer = Endpoint::new(cluster.addr(1)).init(&members);
             answer.ok().filter(|answer| answer.status != 503)
         });
         assert_eq!(formed.status, 201, "{}", formed.text());
@@ -527,8 +529,9 @@ pub(crate) struct Proxy {
 struct Shared {
     node: SocketAddr,
     faulty: AtomicBool,
-    /// State of the generator of faults. Relaxed: which exchange draws which number does not matter.
-    random: AtomicU64,
+    seed: u64,
+    /// How many random numbers were drawn. It does not matter which exchange gets which number.
+    drawn: AtomicU64,
     faults: AtomicU64,
 }
 
@@ -541,7 +544,8 @@ impl Proxy {
         let shared = Arc::new(Shared {
             node,
             faulty: AtomicBool::new(false),
-            random: AtomicU64::new(seed),
+            seed,
+            drawn: AtomicU64::new(0),
             faults: AtomicU64::new(0),
         });
         let sharing = Arc::clone(&shared);
@@ -566,13 +570,8 @@ impl Proxy {
 }
 
 impl Shared {
-    /// SplitMix64: a counter, well mixed, so that tasks can draw at once.
     fn draw(&self) -> u64 {
-        let step = 0x9e37_79b9_7f4a_7c15;
-        let mut z = self.random.fetch_add(step, Ordering::Relaxed);
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
+        random::nth(self.seed, self.drawn.fetch_add(1, Ordering::Relaxed))
     }
 
     fn fault(&self) -> Option<Fault> {

@@ -6,10 +6,11 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStderr, Command, ExitStatus, Output, Stdio};
 
-use crate::support::cluster::PATIENCE;
-use crate::support::http::{Answer, request};
-use crate::support::ports::Ports;
-use crate::support::wait::wait_for;
+use quorate_test_support::cluster::PATIENCE;
+use quorate_test_support::http::{Response, request};
+use quorate_test_support::ports::Ports;
+use quorate_test_support::process::{self, Signal};
+use quorate_test_support::wait::wait_for;
 
 const BINARY: &str = env!("CARGO_BIN_EXE_quorate");
 
@@ -95,7 +96,13 @@ impl Dev {
     }
 
     /// Sends a request to node `id`.
-    pub(crate) fn ask(&self, id: u16, method: &str, path: &str, body: &str) -> io::Result<Answer> {
+    pub(crate) fn ask(
+        &self,
+        id: u16,
+        method: &str,
+        path: &str,
+        body: &str,
+    ) -> io::Result<Response> {
         let mut urls = self.endpoints.split(',');
         let url = urls.nth(usize::from(id) - 1).expect("a node");
         let address = url.trim_start_matches("http://").parse();
@@ -123,8 +130,8 @@ impl Dev {
     }
 
     /// Sends a signal, waits for the end, and demands that no node is left.
-    pub(crate) fn end(&mut self, signal: &str) -> ExitStatus {
-        send(signal, self.child.id());
+    pub(crate) fn end(&mut self, signal: Signal) -> ExitStatus {
+        process::signal(self.child.id(), signal).expect("it runs");
         let status = wait_for("the end of quorate dev", PATIENCE, || {
             self.child.try_wait().expect("a child")
         });
@@ -144,32 +151,25 @@ impl Drop for Dev {
     }
 }
 
-fn send(signal: &str, process: u32) {
-    let sent = Command::new("kill")
-        .args([format!("-{signal}"), process.to_string()])
-        .status();
-    assert!(sent.expect("kill").success());
-}
-
 #[test]
 fn a_killed_leader_is_replaced_and_comes_back_and_the_data_is_kept() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut dev = Dev::start(3, dir.path());
     dev.succeed(&["kv", "put", "greeting", "hello"]);
     let leader = dev.leader();
-    send("KILL", leader);
+    process::signal(leader, Signal::KILL).expect("it runs");
     dev.note("killed by signal 9");
     dev.succeed(&["kv", "put", "greeting", "still here"]);
     dev.note("is process");
     wait_for("three healthy nodes", PATIENCE, || {
         dev.quorate(&["status"]).status.success().then_some(())
     });
-    assert!(dev.end("INT").success());
+    assert!(dev.end(Signal::INT).success());
 
     let ports = dev.ports.take().expect("its ports");
     let mut again = Dev::start_at(3, dir.path(), ports).expect("it starts on the same ports");
     assert_eq!(again.succeed(&["kv", "get", "greeting"]), "still here");
-    assert!(again.end("TERM").success());
+    assert!(again.end(Signal::TERM).success());
 }
 
 #[test]

@@ -7,6 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use quorate_test_support::cluster::{Cluster, PATIENCE, SMALL, metric};
+use quorate_test_support::http::{Connection, request};
+use quorate_test_support::wait::wait_for;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
@@ -15,9 +18,6 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
 use crate::join::node;
-use crate::support::cluster::{Cluster, PATIENCE, SMALL, metric};
-use crate::support::http::{Connection, request};
-use crate::support::wait::wait_for;
 use crate::write_until_done;
 
 /// Time from one node to another.

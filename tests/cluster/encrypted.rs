@@ -10,10 +10,9 @@ use quorate_client::kv::Put;
 use quorate_client::{Ask, Client, Options};
 use quorate_net::tls::Connector;
 use quorate_net::tls::issue::Authority;
+use quorate_test_support::cluster::{Cluster, PATIENCE};
+use quorate_test_support::wait::wait_for;
 use tokio::runtime::{Builder, Runtime};
-
-use crate::support::cluster::{Cluster, PATIENCE};
-use crate::support::wait::wait_for;
 
 fn runtime() -> Runtime {
     let runtime = Builder::new_current_thread().enable_all().build();

@@ -5,9 +5,9 @@ use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
+use quorate_test_support::cluster::Cluster;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::support::cluster::Cluster;
 use crate::write_until_done;
 
 /// A line with such a value does not fit into a pipe, so the export waits for its reader.

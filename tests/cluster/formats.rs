@@ -8,11 +8,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use quorate_test_support::cluster::{Cluster, PATIENCE, metric};
+use quorate_test_support::http::{Connection, Response};
+use quorate_test_support::wait::wait_for;
 use serde_json::{Value, json};
 
-use crate::support::cluster::{Cluster, PATIENCE, metric};
-use crate::support::http::{Answer, Connection};
-use crate::support::wait::wait_for;
 use crate::write_until_done;
 
 /// Small files, and a snapshot soon.
@@ -54,7 +54,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 /// A write under an idempotency key. It is not asked for later: a key is kept for a day of log time.
-fn once(cluster: &Cluster, key: &str, path: &str) -> Answer {
+fn once(cluster: &Cluster, key: &str, path: &str) -> Response {
     wait_for("a write under a key", PATIENCE, || {
         let mut connection = Connection::open(cluster.addr(1)).ok()?;
         let answer = connection.once(key, "PUT", path, b"value").ok()?;

@@ -5,10 +5,9 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::time::Duration;
 
+use quorate_test_support::cluster::{Cluster, PATIENCE};
+use quorate_test_support::http::{Connection, Response};
 use serde_json::{Value, json};
-
-use crate::support::cluster::{Cluster, PATIENCE};
-use crate::support::http::{Answer, Connection};
 
 /// Everything a client gets for `bytes`, until the node closes or says nothing more.
 fn say(addr: SocketAddr, bytes: &[u8], then: Option<Shutdown>) -> String {
@@ -316,7 +315,7 @@ const KIB: usize = 1 << 10;
 
 /// Checks an answer: success if `setting` is empty, else a refusal with this status that names it.
 #[track_caller]
-fn check(answer: &Answer, status: u16, setting: &str) {
+fn check(answer: &Response, status: u16, setting: &str) {
     if setting.is_empty() {
         assert!(answer.status < 300, "{}", answer.text());
         return;

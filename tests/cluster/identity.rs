@@ -5,8 +5,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::support::cluster::{Cluster, PATIENCE};
-use crate::support::wait::wait_for;
+use quorate_test_support::cluster::{Cluster, PATIENCE};
+use quorate_test_support::wait::wait_for;
+
 use crate::write_until_done;
 
 fn copy(from: &Path, to: &Path) {

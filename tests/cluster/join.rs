@@ -6,11 +6,11 @@ use std::process::{Command, Output};
 
 use quorate_client::kv::Put;
 use quorate_client::{Client, Level, Options, Session};
+use quorate_test_support::cluster::{Cluster, PATIENCE, SMALL, VALUE, metric};
+use quorate_test_support::load::Load;
+use quorate_test_support::wait::wait_for;
 use tokio::runtime::Runtime;
 
-use crate::support::cluster::{Cluster, PATIENCE, SMALL, VALUE, metric};
-use crate::support::load::Load;
-use crate::support::wait::wait_for;
 use crate::{assert_books_agree, open_books, write_until_done};
 
 /// The list of the nodes `ids`, all on this machine.

@@ -7,11 +7,11 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use quorate_test_support::cluster::{Cluster, PATIENCE, said};
+use quorate_test_support::http::{Connection, Response, request};
+use quorate_test_support::wait::wait_for;
 use serde_json::{Value, json};
 
-use crate::support::cluster::{Cluster, PATIENCE, said};
-use crate::support::http::{Answer, Connection, request};
-use crate::support::wait::wait_for;
 use crate::write_until_done;
 
 /// A single node serves the API of etcd at the address that this node would have.
@@ -224,7 +224,7 @@ fn a_lease_belongs_to_the_token_that_created_it() {
     cluster.set(1, vec![("QUORATE_REQUIRE_TOKENS", "true".to_owned())]);
     cluster.start(1);
     cluster.wait_ready(1);
-    let ask = |token: &str, method: &str, path: &str, body: &str| -> Answer {
+    let ask = |token: &str, method: &str, path: &str, body: &str| -> Response {
         let mut connection = Connection::open(cluster.addr(1)).expect("a connection");
         let header = format!("authorization: Bearer {token}\r\n");
         connection

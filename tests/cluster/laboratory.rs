@@ -2,14 +2,14 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
+use quorate_test_support::cluster::{Cluster, PATIENCE};
+use quorate_test_support::http::Response;
+use quorate_test_support::process::{Signal, signal};
+use quorate_test_support::wait::wait_for;
 use serde_json::{Value, json};
 
 use crate::dev::Dev;
-use crate::support::cluster::{Cluster, PATIENCE};
-use crate::support::http::Answer;
-use crate::support::wait::wait_for;
 
 const FAULTS: &str = "/v1/faults";
 
@@ -72,7 +72,7 @@ fn others(id: u16) -> Vec<u16> {
 }
 
 /// Writes through node `id` until it succeeds.
-fn write(dev: &Dev, id: u16) -> Answer {
+fn write(dev: &Dev, id: u16) -> Response {
     wait_for("a write", PATIENCE, || {
         let answer = dev.ask(id, "PUT", "/v1/kv/a?timeout=2s", "1").ok()?;
         (answer.status < 300).then_some(answer)
@@ -304,8 +304,7 @@ fn a_node_that_ended_by_itself_is_shown_as_stopped() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut dev = Dev::start(3, dir.path());
     let ended = process(&faults(&dev), 2).1.expect("a process");
-    let sent = Command::new("kill").arg(ended.to_string()).status();
-    assert!(sent.expect("kill").success());
+    signal(ended.try_into().expect("a process id"), Signal::TERM).expect("it runs");
     dev.note("node 2 ended by itself");
     assert_eq!(process(&faults(&dev), 2), ("stopped", None));
 }
@@ -317,7 +316,7 @@ fn no_node_remains_if_quorate_dev_is_killed_while_one_is_paused() {
     let shown = put(&dev, 1, &json!({ "paused": [2] }));
     let paused = process(&shown, 2).1.expect("a process");
     wait_state(paused, "T");
-    assert!(!dev.end("KILL").success());
+    assert!(!dev.end(Signal::KILL).success());
 }
 
 #[test]
@@ -327,5 +326,5 @@ fn quorate_dev_stops_cleanly_while_a_node_is_paused_and_links_are_cut() {
     let plan = json!({ "paused": [2], "links": [{ "nodes": [1, 3], "cut": true }] });
     let shown = put(&dev, 1, &plan);
     wait_state(process(&shown, 2).1.expect("a process"), "T");
-    assert!(dev.end("INT").success());
+    assert!(dev.end(Signal::INT).success());
 }

@@ -1,8 +1,5 @@
 //! Clusters of real processes, killed, frozen and stopped: what a client is promised must hold through all of it.
 
-#[path = "../support/mod.rs"]
-mod support;
-
 mod backup;
 mod client;
 mod dev;
@@ -24,13 +21,13 @@ use std::collections::BTreeSet;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use support::cluster::{Cluster, PATIENCE};
-use support::http::{Answer, Connection};
-use support::load::{Book, Load, Verdict, verdict};
-use support::wait::wait_for;
+use quorate_test_support::cluster::{Cluster, PATIENCE};
+use quorate_test_support::http::{Connection, Response};
+use quorate_test_support::load::{Book, Load, Verdict, verdict};
+use quorate_test_support::wait::wait_for;
 
 /// Sends a write that may be repeated to the nodes in turn until it is done.
-fn write_until_done(cluster: &Cluster, method: &str, path: &str, body: &str) -> Answer {
+fn write_until_done(cluster: &Cluster, method: &str, path: &str, body: &str) -> Response {
     wait_for(&format!("{method} {path}"), PATIENCE, || {
         cluster.running().into_iter().find_map(|id| {
             let answer = cluster.ask(id, method, path, body).ok()?;
@@ -92,7 +89,7 @@ fn assert_books_agree(cluster: &Cluster, book: &Book) {
 #[test]
 fn a_cluster_is_formed_once_however_often_and_from_wherever_it_is_asked_for() {
     let cluster = Cluster::unformed(3);
-    let answers: Vec<Answer> = thread::scope(|scope| {
+    let answers: Vec<Response> = thread::scope(|scope| {
         let threads: Vec<_> = cluster
             .ids()
             .into_iter()

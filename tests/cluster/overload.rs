@@ -5,13 +5,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use quorate_test_support::cluster::{Cluster, PATIENCE};
+use quorate_test_support::http::{Connection, Response, request};
+use quorate_test_support::wait::wait_for;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::runtime::Builder;
-
-use crate::support::cluster::{Cluster, PATIENCE};
-use crate::support::http::{Answer, Connection, request};
-use crate::support::wait::wait_for;
 
 /// How long the load goes on.
 const SIEGE: Duration = Duration::from_secs(12);
@@ -51,7 +50,7 @@ struct Count {
     refused: AtomicU64,
 }
 
-fn check_refusal(answer: &Answer) {
+fn check_refusal(answer: &Response) {
     assert_eq!(answer.status, 429, "{}", answer.text());
     assert_eq!(answer.field("code"), "overloaded", "{}", answer.text());
     assert_eq!(answer.field("outcome"), "not_applied");

@@ -4,12 +4,11 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 
+use quorate_test_support::cluster::{PATIENCE, said};
+use quorate_test_support::http::{Response, request};
+use quorate_test_support::ports::{BLOCK, Ports};
+use quorate_test_support::wait::wait_for;
 use tempfile::TempDir;
-
-use crate::support::cluster::{PATIENCE, said};
-use crate::support::http::{Answer, request};
-use crate::support::ports::{BLOCK, Ports};
-use crate::support::wait::wait_for;
 
 /// How far the script puts the peers' ports above the clients'.
 const GAP: u16 = 100;
@@ -64,7 +63,7 @@ impl Script {
         ([127, 0, 0, 1], self.port + id).into()
     }
 
-    fn ask(&self, id: u16, method: &str, path: &str, body: &str) -> Answer {
+    fn ask(&self, id: u16, method: &str, path: &str, body: &str) -> Response {
         request(self.addr(id), method, path, body.as_bytes()).expect("an answer")
     }
 

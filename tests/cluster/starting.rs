@@ -4,11 +4,12 @@ use std::net::TcpListener;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Command, Output};
 
+use quorate_test_support::cluster::{Cluster, PATIENCE, SMALL};
+use quorate_test_support::http::Connection;
+use quorate_test_support::process::Signal;
+use quorate_test_support::wait::wait_for;
 use serde_json::Value;
 
-use crate::support::cluster::{Cluster, PATIENCE, SMALL};
-use crate::support::http::Connection;
-use crate::support::wait::wait_for;
 use crate::write_until_done;
 
 /// The answer of `/readyz` on node 1, once it contains `line`.
@@ -46,7 +47,7 @@ fn a_node_whose_start_hangs_lives_says_so_and_can_be_stopped() {
 fn a_second_signal_ends_a_node_that_waits_for_its_clients() {
     let mut cluster = Cluster::formed_with(1, &["--stop-polite", "10m"]);
     let _idle = Connection::open(cluster.addr(1)).expect("a connection");
-    cluster.signal(1, "TERM");
+    cluster.signal(1, Signal::TERM);
     // It takes no more connections, and waits for the one there is.
     wait_for("the listener to close", PATIENCE, || {
         Connection::open(cluster.addr(1)).err()
@@ -111,7 +112,7 @@ fn nodes_that_are_stopped_together_do_not_wait_for_each_other() {
     // A leader that waits for a node that is stopping too would wait longer than this test does.
     let mut cluster = Cluster::formed_with(3, &["--stop-hand-over", "10m"]);
     for id in cluster.ids() {
-        cluster.signal(id, "TERM");
+        cluster.signal(id, Signal::TERM);
     }
     for id in cluster.ids() {
         let status = cluster.wait_end(id);

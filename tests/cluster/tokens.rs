@@ -4,12 +4,12 @@ use std::time::Instant;
 
 use quorate_client::request::Repeat;
 use quorate_client::{Ask, Client, Options};
+use quorate_test_support::cluster::{Cluster, PATIENCE};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
 use crate::distance::{FLAGS, delay};
-use crate::support::cluster::{Cluster, PATIENCE};
 
 /// Rounds in which a node may apply the revocation before it leads. This is possible only on a busy machine.
 const ROUNDS: usize = 5;

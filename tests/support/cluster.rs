@@ -2,21 +2,22 @@
 //! built with the tests, or the one that `QUORATE_BIN` names.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Output, Stdio};
+use std::process::{Command, ExitStatus, Output};
 use std::time::Duration;
 
-use serde_json::json;
 use tempfile::TempDir;
 
-use super::http::{Answer, Connection, request};
+use super::endpoint::{self, Endpoint};
+use super::http::{Connection, Response};
 use super::ports::Ports;
+use super::process::{Process, Serve, Signal, program};
 use super::wait::wait_for;
 
 /// How long anything that must happen by itself may take: several elections on a busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Shorter timeouts than the preset for a LAN, through the flags any user has: less waiting, the same code.
 const FAST: &[&str] = &[
@@ -41,10 +42,10 @@ const NO_ELECTIONS: &[&str] = &[
 ];
 
 /// The size of a large value in bytes.
-pub(crate) const VALUE: usize = 64 << 10;
+pub const VALUE: usize = 64 << 10;
 
 /// Settings of a log that stays short.
-pub(crate) const SMALL: &[&str] = &[
+pub const SMALL: &[&str] = &[
     "--log-segment-bytes",
     "1MiB",
     "--snapshot-log-bytes",
@@ -54,7 +55,7 @@ pub(crate) const SMALL: &[&str] = &[
 ];
 
 /// A cluster of nodes numbered from 1.
-pub(crate) struct Cluster {
+pub struct Cluster {
     nodes: Vec<Node>,
     dir: TempDir,
     ports: Ports,
@@ -68,7 +69,7 @@ pub(crate) struct Cluster {
 }
 
 /// Makes a way to the peer listener of a node, such as a proxy, and gives its address.
-pub(crate) type Way = Box<dyn Fn(SocketAddr) -> SocketAddr + Send + Sync>;
+pub type Way = Box<dyn Fn(SocketAddr) -> SocketAddr + Send + Sync>;
 
 /// How the nodes are run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,27 +82,27 @@ enum Style {
 
 struct Node {
     id: u64,
-    process: Option<Child>,
+    process: Option<Process>,
 }
 
 impl Cluster {
     /// Starts `size` nodes and leaves them unformed.
-    pub(crate) fn unformed(size: u64) -> Cluster {
+    pub fn unformed(size: u64) -> Cluster {
         Cluster::spawn(size, Style::Fast, &[], None)
     }
 
     /// A formed cluster whose nodes are started with more flags.
-    pub(crate) fn formed_with(size: u64, flags: &[&'static str]) -> Cluster {
+    pub fn formed_with(size: u64, flags: &[&'static str]) -> Cluster {
         Cluster::spawn(size, Style::Fast, flags, None).form()
     }
 
     /// The same, but the nodes reach each other by `way`.
-    pub(crate) fn formed_by_way(size: u64, flags: &[&'static str], way: Way) -> Cluster {
+    pub fn formed_by_way(size: u64, flags: &[&'static str], way: Way) -> Cluster {
         Cluster::spawn(size, Style::Fast, flags, Some(way)).form()
     }
 
     /// A cluster without nodes. [`Cluster::start_listed`] adds them.
-    pub(crate) fn empty() -> Cluster {
+    pub fn empty() -> Cluster {
         Cluster::spawn(0, Style::Fast, &[], None)
     }
 
@@ -126,12 +127,12 @@ impl Cluster {
     }
 
     /// Starts `size` nodes, forms the cluster and waits until all are ready.
-    pub(crate) fn formed(size: u64) -> Cluster {
+    pub fn formed(size: u64) -> Cluster {
         Cluster::unformed(size).form()
     }
 
     /// The same, but no node is elected after the first leader.
-    pub(crate) fn without_elections(size: u64) -> Cluster {
+    pub fn without_elections(size: u64) -> Cluster {
         Cluster::spawn(size, Style::NoElections, &[], None).form()
     }
 
@@ -143,75 +144,58 @@ impl Cluster {
     }
 
     /// The ids of all nodes, running or not.
-    pub(crate) fn ids(&self) -> Vec<u64> {
+    pub fn ids(&self) -> Vec<u64> {
         self.nodes.iter().map(|node| node.id).collect()
     }
 
     /// The ids of the nodes that run (paused ones too).
-    pub(crate) fn running(&self) -> Vec<u64> {
+    pub fn running(&self) -> Vec<u64> {
         let running = self.nodes.iter().filter(|node| node.process.is_some());
         running.map(|node| node.id).collect()
     }
 
     /// Where node `id` serves clients.
-    pub(crate) fn addr(&self, id: u64) -> SocketAddr {
+    pub fn addr(&self, id: u64) -> SocketAddr {
         ([127, 0, 0, 1], self.ports.client(id)).into()
     }
 
     /// Where every node serves clients, in order of id.
-    pub(crate) fn addrs(&self) -> Vec<SocketAddr> {
+    pub fn addrs(&self) -> Vec<SocketAddr> {
         self.ids().into_iter().map(|id| self.addr(id)).collect()
     }
 
     /// The data directory of node `id`.
-    pub(crate) fn data_dir(&self, id: u64) -> PathBuf {
+    pub fn data_dir(&self, id: u64) -> PathBuf {
         self.dir.path().join(format!("node{id}"))
     }
 
     /// One request to node `id`.
-    pub(crate) fn ask(
-        &self,
-        id: u64,
-        method: &str,
-        path: &str,
-        body: &str,
-    ) -> std::io::Result<Answer> {
-        request(self.addr(id), method, path, body.as_bytes())
+    pub fn ask(&self, id: u64, method: &str, path: &str, body: &str) -> std::io::Result<Response> {
+        self.endpoint(id).ask(method, path, body)
     }
 
     /// Asks node `via` to form a cluster of the first `size` nodes.
-    pub(crate) fn init(&self, via: u64, size: u64) -> Answer {
+    pub fn init(&self, via: u64, size: u64) -> Response {
         wait_for("the listener", PATIENCE, || {
             Connection::open(self.addr(via)).ok()
         });
+        let member = |id| endpoint::member(id, self.peer_addr(id), self.addr(id));
+        let members: Vec<_> = (1..=size).map(member).collect();
         // On a busy disk a node starts for longer than a request waits.
         wait_for("the node to start", PATIENCE, || {
-            let answer = self.ask(via, "POST", "/v1/cluster/init", &self.members(size));
-            let answer = answer.expect("an answer");
+            let answer = self.endpoint(via).init(&members).expect("an answer");
             (answer.field("code") != "not_ready").then_some(answer)
         })
     }
 
-    /// The body of such a request.
-    pub(crate) fn members(&self, size: u64) -> String {
-        let member = |id: u64| {
-            json!({
-                "id": id,
-                "peer_addr": self.peer_addr(id).to_string(),
-                "client_url": format!("http://{}", self.addr(id)),
-            })
-        };
-        json!({ "members": (1..=size).map(member).collect::<Vec<_>>() }).to_string()
-    }
-
     /// Starts node `id` on its data directory.
-    pub(crate) fn start(&mut self, id: u64) {
+    pub fn start(&mut self, id: u64) {
         let dir = self.data_dir(id);
         self.launch(id, Some(id), &dir);
     }
 
     /// Starts node `id`, which finds its id in the setting `join`.
-    pub(crate) fn start_listed(&mut self, id: u64) {
+    pub fn start_listed(&mut self, id: u64) {
         if !self.ids().contains(&id) {
             self.nodes.push(Node { id, process: None });
         }
@@ -220,7 +204,7 @@ impl Cluster {
     }
 
     /// Starts one more process that says to be node `id`, on the directory `dir` and in the place of node `place`.
-    pub(crate) fn start_as(&mut self, id: u64, place: u64, dir: &Path) {
+    pub fn start_as(&mut self, id: u64, place: u64, dir: &Path) {
         if !self.ids().contains(&place) {
             self.nodes.push(Node {
                 id: place,
@@ -231,17 +215,17 @@ impl Cluster {
     }
 
     /// Sets settings of node `id`, as environment variables. They apply when it starts the next time.
-    pub(crate) fn set(&mut self, id: u64, settings: Vec<(&'static str, String)>) {
+    pub fn set(&mut self, id: u64, settings: Vec<(&'static str, String)>) {
         self.settings.insert(id, settings);
     }
 
     /// The log of node `id`.
-    pub(crate) fn log(&self, id: u64) -> String {
+    pub fn log(&self, id: u64) -> String {
         fs::read_to_string(self.log_path(id)).unwrap_or_default()
     }
 
     /// Where the peers reach node `id`.
-    fn peer_addr(&self, id: u64) -> SocketAddr {
+    pub fn peer_addr(&self, id: u64) -> SocketAddr {
         let listener = ([127, 0, 0, 1], self.ports.peer(id)).into();
         self.advertised.get(&id).copied().unwrap_or(listener)
     }
@@ -254,61 +238,47 @@ impl Cluster {
             let address = way(self.peer_addr(place));
             self.advertised.insert(place, address);
         }
-        let log = self.log_path(place);
-        let log = File::options()
-            .create(true)
-            .append(true)
-            .open(log)
-            .expect("a log file");
-        let errors = log.try_clone().expect("a second handle");
-        let binary = std::env::var_os("QUORATE_BIN");
-        let binary = binary.unwrap_or_else(|| env!("CARGO_BIN_EXE_quorate").into());
-        let process = Command::new(binary)
-            .arg("serve")
-            .args(id.map(|id| format!("--node-id={id}")))
-            .arg("--data-dir")
-            .arg(dir)
-            .args(["--listen", &self.addr(place).to_string()])
-            .args([
-                "--peer-listen",
-                &format!("127.0.0.1:{}", self.ports.peer(place)),
-            ])
-            .args(["--advertise-peer", &self.peer_addr(place).to_string()])
+        let serve = Serve {
+            id,
+            data_dir: dir,
+            listen: self.addr(place),
+            peer_listen: ([127, 0, 0, 1], self.ports.peer(place)).into(),
+            advertise_peer: self.peer_addr(place),
+        };
+        let mut command = serve.command(Command::new(program()));
+        command
             .args(match self.style {
                 Style::Fast => FAST,
                 Style::NoElections => NO_ELECTIONS,
             })
             .args(&self.flags)
-            .envs(self.settings.get(&place).cloned().unwrap_or_default())
-            .stdin(Stdio::null())
-            .stdout(log)
-            .stderr(errors)
-            .spawn()
-            .expect("the binary starts");
+            .envs(self.settings.get(&place).cloned().unwrap_or_default());
+        let process =
+            Process::spawn(&mut command, &self.log_path(place)).expect("the binary starts");
         let node = self.node(place);
         assert!(node.process.is_none(), "node {place} runs already");
         node.process = Some(process);
     }
 
     /// Starts a node that was none of this cluster's.
-    pub(crate) fn join(&mut self, id: u64) {
+    pub fn join(&mut self, id: u64) {
         self.nodes.push(Node { id, process: None });
         self.start(id);
     }
 
     /// Node `id` as the command line names it: id, peer address, client URL.
-    pub(crate) fn member(&self, id: u64) -> String {
+    pub fn member(&self, id: u64) -> String {
         self.member_at(id, id)
     }
 
     /// Node `id` in the place of node `place`.
-    pub(crate) fn member_at(&self, id: u64, place: u64) -> String {
+    pub fn member_at(&self, id: u64, place: u64) -> String {
         let (peer, client) = (self.peer_addr(place), self.addr(place));
         format!("{id}={peer},http://{client}")
     }
 
     /// Waits until node `id` has ended by itself.
-    pub(crate) fn wait_end(&mut self, id: u64) -> ExitStatus {
+    pub fn wait_end(&mut self, id: u64) -> ExitStatus {
         let mut process = self.node(id).process.take().expect("it runs");
         wait_for("the end of a node", PATIENCE, || {
             process.try_wait().expect("it can be waited for")
@@ -316,54 +286,44 @@ impl Cluster {
     }
 
     /// Kills node `id` with SIGKILL.
-    pub(crate) fn kill(&mut self, id: u64) {
+    pub fn kill(&mut self, id: u64) {
         let mut process = self.node(id).process.take().expect("it runs");
         process.kill().expect("it can be killed");
-        process.wait().expect("it can be waited for");
     }
 
     /// Memory that node `id` holds, in bytes.
-    pub(crate) fn memory(&mut self, id: u64) -> u64 {
-        let pid = self.node(id).process.as_ref().expect("it runs").id();
-        let status = fs::read_to_string(format!("/proc/{pid}/status")).expect("it runs");
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-        let kib = line.and_then(|line| line.trim().strip_suffix(" kB"));
-        1024 * kib.expect("a size").parse::<u64>().expect("a number")
+    pub fn memory(&mut self, id: u64) -> u64 {
+        self.process(id).memory().expect("it runs")
     }
 
     /// Sends SIGTERM to node `id` and waits for its end.
-    pub(crate) fn terminate(&mut self, id: u64) -> ExitStatus {
-        self.signal(id, "TERM");
+    pub fn terminate(&mut self, id: u64) -> ExitStatus {
+        self.signal(id, Signal::TERM);
         self.wait_end(id)
     }
 
     /// Freezes node `id` (SIGSTOP), and waits until all of its threads have stopped. On a busy machine, they can answer peers for a while
     /// after the signal was sent.
-    pub(crate) fn pause(&mut self, id: u64) {
-        self.signal(id, "STOP");
-        let pid = self.node(id).process.as_ref().expect("it runs").id();
+    pub fn pause(&mut self, id: u64) {
+        self.signal(id, Signal::STOP);
+        let process = self.process(id);
         wait_for("a frozen node", PATIENCE, || {
-            let threads = fs::read_dir(format!("/proc/{pid}/task")).expect("it runs");
-            let mut states = threads
-                .flatten()
-                .flat_map(|thread| fs::read_to_string(thread.path().join("stat")));
-            states.all(|state| state.contains(") T ")).then_some(())
+            process.is_frozen().expect("it runs").then_some(())
         });
     }
 
     /// Lets a frozen node go on (SIGCONT).
-    pub(crate) fn resume(&mut self, id: u64) {
-        self.signal(id, "CONT");
+    pub fn resume(&mut self, id: u64) {
+        self.signal(id, Signal::CONT);
     }
 
     /// The role of node `id`, if it answers at once.
-    pub(crate) fn role(&self, id: u64) -> Option<String> {
-        let answer = self.ask(id, "GET", "/livez", "").ok()?;
-        answer.header("quorate-role").map(str::to_owned)
+    pub fn role(&self, id: u64) -> Option<String> {
+        self.endpoint(id).role()
     }
 
     /// Waits until one of `among` leads, and gives its id. Never asks the others: they may be paused.
-    pub(crate) fn wait_leader(&self, among: &[u64]) -> u64 {
+    pub fn wait_leader(&self, among: &[u64]) -> u64 {
         wait_for("a leader", PATIENCE, || {
             among
                 .iter()
@@ -373,41 +333,39 @@ impl Cluster {
     }
 
     /// Waits until node `id` is ready.
-    pub(crate) fn wait_ready(&self, id: u64) {
+    pub fn wait_ready(&self, id: u64) {
         wait_for(&format!("node {id} to be ready"), PATIENCE, || {
-            let answer = self.ask(id, "GET", "/readyz", "").ok()?;
-            (answer.status == 200).then_some(())
+            self.endpoint(id).is_ready().then_some(())
         });
     }
 
     /// Waits until every running node is ready.
-    pub(crate) fn wait_all_ready(&self) {
+    pub fn wait_all_ready(&self) {
         for id in self.running() {
             self.wait_ready(id);
         }
     }
 
     /// Waits until every running node has applied at least `index`.
-    pub(crate) fn wait_applied(&self, index: u64) {
+    pub fn wait_applied(&self, index: u64) {
         for id in self.running() {
             wait_for(&format!("node {id} to apply {index}"), PATIENCE, || {
-                let answer = self.ask(id, "GET", "/livez", "").ok()?;
-                let applied: u64 = answer.header("quorate-applied-index")?.parse().ok()?;
-                (applied >= index).then_some(())
+                (self.endpoint(id).applied_index()? >= index).then_some(())
             });
         }
     }
 
-    /// Sends node `id` the signal `name`.
-    pub(crate) fn signal(&mut self, id: u64, name: &str) {
-        let pid = self.node(id).process.as_ref().expect("it runs").id();
-        // The shell's own `kill`: a signal cannot be sent from safe Rust without one more dependency.
-        let command = format!("kill -{name} {pid}");
-        let status = Command::new("sh")
-            .args(["-c", &command])
-            .status()
-            .expect("a shell");
-        assert!(status.success(), "{command}");
+    /// Sends a signal to node `id`.
+    pub fn signal(&mut self, id: u64, signal: Signal) {
+        self.process(id).signal(signal).expect("it runs");
+    }
+
+    fn endpoint(&self, id: u64) -> Endpoint {
+        Endpoint::new(self.addr(id))
+    }
+
+    fn process(&mut self, id: u64) -> &Process {
+        self.node(id).process.as_ref().expect("it runs")
     }
 
     fn node(&mut self, id: u64) -> &mut Node {
@@ -443,17 +401,12 @@ impl Drop for Cluster {
 }
 
 /// All that a program printed.
-pub(crate) fn said(output: &Output) -> String {
+pub fn said(output: &Output) -> String {
     let (out, err) = (&output.stdout, &output.stderr);
     String::from_utf8_lossy(out).into_owned() + &String::from_utf8_lossy(err)
 }
 
 /// The metric `name` of node `id`.
-pub(crate) fn metric(cluster: &Cluster, id: u64, name: &str) -> Option<f64> {
-    let answer = cluster.ask(id, "GET", "/metrics", "").ok()?;
-    let text = answer.text();
-    let value = text
-        .lines()
-        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    value?.parse().ok()
+pub fn metric(cluster: &Cluster, id: u64, name: &str) -> Option<f64> {
+    cluster.endpoint(id).metric(name)
 }

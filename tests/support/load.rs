@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 
 use super::cluster::PATIENCE;
-use super::http::{Answer, Connection};
-use super::wait::{pause_between_polls, wait_for};
+use super::http::{Connection, Response};
+use super::wait::{POLL_INTERVAL, wait_for};
 
 /// Outcome of a write, by its answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub enum Verdict {
     /// It is done: created now, or found done.
     Done,
     /// It certainly did not happen and never will.
@@ -26,15 +26,15 @@ pub(crate) enum Verdict {
 
 /// The accounts of one client, or of many added up.
 #[derive(Debug, Default)]
-pub(crate) struct Book {
+pub struct Book {
     /// Amount by id of every transfer acknowledged.
-    pub(crate) acked: BTreeMap<String, u64>,
+    pub acked: BTreeMap<String, u64>,
     /// When each acknowledgement came.
-    pub(crate) acked_at: Vec<Instant>,
+    pub acked_at: Vec<Instant>,
     /// The longest that one transfer took, from its first attempt to its acknowledgement.
-    pub(crate) slowest: Duration,
+    pub slowest: Duration,
     /// The highest index acknowledged.
-    pub(crate) last_index: u64,
+    pub last_index: u64,
 }
 
 impl Book {
@@ -46,12 +46,12 @@ impl Book {
     }
 
     /// Minor units moved by everything acknowledged.
-    pub(crate) fn moved(&self) -> u64 {
+    pub fn moved(&self) -> u64 {
         self.acked.values().sum()
     }
 
     /// The longest time without an acknowledgement between the first and the last.
-    pub(crate) fn longest_gap(&self) -> Duration {
+    pub fn longest_gap(&self) -> Duration {
         let mut times = self.acked_at.clone();
         times.sort();
         times
@@ -63,7 +63,7 @@ impl Book {
 }
 
 /// Clients at work.
-pub(crate) struct Load {
+pub struct Load {
     stop: Arc<AtomicBool>,
     acknowledged: Arc<AtomicU64>,
     clients: Vec<JoinHandle<Book>>,
@@ -71,7 +71,7 @@ pub(crate) struct Load {
 
 impl Load {
     /// Starts `clients` clients, each moving money from `debit` to `credit` one transfer at a time over all `nodes`.
-    pub(crate) fn start(nodes: &[SocketAddr], clients: usize) -> Load {
+    pub fn start(nodes: &[SocketAddr], clients: usize) -> Load {
         let stop = Arc::new(AtomicBool::new(false));
         let acknowledged = Arc::new(AtomicU64::new(0));
         let clients = (0..clients)
@@ -97,12 +97,12 @@ impl Load {
     }
 
     /// Transfers acknowledged so far.
-    pub(crate) fn acknowledged(&self) -> u64 {
+    pub fn acknowledged(&self) -> u64 {
         self.acknowledged.load(Ordering::Relaxed)
     }
 
     /// Waits for `more` acknowledged transfers.
-    pub(crate) fn go_on(&self, more: u64) {
+    pub fn go_on(&self, more: u64) {
         let enough = self.acknowledged() + more;
         wait_for("transfers to go on", PATIENCE, || {
             (self.acknowledged() >= enough).then_some(())
@@ -110,7 +110,7 @@ impl Load {
     }
 
     /// Lets every client finish its transfer, and adds up their accounts.
-    pub(crate) fn finish(self) -> Book {
+    pub fn finish(self) -> Book {
         self.stop.store(true, Ordering::Relaxed);
         let mut book = Book::default();
         for client in self.clients {
@@ -175,7 +175,7 @@ impl Client {
                 amount: 1 + sequence % 7,
                 begun: Instant::now(),
             });
-            thread::sleep(PACE); // no wait for anything: a pace
+            thread::sleep(PACE);
         }
         while let Some(transfer) = self.parked.pop_front() {
             self.send(transfer);
@@ -223,7 +223,7 @@ impl Client {
     fn try_another_node(&mut self) {
         self.at = (self.at + 1) % self.nodes.len();
         self.connection = None;
-        pause_between_polls();
+        thread::sleep(POLL_INTERVAL);
     }
 
     /// One attempt on the node of the moment.
@@ -246,7 +246,7 @@ impl Client {
     }
 }
 
-fn done_index(answer: &Answer) -> u64 {
+fn done_index(answer: &Response) -> u64 {
     if answer.status < 300 {
         answer.index()
     } else {
@@ -255,7 +255,7 @@ fn done_index(answer: &Answer) -> u64 {
 }
 
 /// The outcome of a write, by its answer. A refusal by the ledger's rules would be a bug of the test.
-pub(crate) fn verdict(answer: &Answer) -> Verdict {
+pub fn verdict(answer: &Response) -> Verdict {
     match (answer.status, answer.field("outcome").as_str()) {
         (200 | 201, _) => Verdict::Done,
         (429 | 500..=599, "not_applied") => Verdict::NotApplied,

@@ -4,14 +4,14 @@ use std::net::TcpListener;
 use std::sync::atomic::{AtomicU16, Ordering};
 
 /// Ports in a block: a guard and two for each of up to seven nodes.
-pub(crate) const BLOCK: u16 = 16;
+pub const BLOCK: u16 = 16;
 /// Below the range from which systems take the ports of outgoing connections, or a client's own socket might sit on the
 /// port of a node that is being restarted.
 const FIRST: u16 = 12_000;
 const LAST: u16 = 31_000;
 
 /// A block of ports, ours as long as this lives.
-pub(crate) struct Ports {
+pub struct Ports {
     /// Bound to the block's first port for all its life: how other test processes see that the block is taken.
     _guard: TcpListener,
     first: u16,
@@ -19,7 +19,7 @@ pub(crate) struct Ports {
 
 impl Ports {
     /// Takes a free block.
-    pub(crate) fn reserve() -> Ports {
+    pub fn reserve() -> Ports {
         static NEXT: AtomicU16 = AtomicU16::new(0);
         let blocks = (LAST - FIRST) / BLOCK;
         // Test processes start at different blocks, so that they rarely meet.
@@ -34,7 +34,7 @@ impl Ports {
     }
 
     /// Takes the block that begins at port `first`, if it is free.
-    pub(crate) fn take(first: u16) -> Option<Ports> {
+    pub fn take(first: u16) -> Option<Ports> {
         let guard = TcpListener::bind(("127.0.0.1", first)).ok()?;
         let others_free =
             (first + 1..first + BLOCK).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok());
@@ -45,12 +45,12 @@ impl Ports {
     }
 
     /// Where node `id` (from 1) serves clients.
-    pub(crate) fn client(&self, id: u64) -> u16 {
+    pub fn client(&self, id: u64) -> u16 {
         self.port(2 * id - 1)
     }
 
     /// Where node `id` (from 1) serves peers.
-    pub(crate) fn peer(&self, id: u64) -> u16 {
+    pub fn peer(&self, id: u64) -> u16 {
         self.port(2 * id)
     }
 

@@ -1,28 +1,39 @@
-//! Waiting for a condition, never for a time alone.
+//! Waits for conditions.
 
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Polls `condition` until it gives something, or panics with `what` after `limit`.
-pub(crate) fn wait_for<T>(
-    what: &str,
-    limit: Duration,
-    mut condition: impl FnMut() -> Option<T>,
-) -> T {
-    let start = Instant::now();
-    loop {
-        if let Some(found) = condition() {
-            return found;
-        }
-        assert!(
-            start.elapsed() < limit,
-            "waited {limit:?} in vain for: {what}"
-        );
-        pause_between_polls();
-    }
+/// Short enough not to delay a test, and long enough to leave the CPU to the nodes.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Polls `condition` until it returns a value. Panics after `limit`.
+pub fn wait_for<T>(what: &str, limit: Duration, mut condition: impl FnMut() -> Option<T>) -> T {
+    poll(what, limit, POLL_INTERVAL, || Ok(condition())).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// The pace of polling: short enough not to matter, long enough to leave the processors to those waited for.
-pub(crate) fn pause_between_polls() {
-    thread::sleep(Duration::from_millis(10));
+/// Polls `condition` until it returns a value or an error. Fails after `limit`. It polls half as
+/// often as [`wait_for`], because the nodes of the fault tests are under load.
+pub fn try_wait_for<T>(
+    what: &str,
+    limit: Duration,
+    condition: impl FnMut() -> anyhow::Result<Option<T>>,
+) -> anyhow::Result<T> {
+    poll(what, limit, 2 * POLL_INTERVAL, condition)
+}
+
+fn poll<T>(
+    what: &str,
+    limit: Duration,
+    interval: Duration,
+    mut condition: impl FnMut() -> anyhow::Result<Option<T>>,
+) -> anyhow::Result<T> {
+    let start = Instant::now();
+    loop {
+        if let Some(found) = condition()? {
+            return Ok(found);
+        }
+        let waited = start.elapsed();
+        anyhow::ensure!(waited < limit, "waited {waited:?} in vain: {what}");
+        thread::sleep(interval);
+    }
 }

@@ -10,15 +10,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Deserialize as _;
-use serde_json::{Value, json};
-
-use crate::harness::http::{Reply, Request};
-use crate::history::books::{
+use quorate_checkers::history::books::{
     AccountRow, CREDITS_LIMITED, DEBITS_LIMITED, EXISTS, Fate, Item, Kind, LedgerRow, Look,
     NewAccount, NewLedger, Seen, Sums, TransferRow, What, Write, is_transaction,
 };
-use crate::history::{Answer, Call, Level};
+use quorate_checkers::history::{Answer, Call, Level};
+use quorate_test_support::http::{Request, Response};
+use serde::Deserialize as _;
+use serde_json::{Value, json};
 
 /// How long a node may try, by the request.
 const TIMEOUT: &str = "timeout=3s";
@@ -27,28 +26,28 @@ pub(crate) const BANK: &str = "bank";
 
 /// A request, with everything that is necessary to send it.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Asked {
-    pub(crate) call: Call,
+pub struct Asked {
+    pub call: Call,
     /// Of which register or set; nothing is the bank.
-    pub(crate) key: Option<String>,
+    pub key: Option<String>,
     /// Reads: how fresh.
-    pub(crate) level: Option<Level>,
+    pub level: Option<Level>,
     /// Writes: the idempotency key or transfer id.
-    pub(crate) op: Option<String>,
+    pub op: Option<String>,
     /// Conditional writes of a register that is there: the tag that the expected value came with. Further pages of a list: the
     /// cursor.
-    pub(crate) tag: Option<String>,
+    pub tag: Option<String>,
     /// Reads: the index that must be seen.
-    pub(crate) min_index: Option<u64>,
+    pub min_index: Option<u64>,
     /// Reads: the token of the client's session. It demands `min_index` at least.
-    pub(crate) session: Option<String>,
+    pub session: Option<String>,
     /// Reads: the accepted age, in nanoseconds.
-    pub(crate) max_staleness: Option<u64>,
+    pub max_staleness: Option<u64>,
 }
 
 /// The meaning of an answer.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Said {
+pub enum Said {
     /// It happened, so.
     Done(Told),
     /// It certainly did not happen and will not.
@@ -61,21 +60,21 @@ pub(crate) enum Said {
 
 /// An answer with its metadata.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Told {
+pub struct Told {
     /// The answer.
-    pub(crate) answer: Answer,
+    pub answer: Answer,
     /// Where it was applied, or the index that was read.
-    pub(crate) index: Option<u64>,
+    pub index: Option<u64>,
     /// Reads: the level reached.
-    pub(crate) reached: Option<Level>,
+    pub reached: Option<Level>,
     /// Reads: the proven bound on the age, in nanoseconds.
-    pub(crate) staleness: Option<u64>,
+    pub staleness: Option<u64>,
     /// The token of the session.
-    pub(crate) session: Option<String>,
+    pub session: Option<String>,
     /// The register's tag, or the cursor of a list's next page.
-    pub(crate) tag: Option<String>,
+    pub tag: Option<String>,
     /// Answers about the books: the log times in them, by log index.
-    pub(crate) times: BTreeSet<(u64, String)>,
+    pub times: BTreeSet<(u64, String)>,
 }
 
 /// Whether a key is that of a set.
@@ -169,10 +168,10 @@ fn session(asked: &Asked) -> Vec<(&'static str, String)> {
 }
 
 /// The meaning of the answer.
-pub(crate) fn said(asked: &Asked, reply: &Reply) -> Said {
-    let code = reply.field("code");
-    let answer = match (&asked.call, reply.status) {
-        (Call::Read, 200) => read(asked, reply),
+pub fn said(asked: &Asked, response: &Response) -> Said {
+    let code = response.field("code");
+    let answer = match (&asked.call, response.status) {
+        (Call::Read, 200) => read(asked, response),
         (Call::Read, 404) if code == "key_not_found" => Some(Answer::Register(None)),
         (Call::Read, 404) if asked.key.is_none() && code == "ledger_not_found" => {
             Some(Answer::Balances(BTreeMap::new()))
@@ -181,8 +180,8 @@ pub(crate) fn said(asked: &Asked, reply: &Reply) -> Said {
         (Call::Cas(..) | Call::Transfer(_), 200 | 201) => Some(Answer::Applied(true)),
         (Call::Cas(..), 412) if code == "precondition_failed" => Some(Answer::Applied(false)),
         (Call::Transfer(_), 422) if code == "exceeds_credits" => Some(Answer::Applied(false)),
-        (Call::Book(write), 200..=299 | 409 | 422) => written(write, reply),
-        (Call::Look(look), 200 | 404) => seen(look, reply),
+        (Call::Book(write), 200..=299 | 409 | 422) => written(write, response),
+        (Call::Look(look), 200 | 404) => seen(look, response),
         (_, 200..=299) => None,
         // A node may not have applied the index of a further page, or of a read that demands it. It then says so.
         (Call::Look(_) | Call::Read, 412) if code == "index_not_reached" => {
@@ -190,8 +189,8 @@ pub(crate) fn said(asked: &Asked, reply: &Reply) -> Said {
         }
         (Call::Read, 412) if code == "staleness_bound_exceeded" => return Said::NotApplied(code),
         (_, 429 | 408 | 500..=599) => {
-            let what = format!("{} {code}", reply.status);
-            return match reply.field("outcome").as_str() {
+            let what = format!("{} {code}", response.status);
+            return match response.field("outcome").as_str() {
                 "not_applied" => Said::NotApplied(what),
                 _ => Said::Unknown(what),
             };
@@ -201,42 +200,42 @@ pub(crate) fn said(asked: &Asked, reply: &Reply) -> Said {
     let Some(answer) = answer else {
         return Said::Absurd(format!(
             "{asked:?} was answered {} {}",
-            reply.status,
-            reply.text()
+            response.status,
+            response.text()
         ));
     };
     Said::Done(Told {
         answer,
         // A problem has it in its body. An answer about the past has the index that was asked for.
-        index: reply
+        index: response
             .number("quorate-index")
-            .or_else(|| reply.field("index").parse().ok())
+            .or_else(|| response.field("index").parse().ok())
             .filter(|_| !matches!(asked.call, Call::Look(Look::ShowPast(_)))),
-        reached: reply.header("consistency-effective").and_then(level),
-        staleness: reply.header("quorate-staleness").and_then(nanos),
-        session: reply.header("quorate-session").map(str::to_owned),
-        tag: tag(reply),
+        reached: response.header("consistency-effective").and_then(level),
+        staleness: response.header("quorate-staleness").and_then(nanos),
+        session: response.header("quorate-session").map(str::to_owned),
+        tag: tag(response),
         times: match asked.call {
-            Call::Book(_) | Call::Look(_) => times(&reply.json()),
+            Call::Book(_) | Call::Look(_) => times(&response.json()),
             _ => BTreeSet::new(),
         },
     })
 }
 
-fn tag(reply: &Reply) -> Option<String> {
-    let tag = reply.header("etag").map(str::to_owned);
-    tag.or_else(|| Some(reply.field("next_cursor")).filter(|cursor| !cursor.is_empty()))
+fn tag(response: &Response) -> Option<String> {
+    let tag = response.header("etag").map(str::to_owned);
+    tag.or_else(|| Some(response.field("next_cursor")).filter(|cursor| !cursor.is_empty()))
 }
 
-fn read(asked: &Asked, reply: &Reply) -> Option<Answer> {
+fn read(asked: &Asked, response: &Response) -> Option<Answer> {
     let Some(key) = asked.key.as_deref() else {
-        return balances(&reply.json()).map(Answer::Balances);
+        return balances(&response.json()).map(Answer::Balances);
     };
     if !is_set(key) {
-        let text = std::str::from_utf8(&reply.body).ok()?;
+        let text = std::str::from_utf8(&response.body).ok()?;
         return Some(Answer::Register(Some(text.parse().ok()?)));
     }
-    let page = reply.json();
+    let page = response.json();
     // A set that fills more than a page would not be read at one index.
     if page["has_more"] != json!(false) {
         return None;
@@ -412,20 +411,20 @@ pub(super) fn path(look: &Look, level: Level, cursor: Option<&str>) -> String {
 }
 
 /// The meaning of the answer to a write. `None` if no correct node answers so.
-pub(super) fn written(write: &Write, reply: &Reply) -> Option<Answer> {
-    let body = reply.json();
-    let fates = match (&write.what, reply.status) {
+pub(super) fn written(write: &Write, response: &Response) -> Option<Answer> {
+    let body = response.json();
+    let fates = match (&write.what, response.status) {
         (What::Ledger(new), 200 | 201) => {
             let row = ledger(&body).filter(|row| row.new == *new)?;
-            vec![made(reply, row.created, vec![row.totals])?]
+            vec![made(response, row.created, vec![row.totals])?]
         }
         (What::Account(new), 200 | 201) => {
             let row = account(&body).filter(|row| row.new == *new)?;
-            vec![made(reply, row.created, vec![row.sums])?]
+            vec![made(response, row.created, vec![row.sums])?]
         }
         (What::Transfers(items), 200 | 201) if items.len() == 1 => {
             let row = transfer(&body).filter(|row| is_asked(row, &items[0]))?;
-            vec![made(reply, row.created, vec![row.debit, row.credit])?]
+            vec![made(response, row.created, vec![row.debit, row.credit])?]
         }
         (What::Transfers(items), 200 | 201) if is_transaction(items) => {
             let rows = body["postings"].as_array()?.iter().map(transfer);
@@ -435,7 +434,7 @@ pub(super) fn written(write: &Write, reply: &Reply) -> Option<Answer> {
                     .iter()
                     .zip(items)
                     .all(|(row, item)| is_asked(row, item));
-            let made = |row: &TransferRow| made(reply, row.created, vec![row.debit, row.credit]);
+            let made = |row: &TransferRow| made(response, row.created, vec![row.debit, row.credit]);
             let fates = rows.iter().map(made).collect::<Option<_>>();
             fates.filter(|_| are_asked)?
         }
@@ -446,11 +445,11 @@ pub(super) fn written(write: &Write, reply: &Reply) -> Option<Answer> {
                 .strip_prefix("/postings/")
                 .map_or(Some(0), |at| at.parse().ok());
             let mut fates = vec![Fate::of("chain_failed"); items.len()];
-            *fates.get_mut(place?)? = refused(status, &reply.field("code"), &body)?;
+            *fates.get_mut(place?)? = refused(status, &response.field("code"), &body)?;
             fates
         }
-        (What::Transfers(items), 200 | 207) if items.len() > 1 => batch(items, reply, &body)?,
-        (_, status) => vec![refused(status, &reply.field("code"), &body)?; write.parts()],
+        (What::Transfers(items), 200 | 207) if items.len() > 1 => batch(items, response, &body)?,
+        (_, status) => vec![refused(status, &response.field("code"), &body)?; write.parts()],
     };
     Some(Answer::Fates(fates))
 }
@@ -469,11 +468,11 @@ fn is_asked(row: &TransferRow, item: &Item) -> bool {
 }
 
 /// One thing is there, with what was asked for: by this request or before, which its status says too.
-fn made(reply: &Reply, created: u64, sums: Vec<Sums>) -> Option<Fate> {
-    let result = reply.field("result");
+fn made(response: &Response, created: u64, sums: Vec<Sums>) -> Option<Fate> {
+    let result = response.field("result");
     let is_said = match result.as_str() {
-        "created" => reply.status == 201,
-        "exists" => reply.status == 200,
+        "created" => response.status == 201,
+        "exists" => response.status == 200,
         _ => false,
     };
     is_said.then(|| Fate {
@@ -500,7 +499,7 @@ fn refused(status: u16, code: &str, body: &Value) -> Option<Fate> {
 }
 
 /// A fate each, under the ids that were asked for, in their order; the status says whether any was refused.
-fn batch(items: &[Item], reply: &Reply, body: &Value) -> Option<Vec<Fate>> {
+fn batch(items: &[Item], response: &Response, body: &Value) -> Option<Vec<Fate>> {
     let results = body["results"].as_array()?;
     let fates = results.iter().zip(items).map(|(told, item)| {
         let result = told["result"].as_str()?;
@@ -520,14 +519,14 @@ fn batch(items: &[Item], reply: &Reply, body: &Value) -> Option<Vec<Fate>> {
     let fates: Vec<Fate> = fates.collect::<Option<_>>()?;
     let refused = fates.iter().filter(|fate| !fate.is_done()).count() as u64;
     let is_whole = results.len() == items.len()
-        && (reply.status == 207) == (refused > 0)
+        && (response.status == 207) == (refused > 0)
         && body["summary"]["refused"].as_u64()? == refused;
     is_whole.then_some(fates)
 }
 
 /// The meaning of the answer to a read. `None` if no correct node answers so.
-pub(super) fn seen(look: &Look, reply: &Reply) -> Option<Answer> {
-    let body = reply.json();
+pub(super) fn seen(look: &Look, response: &Response) -> Option<Answer> {
+    let body = response.json();
     let absent = match look {
         Look::ShowLedger(_) | Look::Trial(_) => "ledger_not_found",
         Look::ShowAccount(_) | Look::ShowPast(_) | Look::ListTransfers(_) => "account_not_found",
@@ -535,8 +534,8 @@ pub(super) fn seen(look: &Look, reply: &Reply) -> Option<Answer> {
         Look::ShowKey(_) => "idempotency_key_not_found",
         Look::ListLedgers | Look::ListAccounts(_) => "",
     };
-    let seen = match (look, reply.status) {
-        (_, 404) if !absent.is_empty() && reply.field("code") == absent => Seen::Absent,
+    let seen = match (look, response.status) {
+        (_, 404) if !absent.is_empty() && response.field("code") == absent => Seen::Absent,
         (Look::ShowLedger(id), 200) => {
             let row = ledger(&body).filter(|row| row.new.id == *id)?;
             Seen::Ledger {
@@ -565,7 +564,7 @@ pub(super) fn seen(look: &Look, reply: &Reply) -> Option<Answer> {
             balanced: body["balanced"].as_bool()?,
         },
         // Nodes of earlier releases answer with an empty page instead.
-        (Look::ListAccounts(_), 404) if reply.field("code") == "ledger_not_found" => {
+        (Look::ListAccounts(_), 404) if response.field("code") == "ledger_not_found" => {
             Seen::Accounts {
                 rows: Vec::new(),
                 more: false,

@@ -7,13 +7,13 @@
 use std::collections::BTreeMap;
 
 use anyhow::Context as _;
+use quorate_checkers::history::applied::{DONE, Entry, REFUSED, UNSAID};
+use quorate_checkers::history::books::{self, CREATED, EXISTS, STEPS, Write};
 use quorate_machine::ACCESS_KEY;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use crate::harness::api;
-use crate::history::applied::{DONE, Entry, REFUSED, UNSAID};
-use crate::history::books::{self, CREATED, EXISTS, STEPS, Write};
+use crate::api;
 
 /// The prefix of operations before the history.
 pub(crate) const SETUP: &str = "setup-";
@@ -88,7 +88,7 @@ impl Line {
 }
 
 /// The lines of an applied log, from an export of all of it.
-pub(crate) fn translate(export: &str) -> anyhow::Result<String> {
+pub fn translate(export: &str) -> anyhow::Result<String> {
     let mut lines = parse(export)?;
     find_first(&mut lines);
     translate_piece(&lines, &tags(&lines)?)

@@ -10,15 +10,17 @@ use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::harness::api::{self, Asked, Said, Told};
-use crate::harness::http::{Connection, Lost, Reply, Request};
-use crate::harness::roster::Harm;
-use crate::harness::workloads::{Planned, Workload};
-use crate::harness::world::World;
-use crate::history::books::{Look, Seen};
-use crate::history::event::Kind;
-use crate::history::{Answer, Call, Event, Level};
-use crate::random::Random;
+use quorate_checkers::history::books::{Look, Seen};
+use quorate_checkers::history::event::Kind;
+use quorate_checkers::history::{Answer, Call, Event, Level};
+use quorate_test_support::http::{LazyConnection, Lost, Request, Response};
+use quorate_test_support::random::Random;
+
+use crate::api::{self, Asked, Said, Told};
+use crate::broken_requests;
+use crate::roster::Harm;
+use crate::workloads::{Planned, Workload};
+use crate::world::World;
 
 /// Longer than most faults: an unknown outcome costs the checkers more than waiting.
 const PATIENCE: Duration = Duration::from_secs(8);
@@ -46,7 +48,7 @@ pub(crate) struct Client {
     process: i64,
     /// The node that it always asks, for as long as that is there; none for one that asks any.
     home: Option<u64>,
-    connections: BTreeMap<u64, Connection>,
+    connections: BTreeMap<u64, LazyConnection>,
     /// Answered writes to be sent once more, with the node that answered, when they are due.
     again: Vec<(Instant, u64, Asked)>,
     /// It never writes: a write to a node that is cut off would keep it from seeing what that node still answers.
@@ -430,7 +432,7 @@ impl Client {
         let connection = self.connections.entry(*node).or_default();
         // Now and then a client sends a write and goes away at once; it asks what became of it by sending it again.
         if asked.call.is_write() && self.random.percent(1) {
-            connection.throw(addr, &request, PATIENCE);
+            broken_requests::abandon(connection, addr, &request, PATIENCE);
             return Said::Unknown("the answer was not waited for".to_owned());
         }
         understood(asked, connection.ask(addr, &request, PATIENCE))
@@ -446,10 +448,10 @@ impl Client {
     ) -> Said {
         let mut connection = self.connections.remove(&node).unwrap_or_default();
         let sent = match harm {
-            Harm::Torn => connection.tear(addr, request, PATIENCE),
+            Harm::Torn => broken_requests::tear(&mut connection, addr, request, PATIENCE),
             Harm::Reset => {
                 let after = Duration::from_millis(self.random.below(RESET_MAX));
-                connection.reset(addr, request, PATIENCE, after)
+                broken_requests::reset(&mut connection, addr, request, PATIENCE, after)
             }
             Harm::Unheard | Harm::Twice => connection.ask(addr, request, PATIENCE).map(drop),
         };
@@ -471,7 +473,7 @@ impl Client {
         };
         let mut connections = Vec::new();
         for to in [*node, other] {
-            match Connection::to(self.world.addr(to), PATIENCE) {
+            match LazyConnection::to(self.world.addr(to), PATIENCE) {
                 Ok(connection) => connections.push((to, connection)),
                 Err(lost) => return unanswered(lost),
             }
@@ -487,9 +489,9 @@ impl Client {
         }
         drop(tell);
         let mut settled = Said::NotApplied("nobody has answered".to_owned());
-        for (from, reply) in told {
+        for (from, response) in told {
             *node = from;
-            settled = match (settled, understood(asked, reply)) {
+            settled = match (settled, understood(asked, response)) {
                 (_, said @ (Said::Done(_) | Said::Absurd(_))) => return said,
                 (Said::Unknown(why), _) => Said::Unknown(why),
                 (_, said) => said,
@@ -500,9 +502,9 @@ impl Client {
 }
 
 /// The meaning of an answer, or of its absence.
-fn understood(asked: &Asked, reply: Result<Reply, Lost>) -> Said {
-    match reply {
-        Ok(reply) => api::said(asked, &reply),
+fn understood(asked: &Asked, response: Result<Response, Lost>) -> Said {
+    match response {
+        Ok(response) => api::said(asked, &response),
         Err(lost) => unanswered(lost),
     }
 }

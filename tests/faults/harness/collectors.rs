@@ -17,8 +17,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use quorate_storage::export::ExportPages;
+use quorate_test_support::http::{LazyConnection, Request};
 
-use super::http::{Connection, Request};
 use super::world::World;
 
 /// Between two looks at a node: much less than a second, after which a snapshot may let it purge what it applied. What is written in
@@ -34,15 +34,15 @@ const BEGIN_AGAIN: &[&str] = &["purged meanwhile", "has applied less than"];
 
 /// The entries that a node applied from one log index to another, without a gap.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Piece {
+pub struct Piece {
     /// Whose.
-    pub(crate) node: u64,
+    pub node: u64,
     /// The first index that it covers.
-    pub(crate) from: u64,
+    pub from: u64,
     /// The last one.
-    pub(crate) upto: u64,
+    pub upto: u64,
     /// The commands, as `quorate log export` writes them.
-    pub(crate) lines: String,
+    pub lines: String,
 }
 
 /// The applied logs that were collected during a run.
@@ -113,7 +113,7 @@ impl Collectors {
 /// Asks one node.
 struct Collector {
     addr: SocketAddr,
-    connection: Connection,
+    connection: LazyConnection,
     exports: Exports,
     has_truncations: bool,
     /// The piece under way, as far as an export was complete.
@@ -127,7 +127,7 @@ impl Collector {
     fn new(node: u64, addr: SocketAddr, exports: Exports, has_truncations: bool) -> Collector {
         Collector {
             addr,
-            connection: Connection::default(),
+            connection: LazyConnection::default(),
             exports,
             has_truncations,
             piece: Piece {
@@ -175,20 +175,20 @@ impl Collector {
                 ),
                 ..Request::default()
             };
-            let Ok(reply) = self.connection.ask(self.addr, &request, GLANCE) else {
+            let Ok(response) = self.connection.ask(self.addr, &request, GLANCE) else {
                 return Ok(false);
             };
-            if reply.status != 200 {
+            if response.status != 200 {
                 return Ok(false);
             }
-            if to.is_none() && reply.number("quorate-index") < Some(from) {
+            if to.is_none() && response.number("quorate-index") < Some(from) {
                 return Ok(true);
             }
             let (node, exports) = (self.piece.node, Arc::clone(&self.exports));
             let mut exports = exports.lock();
             let pages = exports.get_mut(&node).expect("only this thread removes it");
             let fresh = &mut self.fresh;
-            let taken = pages.take(&reply.body, |line| {
+            let taken = pages.take(&response.body, |line| {
                 fresh.push_str(&serde_json::to_string(line)?);
                 fresh.push('\n');
                 Ok(())
@@ -255,7 +255,7 @@ impl Collector {
 }
 
 /// Log indexes up to `upto` that no piece covers, as ranges.
-pub(crate) fn holes(pieces: &[Piece], upto: u64) -> Vec<(u64, u64)> {
+pub fn holes(pieces: &[Piece], upto: u64) -> Vec<(u64, u64)> {
     let mut covered: Vec<(u64, u64)> = pieces
         .iter()
         .map(|piece| (piece.from, piece.upto))

@@ -8,9 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::Context as _;
+use quorate_test_support::random::Random;
 use rustix::process::Signal;
-
-use crate::random::Random;
 
 const SOURCE: &str = include_str!("errors.c");
 

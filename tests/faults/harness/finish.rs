@@ -9,21 +9,23 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use quorate_checkers::history::books::{Accounts, Look, Transfers};
+use quorate_checkers::history::{Call, Happening, Level, Membership};
+use quorate_checkers::run::{FinalState, Mark};
+use quorate_test_support::endpoint::Endpoint;
+use quorate_test_support::http;
+use quorate_test_support::random::Random;
+use quorate_test_support::wait::try_wait_for;
 use serde_json::{Value, json};
 
-use crate::harness::api::{self, Told};
-use crate::harness::client::Client;
-use crate::harness::collectors::{Collected, Piece, holes};
-use crate::harness::nodes::Nodes;
-use crate::harness::operator::membership;
-use crate::harness::watch::wait_for;
-use crate::harness::workloads::{Planned, bank, ledger};
-use crate::harness::world::World;
-use crate::harness::{applied, http};
-use crate::history::books::{Accounts, Look, Transfers};
-use crate::history::{Call, Happening, Level, Membership};
-use crate::random::Random;
-use crate::run::{FinalState, Mark};
+use crate::api::{self, Told};
+use crate::applied;
+use crate::client::Client;
+use crate::collectors::{Collected, Piece, holes};
+use crate::nodes::Nodes;
+use crate::operator::membership;
+use crate::workloads::{Planned, bank, ledger};
+use crate::world::World;
 
 /// How long a healed cluster may take to be ready.
 const HEALED: Duration = Duration::from_secs(30);
@@ -61,11 +63,8 @@ pub(crate) fn farewell(nodes: &mut Nodes) -> anyhow::Result<()> {
 /// Waits until every node is ready and one leads.
 pub(crate) fn wait_ready(nodes: &Nodes) -> anyhow::Result<()> {
     let glance = Duration::from_millis(500);
-    let is_ready = |id: &u64| {
-        let reply = http::ask(nodes.addr(*id), "GET", "/readyz", "", glance);
-        reply.is_ok_and(|reply| reply.status == 200)
-    };
-    wait_for("all nodes ready, and one leads", HEALED, || {
+    let is_ready = |id: &u64| Endpoint::with_timeout(nodes.addr(*id), glance).is_ready();
+    try_wait_for("all nodes ready, and one leads", HEALED, || {
         let are_ready = nodes.ids().iter().all(is_ready) && nodes.leader().is_some();
         Ok(are_ready.then_some(()))
     })
@@ -74,7 +73,7 @@ pub(crate) fn wait_ready(nodes: &Nodes) -> anyhow::Result<()> {
 /// Waits until every node has applied at least `index`.
 pub(crate) fn wait_applied(nodes: &Nodes, index: u64) -> anyhow::Result<()> {
     let has_applied = |id: &u64| applied_by(nodes, *id).is_some_and(|applied| applied >= index);
-    wait_for(&format!("everybody has applied {index}"), HEALED, || {
+    try_wait_for(&format!("everybody has applied {index}"), HEALED, || {
         Ok(nodes.ids().iter().all(has_applied).then_some(()))
     })
 }
@@ -83,16 +82,16 @@ pub(crate) fn wait_applied(nodes: &Nodes, index: u64) -> anyhow::Result<()> {
 pub(crate) fn set_retention(nodes: &Nodes, age: &str) -> anyhow::Result<()> {
     let body = json!({"age": age, "bytes": "64KiB"}).to_string();
     let set = |id: &u64| {
-        let reply = http::ask(
+        let response = http::ask(
             nodes.addr(*id),
             "PUT",
             "/v1/history",
             &body,
             Duration::from_secs(2),
         );
-        reply.ok()?.json()["index"].as_str()?.parse().ok()
+        response.ok()?.json()["index"].as_str()?.parse().ok()
     };
-    let index = wait_for("the window is set", HEALED, || {
+    let index = try_wait_for("the window is set", HEALED, || {
         Ok(nodes.ids().iter().find_map(set))
     })?;
     wait_applied(nodes, index)
@@ -122,8 +121,10 @@ pub(crate) fn members(world: &World, nodes: &Nodes) {
     let start = Instant::now();
     let glance = Duration::from_millis(500);
     let said = |id: u64| {
-        let reply = http::ask(nodes.addr(id), "GET", "/v1/cluster", "", glance);
-        reply.ok().and_then(|reply| membership(&reply.json()))
+        let response = http::ask(nodes.addr(id), "GET", "/v1/cluster", "", glance);
+        response
+            .ok()
+            .and_then(|response| membership(&response.json()))
     };
     for node in nodes.ids() {
         let mut told = said(node);
@@ -140,9 +141,7 @@ pub(crate) fn members(world: &World, nodes: &Nodes) {
 
 /// The applied index of a node, if it says.
 fn applied_by(nodes: &Nodes, id: u64) -> Option<u64> {
-    let glance = Duration::from_millis(500);
-    let reply = http::ask(nodes.addr(id), "GET", "/livez", "", glance).ok()?;
-    reply.number("quorate-applied-index")
+    Endpoint::with_timeout(nodes.addr(id), Duration::from_millis(500)).applied_index()
 }
 
 /// Writes every key once more and reads it at every level.

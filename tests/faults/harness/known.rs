@@ -1,8 +1,8 @@
 //! What clients know of the books: what was answered to any of them, of each kind the first and the newest. New operations are
 //! drawn from it, so that what is old is asked for again too, of nodes that have it on the disk by now or got it by snapshot.
 
-use crate::history::books::{Fate, Item, NewAccount, NewLedger, STEPS, What, Write};
-use crate::history::{Answer, Call};
+use quorate_checkers::history::books::{Fate, Item, NewAccount, NewLedger, STEPS, What, Write};
+use quorate_checkers::history::{Answer, Call};
 
 /// Accounts that are remembered.
 const ACCOUNTS_MAX: usize = 48;

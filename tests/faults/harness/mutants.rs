@@ -13,15 +13,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use clap::Args;
+use quorate_checkers::checkers;
 use quorate_machine::mutants::{self, Mutant};
 use serde_json::Value;
 
 use self::cases::{By, CASES, Case, FAILED, INVARIANT, SILENT, STALE};
-use crate::checkers;
 
 /// Mutants, each run until it is found.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Options {
+pub struct Options {
     /// Only these, by name; `none` is the build without any of them, which must be green.
     names: Vec<String>,
     /// How long one may take, in seconds.
@@ -58,7 +58,7 @@ struct Outcome {
 }
 
 /// Mutants that no case is about.
-pub(crate) fn forgotten() -> Vec<&'static str> {
+pub fn forgotten() -> Vec<&'static str> {
     let has_case = |mutant: &Mutant| CASES.iter().any(|case| case.mutant == *mutant);
     let without = Mutant::ALL.iter().filter(|mutant| !has_case(mutant));
     without.map(|mutant| mutant.name()).collect()
@@ -79,7 +79,7 @@ pub(crate) fn list() -> impl Iterator<Item = String> {
 }
 
 /// Runs mutants; whether each was found, and `none` was green.
-pub(crate) fn hunt(options: &Options, say: impl Fn(&str)) -> anyhow::Result<bool> {
+pub fn hunt(options: &Options, say: impl Fn(&str)) -> anyhow::Result<bool> {
     let known = |name: &String| {
         name == mutants::NONE || CASES.iter().any(|case| case.mutant.name() == name)
     };

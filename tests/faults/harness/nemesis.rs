@@ -8,13 +8,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::harness::faults::{Fault, Heal, Installed, NotInstalled, Until};
-use crate::harness::nodes::Nodes;
-use crate::harness::world::World;
-use crate::history::Happening;
-use crate::history::nemesis::{Done, Step};
-use crate::random::Random;
-use crate::run::Installs;
+use quorate_checkers::history::Happening;
+use quorate_checkers::history::nemesis::{Done, Step};
+use quorate_checkers::run::Installs;
+use quorate_test_support::random::Random;
+
+use crate::faults::{Fault, Heal, Installed, NotInstalled, Until};
+use crate::nodes::Nodes;
+use crate::world::World;
 
 /// How often is looked whether something is due.
 const LOOK: Duration = Duration::from_millis(5);

@@ -8,26 +8,26 @@ mod members;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io::Write as _;
 use std::net::SocketAddr;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::ExitStatus;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use rustix::process::{Pid, Signal, kill_process};
+use quorate_checkers::history::Membership;
+use quorate_checkers::run::Exit;
+use quorate_test_support::ports::Ports;
+use quorate_test_support::process::{Process, Serve, Signal, bound_to_thread};
+use quorate_test_support::secure::{self, Certificates};
 
-use crate::harness::clocks::Clocks;
-use crate::harness::disks::Disks;
-use crate::harness::errors::Errors;
-use crate::harness::net::{Addresses, Net};
-use crate::harness::roster::Roster;
-use crate::harness::secure::{self, Certificates};
-use crate::history::Membership;
-use crate::ports::Ports;
-use crate::run::Exit;
+use crate::clocks::Clocks;
+use crate::disks::Disks;
+use crate::errors::Errors;
+use crate::net::{Addresses, Net};
+use crate::roster::Roster;
 
 /// What keeps a log so short that a node that is away for seconds comes back by snapshot, but no shorter than what is written
 /// between two looks of who collects it; what makes the transfer so slow that other faults meet it; and what has the state sealed
@@ -114,7 +114,7 @@ pub(crate) struct Nodes {
 }
 
 struct Running {
-    child: Child,
+    process: Process,
     is_paused: bool,
     /// It ends by itself at a crash point, or may end where it sleeps at one.
     is_armed: bool,
@@ -286,19 +286,16 @@ impl Nodes {
     fn start_with(&mut self, id: u64, crash: Option<&str>) -> anyhow::Result<()> {
         anyhow::ensure!(!self.is_running(id), "node {id} runs already");
         fs::create_dir_all(self.data_dir(id))?;
-        let log = File::options()
-            .create(true)
-            .append(true)
-            .open(self.log(id))?;
-        let mut command = self.command();
         let (listens, reached) = (self.net.listens(id), self.net.address(id));
+        let serve = Serve {
+            id: Some(id),
+            data_dir: &self.data_dir(id),
+            listen: listens.client,
+            peer_listen: listens.peer,
+            advertise_peer: reached.peer,
+        };
+        let mut command = serve.command(bound_to_thread(&self.binary));
         command
-            .args(["serve", "--node-id", &id.to_string()])
-            .arg("--data-dir")
-            .arg(self.data_dir(id))
-            .args(["--listen", &listens.client.to_string()])
-            .args(["--peer-listen", &listens.peer.to_string()])
-            .args(["--advertise-peer", &reached.peer.to_string()])
             .arg("--advertise-client-url")
             .arg(format!("{}://{}", secure::scheme(), reached.client))
             .args(["--heartbeat", &millis(self.pace.heartbeat)])
@@ -306,10 +303,7 @@ impl Nodes {
             .args(["--election-max", &millis(self.pace.election_max)])
             // Without snapshots the checkers find every command from the first on in the log of any node.
             .args(self.snapshots.unwrap_or(&["--log-keep-bytes", "1TiB"]))
-            .args(&self.flags)
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log);
+            .args(&self.flags);
         if let Some(crash) = crash {
             command.env(quorate_machine::mutants::CRASH_VARIABLE, crash);
         }
@@ -322,11 +316,11 @@ impl Nodes {
         if let Some(errors) = &self.errors {
             errors.apply(id, &self.data_dir(id), &mut command);
         }
-        let child = command.spawn().context("the binary starts")?;
-        self.net.set_process(id, child.id());
-        self.list(child.id(), &self.binary)?;
+        let process = Process::spawn(&mut command, &self.log(id)).context("the binary starts")?;
+        self.net.set_process(id, process.id());
+        self.list(process.id(), &self.binary)?;
         let running = Running {
-            child,
+            process,
             is_paused: false,
             is_armed: crash.is_some(),
         };
@@ -334,23 +328,10 @@ impl Nodes {
         Ok(())
     }
 
-    /// The binary. The system ends it together with the harness.
-    fn command(&self) -> Command {
-        let mut words: Vec<std::ffi::OsString> = Vec::new();
-        if Path::new("/usr/bin/setpriv").exists() {
-            let bound = ["/usr/bin/setpriv", "--pdeathsig", "KILL", "--"];
-            words.extend(bound.map(Into::into));
-        }
-        words.push(self.binary.clone().into());
-        let mut command = Command::new(&words[0]);
-        command.args(&words[1..]);
-        command
-    }
-
     /// Ends a node with SIGKILL.
     pub(crate) fn kill(&mut self, id: u64) -> anyhow::Result<()> {
         let mut node = self.running.remove(&id).context("it does not run")?;
-        let status = match node.child.try_wait()? {
+        let status = match node.process.try_wait()? {
             Some(status) if self.may_end(id, node.is_armed, status) => {
                 self.leave_down(id);
                 status
@@ -359,7 +340,7 @@ impl Nodes {
                 self.note_exit(id, status, false);
                 anyhow::bail!("node {id} had ended by itself: {status}");
             }
-            None => node.end()?,
+            None => node.process.kill()?,
         };
         self.note_exit(id, status, true);
         Ok(())
@@ -368,11 +349,8 @@ impl Nodes {
 
 impl Drop for Nodes {
     fn drop(&mut self) {
-        for node in self.running.values_mut() {
-            // SIGKILL ends a frozen process too. That it is gone already is as good.
-            let _ = node.end();
-        }
-        // Nobody is left for the list to name.
+        // The processes must end before their disks are unmounted and their ports are released.
+        self.running.clear();
         let _ = fs::remove_file(self.dir.join("pids"));
     }
 }
@@ -385,11 +363,6 @@ fn millis(duration: Duration) -> String {
     format!("{}ms", duration.as_millis())
 }
 
-fn pid(child: &Child) -> anyhow::Result<Pid> {
-    let raw = i32::try_from(child.id())?;
-    Pid::from_raw(raw).context("a process has a number")
-}
-
 // How processes end: asked to, by themselves, or because the node was removed.
 
 /// The signal of a process that ends itself.
@@ -399,13 +372,13 @@ impl Nodes {
     /// Asks every node to stop (SIGTERM) and waits for it.
     pub(crate) fn stop_all(&mut self, limit: Duration) -> anyhow::Result<()> {
         for node in self.running.values() {
-            kill_process(pid(&node.child)?, Signal::TERM)?;
+            node.process.signal(Signal::TERM)?;
         }
         let start = Instant::now();
         while !self.running.is_empty() {
             let mut ended = Vec::new();
             for (id, node) in &mut self.running {
-                if let Some(status) = node.child.try_wait()? {
+                if let Some(status) = node.process.try_wait()? {
                     ended.push((*id, status));
                 }
             }
@@ -427,7 +400,7 @@ impl Nodes {
     pub(crate) fn look_for_dead(&mut self) -> anyhow::Result<Vec<u64>> {
         let mut dead = Vec::new();
         for (id, node) in &mut self.running {
-            if let Some(status) = node.child.try_wait()? {
+            if let Some(status) = node.process.try_wait()? {
                 dead.push((*id, status, node.is_armed));
             }
         }
@@ -508,7 +481,7 @@ impl Nodes {
         } else {
             Signal::CONT
         };
-        kill_process(pid(&node.child)?, signal)?;
+        node.process.signal(signal)?;
         node.is_paused = is_paused;
         Ok(())
     }
@@ -521,13 +494,5 @@ impl Nodes {
     /// The longest time for which a node may stand still in this run.
     pub(crate) fn longest_pause(&self) -> Duration {
         self.longest_pause
-    }
-}
-
-impl Running {
-    /// Ends the process with SIGKILL, and waits for it.
-    pub(super) fn end(&mut self) -> io::Result<ExitStatus> {
-        self.child.kill()?;
-        self.child.wait()
     }
 }

@@ -13,11 +13,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use quorate_checkers::history::Membership;
+use quorate_test_support::http::{self, Lost, Response};
+use quorate_test_support::random::Random;
 use serde_json::{Value, json};
-
-use super::http::{self, Lost, Reply};
-use crate::history::Membership;
-use crate::random::Random;
 
 /// Longer than most faults, so that most answers arrive.
 const PATIENCE: Duration = Duration::from_secs(8);
@@ -93,7 +92,7 @@ impl Request {
     }
 
     /// Sends it to the node at `addr`, once.
-    pub(crate) fn send(&self, addr: SocketAddr) -> Result<Reply, Lost> {
+    pub(crate) fn send(&self, addr: SocketAddr) -> Result<Response, Lost> {
         http::ask(addr, self.method, &self.path, &self.body, PATIENCE)
     }
 
@@ -258,8 +257,8 @@ impl Work {
             anyhow::ensure!(!is_over, "{any:?} is not done: {}", self.last);
             let request = self.random.pick(any);
             let (node, addr) = *self.random.pick(&self.addrs);
-            let reply = request.send(addr);
-            if let Some(told) = self.heard(request, node, reply).done {
+            let response = request.send(addr);
+            if let Some(told) = self.heard(request, node, response).done {
                 return Ok(told);
             }
             thread::sleep(PAUSE);
@@ -276,7 +275,9 @@ impl Work {
         let replies = thread::scope(|scope| {
             let other = scope.spawn(|| two[1].send(second.1));
             let replies = [Some(two[0].send(first.1)), other.join().ok()];
-            replies.map(|reply| reply.unwrap_or_else(|| Err(Lost::Unknown("panicked".to_owned()))))
+            replies.map(|response| {
+                response.unwrap_or_else(|| Err(Lost::Unknown("panicked".to_owned())))
+            })
         });
         let [one, another] = replies;
         let one = self.heard(&two[0], first.0, one);
@@ -288,15 +289,15 @@ impl Work {
         Ok(())
     }
 
-    fn heard(&mut self, request: &Request, node: u64, reply: Result<Reply, Lost>) -> Heard {
+    fn heard(&mut self, request: &Request, node: u64, response: Result<Response, Lost>) -> Heard {
         let mut heard = Heard {
             done: None,
             is_changed: false,
         };
-        let (what, is_certain) = match &reply {
-            Ok(reply) => (
-                format!("{} {}", reply.status, reply.text()),
-                reply.status < 300 || reply.field("outcome") == "not_applied",
+        let (what, is_certain) = match &response {
+            Ok(response) => (
+                format!("{} {}", response.status, response.text()),
+                response.status < 300 || response.field("outcome") == "not_applied",
             ),
             Err(Lost::NotSent(why)) => (why.clone(), true),
             Err(Lost::Unknown(why)) => (why.clone(), false),
@@ -308,14 +309,14 @@ impl Work {
         if !is_certain {
             self.either.extend(request.demoted());
         }
-        if let Ok(reply) = reply
-            && reply.status < 300
+        if let Ok(response) = response
+            && response.status < 300
         {
-            heard.is_changed = reply.field("result") == "changed";
-            let at = reply.field("membership_index").parse();
-            let index = reply.number("quorate-index").unwrap_or(0);
+            heard.is_changed = response.field("result") == "changed";
+            let at = response.field("membership_index").parse();
+            let index = response.number("quorate-index").unwrap_or(0);
             self.newest = self.newest.max(at.unwrap_or(0));
-            let told = membership(&reply.json()).filter(|told| request.is_done(told));
+            let told = membership(&response.json()).filter(|told| request.is_done(told));
             heard.done = told.filter(|_| index >= self.newest);
             if heard.done.is_none() {
                 let newest = self.newest;
@@ -327,7 +328,7 @@ impl Work {
 }
 
 /// The members, as a node reports them. `None` while a change is half made.
-pub(crate) fn membership(told: &Value) -> Option<Membership> {
+pub fn membership(told: &Value) -> Option<Membership> {
     if told["changing"] != json!(false) {
         return None;
     }

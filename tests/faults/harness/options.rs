@@ -14,7 +14,7 @@ fn unknown(what: &str, name: &str, known: &[&str]) -> String {
 }
 
 /// The help of an option, with a line for each name.
-pub(crate) fn listed<'a>(what: &str, known: impl Iterator<Item = (&'a str, &'a str)>) -> String {
+pub fn listed<'a>(what: &str, known: impl Iterator<Item = (&'a str, &'a str)>) -> String {
     let lines = known.map(|(name, says)| format!("  {name:10} {says}"));
     let lines: Vec<String> = lines.collect();
     format!("{what}:\n{}", lines.join("\n"))
@@ -22,7 +22,7 @@ pub(crate) fn listed<'a>(what: &str, known: impl Iterator<Item = (&'a str, &'a s
 
 /// A run on real processes.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Options {
+pub struct Options {
     #[command(flatten)]
     pub(crate) common: Common,
     /// What the clients do: names, with commas between.

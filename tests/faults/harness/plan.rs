@@ -5,12 +5,13 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use quorate_checkers::checkers::crash;
+use quorate_checkers::run::{Expect, Installs, Plan, Snapshots};
+
 use super::faults::{Fault, Need};
 use super::nodes::Nodes;
 use super::options::Options;
 use super::workloads::Workload;
-use crate::checkers::crash;
-use crate::run::{Expect, Installs, Plan, Snapshots};
 
 /// Answered operations a second that a run must have had at least.
 const RATE_MIN: f64 = 5.0;

@@ -5,8 +5,9 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Mutex;
 
-use crate::harness::world::lock;
-use crate::random::Random;
+use quorate_test_support::random::Random;
+
+use crate::world::lock;
 
 /// Shared by the one who starts and removes nodes and those who ask them.
 #[derive(Debug, Default)]

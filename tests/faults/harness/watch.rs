@@ -4,12 +4,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::harness::http::{self, Connection, Request};
-use crate::harness::nodes::Nodes;
-use crate::harness::world::World;
-use crate::history::Happening;
+use quorate_checkers::history::Happening;
+use quorate_test_support::endpoint::Endpoint;
+use quorate_test_support::http::{LazyConnection, Request};
+
+use crate::nodes::Nodes;
+use crate::world::World;
 
 /// Time between two looks.
 const PACE: Duration = Duration::from_millis(100);
@@ -80,49 +82,22 @@ impl Nodes {
 
 /// The term in which the node at `addr` says it leads.
 pub(crate) fn term_of_leader(addr: SocketAddr) -> Option<u64> {
-    leading(addr, &mut Connection::default())
+    leading(addr, &mut LazyConnection::default())
 }
 
 /// The same, over a connection that is kept.
-pub(crate) fn leading(addr: SocketAddr, connection: &mut Connection) -> Option<u64> {
+pub(crate) fn leading(addr: SocketAddr, connection: &mut LazyConnection) -> Option<u64> {
     let request = Request {
         method: "GET",
         path: "/livez".to_owned(),
         ..Request::default()
     };
-    let reply = connection.ask(addr, &request, GLANCE).ok()?;
-    let leads = reply.header("quorate-role") == Some("leader");
-    reply.number("quorate-term").filter(|_| leads)
+    let response = connection.ask(addr, &request, GLANCE).ok()?;
+    let leads = response.header("quorate-role") == Some("leader");
+    response.number("quorate-term").filter(|_| leads)
 }
 
 /// The metric `name` of the node at `addr`, a whole number.
 pub(crate) fn metric(addr: SocketAddr, name: &str) -> Option<u64> {
-    let reply = http::ask(addr, "GET", "/metrics", "", GLANCE).ok()?;
-    let text = reply.text();
-    let mut values = text
-        .lines()
-        .filter_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    values.next()?.parse().ok()
-}
-
-// Waiting for something that must come soon.
-
-/// Between two looks.
-const LOOK: Duration = Duration::from_millis(20);
-
-/// Looks until there is something to see, and gives that.
-pub(crate) fn wait_for<T>(
-    what: &str,
-    patience: Duration,
-    mut look: impl FnMut() -> anyhow::Result<Option<T>>,
-) -> anyhow::Result<T> {
-    let start = Instant::now();
-    loop {
-        if let Some(seen) = look()? {
-            return Ok(seen);
-        }
-        let waited = start.elapsed();
-        anyhow::ensure!(waited < patience, "waited {waited:?} in vain: {what}");
-        thread::sleep(LOOK);
-    }
+    Endpoint::with_timeout(addr, GLANCE).metric(name)
 }

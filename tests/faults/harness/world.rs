@@ -7,10 +7,11 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use quorate_checkers::history::event::Recorder;
+use quorate_checkers::history::{Answer, Call, Event, Happening};
+
 use super::known::Known;
 use super::roster::Roster;
-use crate::history::event::Recorder;
-use crate::history::{Answer, Call, Event, Happening};
 
 /// A value of a register that was seen, with the tag it came with. Absent has no tag.
 pub(crate) type Seen = (Option<i64>, Option<String>);

@@ -5,12 +5,12 @@
 
 use std::time::Duration;
 
+use quorate_checkers::history::event::Kind;
+use quorate_checkers::history::{Answer, Call, Event, Level};
 use quorate_machine::{Expect, ModIndex};
 use quorate_raft::sim::{Ask, Said, Slot};
 
 use super::stage::{self, Stage};
-use crate::history::event::Kind;
-use crate::history::{Answer, Call, Event, Level};
 
 /// How long a node may try, by its own clock.
 const PATIENCE: Duration = Duration::from_millis(1500);

@@ -25,10 +25,10 @@ use std::thread;
 use std::time::Instant;
 
 use anyhow::Context as _;
+use quorate_fault_harness::options::listed;
 use serde_json::json;
 
 use self::run::Files;
-use crate::harness::options::listed;
 
 /// Which seeds are played.
 #[derive(clap::Args, Clone, Debug)]

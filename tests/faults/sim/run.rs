@@ -5,15 +5,15 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::Context as _;
+use quorate_checkers::history::applied::NodeLog;
+use quorate_checkers::history::{Happening, History};
+use quorate_checkers::run::{Evidence, FinalState, Plan};
+use quorate_test_support::random::Random;
 
 use super::Played;
 use super::clients::Client;
 use super::nemesis::Nemesis;
 use super::stage::Stage;
-use crate::history::applied::NodeLog;
-use crate::history::{Happening, History};
-use crate::random::Random;
-use crate::run::{Evidence, FinalState, Plan};
 
 /// How long faults come and go, in simulated milliseconds.
 const FAULTS_MS: u64 = 8_000;

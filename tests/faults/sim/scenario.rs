@@ -1,10 +1,10 @@
 //! Steps taken on purpose, with everything that is left to chance drawn from the seed.
 
+use quorate_checkers::history::{Call, Level};
 use quorate_raft::Options;
 use quorate_raft::sim::Ask;
+use quorate_test_support::random::Random;
 
-use crate::history::{Call, Level};
-use crate::random::Random;
 use crate::sim::clients::{Client, Planned};
 use crate::sim::stage::{Stage, options};
 use crate::sim::{Play, Played};

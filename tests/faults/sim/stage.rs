@@ -6,19 +6,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use quorate_checkers::checkers::{self, Judgement, Limits, Verdict};
+use quorate_checkers::history::event::Recorder;
+use quorate_checkers::history::nemesis::{Done, Step};
+use quorate_checkers::history::{Call, Event, Happening, Level};
+use quorate_checkers::run::{Expect, FinalState, Plan};
+use quorate_fault_harness::applied;
 use quorate_raft::sim::{Io, Listener, Serve, Setup, TICK_NS, World};
 use quorate_raft::{Options, ReadLevel, ScrubOptions};
+use quorate_test_support::random::Random;
 
 use super::Played;
 use super::clients::{Client, Planned};
 use super::run::Files;
-use crate::checkers::{self, Judgement, Limits, Verdict};
-use crate::harness::applied;
-use crate::history::event::Recorder;
-use crate::history::nemesis::{Done, Step};
-use crate::history::{Call, Event, Happening, Level};
-use crate::random::Random;
-use crate::run::{Expect, FinalState, Plan};
 
 /// Names a file to write every event of a simulation to, for one seed.
 const TRACE: &str = "QUORATE_SIM_TRACE";
@@ -102,7 +102,7 @@ impl Stage {
         options: Options,
     ) -> Result<Stage, String> {
         let setup = Setup {
-            seed: random.next(),
+            seed: random.next_u64(),
             clocks,
             options,
             trace: std::env::var_os(TRACE).map(Into::into),
@@ -140,7 +140,7 @@ impl Stage {
 
     /// Writes an event down.
     pub(crate) fn record(&mut self, event: Event) {
-        let is_answered = event.kind == crate::history::Kind::Ok;
+        let is_answered = event.kind == quorate_checkers::history::Kind::Ok;
         self.answered += u64::from(is_answered);
         self.by_lease += u64::from(is_answered && event.level == Some(Level::Lease));
         self.recorder.record(event).expect("memory can be written");

@@ -1,10 +1,11 @@
 //! Faults of disks: their power, their errors and their content.
 
+use quorate_test_support::random::Random;
+
 use super::{Fault, Installed, Need, NotInstalled, minority, part, targets};
 use crate::corruption;
-use crate::harness::errors::{self, Error};
-use crate::harness::nodes::Nodes;
-use crate::random::Random;
+use crate::errors::{self, Error};
+use crate::nodes::Nodes;
 
 /// The power of nodes is cut: their processes end and nothing that they did not sync is there when they start again.
 pub(super) const POWER: Fault = Fault {

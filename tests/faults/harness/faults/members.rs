@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use quorate_test_support::random::Random;
+
 use super::{Fault, Installed, NotInstalled, leader_first};
-use crate::harness::nodes::Nodes;
-use crate::harness::operator::{Change, Operator, Request, Step};
-use crate::random::Random;
+use crate::nodes::Nodes;
+use crate::operator::{Change, Operator, Request, Step};
 
 /// The members are changed while other faults are in force: nodes come under new ids and others go, as an operator would have it
 /// who asks again until it is so. A removed node stops by itself.
@@ -41,7 +42,7 @@ fn members(
     let addrs = nodes.roster().present();
     let log = nodes.operator_log(&how)?;
     let moved = touched.clone();
-    let operator = Operator::start(change, &before, addrs, random.next(), log);
+    let operator = Operator::start(change, &before, addrs, random.next_u64(), log);
     let is_done = operator.is_done();
     Ok(Installed {
         aim: touched.clone(),

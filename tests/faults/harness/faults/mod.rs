@@ -7,8 +7,9 @@ mod processes;
 
 use std::time::Duration;
 
+use quorate_test_support::random::Random;
+
 use super::nodes::Nodes;
-use crate::random::Random;
 
 /// A fault that was installed.
 pub(crate) struct Installed {

@@ -4,15 +4,16 @@ use std::cell::Cell;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use quorate_test_support::http::{self, Lost};
+use quorate_test_support::random::Random;
+
 use super::{
     Area, Fault, Installed, Need, NotInstalled, area, leader_first, named_nodes, part, shuffled,
     targets,
 };
-use crate::harness::http::{self, Lost};
-use crate::harness::net::{self, Tally};
-use crate::harness::nodes::Nodes;
-use crate::harness::roster::Harm;
-use crate::random::Random;
+use crate::net::{self, Tally};
+use crate::nodes::Nodes;
+use crate::roster::Harm;
 
 /// Nodes are cut from each other: one alone, in two parts, in a ring, with a bridge between, in one direction only, or again
 /// and again. What was under way comes late or never.
@@ -386,7 +387,7 @@ fn moves(
         &body,
         Duration::from_secs(3),
     ) {
-        Ok(reply) if reply.status == 200 => Ok(Installed {
+        Ok(response) if response.status == 200 => Ok(Installed {
             nodes: vec![leader, to],
             aim: vec![leader],
             how: Some(format!("from n{leader} to n{to}")),
@@ -395,10 +396,10 @@ fn moves(
             heal: Box::new(|_| Ok(())),
         }),
         // A refusal changes nothing; one that timed out may yet come true, which is as good.
-        Ok(reply) => Err(NotInstalled::Skipped(format!(
+        Ok(response) => Err(NotInstalled::Skipped(format!(
             "{} {}",
-            reply.status,
-            reply.field("code")
+            response.status,
+            response.field("code")
         ))),
         Err(Lost::NotSent(why) | Lost::Unknown(why)) => Err(NotInstalled::Skipped(why)),
     }

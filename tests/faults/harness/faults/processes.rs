@@ -4,10 +4,11 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
 
+use quorate_test_support::random::Random;
+
 use super::{Fault, Installed, Need, NotInstalled, minority, no_clocks, part, targets};
-use crate::harness::clocks::Clocks;
-use crate::harness::nodes::Nodes;
-use crate::random::Random;
+use crate::clocks::Clocks;
+use crate::nodes::Nodes;
 
 /// Nodes are killed (SIGKILL) and started again: at once, within a lease, after it, after elections.
 pub(super) const KILL: Fault = Fault {

@@ -22,6 +22,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use quorate_test_support::random::Random;
 use rustix::net::{AddressFamily, SocketType, netlink, socket};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -29,10 +30,9 @@ use tokio::runtime::Runtime;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{AbortHandle, JoinSet};
 
-use crate::harness::net::proxies::odd::{End, Line};
-use crate::harness::net::{Addresses, Place, Quality, Table, Tally};
-use crate::harness::world::lock;
-use crate::random::Random;
+use crate::net::proxies::odd::{End, Line};
+use crate::net::{Addresses, Place, Quality, Table, Tally};
+use crate::world::lock;
 
 /// How late a piece is whose packet was lost.
 const SPIKE: Duration = Duration::from_millis(200);
@@ -185,7 +185,7 @@ async fn join(line: &Arc<Line>, client: &mut TcpStream, node: &mut TcpStream) ->
     let (answers, answered) = tokio::io::duplex(PIECE);
     let (from, to) = line.direction;
     let table = || line.shared.table.subscribe();
-    let random = || Random::new(lock(&line.shared.random).next());
+    let random = || Random::new(lock(&line.shared.random).next_u64());
     tokio::select! {
         end = line.requests(client_in, requests) => end,
         end = line.answers(node_in, answers) => end,

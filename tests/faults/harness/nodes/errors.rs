@@ -15,9 +15,9 @@ use rustix::process::Signal;
 
 use crate::corruption::files_below;
 use crate::corruption::harm::{self, Harm, Harmed};
-use crate::harness::disks::Disks;
-use crate::harness::errors::{Error, Errors, Place};
-use crate::harness::nodes::Nodes;
+use crate::disks::Disks;
+use crate::errors::{Error, Errors, Place};
+use crate::nodes::Nodes;
 
 /// How long a node may go on whose disk failed it.
 const GOES_ON: Duration = Duration::from_secs(1);
@@ -155,8 +155,8 @@ impl Nodes {
         let Some(mut node) = self.running.remove(&id) else {
             return Ok(());
         };
-        node.end()?;
-        self.exits.push(crate::run::Exit {
+        node.process.kill()?;
+        self.exits.push(quorate_checkers::run::Exit {
             node: id,
             status: format!(
                 "SIGKILL, since it went on for {GOES_ON:?} after this of its {place:?}: {}",
@@ -191,7 +191,7 @@ impl Nodes {
             let Some(mut node) = self.running.remove(id) else {
                 continue;
             };
-            let status = node.end()?;
+            let status = node.process.kill()?;
             self.note_exit(*id, status, true);
         }
         Ok(())

@@ -7,14 +7,14 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use serde_json::{Value, json};
+use quorate_checkers::history::Membership;
+use quorate_checkers::run::Exit;
+use quorate_test_support::ports::Ports;
+use quorate_test_support::{endpoint, http};
+use serde_json::Value;
 
 use super::{Addresses, Nodes, local};
-use crate::harness::roster::Roster;
-use crate::harness::{http, secure};
-use crate::history::Membership;
-use crate::ports::Ports;
-use crate::run::Exit;
+use crate::roster::Roster;
 
 /// Nodes for which a block has ports.
 const NODES_A_BLOCK: u64 = 7;
@@ -54,15 +54,7 @@ impl Nodes {
     /// How others reach a node, as requests about members say it.
     pub(crate) fn member(&self, id: u64) -> Value {
         let Addresses { peer, client } = self.net.address(id);
-        json!({
-            "id": id, "peer_addr": peer.to_string(), "client_url": format!("{}://{client}", secure::scheme()),
-        })
-    }
-
-    /// The body that forms the cluster.
-    pub(crate) fn members(&self) -> String {
-        let members = self.ids().into_iter().map(|id| self.member(id));
-        json!({ "members": members.collect::<Vec<_>>() }).to_string()
+        endpoint::member(id, peer, client)
     }
 
     /// Starts a node under an id that no other ever had, which belongs to no cluster yet.
@@ -156,8 +148,8 @@ impl Nodes {
 
     /// The cluster that a node says to belong to, if it answers and does.
     fn cluster_of(&self, id: u64) -> Option<String> {
-        let reply = http::ask(self.addr(id), "GET", "/v1/cluster", "", GLANCE).ok()?;
-        let cluster = reply.field("cluster_id");
+        let response = http::ask(self.addr(id), "GET", "/v1/cluster", "", GLANCE).ok()?;
+        let cluster = response.field("cluster_id");
         (!cluster.is_empty()).then_some(cluster)
     }
 

@@ -6,14 +6,15 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use quorate_checkers::checkers::{self, Verdict};
+use quorate_checkers::run::Evidence;
+use quorate_test_support::http;
 use serde_json::Value;
 
 use super::Finding;
 use super::load::Load;
-use crate::checkers::{self, Verdict};
-use crate::harness::nodes::Nodes;
-use crate::harness::{api, finish, http};
-use crate::run::Evidence;
+use crate::nodes::Nodes;
+use crate::{api, finish};
 
 /// How long stopping may take.
 const STOPPED: Duration = Duration::from_secs(60);
@@ -55,8 +56,8 @@ pub(super) fn shown(nodes: &Nodes, id: u64) -> anyhow::Result<Sums> {
         "/v1/accounts?ledger={}&limit=100&consistency=follower",
         api::BANK
     );
-    let reply = http::ask(nodes.addr(id), "GET", &path, "", Duration::from_secs(10));
-    let page = reply.map_err(|lost| anyhow::anyhow!("{lost:?}"))?.json();
+    let response = http::ask(nodes.addr(id), "GET", &path, "", Duration::from_secs(10));
+    let page = response.map_err(|lost| anyhow::anyhow!("{lost:?}"))?.json();
     let account = |row: &Value| {
         let sum = |name: &str| row["balance"][name].as_str()?.parse().ok();
         let sums = (sum("debits_posted")?, sum("credits_posted")?);

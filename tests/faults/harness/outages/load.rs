@@ -10,15 +10,15 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use quorate_test_support::http::{LazyConnection, Lost, Request, Response};
+use quorate_test_support::random::Random;
 use serde_json::{Value, json};
 
 use super::Finding;
-use crate::harness::http::{Connection, Lost, Reply, Request};
-use crate::harness::nodes::Nodes;
-use crate::harness::roster::Roster;
-use crate::harness::world::lock;
-use crate::harness::{api, finish, insist};
-use crate::random::Random;
+use crate::nodes::Nodes;
+use crate::roster::Roster;
+use crate::world::lock;
+use crate::{api, finish, post};
 
 /// Accounts between which everything goes; all of them may owe, so no transfer is refused.
 const ACCOUNTS: u64 = 16;
@@ -89,11 +89,11 @@ struct Answered {
 /// Opens the ledger and its accounts.
 pub(super) fn open(nodes: &Nodes) -> anyhow::Result<()> {
     let ledger = json!({"id": api::BANK, "asset": "USD", "scale": 2});
-    insist(nodes, "/v1/ledgers", &ledger.to_string())?;
+    post(nodes, "/v1/ledgers", &ledger.to_string())?;
     let mut last = 0;
     for number in 0..ACCOUNTS {
         let account = json!({"id": format!("v{number}"), "ledger": api::BANK, "code": 1});
-        last = insist(nodes, "/v1/accounts", &account.to_string())?;
+        last = post(nodes, "/v1/accounts", &account.to_string())?;
     }
     finish::wait_applied(nodes, last)
 }
@@ -352,10 +352,10 @@ impl Load {
         let (_, addr) = *random.pick(&self.roster.present());
         let connection = connections.0.entry(addr).or_default();
         match connection.ask(addr, &request.request, PATIENCE) {
-            Ok(reply) => {
-                let no_room = u64::from(reply.status == 507);
+            Ok(response) => {
+                let no_room = u64::from(response.status == 507);
                 self.no_room.fetch_add(no_room, Ordering::Relaxed);
-                said(&reply, self.batch, request.is_doomed)
+                said(&response, self.batch, request.is_doomed)
             }
             Err(Lost::NotSent(why)) => Said::NotApplied(why),
             Err(Lost::Unknown(_)) => Said::Unknown,
@@ -370,25 +370,25 @@ fn is_direct(client: u64) -> bool {
 
 /// A connection to each node.
 #[derive(Default)]
-pub(super) struct Connections(BTreeMap<SocketAddr, Connection>);
+pub(super) struct Connections(BTreeMap<SocketAddr, LazyConnection>);
 
-fn said(reply: &Reply, batch: u64, is_doomed: bool) -> Said {
-    let summary = &reply.json()["summary"];
+fn said(response: &Response, batch: u64, is_doomed: bool) -> Said {
+    let summary = &response.json()["summary"];
     let count = |name: &str| summary[name].as_u64().unwrap_or(0);
-    match reply.status {
+    match response.status {
         200 if !is_doomed && count("created") + count("exists") == batch => {
             Said::Posted(count("created"))
         }
         207 if is_doomed && count("refused") == batch => Said::Posted(0),
-        408 | 429 | 500..=599 => match reply.field("outcome").as_str() {
+        408 | 429 | 500..=599 => match response.field("outcome").as_str() {
             "not_applied" => {
-                let text: String = reply.text().chars().take(300).collect();
-                Said::NotApplied(format!("{} {text}", reply.status))
+                let text: String = response.text().chars().take(300).collect();
+                Said::NotApplied(format!("{} {text}", response.status))
             }
             _ => Said::Unknown,
         },
         status => {
-            let text: String = reply.text().chars().take(300).collect();
+            let text: String = response.text().chars().take(300).collect();
             Said::Absurd(format!("a batch of {batch} was answered {status} {text}"))
         }
     }

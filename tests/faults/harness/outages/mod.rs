@@ -21,17 +21,17 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use clap::Args;
+use quorate_checkers::statistics::Snapshots;
 use serde_json::{Value, json};
 
 use self::load::Load;
 use self::schedule::Schedule;
 use super::nodes::{Nodes, Pace};
 use super::{Common, disks};
-use crate::statistics::Snapshots;
 
 /// How a node is hit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outage {
+pub enum Outage {
     /// SIGKILL.
     Kill,
     /// Its power is cut: its process ends, and what was not synced is gone.
@@ -45,7 +45,7 @@ pub(crate) enum Outage {
 
 /// Outages under a load of transfers.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Options {
+pub struct Options {
     /// How many nodes are hit, each counted that is hit together with others.
     #[arg(long)]
     hits: Option<u64>,
@@ -144,7 +144,7 @@ impl Outage {
 }
 
 /// Plays it; whether nothing was found.
-pub(crate) fn play(outage: Outage, options: &Options, say: impl Fn(&str)) -> anyhow::Result<bool> {
+pub fn play(outage: Outage, options: &Options, say: impl Fn(&str)) -> anyhow::Result<bool> {
     anyhow::ensure!((2..=7).contains(&options.nodes), "from 2 to 7 nodes");
     anyhow::ensure!(
         (1..=8190).contains(&options.batch) && options.clients > 0,
@@ -305,7 +305,7 @@ fn conclude(
     say: impl Fn(&str),
 ) -> anyhow::Result<bool> {
     let is_green = findings.is_empty();
-    for finding in findings.iter().take(crate::checkers::FACTS_MAX) {
+    for finding in findings.iter().take(quorate_checkers::checkers::FACTS_MAX) {
         say(&format!(
             "{}: {}",
             finding.kind.to_uppercase(),

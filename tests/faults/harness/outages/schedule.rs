@@ -6,13 +6,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use quorate_checkers::statistics::Quantiles;
+use quorate_test_support::random::Random;
 use serde_json::{Value, json};
 
 use super::load::Load;
 use super::{Aim, Finding, Outage, audit};
-use crate::harness::nodes::Nodes;
-use crate::random::Random;
-use crate::statistics::Quantiles;
+use crate::nodes::Nodes;
 
 /// How long the cluster may take to acknowledge something after everybody is back.
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -5,13 +5,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use quorate_raft::VOTE_GATE_FACTOR;
+use quorate_test_support::http::{LazyConnection, Request, Response};
+use quorate_test_support::wait::try_wait_for;
 
 use super::probe::{Target, ms};
 use super::{Scenario, Stage, Tried};
-use crate::harness::errors::{Error, Place};
-use crate::harness::http::{Connection, Reply, Request};
-use crate::harness::nodes::Nodes;
-use crate::harness::watch::{metric, wait_for};
+use crate::errors::{Error, Place};
+use crate::nodes::Nodes;
+use crate::watch::metric;
 
 /// How long each step may take.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -64,11 +65,11 @@ fn snapshot_cut(stage: &mut Stage) -> anyhow::Result<Tried> {
     stage.nodes.kill(away)?;
     // This write waits for the node that is away. It becomes a part of the snapshot, because later entries are confirmed one by one.
     let waiting = thread::spawn(move || put(target, "waiting?ack=all&timeout=60s", "y"));
-    wait_for("the write is committed", PATIENCE, || {
+    try_wait_for("the write is committed", PATIENCE, || {
         Ok(ask(target, "GET", "waiting", "").map(drop))
     })?;
     let lacks = stage.nodes.last_index().context("nobody answers")?;
-    wait_for("the others purge what it lacks", PATIENCE, || {
+    try_wait_for("the others purge what it lacks", PATIENCE, || {
         put(target, "filler", &"x".repeat(VALUE_BYTES));
         Ok(stage.nodes.all_purged(away, lacks).then_some(()))
     })?;
@@ -78,19 +79,19 @@ fn snapshot_cut(stage: &mut Stage) -> anyhow::Result<Tried> {
     stage.nodes.start(away)?;
     stage.back(&[away], since)?;
     // Its start would meet the disk first.
-    wait_for("it has opened its state", PATIENCE, || {
+    try_wait_for("it has opened its state", PATIENCE, || {
         Ok(metric(stage.nodes.addr(away), APPLIED))
     })?;
     stage.nodes.fail_disk(away, Error::Held, Place::State, 0)?;
     stage.nodes.net.heal(&ways, true)?;
     let nodes = &stage.nodes;
-    wait_for("it installs a snapshot", PATIENCE, || {
+    try_wait_for("it installs a snapshot", PATIENCE, || {
         Ok((nodes.met(away) > 0).then_some(()))
     })?;
 
     let cut = Instant::now();
     nodes.net.heal(&ways, true)?;
-    let early = wait_for("the write is acknowledged", WAITS, || {
+    let early = try_wait_for("the write is acknowledged", WAITS, || {
         Ok(waiting.is_finished().then(|| ms(cut.elapsed())))
     });
     let applied = metric(stage.nodes.addr(away), APPLIED);
@@ -110,20 +111,24 @@ fn snapshot_cut(stage: &mut Stage) -> anyhow::Result<Tried> {
 
 /// Writes a value. Returns which nodes acknowledged it, if it was acknowledged.
 fn put(target: Target, key: &str, value: &str) -> Option<String> {
-    let reply = ask(target, "PUT", key, value)?;
-    reply.header("quorate-acknowledged-by").map(str::to_owned)
+    let response = ask(target, "PUT", key, value)?;
+    response
+        .header("quorate-acknowledged-by")
+        .map(str::to_owned)
 }
 
 /// Sends a request for a key. Returns the answer, if the request succeeded.
-fn ask((_, addr): Target, method: &'static str, key: &str, value: &str) -> Option<Reply> {
+fn ask((_, addr): Target, method: &'static str, key: &str, value: &str) -> Option<Response> {
     let request = Request {
         method,
         path: format!("/v1/kv/{key}"),
         body: value.to_owned(),
         ..Request::default()
     };
-    let reply = Connection::default().ask(addr, &request, ANSWERS).ok()?;
-    (reply.status < 300).then_some(reply)
+    let response = LazyConnection::default()
+        .ask(addr, &request, ANSWERS)
+        .ok()?;
+    (response.status < 300).then_some(response)
 }
 
 /// The syncs of both followers hang while a client writes. The leader must not acknowledge the write before one of them returns.
@@ -144,7 +149,7 @@ fn held_syncs(stage: &mut Stage) -> anyhow::Result<Tried> {
     }
     let waiting = thread::spawn(move || ask(target, "PUT", "held", "x").is_some());
     let nodes = &stage.nodes;
-    wait_for("both followers sync their logs", PATIENCE, || {
+    try_wait_for("both followers sync their logs", PATIENCE, || {
         Ok(others.iter().all(|id| nodes.met(*id) > 0).then_some(()))
     })?;
     // An acknowledgement takes a few milliseconds. The leader gives up only after its lease.
@@ -191,15 +196,15 @@ fn hung_disk(stage: &mut Stage) -> anyhow::Result<Tried> {
     let began = Instant::now();
     let waiting = thread::spawn(move || ask(hung, "PUT", "hung", "x"));
     let nodes = &mut stage.nodes;
-    let led = wait_for("another node leads", PATIENCE, || {
+    let led = try_wait_for("another node leads", PATIENCE, || {
         let led = nodes.leader().filter(|(id, _)| *id != leader);
         Ok(led.map(|_| began.elapsed()))
     })?;
-    wait_for("a write is acknowledged", PATIENCE, || {
+    try_wait_for("a write is acknowledged", PATIENCE, || {
         Ok(ask(next, "PUT", "next", "x").map(drop))
     })?;
     let served = began.elapsed();
-    wait_for("the node ends", PATIENCE, || {
+    try_wait_for("the node ends", PATIENCE, || {
         let dead = nodes.look_for_dead()?;
         anyhow::ensure!(dead.is_empty(), "nodes {dead:?} ended by themselves");
         Ok((!nodes.is_running(leader)).then_some(()))
@@ -241,7 +246,7 @@ fn failed_sync(stage: &mut Stage) -> anyhow::Result<Tried> {
     let nodes = &mut stage.nodes;
     nodes.fail_disk(leader, Error::SyncOnce, Place::Log, 0)?;
     let waiting = thread::spawn(move || ask(target, "PUT", "failed", "x"));
-    let ended = wait_for("the node ends", ENDS, || {
+    let ended = try_wait_for("the node ends", ENDS, || {
         let dead = nodes.look_for_dead()?;
         anyhow::ensure!(dead.is_empty(), "nodes {dead:?} ended by themselves");
         Ok((!nodes.is_running(leader)).then_some(()))

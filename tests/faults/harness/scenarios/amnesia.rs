@@ -11,13 +11,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use quorate_checkers::history::Level;
+use quorate_test_support::http::LazyConnection;
+use quorate_test_support::wait::try_wait_for;
 
 use super::probe::{Probe, ms};
 use super::{Scenario, Stage, Tried};
 use crate::corruption::harm::Harm;
-use crate::harness::http::Connection;
-use crate::harness::watch::wait_for;
-use crate::history::Level;
 
 /// Values that the third node does not get.
 const WRITES: usize = 30;
@@ -43,7 +43,7 @@ fn amnesia(stage: &mut Stage) -> anyhow::Result<Tried> {
     let probe = stage.probe(leader)?;
     stage.partition(&[(leader, short), (harmed, short)]);
     let before = Written::of(&stage.nodes.data_dir(harmed))?;
-    let (target, mut connection) = (stage.target(leader), Connection::default());
+    let (target, mut connection) = (stage.target(leader), LazyConnection::default());
     let acked = (0..WRITES).filter_map(|_| probe.write(target, &mut connection));
     if acked.count() < WRITES / 2 {
         stage.heal()?;
@@ -101,14 +101,14 @@ fn forget(
     nodes.rot(harmed, |home| before.flip_after(home, bit))?;
     nodes.net.heal(&[(short, harmed), (harmed, short)], true)?;
     let is_served = || probe.seen().reads > 0;
-    wait_for("the node refuses or serves", PATIENCE, || {
+    try_wait_for("the node refuses or serves", PATIENCE, || {
         nodes.look_for_dead()?;
         Ok((!nodes.is_running(harmed) || is_served()).then_some(()))
     })?;
     let is_refused = !is_served();
     let outcome = nodes.cure(harmed)?;
     let start = Instant::now();
-    wait_for("the two serve", PATIENCE, || Ok(is_served().then_some(())))?;
+    try_wait_for("the two serve", PATIENCE, || Ok(is_served().then_some(())))?;
     Ok(Played {
         is_refused,
         outcome,

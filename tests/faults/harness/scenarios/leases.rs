@@ -3,10 +3,11 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use quorate_checkers::history::Level;
+use quorate_test_support::http::{self, LazyConnection};
+
 use super::probe::ms;
 use super::{Scenario, Stage, Tried};
-use crate::harness::http::{self, Connection};
-use crate::history::Level;
 
 /// Reads that wait at the door.
 const WAITING: u32 = 12;
@@ -32,7 +33,7 @@ fn paused_leader(stage: &mut Stage) -> anyhow::Result<Tried> {
     let probe_at = |level: Level, after: Duration| {
         let probe = &probe;
         move || {
-            let mut connection = Connection::default();
+            let mut connection = LazyConnection::default();
             thread::sleep(after);
             probe.read(reader, &mut connection, level, PATIENCE);
         }

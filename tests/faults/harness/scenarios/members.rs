@@ -3,10 +3,11 @@
 use std::thread;
 use std::time::Duration;
 
+use quorate_test_support::http;
+use quorate_test_support::wait::try_wait_for;
+
 use super::{Scenario, Stage, Tried};
-use crate::harness::http;
-use crate::harness::operator::{Request, membership};
-use crate::harness::watch::wait_for;
+use crate::operator::{Request, membership};
 
 /// How long a node may take to report the members.
 const GLANCE: Duration = Duration::from_millis(250);
@@ -35,10 +36,12 @@ fn half_change(stage: &mut Stage) -> anyhow::Result<Tried> {
     // A node reports no members while a change is half made.
     let addrs = stage.nodes.roster();
     let is_whole = |id: u64| {
-        let reply = http::ask(addrs.addr(id), "GET", "/v1/cluster", "", GLANCE);
-        reply.ok().map(|reply| membership(&reply.json()).is_some())
+        let response = http::ask(addrs.addr(id), "GET", "/v1/cluster", "", GLANCE);
+        response
+            .ok()
+            .map(|response| membership(&response.json()).is_some())
     };
-    let is_half = wait_for("the change begins or ends", FINISHED, || {
+    let is_half = try_wait_for("the change begins or ends", FINISHED, || {
         let is_half = is_whole(others[1]) == Some(false);
         Ok((is_half || asking.is_finished()).then_some(is_half))
     })?;
@@ -47,14 +50,14 @@ fn half_change(stage: &mut Stage) -> anyhow::Result<Tried> {
     // Its answer was lost with the leader.
     let _ = asking.join();
     stage.nodes.net.heal(&ways, false)?;
-    let finished = wait_for("all nodes report the members", FINISHED, || {
+    let finished = try_wait_for("all nodes report the members", FINISHED, || {
         let are_whole = ids.iter().all(|id| is_whole(*id) == Some(true));
         Ok(are_whole.then_some(()))
     });
     if finished.is_ok() {
-        wait_for("the node gets its vote back", FINISHED, || {
-            let reply = Request::promote(demoted).send(asked);
-            Ok(reply.ok().filter(|reply| reply.status < 300))
+        try_wait_for("the node gets its vote back", FINISHED, || {
+            let response = Request::promote(demoted).send(asked);
+            Ok(response.ok().filter(|response| response.status < 300))
         })?;
         stage.heal()?;
     }

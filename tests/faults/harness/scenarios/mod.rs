@@ -22,12 +22,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use clap::Args;
+use quorate_test_support::random::Random;
 use serde_json::json;
 
 use self::stage::Stage;
 use super::Common;
 use super::nodes::{Nodes, Pace};
-use crate::random::Random;
 
 /// Steps taken on purpose.
 struct Scenario {
@@ -96,7 +96,7 @@ impl Tried {
 
 /// A scenario, played some times.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Options {
+pub struct Options {
     /// Which: a name.
     name: String,
     /// How often.
@@ -128,7 +128,7 @@ pub(crate) fn list() -> impl Iterator<Item = (&'static str, &'static str)> {
 }
 
 /// Plays a scenario; whether nothing was stale and nothing failed.
-pub(crate) fn play(options: &Options, say: impl Fn(&str) + Sync) -> anyhow::Result<bool> {
+pub fn play(options: &Options, say: impl Fn(&str) + Sync) -> anyhow::Result<bool> {
     let found = ALL.iter().find(|known| known.name == options.name);
     let scenario = found.with_context(|| {
         let known: Vec<&str> = list().map(|(name, _)| name).collect();

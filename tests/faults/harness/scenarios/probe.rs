@@ -11,10 +11,11 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::harness::http::{Connection, Request};
-use crate::harness::watch::leading;
-use crate::harness::world::lock;
-use crate::history::Level;
+use quorate_checkers::history::Level;
+use quorate_test_support::http::{LazyConnection, Request};
+
+use crate::watch::leading;
+use crate::world::lock;
 
 /// Between two attempts of a loop.
 const PAUSE: Duration = Duration::from_millis(1);
@@ -120,7 +121,11 @@ impl Probe {
     }
 
     /// Writes the next value; the log index if it was acknowledged.
-    pub(crate) fn write(&self, (node, addr): Target, connection: &mut Connection) -> Option<u64> {
+    pub(crate) fn write(
+        &self,
+        (node, addr): Target,
+        connection: &mut LazyConnection,
+    ) -> Option<u64> {
         let value = self.next.fetch_add(1, Ordering::Relaxed);
         let request = Request {
             method: "PUT",
@@ -128,9 +133,9 @@ impl Probe {
             body: value.to_string(),
             ..Request::default()
         };
-        let reply = connection.ask(addr, &request, TIMEOUT + GRACE).ok()?;
-        let index = reply.number("quorate-index")?;
-        if !(200..300).contains(&reply.status) {
+        let response = connection.ask(addr, &request, TIMEOUT + GRACE).ok()?;
+        let index = response.number("quorate-index")?;
+        if !(200..300).contains(&response.status) {
             return None;
         }
         let at = self.now();
@@ -152,7 +157,7 @@ impl Probe {
     pub(crate) fn read(
         &self,
         (node, addr): Target,
-        connection: &mut Connection,
+        connection: &mut LazyConnection,
         level: Level,
         timeout: Duration,
     ) {
@@ -167,16 +172,16 @@ impl Probe {
             ..Request::default()
         };
         let (newest, began) = (lock(&self.seen).newest, self.now());
-        let Ok(reply) = connection.ask(addr, &request, timeout + GRACE) else {
+        let Ok(response) = connection.ask(addr, &request, timeout + GRACE) else {
             return;
         };
-        let value = match reply.status {
-            200 => reply.text().parse().ok(),
-            404 if reply.field("code") == "key_not_found" => None,
+        let value = match response.status {
+            200 => response.text().parse().ok(),
+            404 if response.field("code") == "key_not_found" => None,
             _ => return,
         };
         let ended = self.now();
-        let reached = reply.header("consistency-effective").unwrap_or("?");
+        let reached = response.header("consistency-effective").unwrap_or("?");
         let mut seen = lock(&self.seen);
         seen.reads += 1;
         if reached == Level::Lease.name() {
@@ -205,7 +210,7 @@ impl Probe {
 
     /// Writes in a loop whenever the node says that it leads: so no write of it is anybody else's.
     pub(crate) fn keep_writing(&self, target: Target) {
-        let mut connection = Connection::default();
+        let mut connection = LazyConnection::default();
         while !self.is_stopped() {
             if leading(target.1, &mut connection).is_some() {
                 self.write(target, &mut connection);
@@ -216,7 +221,7 @@ impl Probe {
 
     /// Reads in a loop.
     pub(crate) fn keep_reading(&self, target: Target, level: Level) {
-        let mut connection = Connection::default();
+        let mut connection = LazyConnection::default();
         while !self.is_stopped() {
             self.read(target, &mut connection, level, TIMEOUT);
             thread::sleep(PAUSE);

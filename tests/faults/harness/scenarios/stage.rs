@@ -4,12 +4,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use quorate_test_support::http::{self, LazyConnection};
+use quorate_test_support::random::Random;
 
 use super::probe::{Probe, Target};
-use crate::harness::http::{self, Connection};
-use crate::harness::nodes::Nodes;
-use crate::harness::{finish, net};
-use crate::random::Random;
+use crate::nodes::Nodes;
+use crate::{finish, net};
 
 /// How long the cluster may take to elect, to answer or to catch up.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -76,7 +76,7 @@ impl Stage {
     pub(crate) fn probe(&mut self, leader: u64) -> anyhow::Result<Probe> {
         self.keys += 1;
         let probe = Probe::new(format!("p{}", self.keys));
-        let mut connection = Connection::default();
+        let mut connection = LazyConnection::default();
         let start = Instant::now();
         let index = loop {
             match probe.write(self.target(leader), &mut connection) {

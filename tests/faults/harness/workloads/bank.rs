@@ -1,10 +1,11 @@
 //! A bank: transfers between a few accounts that must not be overdrawn, reads of all of them at each level.
 
+use quorate_checkers::history::nemesis::Accounts;
+use quorate_checkers::history::{Call, Transfer};
+use quorate_test_support::random::Random;
+
 use super::{Planned, Workload, any_level, reads_at_every_level};
-use crate::harness::world::World;
-use crate::history::nemesis::Accounts;
-use crate::history::{Call, Transfer};
-use crate::random::Random;
+use crate::world::World;
 
 /// Accounts beside the one that owes what they hold.
 const ACCOUNTS: u64 = 8;

@@ -6,17 +6,18 @@
 
 use std::collections::BTreeMap;
 
-use crate::harness::applied::BOOKS;
-use crate::harness::known::Known;
-use crate::harness::workloads::{Planned, Workload, any_level, bank, reads_at_every_level};
-use crate::harness::world::World;
-use crate::history::books::{
+use quorate_checkers::history::books::{
     Accounts, CREDITS_LIMITED, DEBITS_LIMITED, Item, LOOKS, Look, NewAccount, NewLedger, Past,
     Transfers, WRITES, What, Write,
 };
-use crate::history::{Call, Level};
-use crate::random::Random;
-use crate::statistics::{again, refused};
+use quorate_checkers::history::{Call, Level};
+use quorate_checkers::statistics::{again, refused};
+use quorate_test_support::random::Random;
+
+use crate::applied::BOOKS;
+use crate::known::Known;
+use crate::workloads::{Planned, Workload, any_level, bank, reads_at_every_level};
+use crate::world::World;
 
 /// Refusals that a run must have met.
 const REFUSALS: [&str; 12] = [

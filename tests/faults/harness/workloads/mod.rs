@@ -6,12 +6,13 @@ pub(crate) mod shop;
 
 use std::time::Duration;
 
-use crate::harness::api::Told;
-use crate::harness::world::World;
-use crate::history::books::{Accounts, Look, Seen};
-use crate::history::{Answer, Call, Level};
-use crate::random::Random;
-use crate::statistics::OWN;
+use quorate_checkers::history::books::{Accounts, Look, Seen};
+use quorate_checkers::history::{Answer, Call, Level};
+use quorate_checkers::statistics::OWN;
+use quorate_test_support::random::Random;
+
+use crate::api::Told;
+use crate::world::World;
 
 /// An operation to be done.
 #[derive(Clone, Debug, PartialEq)]

@@ -1,17 +1,18 @@
 //! A shop: customers pay with holds. The shop ships in parts and captures the money, cancels, gives money back, or lets a hold end by
 //! itself. Transactions of 2 to 20 postings do all of this together, in several ledgers, and are now and then refunded as a whole.
 
-use crate::harness::applied::BOOKS;
-use crate::harness::known::Known;
-use crate::harness::workloads::ledger::{self, named};
-use crate::harness::workloads::{Planned, Workload};
-use crate::harness::world::World;
-use crate::history::Level;
-use crate::history::books::{
+use quorate_checkers::history::Level;
+use quorate_checkers::history::books::{
     DEBITS_LIMITED, Item, Kind, NewAccount, NewLedger, STEPS, What, Write,
 };
-use crate::random::Random;
-use crate::statistics::{again, refused};
+use quorate_checkers::statistics::{again, refused};
+use quorate_test_support::random::Random;
+
+use crate::applied::BOOKS;
+use crate::known::Known;
+use crate::workloads::ledger::{self, named};
+use crate::workloads::{Planned, Workload};
+use crate::world::World;
 
 /// The ledgers.
 const LEDGERS: [&str; 3] = ["money", "points", "vouchers"];

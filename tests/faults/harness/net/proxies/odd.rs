@@ -10,14 +10,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use quorate_raft::STREAM_PROTOCOL;
+use quorate_test_support::secure;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::harness::net::proxies::{PIECE, Shared};
-use crate::harness::net::{Odd, Table};
-use crate::harness::secure;
-use crate::harness::world::lock;
+use crate::net::proxies::{PIECE, Shared};
+use crate::net::{Odd, Table};
+use crate::world::lock;
 
 /// How long an answer is waited for that nobody hears: a node that is told to drops what it was about to do.
 const ANSWERED: Duration = Duration::from_secs(3);

@@ -11,12 +11,13 @@ use std::{fs, thread};
 
 use anyhow::Context as _;
 use quorate_machine::mutants::CRASH_POINTS;
+use quorate_test_support::http;
+use quorate_test_support::random::Random;
 
-use crate::harness::nodes::Nodes;
-use crate::harness::outages::schedule::{HUNG, LOOK, Schedule};
-use crate::harness::outages::{FLUSH_ABORT, Finding, Outage};
-use crate::harness::{finish, http};
-use crate::random::Random;
+use crate::finish;
+use crate::nodes::Nodes;
+use crate::outages::schedule::{HUNG, LOOK, Schedule};
+use crate::outages::{FLUSH_ABORT, Finding, Outage};
 
 /// How long an armed node may take to come to its point.
 const ARMED: Duration = Duration::from_secs(8);

@@ -1,0 +1,121 @@
+//! The logs of applied entries, as the nodes report them.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::books::Fate;
+use super::operation::Call;
+use super::read::{FormatError, parse_lines, read_text};
+
+/// One command that a node applied. A log entry may carry several commands: then several lines share an index, in the
+/// order of application. Entries of Raft itself are left out.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Entry {
+    /// Log index.
+    pub index: u64,
+    /// Term of the leader that proposed it.
+    pub term: u64,
+    /// Its log time, in nanoseconds since 1970. Nothing ends by itself in a log without times.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub time_ns: u64,
+    /// Idempotency key.
+    pub op: String,
+    /// As in the history.
+    pub f: String,
+    /// As in the history.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
+    /// The argument, as in an invoke.
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub value: Value,
+    /// `cas`, `transfer`: whether it was applied; writes to the books: a list of what is
+    /// said of each part, see [`super::books`] and [`fits`]; otherwise absent.
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub result: Value,
+    /// The state machine recognised a retry and answered from its table.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub dup: bool,
+}
+
+fn is_zero(time_ns: &u64) -> bool {
+    *time_ns == 0
+}
+
+/// A part of a write to the books is there, made by this entry or before: which, is not said of a retry under a key.
+pub const DONE: &str = "done";
+/// It is not, and the log does not say why.
+pub const REFUSED: &str = "refused";
+/// The log does not say whether it is.
+pub const UNSAID: &str = "unsaid";
+
+/// Whether what an applied log says of a part of a write to the books is true of its fate. It says `created`, `exists` or the
+/// code of a refusal where it knows, and less where it does not.
+pub fn fits(said: &str, fate: &Fate) -> bool {
+    match said {
+        UNSAID => true,
+        DONE => fate.is_done(),
+        REFUSED => !fate.is_done(),
+        exact => exact == fate.result,
+    }
+}
+
+/// The applied log of one node.
+#[derive(Clone, Debug)]
+pub struct NodeLog {
+    /// Whose.
+    pub node: u64,
+    /// In the order of application.
+    pub entries: Vec<Entry>,
+}
+
+impl NodeLog {
+    /// Reads and validates a file.
+    pub fn load(node: u64, path: &Path) -> Result<NodeLog, FormatError> {
+        NodeLog::parse(node, &path.display().to_string(), &read_text(path)?)
+    }
+
+    /// Reads and validates a text.
+    pub fn parse(node: u64, name: &str, text: &str) -> Result<NodeLog, FormatError> {
+        let entries: Vec<Entry> = parse_lines(name, text)?;
+        let mut last: Option<&Entry> = None;
+        for (number, entry) in entries.iter().enumerate() {
+            check(last, entry).map_err(|reason| FormatError {
+                name: name.to_owned(),
+                line: number + 1,
+                reason,
+            })?;
+            last = Some(entry);
+        }
+        Ok(NodeLog { node, entries })
+    }
+
+    /// The commands of each index.
+    pub fn by_index(&self) -> BTreeMap<u64, &[Entry]> {
+        self.entries
+            .chunk_by(|a, b| a.index == b.index)
+            .map(|chunk| (chunk[0].index, chunk))
+            .collect()
+    }
+}
+
+fn check(last: Option<&Entry>, entry: &Entry) -> Result<(), String> {
+    let call = Call::parse(&entry.f, &entry.value)?;
+    if !call.is_write() {
+        return Err("a read is in the log".to_owned());
+    }
+    let Some(last) = last else { return Ok(()) };
+    if entry.index < last.index {
+        return Err(format!(
+            "index {} is below the line above, {}",
+            entry.index, last.index
+        ));
+    }
+    if entry.term < last.term || (entry.index == last.index && entry.term != last.term) {
+        return Err(format!("term {} after term {}", entry.term, last.term));
+    }
+    Ok(())
+}
