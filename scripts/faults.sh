@@ -18,7 +18,7 @@
 #   scripts/faults.sh cuts [OPTION...]     the same with power cuts: 300 (needs root, skipped without)
 #   scripts/faults.sh full [OPTION...]     the same with disks filled to the last block: 50 (needs root, skipped without). Nodes must
 #                                          serve reads meanwhile, report the full disk, and accept writes again by themselves
-#   scripts/faults.sh points [OPTION...]   the same with nodes that end or sleep at each crash point of src/mutants.rs, between
+#   scripts/faults.sh points [OPTION...]   the same with nodes that end or sleep at each crash point of src/machine/mutants.rs, between
 #                                          two steps that make something durable: 400 (with root, half of those that end also lose
 #                                          their power); builds a binary of its own. Red if a point was not reached in both ways. For a
 #                                          rarely used point this can happen by chance: run it again
@@ -29,9 +29,10 @@
 #   scripts/faults.sh flips [--flips N] [--seed S]
 #                                          damages one file of a node at a time, 40,000 single bits among others, opens the files as
 #                                          a node does, and looks for damage that goes unnoticed
-#   scripts/faults.sh lint                 lints the code that only the fault tests build
+#   scripts/faults.sh lint                 lints the code that only the fault tests and the fuzzer build
 #   scripts/faults.sh mutants [NAME...]    builds the program with one known bug at a time; each must be found: an hour for all. Some
-#                                          bugs need up to three runs, and ack-before-sync can stay hidden for longer
+#                                          bugs need up to three runs, and ack-before-sync can stay hidden for longer. With
+#                                          --side-by-side 3, three runs take place at once
 #   scripts/faults.sh list                 lists workloads, faults, scenarios, promises, and the test that finds each known bug. A bug
 #                                          that breaks the promise `crash` is often found by a check inside the node, which then ends
 #   scripts/faults.sh clean                ends nodes that a harness left behind, and removes the data of finished runs
@@ -47,7 +48,7 @@
 #   QUORATE_FAULTS_DIR       where run directories are created (default target/faults)
 #   QUORATE_FAULTS_SEED      the first seed of a soak (default: random)
 #   QUORATE_FAULTS_TOGETHER  number of concurrent runs in `soak` and `ci` (default 3)
-#   QUORATE_MUTANT           a known bug (src/mutants.rs) for `sim`, `points` and `flips`
+#   QUORATE_MUTANT           a known bug (src/machine/mutants.rs) for `sim`, `points` and `flips`
 #   QUORATE_SIM_TRACE        a file for all events of a simulation, if only one seed is run
 #   QUORATE_BIN              an existing binary to use instead of building one
 #
@@ -62,44 +63,45 @@ HARNESS=
 # Drops the two lines that cargo prints after every build, even if there was nothing to do.
 without_verdict() { sed '/^ *\(Finished\|Executable\) /d'; }
 
+# Without --package, cargo would build all members. The features that their unit tests need would then reach the program.
+BUILD=(--release --locked --package quorate)
+
+# build_tests NAME SECONDS OPTION...: builds test programs, and prints their paths.
+build_tests() {
+  local build=(test --no-run "${BUILD[@]}" "${@:3}")
+  cargo_step "$1" "$2" "${build[@]}" | without_verdict >&2 || return
+  (cd "$ROOT" && cargo "${build[@]}" --quiet --message-format json-render-diagnostics) |
+    sed --quiet 's|.*"executable":"\([^"]*/deps/[^"/]*\)".*|\1|p'
+}
+
 # build_harness [OPTION...]: builds the harness and the binary, and stores the harness's path in HARNESS.
 build_harness() {
   [[ -n $HARNESS ]] || "$ROOT/scripts/setup.sh"
-  cargo_step "building the fault tests" 300 test --release --locked --test faults --no-run "$@" | without_verdict >&2
-  HARNESS=$(cd "$ROOT" && cargo test --release --locked --test faults --quiet --no-run --message-format json-render-diagnostics "$@" |
-    sed --quiet 's/.*"executable":"\([^"]*faults-[^"]*\)".*/\1/p' | tail -1) || die "the harness does not build"
+  HARNESS=$(build_tests "building the fault tests" 300 --test faults "$@") || die "the harness does not build"
 }
 
-# For harnesses that contain the product: `sim`, and `flips` with a known bug. The optimizer takes longer than their usual runs.
-UNOPTIMIZED=(--config 'profile.release.package.quorate.opt-level=0')
-
-# build_simulation: builds the harness with the simulation and the known bugs, none of which is active unless QUORATE_MUTANT names
-# one. Cargo then also builds the binary with these bugs, so the function builds the binary again without them.
-build_simulation() {
-  build_harness "${UNOPTIMIZED[@]}" --features simulation,mutants
-  (cd "$ROOT" && cargo build --release --locked --quiet)
+# build_mutant_harness FEATURES: builds a harness that contains the product with the known bugs, none of which is active unless
+# QUORATE_MUTANT names one. The optimizer would take longer than the usual runs. Cargo also builds the binary with these bugs, so
+# the function builds the binary again without them.
+build_mutant_harness() {
+  build_harness "${UNOPTIMIZED[@]}" --features "$1"
+  (cd "$ROOT" && cargo build "${BUILD[@]}" --quiet)
 }
 
 sim() {
-  build_simulation
+  build_mutant_harness simulation,mutants
   QUORATE_MUTANT=${QUORATE_MUTANT:-none} "$HARNESS" sim --root "$RUNS" "$@"
 }
 
-# flips: damages files. If QUORATE_MUTANT names a known bug, the harness is built with the known bugs, and then the binary is
-# built again without them.
 flips() {
-  if [[ -z ${QUORATE_MUTANT:-} ]]; then
-    build_harness
-    "$HARNESS" flips --root "$RUNS" "$@"
-    return
-  fi
-  build_harness "${UNOPTIMIZED[@]}" --features mutants
-  (cd "$ROOT" && cargo build --release --locked --quiet)
+  if [[ -z ${QUORATE_MUTANT:-} ]]; then build_harness; else build_mutant_harness mutants; fi
   "$HARNESS" flips --root "$RUNS" "$@"
 }
 
+# lint: Clippy also checks every member of the workspace that these targets depend on.
 lint() {
-  (cd "$ROOT" && cargo clippy --release --locked --quiet --lib --test faults --features simulation,mutants -- --deny warnings)
+  (cd "$ROOT" && cargo clippy "${BUILD[@]}" --quiet --lib --bins --test faults --example fuzzer \
+    --features simulation,mutants,fuzzing -- --deny warnings)
 }
 
 run() { "$HARNESS" run --root "$RUNS" "$@"; }
@@ -154,34 +156,30 @@ kills() { "$HARNESS" kills --root "$RUNS" "$@"; }
 cuts() { "$HARNESS" cuts --root "$RUNS" "$@"; }
 full() { "$HARNESS" full --root "$RUNS" "$@"; }
 
-# build_mutants: builds the program with the known bugs and the crash points of src/mutants.rs, and copies it to MUTANTS. Building
+# build_mutants: builds the program with the known bugs and the crash points of src/machine/mutants.rs, and copies it to MUTANTS. Building
 # the harness afterwards restores the normal binary.
 MUTANTS=$RUNS-mutants/quorate
 build_mutants() {
   [[ -n $HARNESS ]] || "$ROOT/scripts/setup.sh"
-  cargo_step "building with known bugs" 200 build --release --locked --bin quorate --features mutants | without_verdict >&2
+  cargo_step "building with known bugs" 200 build "${BUILD[@]}" --bin quorate --features mutants | without_verdict >&2
   mkdir --parents "$RUNS" "$(dirname "$MUTANTS")"
   cp --force "${CARGO_TARGET_DIR:-$ROOT/target}/release/quorate" "$MUTANTS"
   build_harness
 }
 
-# build_units: builds the unit tests with the known bugs, and stores their path in UNITS.
-build_units() {
-  local build=(test --release --locked --lib --no-run --features mutants "${UNOPTIMIZED[@]}")
-  cargo_step "building the unit tests with known bugs" 200 "${build[@]}" | without_verdict >&2
-  UNITS=$(cd "$ROOT" && cargo "${build[@]}" --quiet --message-format json-render-diagnostics |
-    sed --quiet 's/.*"executable":"\([^"]*quorate-[^"]*\)".*/\1/p' | tail -1) || die "the unit tests do not build"
-}
-
-# mutants: checks that the fault tests find each known bug. `flips` and `sim` run inside the harness, so the function also builds
-# a second harness with the known bugs.
+# mutants: checks that the fault tests find each known bug. Some bugs are found by unit tests, and some by `flips` and `sim`, which
+# run inside a harness. For the latter, the function uses the build of `sim`.
 mutants() {
-  build_harness --features simulation,mutants
+  local built units
+  build_mutant_harness simulation,mutants
   mkdir --parents "$(dirname "$MUTANTS")"
   cp --force "$HARNESS" "$MUTANTS-harness"
-  build_units
+  # With the package quorate among them, the dependencies keep their features and are not compiled again.
+  built=$(build_tests "building the unit tests with known bugs" 200 --lib --package=quorate-{machine,storage,raft} \
+    --features quorate/mutants "${UNOPTIMIZED[@]}") || die "the unit tests do not build"
+  mapfile -t units <<<"$built"
   build_mutants
-  "$HARNESS" mutants --root "$RUNS" --binary "$MUTANTS" --harness "$MUTANTS-harness" --units "$UNITS" "$@"
+  "$HARNESS" mutants --root "$RUNS" --binary "$MUTANTS" --harness "$MUTANTS-harness" "${units[@]/#/--units=}" "$@"
 }
 
 # points: tests the crash points, with the known bug that QUORATE_MUTANT names, if any.
@@ -214,7 +212,7 @@ steps() {
 
 # ci: runs each workload under process faults and under network faults, and then under all faults at once. Most runs keep short
 # logs, so that a node that was away needs a snapshot. The other runs keep the complete log. The runs under process
-# faults also cut the journal.
+# faults also truncate the journal.
 ci() {
   local seed=${1:-101} workload faults nodes options all=kill,pause,partition,slow,moves,bridge,away,line
   for workload in register bank ledger set shop session idle,register; do

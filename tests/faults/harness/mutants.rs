@@ -5,10 +5,12 @@
 
 mod cases;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
@@ -36,9 +38,12 @@ pub struct Options {
     /// This harness, built with mutants and the simulation: what harms files and simulates runs in it.
     #[arg(long, value_name = "FILE")]
     harness: PathBuf,
-    /// The unit tests, built with mutants.
-    #[arg(long, value_name = "FILE")]
-    units: PathBuf,
+    /// The unit tests of a crate, built with mutants; repeat it for each crate.
+    #[arg(long, value_name = "FILE", required = true)]
+    units: Vec<PathBuf>,
+    /// How many runs and unit tests take place at once. The other tests always run alone.
+    #[arg(long, value_name = "RUNS", default_value_t = 1)]
+    side_by_side: usize,
     /// Where runs are left.
     #[arg(long, value_name = "DIR", default_value = "target/faults")]
     root: PathBuf,
@@ -79,7 +84,7 @@ pub(crate) fn list() -> impl Iterator<Item = String> {
 }
 
 /// Runs mutants; whether each was found, and `none` was green.
-pub fn hunt(options: &Options, say: impl Fn(&str)) -> anyhow::Result<bool> {
+pub fn hunt(options: &Options, say: impl Fn(&str) + Sync) -> anyhow::Result<bool> {
     let known = |name: &String| {
         name == mutants::NONE || CASES.iter().any(|case| case.mutant.name() == name)
     };
@@ -88,6 +93,16 @@ pub fn hunt(options: &Options, say: impl Fn(&str)) -> anyhow::Result<bool> {
         anyhow::bail!("no mutant {name}; known are {} and {all:?}", mutants::NONE);
     }
     let wanted = |name: &str| options.names.is_empty() || options.names.iter().any(|n| n == name);
+    let cases: Vec<&Case> = CASES
+        .iter()
+        .filter(|case| wanted(case.mutant.name()))
+        .collect();
+    // A wrong path must not show only after an hour.
+    for case in &cases {
+        if let By::Test(path) = case.by {
+            unit_test(options, path)?;
+        }
+    }
     let mut table = vec![
         "| mutant | workload | fault | promise that broke | runs | seconds to red |".to_owned(),
         "|---|---|---|---|---|---|".to_owned(),
@@ -99,18 +114,74 @@ pub fn hunt(options: &Options, say: impl Fn(&str)) -> anyhow::Result<bool> {
         table.push(row);
         is_well &= is_green;
     }
-    for case in CASES.iter().filter(|case| wanted(case.mutant.name())) {
-        say(&format!("{}: {}", case.mutant.name(), case.mutant.says()));
-        let outcome = find(options, case)?;
-        let row = row(case, &outcome);
-        say(&row);
-        table.push(row);
+    let (shared, alone): (Vec<&Case>, Vec<&Case>) = cases
+        .into_iter()
+        .partition(|case| options.side_by_side > 1 && case.by.shares_the_machine());
+    let mut outcomes = find_all(options, &shared, options.side_by_side, &say)?;
+    outcomes.extend(find_all(options, &alone, 1, &say)?);
+    for (case, outcome) in shared.iter().chain(&alone).zip(&outcomes) {
+        table.push(row(case, outcome));
         is_well &= !outcome.broken.is_empty();
     }
     let table = table.join("\n");
     say(&format!("\n{table}"));
     fs::write(options.root.join("mutants.md"), table + "\n")?;
     Ok(is_well)
+}
+
+/// Tests `cases` on several threads, and returns their outcomes in the same order.
+fn find_all(
+    options: &Options,
+    cases: &[&Case],
+    threads: usize,
+    say: &(impl Fn(&str) + Sync),
+) -> anyhow::Result<Vec<Outcome>> {
+    let next = AtomicUsize::new(0);
+    let work = || -> anyhow::Result<Vec<(usize, Outcome)>> {
+        let mut done = Vec::new();
+        loop {
+            let number = next.fetch_add(1, Ordering::Relaxed);
+            let Some(case) = cases.get(number) else {
+                return Ok(done);
+            };
+            say(&format!("{}: {}", case.mutant.name(), case.mutant.says()));
+            let outcome = find(options, case)?;
+            say(&row(case, &outcome));
+            done.push((number, outcome));
+        }
+    };
+    thread::scope(|scope| {
+        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
+        let mut outcomes = BTreeMap::new();
+        for worker in workers {
+            outcomes.extend(worker.join().expect("a worker does not panic")?);
+        }
+        Ok(outcomes.into_values().collect())
+    })
+}
+
+/// Returns the command that runs the unit test at `path`. Fails if there is no such test, because
+/// the command would then succeed without testing anything.
+fn unit_test(options: &Options, path: &str) -> anyhow::Result<Command> {
+    let (package, test) = path.split_once("::").context("a path without a crate")?;
+    // Cargo names a test program after its crate.
+    let prefix = format!("quorate_{package}-");
+    let program = options.units.iter().find(|file| {
+        file.file_name()
+            .is_some_and(|name| name.to_string_lossy().starts_with(&prefix))
+    });
+    let program = program.with_context(|| format!("no unit tests of quorate-{package}"))?;
+    let listed = Command::new(program)
+        .arg("--list")
+        .output()
+        .with_context(|| program.display().to_string())?;
+    let exists = String::from_utf8_lossy(&listed.stdout)
+        .lines()
+        .any(|line| line.strip_suffix(": test") == Some(test));
+    anyhow::ensure!(exists, "quorate-{package} has no unit test {test}");
+    let mut command = Command::new(program);
+    command.args(["--exact", test]);
+    Ok(command)
 }
 
 /// The build without any of its bugs, under a bit of everything.
@@ -171,8 +242,8 @@ fn run(
     let left = options.patience.saturating_sub(start.elapsed().as_secs());
     let mut command = match by {
         By::Test(test) => {
-            let mut command = Command::new(&options.units);
-            command.args(["--exact", test]).env(mutants::VARIABLE, name);
+            let mut command = unit_test(options, test)?;
+            command.env(mutants::VARIABLE, name);
             let ended = command.output().context("a unit test")?;
             return Ok(Vec::from_iter(
                 (!ended.status.success()).then(|| FAILED.to_owned()),

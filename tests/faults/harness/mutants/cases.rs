@@ -16,8 +16,17 @@ pub(super) enum By {
     Corruption(u64),
     /// The simulation: the scenario, if it is one, and so many seeds at most.
     Sim(Option<&'static str>, u64),
-    /// A unit test of the product, by its path.
+    /// A unit test, by its path. The path begins with the name of the crate without `quorate-`.
     Test(&'static str),
+}
+
+impl By {
+    /// Returns true if other tests may run beside this one. Scenarios depend on short times, and
+    /// the remaining kinds keep all cores busy. A known bug may have only one such case, because
+    /// the directory of a run is named after the bug.
+    pub(super) fn shares_the_machine(&self) -> bool {
+        matches!(self, By::Run(..) | By::Long(..) | By::Test(_))
+    }
 }
 
 /// A known bug, and the test that must find it.
@@ -327,7 +336,7 @@ pub(super) const CASES: &[Case] = &[
     ),
     case(
         Mutant::CutWithOldMember,
-        By::Test("raft::tests::upgrades::the_journal_is_not_cut_while_a_node_is_old"),
+        By::Test("raft::tests::upgrades::the_journal_is_not_truncated_while_a_node_is_old"),
         &[FAILED],
     ),
     case(
