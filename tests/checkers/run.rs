@@ -28,7 +28,7 @@ use crate::history::applied::NodeLog;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Plan {
-    /// Of this file: 1.
+    /// The version of the file format, which is 1.
     pub format: u32,
     /// Everything random in the run is drawn from it.
     pub seed: u64,
@@ -50,11 +50,11 @@ pub struct Plan {
     pub exits: Vec<Exit>,
 }
 
-/// Without this much a run proves nothing, and is red.
+/// The minimum coverage of a run. A run with less is red.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Expect {
-    /// Promises that must have found something to check.
+    /// Checkers that must have found something to check.
     pub promises: Vec<String>,
     /// Kinds of operation, each with an answer: `write`, `read/lease`.
     pub operations: Vec<String>,
@@ -66,7 +66,8 @@ pub struct Expect {
     pub lease_served_min_percent: f64,
     /// Snapshots that the nodes must have made and installed, and whether the logs must have been purged.
     pub snapshots: Snapshots,
-    /// Times that each node must have sealed its state: what was sealed is read from the disk, all else from memory.
+    /// The minimum number of index flushes on each node. Without them, all reads would come from
+    /// memory.
     pub seals: u64,
     /// A final phase in which every key was written, and read at every level in `operations`.
     pub final_phase: bool,
@@ -78,9 +79,9 @@ pub struct Expect {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Installs {
-    /// In all.
+    /// The total number.
     pub times: usize,
-    /// On the leader.
+    /// How many of them hit the leader.
     #[serde(default)]
     pub on_leader: usize,
 }
@@ -101,7 +102,7 @@ pub struct Snapshots {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Exit {
-    /// Whose.
+    /// The id of the node.
     pub node: u64,
     /// `signal 9`, `code 0`.
     pub status: String,
@@ -113,7 +114,7 @@ pub struct Exit {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FinalState {
-    /// Whose.
+    /// The id of the node.
     pub node: u64,
     /// The applied index.
     pub applied: u64,
@@ -126,9 +127,10 @@ pub struct FinalState {
     /// harness read them.
     #[serde(default)]
     pub resumed_at: u64,
-    /// How often its state was sealed.
+    /// The number of its index flushes.
     #[serde(default)]
     pub seals: u64,
+    /// Its digests at earlier indexes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub marks: Vec<Mark>,
 }
@@ -148,6 +150,7 @@ pub struct Mark {
 /// Everything that the checkers may look at.
 #[derive(Clone, Debug, Default)]
 pub struct Evidence {
+    /// The plan of the run.
     pub plan: Plan,
     /// The history of the clients.
     pub history: History,

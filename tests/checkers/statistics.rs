@@ -72,7 +72,7 @@ pub struct Quantiles {
     pub count: u64,
     /// The median.
     pub p50: f64,
-    /// 99 of 100 are not above.
+    /// The 99th percentile.
     pub p99: f64,
     /// The largest.
     pub max: f64,

@@ -343,7 +343,7 @@ fn a_backup_that_does_not_come_to_its_end_leaves_no_file_and_no_checkpoint() {
         (!checkpoint.exists()).then_some(())
     });
 
-    // A file that was cut off, or changed, is told from a whole one.
+    // A truncated or changed file is detected.
     let saved = save(&cluster, 1, &file, &[]);
     json(&saved);
     let whole = fs::read(&file).expect("a file");
@@ -362,7 +362,7 @@ fn a_backup_that_does_not_come_to_its_end_leaves_no_file_and_no_checkpoint() {
     );
 }
 
-/// Hands one connection on to `to`, and ends it after so many bytes of the answer.
+/// Forwards one connection to `to`, and closes it after the given number of response bytes.
 fn cut_after(proxy: &std::net::TcpListener, to: std::net::SocketAddr, most: u64) {
     let (mut client, _) = proxy.accept().expect("a connection");
     let mut server = TcpStream::connect(to).expect("a connection");

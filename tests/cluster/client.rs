@@ -312,7 +312,7 @@ fn disturb(cluster: &mut Cluster, progress: &AtomicU64) {
     }
 }
 
-/// Takes the majority away and asks for transfers that nobody can do: they are not applied, and called so.
+/// Sends transfers to a cluster without a majority. The client must report them as not applied.
 fn ask_without_a_majority(lossy: &mut Lossy) {
     // The leader stays, because a follower would forward to the proxy of a dead leader.
     let alone = lossy.cluster.wait_leader(&lossy.cluster.ids());

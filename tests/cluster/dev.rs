@@ -21,7 +21,7 @@ pub(crate) struct Dev {
     /// The process of each node, in the order in which they were started.
     processes: Vec<u32>,
     endpoints: String,
-    /// Nobody else takes them while this is here.
+    /// Keeps the ports reserved.
     ports: Option<Ports>,
 }
 

@@ -320,7 +320,7 @@ fn no_node_remains_if_quorate_dev_is_killed_while_one_is_paused() {
 }
 
 #[test]
-fn quorate_dev_stops_cleanly_while_a_node_is_paused_and_links_are_cut() {
+fn quorate_dev_stops_cleanly_while_a_node_is_paused_and_the_network_is_partitioned() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut dev = Dev::start(3, dir.path());
     let plan = json!({ "paused": [2], "links": [{ "nodes": [1, 3], "cut": true }] });

@@ -1,4 +1,4 @@
-//! Clusters of real processes, killed, frozen and stopped: what a client is promised must hold through all of it.
+//! Tests that the guarantees for clients hold while real nodes are killed, frozen and stopped.
 
 mod backup;
 mod client;

@@ -99,7 +99,7 @@ fn run_command(command: Command) -> anyhow::Result<bool> {
     }
 }
 
-/// Prints. That nobody reads on, as behind a pipe into `head`, is no fault.
+/// Prints a line. A closed pipe, as with `head`, is not an error.
 fn say(text: &str) {
     let _ = writeln!(std::io::stdout(), "{text}");
 }

@@ -8,7 +8,7 @@ use crate::properties::serves_lease_reads;
 use crate::protocol::{Cluster, Memory};
 use crate::state::{IN_FLIGHT_MAX, NODES, Role, Since, State};
 
-/// What the promises speak of: votes, logs, roles, what is acknowledged; without messages and timers.
+/// The part of the state that the properties use: votes, logs, roles and acknowledged writes.
 type Outcome = State;
 
 /// Every outcome that `cluster` reaches, and every one with a node that serves a lease read in it.

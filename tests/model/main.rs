@@ -52,11 +52,11 @@
 //! - *Bounds* are in each test: elections, writes, restarts, transfers, late requests. Time is not bounded. Nothing is
 //!   left out within the bounds, and `sometimes` properties show that it is not for want of anything happening.
 //!
-//! # What is promised
+//! # Properties
 //!
-//! [`promises`]: no lease read is stale; no acknowledged write is lost; a term and node lead at most once (openraft's
+//! [`properties`]: no lease read is stale; no acknowledged write is lost; a term and node lead at most once (openraft's
 //! default leader ids allow two leaders in a term, ordered by node); no log id is given twice. Then one mutant for each
-//! rule: without it the search finds a counterexample, and the test names the promise that breaks.
+//! rule: without it the search finds a counterexample, and the test names the property that breaks.
 
 mod settings;
 
@@ -104,8 +104,8 @@ const SMALL: Bounds = Bounds {
 /// Number of steps after which a search ends in the debug profile. The whole searches need the optimizer, as in `scripts/test.sh`.
 const DEBUG_STEPS: usize = 100_000;
 
-/// Searches everything and asserts that each promise holds and everything hoped for happens. In the debug profile, asserts only that
-/// each promise holds in the first [`DEBUG_STEPS`] steps.
+/// Searches everything and asserts that each property holds and everything hoped for happens. In the debug profile, asserts only that
+/// each property holds in the first [`DEBUG_STEPS`] steps.
 fn holds(name: &str, cluster: Cluster) {
     let start = Instant::now();
     let search = cluster

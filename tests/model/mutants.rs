@@ -1,4 +1,4 @@
-//! One mutant for each rule: without it the search finds a counterexample to the promise that the test names.
+//! One mutant for each rule: without it the search finds a counterexample to the property that the test names.
 
 use std::time::Instant;
 
@@ -9,17 +9,17 @@ use crate::protocol::{Cluster, Flaw};
 use crate::settings::{Bounds, Grid, PRODUCT, Settings};
 use crate::{SMALL, report};
 
-/// Asserts that `promise` is broken, and shows by which steps.
-fn breaks(promise: &'static str, cluster: Cluster) {
+/// Asserts that `property` is broken, and shows by which steps.
+fn breaks(property: &'static str, cluster: Cluster) {
     let start = Instant::now();
     let name = format!("{:?}, {:?}", cluster.flaw, cluster.limits);
     let search = cluster
         .checker()
-        .finish_when(HasDiscoveries::AnyOf([promise].into()));
+        .finish_when(HasDiscoveries::AnyOf([property].into()));
     let search = search.spawn_bfs().join();
-    let steps = search.discovery(promise).map(|path| path.into_actions());
-    let steps = steps.unwrap_or_else(|| panic!("\"{promise}\" holds although it should not"));
-    let name = format!("{name} breaks \"{promise}\": {steps:?}");
+    let steps = search.discovery(property).map(|path| path.into_actions());
+    let steps = steps.unwrap_or_else(|| panic!("\"{property}\" holds although it should not"));
+    let name = format!("{name} breaks \"{property}\": {steps:?}");
     report(
         &name,
         search.unique_state_count(),

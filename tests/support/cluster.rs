@@ -68,7 +68,7 @@ pub struct Cluster {
     advertised: BTreeMap<u64, SocketAddr>,
 }
 
-/// Makes a way to the peer listener of a node, such as a proxy, and gives its address.
+/// Puts a proxy in front of the peer listener of a node, and returns its address.
 pub type Way = Box<dyn Fn(SocketAddr) -> SocketAddr + Send + Sync>;
 
 /// How the nodes are run.
@@ -203,7 +203,8 @@ impl Cluster {
         self.launch(id, None, &dir);
     }
 
-    /// Starts one more process that says to be node `id`, on the directory `dir` and in the place of node `place`.
+    /// Starts another process with the node id `id`, on the directory `dir` and the ports of node
+    /// `place`.
     pub fn start_as(&mut self, id: u64, place: u64, dir: &Path) {
         if !self.ids().contains(&place) {
             self.nodes.push(Node {
@@ -260,7 +261,7 @@ impl Cluster {
         node.process = Some(process);
     }
 
-    /// Starts a node that was none of this cluster's.
+    /// Starts a new node that is not yet a member.
     pub fn join(&mut self, id: u64) {
         self.nodes.push(Node { id, process: None });
         self.start(id);

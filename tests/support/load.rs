@@ -24,7 +24,7 @@ pub enum Verdict {
     Unknown,
 }
 
-/// The accounts of one client, or of many added up.
+/// The acknowledged transfers of one or several clients.
 #[derive(Debug, Default)]
 pub struct Book {
     /// Amount by id of every transfer acknowledged.
@@ -62,7 +62,7 @@ impl Book {
     }
 }
 
-/// Clients at work.
+/// Running clients.
 pub struct Load {
     stop: Arc<AtomicBool>,
     acknowledged: Arc<AtomicU64>,
@@ -109,7 +109,7 @@ impl Load {
         });
     }
 
-    /// Lets every client finish its transfer, and adds up their accounts.
+    /// Lets every client finish its transfer, and returns all acknowledged ones.
     pub fn finish(self) -> Book {
         self.stop.store(true, Ordering::Relaxed);
         let mut book = Book::default();
@@ -143,7 +143,7 @@ enum Attempt {
     Answered(Verdict, u64),
     /// No connection: nothing was sent.
     NotSent,
-    /// The connection broke after something was sent: as unknown as it gets.
+    /// The connection broke after something was sent, so the outcome is unknown.
     Broken,
 }
 
@@ -219,14 +219,14 @@ impl Client {
         }
     }
 
-    /// Another node may know better; a connection that broke is not used again.
+    /// Drops the connection, which may be broken, and moves to the next node.
     fn try_another_node(&mut self) {
         self.at = (self.at + 1) % self.nodes.len();
         self.connection = None;
         thread::sleep(POLL_INTERVAL);
     }
 
-    /// One attempt on the node of the moment.
+    /// Makes one attempt at the current node.
     fn attempt(&mut self, transfer: &Transfer) -> Attempt {
         let body = transfer.body();
         let Some(connection) = self.connect() else {

@@ -1,18 +1,18 @@
-//! Ports for nodes that are killed and started again: nobody else may take them in between.
+//! Reserves ports, so that no other test takes them while a node restarts.
 
 use std::net::TcpListener;
 use std::sync::atomic::{AtomicU16, Ordering};
 
 /// Ports in a block: a guard and two for each of up to seven nodes.
 pub const BLOCK: u16 = 16;
-/// Below the range from which systems take the ports of outgoing connections, or a client's own socket might sit on the
-/// port of a node that is being restarted.
+/// Lies below the ephemeral ports, or an outgoing connection could take the port of a restarting
+/// node.
 const FIRST: u16 = 12_000;
 const LAST: u16 = 31_000;
 
-/// A block of ports, ours as long as this lives.
+/// A block of ports, which is reserved until this value is dropped.
 pub struct Ports {
-    /// Bound to the block's first port for all its life: how other test processes see that the block is taken.
+    /// Listens on the first port, which shows other test processes that the block is taken.
     _guard: TcpListener,
     first: u16,
 }

@@ -1,4 +1,5 @@
-//! Numbers from a seed: SplitMix64, whose sequence is the same everywhere and for ever.
+//! Pseudorandom numbers from SplitMix64. Recorded seeds rely on its sequence, so it must not
+//! change.
 
 use std::time::Duration;
 
@@ -39,12 +40,12 @@ impl Random {
         low + self.below(high - low)
     }
 
-    /// True so often in a hundred times.
+    /// Returns true with a probability of `share` percent.
     pub fn percent(&mut self, share: u64) -> bool {
         self.below(100) < share
     }
 
-    /// One of them; there must be one.
+    /// Returns a random element. The slice must not be empty.
     pub fn pick<'a, T>(&mut self, from: &'a [T]) -> &'a T {
         let at = self.below(from.len() as u64);
         &from[usize::try_from(at).expect("below the length of a slice")]

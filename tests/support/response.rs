@@ -1,10 +1,10 @@
-//! An HTTP answer, as the tests on real processes read it.
+//! Reads HTTP responses.
 
 use std::io::{self, BufRead};
 
 use serde_json::Value;
 
-/// An answer.
+/// An HTTP response.
 #[derive(Clone, Debug, Default)]
 pub struct Response {
     /// Status code.
@@ -16,7 +16,7 @@ pub struct Response {
 }
 
 impl Response {
-    /// Reads an answer whose length is in its head.
+    /// Reads a response that has a `Content-Length`.
     pub(crate) fn read(stream: &mut impl BufRead) -> io::Result<Response> {
         let status = line(stream)?;
         let status = status.split(' ').nth(1).and_then(|code| code.parse().ok());

@@ -56,7 +56,7 @@ impl Certificates {
         Ok(())
     }
 
-    /// Gives node `id`, whose clients reach it at `host`, its certificate, and has it require encryption and tokens.
+    /// Gives node `id` a certificate for `host`, and makes it require TLS and tokens.
     pub fn apply(&self, id: u64, host: IpAddr, command: &mut Command) -> anyhow::Result<()> {
         let cert = self.dir.join(format!("node-{id}.pem"));
         if !cert.exists() {
@@ -71,7 +71,7 @@ impl Certificates {
     }
 }
 
-/// Has all requests of this process carry `token`.
+/// Adds `token` to all later requests of this process.
 pub fn use_token(token: String) {
     // The cluster has one first token.
     let _ = TOKEN.set(token);

@@ -1,6 +1,6 @@
-//! The run was worth something: enough happened, under the faults that were planned, for the other verdicts to mean it.
+//! Checks that a run had enough operations and faults for the other verdicts to be meaningful.
 //!
-//! What is enough is in the plan ([`crate::run::Expect`]); the rules are a table.
+//! The plan sets the minimums ([`crate::run::Expect`]).
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! No node dies of itself: nothing in its output looks like a crash, and no process ended that was not to end. Nor does one find its
-//! own state damaged, while it runs or by a check of its directory in the end.
+//! Checks that no node crashed, ended unexpectedly or found its own state corrupt, neither while it
+//! ran nor in the final verification of its directory.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use crate::run::Evidence;
 
 use super::{Checker, Fact, Limits, Verdict};
 
-/// Nobody crashed.
+/// No node crashed.
 pub const CHECKER: Checker = Checker {
     name: "crash",
     says: "no node panics, aborts, ends for no reason, or finds its state damaged or unreadable that nobody harmed",
@@ -30,15 +30,17 @@ const SIGNS: &[&str] = &[
     "core dumped",
     "double free",
     "corrupted size vs. prev_size",
-    // A state that was found damaged, though nobody harmed it, and set aside: the node gets it back, and nothing else would show.
+    // The node set a corrupt state aside. It restores the state, so only this line shows the
+    // problem.
     "; it is kept as ",
-    // A node that could not read its own state. Its client is told `internal`, which is as good as no answer, and tries again.
+    // The node could not read its state. The client gets `internal` and retries, which hides the
+    // problem.
     "a read failed",
 ];
 
-/// What is no finding where disks fail on purpose, or those of the nodes `rotted` had files harmed: a state that such a node sets aside
-/// for a read that the device failed, or for the harm, and the reads of clients until it has another. Damage that is found for any
-/// other reason, or by another node, stays one.
+/// Returns the log messages that injected faults explain: a state that is set aside, and failed
+/// reads until it is restored. The faults are disk errors, and corruption on the nodes `rotted`.
+/// Corruption with another cause or on another node remains a finding.
 pub fn expected(disks_fail: bool, rotted: &BTreeSet<u64>) -> Vec<String> {
     let mut lines = Vec::new();
     if disks_fail {

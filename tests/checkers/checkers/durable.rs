@@ -1,6 +1,6 @@
 //! After the last heal, every node has everything that was ever acknowledged.
 //!
-//! That what they have is right is the business of [`super::log_oracle`]; here it is only asked whether anybody fell short.
+//! This checker only looks for missing writes. [`super::log_oracle`] checks their content.
 
 use crate::history::Operation;
 use crate::run::Evidence;

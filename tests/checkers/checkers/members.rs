@@ -8,7 +8,7 @@ use crate::run::Evidence;
 
 use super::{Checker, Fact, Limits, Verdict};
 
-/// One membership everywhere, and that which was asked for.
+/// All nodes report the requested membership.
 pub(crate) const CHECKER: Checker = Checker {
     name: "members",
     says: "in the end every member says who belongs to the cluster as the last completed change of the members left it",
@@ -31,7 +31,7 @@ fn check(evidence: &Evidence, _: &Limits) -> Verdict {
             _ => {}
         }
     }
-    // Runs of old do not say, nor do those that ended before their end.
+    // Aborted runs and older recordings have no reports.
     if told.is_empty() && changes == 0 {
         return Verdict::valid(0);
     }

@@ -1,9 +1,9 @@
-//! What the cluster promises, one file a promise, and the judge that asks each whether it was kept.
+//! One checker for each guarantee of the cluster.
 //!
-//! To add a promise, write its file and add its line to [`ALL`].
+//! To add a checker, write its file and add its line to [`ALL`].
 //!
-//! A verdict rests on evidence alone. What could not be decided is *unknown*, and unknown is red like a violation: a
-//! checker that ran out of time, one that crashed, or one that should have found something to check and did not.
+//! The verdict is *unknown* if a checker runs out of time, panics, or finds nothing to check
+//! although the plan expects something. Such a verdict makes the run red, like a violation.
 
 pub(crate) mod bank;
 pub(crate) mod coverage;
@@ -24,17 +24,17 @@ use serde::Serialize;
 
 use crate::run::Evidence;
 
-/// A promise and how to check it.
+/// Decides whether a run has kept one guarantee.
 pub struct Checker {
-    /// A word.
+    /// The name in commands and reports.
     pub name: &'static str,
-    /// A sentence.
+    /// A description in one sentence.
     pub says: &'static str,
     /// Judges the evidence. Must give up after [`Limits::time`].
     pub check: fn(&Evidence, &Limits) -> Verdict,
 }
 
-/// Every promise, in the order of the report.
+/// All checkers, in the order of the report.
 pub const ALL: &[Checker] = &[
     linear::CHECKER,
     log_oracle::CHECKER,
@@ -52,7 +52,7 @@ pub const ALL: &[Checker] = &[
 /// How much a checker may use.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// For one checker.
+    /// The time limit of each checker.
     pub time: Duration,
 }
 
@@ -69,7 +69,7 @@ impl Default for Limits {
 pub struct Fact {
     /// A read, an earlier acknowledgement, or a log index.
     pub what: String,
-    /// The lines of the history it speaks of.
+    /// The lines of the history that the fact refers to.
     pub lines: Vec<u64>,
 }
 
@@ -100,32 +100,32 @@ impl Fact {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "verdict", rename_all = "lowercase")]
 pub enum Verdict {
-    /// Kept, in so many cases.
+    /// The guarantee was kept.
     Valid {
-        /// How much was looked at: operations, reads, lines. Zero says nothing.
+        /// The number of checked operations, reads or lines. With zero, the verdict proves nothing.
         checked: usize,
         /// Further information.
         notes: Vec<String>,
     },
-    /// Broken.
+    /// The guarantee was violated.
     Violated {
         /// The shortest first; at most [`FACTS_MAX`].
         facts: Vec<Fact>,
         /// How many were found.
         found: usize,
     },
-    /// Not decided.
+    /// The checker could not decide.
     Unknown {
-        /// Why.
+        /// Why the checker could not decide.
         reason: String,
     },
 }
 
-/// So many facts of one promise are reported.
+/// The maximum number of facts that one checker reports.
 pub const FACTS_MAX: usize = 8;
 
 impl Verdict {
-    /// Kept.
+    /// Returns a valid verdict without notes.
     pub fn valid(checked: usize) -> Verdict {
         Verdict::Valid {
             checked,
@@ -133,14 +133,14 @@ impl Verdict {
         }
     }
 
-    /// Not decided.
+    /// Returns an undecided verdict.
     pub fn unknown(reason: impl Into<String>) -> Verdict {
         Verdict::Unknown {
             reason: reason.into(),
         }
     }
 
-    /// Kept if there is nothing against it.
+    /// Returns a violation if there are facts, and a valid verdict otherwise.
     pub fn of(checked: usize, facts: Vec<Fact>) -> Verdict {
         if facts.is_empty() {
             Verdict::valid(checked)
@@ -149,14 +149,14 @@ impl Verdict {
         }
     }
 
-    /// Broken. The facts come in the order in which they were found, of which only the first few are kept.
+    /// Returns a violation with the first [`FACTS_MAX`] facts.
     pub fn violated(mut facts: Vec<Fact>) -> Verdict {
         let found = facts.len();
         facts.truncate(FACTS_MAX);
         Verdict::Violated { facts, found }
     }
 
-    /// Whether it is good news.
+    /// Returns true if the guarantee was kept.
     pub fn is_green(&self) -> bool {
         matches!(self, Verdict::Valid { .. })
     }
@@ -171,12 +171,12 @@ impl Verdict {
     }
 }
 
-/// A promise's verdict.
+/// The verdict of one checker, as in `run.json`.
 #[derive(Clone, Debug, Serialize)]
 pub struct Judgement {
-    /// Of the promise.
+    /// The name of the checker.
     pub promise: &'static str,
-    /// Of the promise, in a sentence.
+    /// The guarantee in one sentence.
     pub says: &'static str,
     /// The verdict.
     #[serde(flatten)]
@@ -185,14 +185,14 @@ pub struct Judgement {
     pub took_ms: u64,
 }
 
-/// Asks every promise.
+/// Runs all checkers.
 pub fn judge(evidence: &Evidence, limits: &Limits) -> Vec<Judgement> {
     ALL.iter()
         .map(|checker| ask(checker, evidence, limits))
         .collect()
 }
 
-/// Whether a run with these judgements is green: every promise kept.
+/// Returns true if every guarantee was kept.
 pub fn is_green(judgements: &[Judgement]) -> bool {
     judgements
         .iter()

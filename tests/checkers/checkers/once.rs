@@ -1,6 +1,6 @@
-//! A write that was answered and is sent again, to whichever node, is answered as before.
+//! Checks that a repeated write gets its original result from every node.
 //!
-//! That it does nothing the second time is not seen here but in the applied log, by [`super::log_oracle`].
+//! [`super::log_oracle`] checks that the repetition has no effect.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::run::Evidence;
 
 use super::{Checker, Fact, Limits, Verdict};
 
-/// One answer for ever.
+/// A repeated write keeps its result.
 pub(crate) const CHECKER: Checker = Checker {
     name: "once",
     says: "a write that is sent again under its name is answered as it was the first time",
@@ -52,7 +52,7 @@ fn is_alike(first: &Operation, again: &Operation) -> bool {
         (Call::Book(Write { under: None, what }), Answer::Fates(was), Answer::Fates(is)) => {
             match what {
                 What::Transfers(items) => are_transfers_alike(items, was, is),
-                // The sums may be others by now.
+                // The sums may have changed since.
                 What::Ledger(_) | What::Account(_) => is_result_alike(&was[0], &is[0]),
             }
         }
@@ -60,8 +60,8 @@ fn is_alike(first: &Operation, again: &Operation) -> bool {
     }
 }
 
-/// The same of transfers, each chain by itself: one that failed is judged once more, and may fail for another of its members, but
-/// nothing of it is ever posted by a write that was refused.
+/// Compares the results of transfers chain by chain. A failed chain is evaluated again and may fail
+/// at another member, but none of its transfers may be posted.
 fn are_transfers_alike(items: &[Item], mut was: &[Fate], mut is: &[Fate]) -> bool {
     items.split_inclusive(|item| !item.linked).all(|chain| {
         let (first, again);
@@ -76,7 +76,8 @@ fn are_transfers_alike(items: &[Item], mut was: &[Fate], mut is: &[Fate]) -> boo
     })
 }
 
-/// Whether it is there both times, or refused for the same reason. Once too little is left of a hold, the hold may end too.
+/// Returns true if both attempts succeeded or were refused for the same reason. A hold with too
+/// little left may also have ended meanwhile.
 fn is_result_alike(was: &Fate, is: &Fate) -> bool {
     let has_ended = was.result == "exceeds_remaining" && is.result == "hold_ended";
     was.result == is.result || was.is_done() && is.is_done() || has_ended

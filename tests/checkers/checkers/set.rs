@@ -106,7 +106,7 @@ fn read<'a>(operation: &&'a Operation, facts: &mut Vec<Fact>) -> Option<Read<'a>
     })
 }
 
-/// An element of a read that nobody can have put there.
+/// Finds an element of a read that no client can have added.
 fn phantom(read: &Read<'_>, adds: &BTreeMap<i64, &Operation>) -> Option<Fact> {
     let end = read.operation.returned()?;
     let told = read.operation.told();
@@ -131,7 +131,8 @@ enum Fate {
     Unborn,
     /// It was known, but no read began after.
     Unread,
-    /// Every read since has it; the first that has it ended so long after its add was acknowledged, in nanoseconds.
+    /// Every later read has the element. The first one ended `after` nanoseconds after the
+    /// acknowledgement.
     Settled { after: u64 },
     /// Stale or lost.
     Faulty(Fact),

@@ -11,7 +11,7 @@ use crate::run::Evidence;
 
 use super::{Checker, Fact, Limits, Verdict};
 
-/// Nobody gets more than was paid.
+/// Captures and refunds never exceed their payment.
 pub(crate) const CHECKER: Checker = Checker {
     name: "shop",
     says: "no step exceeds its payment, nothing held is spent, no hold ends early, and no transaction is half done or half refunded",

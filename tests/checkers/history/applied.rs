@@ -32,8 +32,8 @@ pub struct Entry {
     /// The argument, as in an invoke.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub value: Value,
-    /// `cas`, `transfer`: whether it was applied; writes to the books: a list of what is
-    /// said of each part, see [`super::books`] and [`fits`]; otherwise absent.
+    /// For `cas` and `transfer`, whether the write was applied. For a write to the ledger, the
+    /// result of each part (see [`fits`]). Otherwise absent.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub result: Value,
     /// The state machine recognised a retry and answered from its table.
@@ -45,15 +45,16 @@ fn is_zero(time_ns: &u64) -> bool {
     *time_ns == 0
 }
 
-/// A part of a write to the books is there, made by this entry or before: which, is not said of a retry under a key.
+/// A part of a write succeeded, in this entry or before. The log does not tell these apart for a
+/// retry with an idempotency key.
 pub const DONE: &str = "done";
-/// It is not, and the log does not say why.
+/// The part was refused, and the log gives no reason.
 pub const REFUSED: &str = "refused";
-/// The log does not say whether it is.
+/// The log does not give the result of the part.
 pub const UNSAID: &str = "unsaid";
 
-/// Whether what an applied log says of a part of a write to the books is true of its fate. It says `created`, `exists` or the
-/// code of a refusal where it knows, and less where it does not.
+/// Returns true if the result in an applied log is consistent with `fate`. The log gives `created`,
+/// `exists`, the code of a refusal, or one of the less precise results above.
 pub fn fits(said: &str, fate: &Fate) -> bool {
     match said {
         UNSAID => true,
@@ -66,7 +67,7 @@ pub fn fits(said: &str, fate: &Fate) -> bool {
 /// The applied log of one node.
 #[derive(Clone, Debug)]
 pub struct NodeLog {
-    /// Whose.
+    /// The id of the node.
     pub node: u64,
     /// In the order of application.
     pub entries: Vec<Entry>,

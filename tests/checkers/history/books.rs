@@ -1,8 +1,8 @@
 //! Requests to ledgers, accounts and transfers, and their answers.
 //!
-//! A write is one command: a ledger, an account, or transfers in order, of which each has its own fate or shares that of its
-//! chain. It is named in one of two ways, so that sending it again does nothing: under an idempotency key, then its `op` is that
-//! key; or by the id of what it makes, then its `op` is that id, of several transfers that of the first.
+//! A write is one command: a ledger, an account, or a list of transfers with one result for each
+//! transfer or chain. Its `op` makes it idempotent. That is its idempotency key, or else the id of
+//! the first object that it creates.
 //!
 //! | `f` | `value` of the invoke | `value` of the ok |
 //! |---|---|---|
@@ -14,15 +14,15 @@
 //! | `show-past` | `{"show-past": {"account", "index"}}` | the account as it was after that log index |
 //! | `list-ledgers`, `list-accounts`, `list-transfers` | `"list-ledgers"`, `{"list-accounts": {...}}` and so on | [`Seen`]: the rows of one moment |
 //!
-//! `under` is the idempotency key; it is another operation's where a key is used for another request, which must be refused.
-//! Amounts and sums are texts of digits, as in the API: they have 128 bits.
+//! `under` is the idempotency key. To test the refusal of a reused key, it can be the key of
+//! another operation. Amounts and sums have 128 bits, so they are strings of digits, as in the API.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
 
-/// What a transfer does that does not simply move money.
+/// The kind of a transfer that is not a plain payment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
@@ -37,7 +37,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// As it is in `f`.
+    /// Returns the name in the field `f`.
     pub fn name(self) -> &'static str {
         match self {
             Kind::Hold => "hold",
@@ -53,11 +53,11 @@ impl Kind {
     }
 }
 
-/// A transfer as it is asked for.
+/// A requested transfer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Item {
-    /// Its id, unique for ever.
+    /// The unique id.
     pub id: String,
     /// The account that is debited.
     pub from: String,
@@ -66,7 +66,7 @@ pub struct Item {
     /// Amount in the smallest unit. With `of`, 0 stands for all that is left.
     #[serde(with = "digits")]
     pub amount: u128,
-    /// A kind, of the client's choice.
+    /// A category that the client chooses.
     pub code: u32,
     /// Effect of the transfer. Absent for a plain transfer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -77,13 +77,13 @@ pub struct Item {
     /// A capture keeps holding the rest.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep: bool,
-    /// A hold ends after so many milliseconds: `1500ms`.
+    /// The duration of a hold, such as `1500ms`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_in: Option<String>,
-    /// Shares the fate of the next one.
+    /// The transfer succeeds or fails together with the next one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub linked: bool,
-    /// Texts of the client's.
+    /// The metadata of the client.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub metadata: BTreeMap<String, String>,
 }
@@ -94,7 +94,7 @@ impl Item {
         self.kind.is_none_or(Kind::moves)
     }
 
-    /// As a transfer is shown that was posted.
+    /// Returns the transfer as the API shows it after posting.
     pub fn shown(&self) -> Item {
         Item {
             keep: false,
@@ -110,12 +110,13 @@ impl Item {
     }
 }
 
-/// A ledger as it is asked for.
+/// A requested ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NewLedger {
     /// Its id.
     pub id: String,
+    /// The currency or other unit.
     pub asset: String,
     /// Decimal places.
     pub scale: u8,
@@ -126,7 +127,7 @@ pub const DEBITS_LIMITED: u8 = 1;
 /// An account must not be credited beyond its debits.
 pub const CREDITS_LIMITED: u8 = 2;
 
-/// An account as it is asked for.
+/// A requested account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NewAccount {
@@ -134,7 +135,7 @@ pub struct NewAccount {
     pub id: String,
     /// Its ledger.
     pub ledger: String,
-    /// A kind, of the client's choice.
+    /// A category that the client chooses.
     pub code: u32,
     /// [`DEBITS_LIMITED`] and [`CREDITS_LIMITED`], added up.
     pub limits: u8,
@@ -146,7 +147,7 @@ pub struct NewAccount {
 pub enum What {
     /// A ledger is opened.
     Ledger(NewLedger),
-    /// An account is.
+    /// An account is opened.
     Account(NewAccount),
     /// Transfers are posted, in order.
     Transfers(Vec<Item>),
@@ -158,12 +159,13 @@ pub struct Write {
     /// The idempotency key it is sent under, if it is not named by an id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub under: Option<String>,
+    /// The change.
     #[serde(flatten)]
     pub what: What,
 }
 
 impl Write {
-    /// As it is in `f`.
+    /// Returns the name in the field `f`.
     pub fn name(&self) -> &'static str {
         match &self.what {
             What::Ledger(_) => "open-ledger",
@@ -175,7 +177,7 @@ impl Write {
         }
     }
 
-    /// How many fates it has.
+    /// Returns the number of results.
     pub fn parts(&self) -> usize {
         match &self.what {
             What::Ledger(_) | What::Account(_) => 1,
@@ -183,7 +185,7 @@ impl Write {
         }
     }
 
-    /// Short, for facts.
+    /// Returns a short description for reports.
     pub fn told(&self) -> String {
         match &self.what {
             What::Ledger(new) => format!("opening of ledger {}", new.id),
@@ -264,47 +266,49 @@ pub enum Look {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Past {
+    /// The id of the account.
     pub account: String,
+    /// The log index.
     pub index: u64,
 }
 
-/// Which accounts.
+/// A query for accounts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Accounts {
-    /// Of this ledger.
+    /// The ledger of the accounts.
     pub ledger: String,
-    /// Whose ids come after this one: where the page before ended.
+    /// The last id of the previous page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
-    /// Of this kind.
+    /// Selects only this code.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub code: Option<u32>,
-    /// So many at most.
+    /// The size of a page.
     pub limit: usize,
 }
 
-/// Which transfers.
+/// A query for transfers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Transfers {
-    /// Of this account.
+    /// The account of the transfers.
     pub account: String,
     /// `debit`, `credit` or `any`.
     pub side: String,
-    /// Of this kind.
+    /// Selects only this code.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub code: Option<u32>,
     /// The newest first.
     pub newest_first: bool,
-    /// So many a page.
+    /// The size of a page.
     pub limit: usize,
-    /// So many pages at most.
+    /// The maximum number of pages.
     pub pages: usize,
 }
 
 impl Look {
-    /// As it is in `f`.
+    /// Returns the name in the field `f`.
     pub fn name(&self) -> &'static str {
         match self {
             Look::ShowLedger(_) => "show-ledger",
@@ -319,7 +323,7 @@ impl Look {
         }
     }
 
-    /// Short, for facts.
+    /// Returns a short description for reports.
     pub fn told(&self) -> String {
         match self {
             Look::ShowLedger(id)
@@ -361,26 +365,26 @@ impl Sums {
 pub struct Fate {
     /// [`CREATED`], [`EXISTS`], or the code of the refusal.
     pub result: String,
-    /// Fields in which what exists differs, as far as the answer names them. Of a step that is refused: how the hold ended, or how
-    /// much is left.
+    /// The fields in which the existing object differs, if the response names them. For a refused
+    /// capture, void or refund: how the hold ended, or the remaining amount.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<String>,
-    /// The sums right after: of the account or the ledger; of the debited and the credited account. Of a refusal, those of the
-    /// account whose limit it is about. As far as it tells them.
+    /// The sums after the write, if the response gives them: of the new account or ledger, of both
+    /// accounts of a transfer, or of the account whose limit caused a refusal.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sums: Vec<Sums>,
-    /// Log index of its making, as far as it is told.
+    /// The log index of the creation, if the response gives it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub made_at: Option<u64>,
 }
 
-/// It was made by this write.
+/// This write created the object.
 pub const CREATED: &str = "created";
-/// It was made before, with the same fields.
+/// The object already existed with the same fields.
 pub const EXISTS: &str = "exists";
 
 impl Fate {
-    /// Nothing but its result.
+    /// Returns an outcome without details.
     pub fn of(result: &str) -> Fate {
         Fate {
             result: result.to_owned(),
@@ -388,7 +392,7 @@ impl Fate {
         }
     }
 
-    /// Whether it is there now.
+    /// Returns true if the object exists after the write.
     pub fn is_done(&self) -> bool {
         self.result == CREATED || self.result == EXISTS
     }
@@ -398,10 +402,11 @@ impl Fate {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Seen {
-    /// There is no such thing.
+    /// The object does not exist.
     Absent,
     /// A ledger.
     Ledger {
+        /// The currency or other unit.
         asset: String,
         /// Decimal places.
         scale: u8,
@@ -418,18 +423,18 @@ pub enum Seen {
     Key {
         /// Its log index.
         written: u64,
-        /// A fate each: its result, of transfers also their place.
+        /// The result of each part, for transfers with their log index.
         fates: Vec<Fate>,
     },
     /// A trial balance.
     Trial {
         /// How many accounts were added up.
         accounts: u64,
-        /// As they are kept.
+        /// The stored totals.
         totals: Sums,
-        /// As they were added up.
+        /// The sums over all accounts.
         summed: Sums,
-        /// Whether it says that they are equal.
+        /// Whether the node reports both as equal.
         balanced: bool,
     },
     /// Ledgers, in the order of their ids.
@@ -447,7 +452,7 @@ pub enum Seen {
         rows: Vec<TransferRow>,
         /// Whether there are more.
         more: bool,
-        /// The index that each page said to be of.
+        /// The log index that each page reported.
         indexes: Vec<u64>,
     },
 }
@@ -456,7 +461,7 @@ pub enum Seen {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LedgerRow {
-    /// As it was asked for.
+    /// The fields of the request.
     pub new: NewLedger,
     /// All its debits and credits.
     pub totals: Sums,
@@ -468,7 +473,7 @@ pub struct LedgerRow {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AccountRow {
-    /// As it was asked for.
+    /// The fields of the request.
     pub new: NewAccount,
     /// Everything debited and credited.
     pub sums: Sums,
@@ -496,7 +501,7 @@ pub struct TransferRow {
     /// Why it was refused, if it was.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refusal: Option<String>,
-    /// The ledger; of a refusal for want of an account there is none.
+    /// The ledger. It is absent if the transfer was refused because of a missing account.
     pub ledger: Option<String>,
     /// The debited account right after.
     pub debit: Sums,
@@ -507,7 +512,7 @@ pub struct TransferRow {
 }
 
 impl Seen {
-    /// From the `value` of an ok, if it is one that `look` can be answered with.
+    /// Parses the `value` of an ok. Fails if it does not fit `look`.
     pub fn parse(look: &Look, value: &Value) -> Result<Seen, String> {
         let seen = Seen::deserialize(value).map_err(|e| format!("what was seen: {e}"))?;
         let fits = match (&seen, look) {
@@ -556,7 +561,7 @@ pub fn parse_look(f: &str, value: &Value) -> Result<Look, String> {
     }
 }
 
-/// As it stands in the file.
+/// Returns the JSON value for the history.
 pub fn value(plain: &impl Serialize) -> Value {
     json!(plain)
 }

@@ -42,7 +42,7 @@ impl Level {
     /// Every level, strongest first.
     pub const ALL: [Level; 3] = [Level::Leader, Level::Lease, Level::Follower];
 
-    /// As it is in the file.
+    /// Returns the name in the history.
     pub fn name(self) -> &'static str {
         match self {
             Level::Leader => "leader",

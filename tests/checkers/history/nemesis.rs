@@ -15,7 +15,7 @@ pub enum Done {
     Installed,
     /// It was not possible here, for the reason given.
     Skipped,
-    /// Nobody knows.
+    /// The outcome is unknown.
     Indeterminate,
 }
 
@@ -32,8 +32,8 @@ pub struct Step {
     pub on_leader: bool,
     /// The outcome.
     pub outcome: Done,
-    /// Why it was skipped or is not known; of one in force, what exactly it is: `halves: n1 n2 | n3 n4 n5`;
-    /// of one that is over, what came of it.
+    /// Why the fault was skipped or is indeterminate. For an installed fault, its details, such as
+    /// `halves: n1 n2 | n3 n4 n5`. For a healed fault, its effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
@@ -55,16 +55,17 @@ pub struct Accounts {
 pub struct Membership {
     /// Members that vote.
     pub voters: BTreeSet<u64>,
-    /// Members that do not.
+    /// Members without a vote.
     #[serde(default)]
     pub learners: BTreeSet<u64>,
-    /// Members that may be either: a request to take their vote away, whose outcome nobody knows, may yet come true.
+    /// Members that may have either role, because a demotion with an unknown outcome can still take
+    /// effect.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub either: BTreeSet<u64>,
 }
 
 impl Membership {
-    /// These vote, and there is nobody else.
+    /// Returns a membership without learners.
     pub fn of_voters(voters: impl IntoIterator<Item = u64>) -> Membership {
         Membership {
             voters: voters.into_iter().collect(),
@@ -72,12 +73,12 @@ impl Membership {
         }
     }
 
-    /// Everybody.
+    /// Returns the ids of all members.
     pub fn all(&self) -> BTreeSet<u64> {
         &self.voters | &self.learners
     }
 
-    /// Whether this is so if a node says `told`.
+    /// Returns true if the membership that a node reports is consistent with this one.
     pub fn fits(&self, told: &Membership) -> bool {
         let certain = &told.voters - &self.either;
         self.all() == told.all() && certain == &self.voters - &self.either
@@ -93,8 +94,9 @@ pub enum Happening {
     Accounts(Accounts),
     /// `leader`: this node was seen to lead in this term.
     Leader {
+        /// The id of the leader.
         node: u64,
-        /// Since which election.
+        /// The term of the leader.
         term: u64,
     },
     /// `install`: a fault begins.
@@ -107,6 +109,7 @@ pub enum Happening {
     Members {
         /// The node that reports them.
         node: u64,
+        /// The reported membership.
         members: Membership,
     },
     /// `failure`: the harness itself failed; the run is red.
@@ -120,6 +123,7 @@ pub struct Moment {
     pub index: u64,
     /// Nanoseconds since the start.
     pub time: u64,
+    /// The content of the line.
     pub what: Happening,
 }
 
@@ -130,7 +134,7 @@ pub struct Window {
     pub fault: String,
     /// The nodes it was done to.
     pub nodes: Vec<u64>,
-    /// Whether one that it is aimed at led.
+    /// Whether one of its targets was the leader.
     pub on_leader: bool,
     /// Install, nanoseconds.
     pub start: u64,
@@ -155,7 +159,7 @@ struct Led {
 }
 
 impl Happening {
-    /// The event that says it; the recorder gives it index and time.
+    /// Returns the event for the history. The recorder sets its index and time.
     pub fn event(&self) -> Event {
         let event = |f: &str, value: Value| Event {
             value,

@@ -40,7 +40,7 @@ pub enum Call {
 }
 
 impl Call {
-    /// As it is in `f`.
+    /// Returns the name in the field `f`.
     pub fn name(&self) -> &'static str {
         match self {
             Call::Read => "read",
@@ -159,7 +159,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// As it is in `type`.
+    /// Returns the name in the field `type`.
     pub fn name(&self) -> &'static str {
         match self {
             Outcome::Ok(_) => "ok",
@@ -319,7 +319,7 @@ impl Operation {
     }
 }
 
-/// A register's value for people.
+/// Formats the value of a register for reports.
 pub fn shown(value: Option<i64>) -> String {
     value.map_or_else(|| "absent".to_owned(), |value| value.to_string())
 }

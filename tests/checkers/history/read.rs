@@ -119,7 +119,8 @@ pub fn read_text(path: &Path) -> Result<String, FormatError> {
     })
 }
 
-/// One JSON value a line. A last line without its end is refused too: the file was cut.
+/// Parses one JSON value per line. Refuses a last line without a newline, because the file was
+/// truncated.
 pub fn parse_lines<T: for<'a> Deserialize<'a>>(
     name: &str,
     text: &str,

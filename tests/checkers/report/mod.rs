@@ -15,16 +15,16 @@ use crate::history::event::NEMESIS;
 use crate::run::{Evidence, Plan};
 use crate::statistics::{Statistics, measure};
 
-/// Everything that was found out about a run; `run.json` as it is.
+/// The content of `run.json`.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Report {
-    /// Of `run.json`: 1.
+    /// The version of the file format, which is 1.
     pub(crate) format: u32,
     /// `green` or `red`.
     pub(crate) verdict: &'static str,
     /// The plan.
     pub(crate) plan: Plan,
-    /// The verdict on each promise.
+    /// The verdict of each checker.
     pub(crate) promises: Vec<Judgement>,
     /// The events in numbers.
     pub(crate) statistics: Statistics,
@@ -55,7 +55,8 @@ impl Report {
     }
 }
 
-/// Judges a run directory and leaves the report in `out`; whether the run is green.
+/// Checks a run directory, writes the reports to `out` and prints the summary. Returns true if the
+/// run is green.
 pub fn check(dir: &Path, out: &Path, limits: &Limits, say: impl Fn(&str)) -> anyhow::Result<bool> {
     let evidence = Evidence::load(dir)?;
     let report = Report::new(&evidence, judge(&evidence, limits));

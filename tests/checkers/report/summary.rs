@@ -1,4 +1,4 @@
-//! `report.md`: the verdict, each broken promise with its facts, and how to go on.
+//! `report.md`: the verdict, each violation with its facts, and the next steps.
 
 use std::fmt::Write as _;
 
@@ -88,7 +88,7 @@ fn happened(out: &mut String, statistics: &Statistics) {
     }
 }
 
-/// A row for each promise; those that had nothing to check in one line.
+/// Writes a row for each checker. Those with nothing to check share one line.
 fn table(out: &mut String, promises: &[Judgement]) {
     out.push_str("\n| promise | verdict | checked | what is promised |\n|---|---|---|---|\n");
     let mut idle = Vec::new();

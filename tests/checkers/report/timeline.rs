@@ -115,7 +115,7 @@ fn error<'a>(history: &'a History, operation: &Operation) -> Option<&'a str> {
     history.events.get(at)?.error.as_deref()
 }
 
-/// A promise that found nothing to check is shown as such.
+/// Names a verdict, and marks a checker that had nothing to check.
 fn shown(verdict: &Verdict) -> &'static str {
     match verdict {
         Verdict::Valid { checked: 0, .. } => "idle",
@@ -164,7 +164,7 @@ fn lanes(operations: &[(&Operation, bool)]) -> BTreeMap<i64, usize> {
     lanes
 }
 
-/// One colour a class of faults, all pale: they lie behind.
+/// One colour for each class of faults. They are pale because they are backgrounds.
 const FAULT_COLOURS: [&str; 6] = [
     "#f6c9c0", "#f4e2b0", "#c9dff2", "#d9d2ec", "#cfe8d5", "#e3dcd3",
 ];

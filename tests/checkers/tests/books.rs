@@ -1,5 +1,4 @@
-//! The books: each thing that must not be accepted of them, and the legal neighbour; how they are spelled by the API and by an
-//! export.
+//! Tests of the model of the ledger: each violation, and the most similar valid history.
 
 mod reads;
 mod steps;

@@ -1,6 +1,6 @@
-//! Histories written by hand, in few words.
+//! Builds histories from short scripts.
 //!
-//! One event a line, one millisecond a line:
+//! Each line is one event and takes one millisecond:
 //!
 //! ```text
 //! 0 > write k 1            process 0 asks to write 1 to register k; the first write has the key o0, the next o1, ...

@@ -1,4 +1,4 @@
-//! Linearizability: histories written by hand, and a comparison with another search.
+//! Linearizability: scripted histories, and a comparison with an independent search.
 
 use std::cell::Cell;
 use std::time::{Duration, Instant};
@@ -97,7 +97,8 @@ fn a_refused_cas_observes_too() {
         "no order explains cas of k from 1 to 2, refused",
     );
     green("0 > write k 1\n0 ok\n1 > write k 3\n0 > cas k 1 2\n0 ok no\n1 ok");
-    // An unknown write, never seen, is what the cas met; but one cannot be there for two that expect its predecessors.
+    // An unobserved write with an unknown outcome can explain one refused cas, but not two that
+    // expect its predecessors.
     green("0 > write k 1\n0 ok\n1 > write k 3\n1 info\n0 > cas k 1 2\n0 ok no");
     red(
         "0 > write k 1\n0 ok\n1 > write k 3\n1 info\n0 > cas k 1 2\n0 ok no\n0 > read k leader\n0 ok =1",
@@ -254,7 +255,7 @@ impl Writer {
         event
     }
 
-    /// The effect, and the answer, which is now and then a lie.
+    /// Applies an operation and returns its response, which is sometimes wrong.
     fn effect(&mut self, begun: &Event, told: u8) -> Event {
         let mut end = Event {
             kind: Kind::Ok,
@@ -323,7 +324,7 @@ fn another_search_agrees_on_small_histories() {
     });
     assert!(result.is_ok(), "{}", result.expect_err("it is not ok"));
     let (linear, broken) = counts.get();
-    // About a sixth is not, as the dice fall.
+    // On average, a sixth of the histories is not linearizable.
     assert!(
         linear > 500 && broken > 500,
         "one-sided: {linear} linear, {broken} not"
@@ -359,7 +360,7 @@ fn is_linear_by_another(operations: &[&Operation]) -> bool {
         || WGLChecker::<Register>::is_linearizable(Actions::from_actions(actions.collect()))
 }
 
-/// A register for another's search.
+/// The specification of a register for todc-utils.
 struct Register;
 
 /// An operation on it, with its answer.

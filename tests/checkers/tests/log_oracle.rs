@@ -1,4 +1,4 @@
-//! The witness: each thing that it must not accept, and the legal neighbour.
+//! Tests of the log oracle: each violation, and the most similar valid history.
 
 use super::history_builder::evidence;
 use super::{assert_green, assert_red};
@@ -126,7 +126,7 @@ fn the_order_of_the_log_is_not_against_real_time() {
         "which was over before it began",
     );
     green("0 > write k 1\n1 > write k 2\n0 ok @2\n1 ok @1", logs);
-    // Keys of their own do not help: all together is one order.
+    // Separate keys do not help, because all operations share one order.
     red(
         "0 > write j 1\n0 ok @2\n0 > write k 2\n0 ok @1",
         logs,

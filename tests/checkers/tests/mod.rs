@@ -12,7 +12,7 @@ mod reports;
 use crate::checkers::{self, Limits, Verdict};
 use crate::run::Evidence;
 
-/// The names of the promises that are not kept.
+/// Returns the names of the checkers that are not green.
 fn red(evidence: &Evidence) -> Vec<&'static str> {
     let judgements = checkers::judge(evidence, &Limits::default());
     let red = judgements
@@ -21,7 +21,7 @@ fn red(evidence: &Evidence) -> Vec<&'static str> {
     red.map(|judgement| judgement.promise).collect()
 }
 
-/// The verdict on one promise.
+/// Returns the verdict of one checker.
 fn verdict(checker: &str, evidence: &Evidence) -> Verdict {
     let checker = checkers::ALL
         .iter()
@@ -30,7 +30,7 @@ fn verdict(checker: &str, evidence: &Evidence) -> Verdict {
     (checker.check)(evidence, &Limits::default())
 }
 
-/// Fails unless the promise is kept, and there was something to check.
+/// Fails unless the checker is green and had something to check.
 #[track_caller]
 fn assert_green(checker: &str, evidence: &Evidence) {
     let verdict = verdict(checker, evidence);
@@ -38,7 +38,7 @@ fn assert_green(checker: &str, evidence: &Evidence) {
     assert!(is_green, "{checker} must be green: {verdict:#?}");
 }
 
-/// Fails unless the promise is broken, and one of the facts says so in these words.
+/// Fails unless the checker reports a violation that contains `words`.
 #[track_caller]
 fn assert_red(checker: &str, evidence: &Evidence, words: &str) {
     let verdict = verdict(checker, evidence);

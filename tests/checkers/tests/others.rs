@@ -71,9 +71,9 @@ fn a_write_sent_again_is_answered_as_before() {
     for (first, second) in [("yes", "no"), ("no", "yes")] {
         assert_red("once", &of(first, second), "sent again, was answered");
     }
-    // It is no operation of its own: nobody else takes it for a second one.
-    for promise in ["linear", "witness"] {
-        assert_green(promise, &of("yes", "yes"));
+    // The other checkers do not count the repetition as a second operation.
+    for checker in ["linear", "witness"] {
+        assert_green(checker, &of("yes", "yes"));
     }
     // Without an answer the second time it says nothing.
     let silent = "0 > write k 1\n0 ok @1\n1 > again o0\n1 info";
@@ -236,7 +236,7 @@ fn a_crash_is_seen_unless_it_was_planned() {
             false => assert_red("crash", &failing, line),
         }
     }
-    // So does a file that was harmed on purpose, of that node alone.
+    // Injected corruption explains them too, but only on its node.
     for (node, is_green) in [(1, true), (2, false)] {
         let line = format!(
             "state is damaged: block checksum mismatch; it is kept as data/n{node}/node/state.damaged-1"
@@ -272,7 +272,7 @@ fn covered() -> String {
 /// The run of a script, under a plan that demands all that [`covered`] has.
 fn planned(script: &str) -> Evidence {
     let mut run = evidence(script, &[]);
-    // A script's words have no place for the level that was reached.
+    // A script cannot express the level that a read reached.
     for operation in &mut run.history.operations {
         operation.reached = operation.level.filter(|_| operation.answer().is_some());
     }

@@ -1,12 +1,11 @@
-//! From an operation to a request, and from an answer to what it says: the one place that knows how the API spells what
-//! the history records.
+//! Translates operations of the history to HTTP requests, and responses to outcomes.
 //!
 //! | operation | request |
 //! |---|---|
 //! | read, write, cas of register `r7` | `GET`, `PUT /v1/kv/r7`, with `If-Match` or `If-None-Match` |
 //! | add to, read of set `s1` | `PUT /v1/kv/s1%2F12`, `GET /v1/kv?prefix=s1%2F` |
 //! | transfer, read of the bank | `POST /v1/transfers`, `GET /v1/accounts?ledger=bank` |
-//! | everything of the books | see [`books`] |
+//! | writes and reads of the ledger | see [`ledger_write`] and [`path`] |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +18,7 @@ use quorate_test_support::http::{Request, Response};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-/// How long a node may try, by the request.
+/// The timeout that each request gives the node.
 const TIMEOUT: &str = "timeout=3s";
 /// The ledger of the bank.
 pub(crate) const BANK: &str = "bank";
@@ -27,15 +26,15 @@ pub(crate) const BANK: &str = "bank";
 /// A request, with everything that is necessary to send it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Asked {
+    /// The operation.
     pub call: Call,
-    /// Of which register or set; nothing is the bank.
+    /// The register or set, or `None` for the bank.
     pub key: Option<String>,
-    /// Reads: how fresh.
+    /// The level of a read.
     pub level: Option<Level>,
     /// Writes: the idempotency key or transfer id.
     pub op: Option<String>,
-    /// Conditional writes of a register that is there: the tag that the expected value came with. Further pages of a list: the
-    /// cursor.
+    /// The entity tag that a conditional write expects, or the cursor of a further page.
     pub tag: Option<String>,
     /// Reads: the index that must be seen.
     pub min_index: Option<u64>,
@@ -48,13 +47,13 @@ pub struct Asked {
 /// The meaning of an answer.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Said {
-    /// It happened, so.
+    /// The operation took effect, with this result.
     Done(Told),
     /// It certainly did not happen and will not.
     NotApplied(String),
     /// Unknown.
     Unknown(String),
-    /// No correct node answers so.
+    /// No correct node sends this response.
     Absurd(String),
 }
 
@@ -82,7 +81,7 @@ pub(crate) fn is_set(key: &str) -> bool {
     key.starts_with('s')
 }
 
-/// The request that asks it.
+/// Returns the HTTP request for an operation.
 pub(crate) fn request(asked: &Asked) -> Request {
     let key = asked.key.as_deref();
     match &asked.call {
@@ -278,7 +277,7 @@ fn nanos(text: &str) -> Option<u64> {
 // | accounts of a ledger | `GET /v1/accounts?ledger=`, a page |
 // | transfers of an account | `GET /v1/accounts/{id}/transfers` or `GET /v1/transfers?account=`, several pages of one moment |
 //
-// Every field that an answer must have is taken; where one is missing the answer is not understood, and so no correct one.
+// A response that lacks a required field counts as incorrect.
 
 /// Refusals of the ledger, each a fact of its log.
 const REFUSALS: [(u16, &str); 16] = [
@@ -439,7 +438,7 @@ pub(super) fn written(write: &Write, response: &Response) -> Option<Answer> {
             fates.filter(|_| are_asked)?
         }
         (What::Transfers(items), status) if is_transaction(items) && body["errors"].is_array() => {
-            // The others share its fate. Errors about all postings name none.
+            // The other postings fail with this one. An error about all postings names none.
             let pointer = body["errors"][0]["pointer"].as_str()?;
             let place: Option<usize> = pointer
                 .strip_prefix("/postings/")
@@ -467,7 +466,7 @@ fn is_asked(row: &TransferRow, item: &Item) -> bool {
     row.item == shown
 }
 
-/// One thing is there, with what was asked for: by this request or before, which its status says too.
+/// Parses the response for one object that was created or already existed. The status must agree.
 fn made(response: &Response, created: u64, sums: Vec<Sums>) -> Option<Fate> {
     let result = response.field("result");
     let is_said = match result.as_str() {
@@ -482,7 +481,7 @@ fn made(response: &Response, created: u64, sums: Vec<Sums>) -> Option<Fate> {
     })
 }
 
-/// Nothing was made, with all that must be told of the reason.
+/// Parses a refusal with its required details.
 fn refused(status: u16, code: &str, body: &Value) -> Option<Fate> {
     REFUSALS.iter().find(|known| **known == (status, code))?;
     let mut fate = Fate::of(code);
@@ -498,7 +497,8 @@ fn refused(status: u16, code: &str, body: &Value) -> Option<Fate> {
     Some(fate)
 }
 
-/// A fate each, under the ids that were asked for, in their order; the status says whether any was refused.
+/// Parses the results of a batch. Ids and order must match the request, and the status must show
+/// whether any transfer was refused.
 fn batch(items: &[Item], response: &Response, body: &Value) -> Option<Vec<Fate>> {
     let results = body["results"].as_array()?;
     let fates = results.iter().zip(items).map(|(told, item)| {

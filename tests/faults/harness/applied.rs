@@ -1,8 +1,8 @@
-//! From what `quorate log export` writes to the applied log of the checkers: from the API's words to the history's.
+//! Translates the output of `quorate log export` to the applied log that the checkers read.
 //!
-//! A put without a condition is a write, one with a condition a compare-and-set whose expected value is the one that the
-//! tag stands for, and one of a key `s1/12` adds 12 to set `s1`. What is about the books is in [`books`]. What the harness did
-//! before the history began is left out.
+//! An unconditional put becomes a write. A conditional put becomes a compare-and-set that expects
+//! the value of its tag. A put of `s1/12` adds 12 to the set `s1`. [`ledger_entry`] translates the
+//! commands of the ledger. The setup before the history is left out.
 
 use std::collections::BTreeMap;
 
@@ -36,7 +36,7 @@ pub(crate) struct Line {
     code: Option<String>,
     #[serde(default)]
     dup: bool,
-    /// It stands where its idempotency key came first, in all that is known.
+    /// This is the first known use of its idempotency key.
     #[serde(skip)]
     is_first: bool,
 }
@@ -53,8 +53,8 @@ pub(crate) fn parse(export: &str) -> anyhow::Result<Vec<Line>> {
     Ok(lines)
 }
 
-/// Finds out where each idempotency key came first, in lines of any nodes. What a key finds done there was done without it; the lines
-/// of a transfer do not say which of the two it was.
+/// Marks the first use of each idempotency key in the lines of all nodes. A transfer that already
+/// exists at that point was created by another command, which its line does not show.
 pub(crate) fn find_first<'a>(lines: impl IntoIterator<Item = &'a mut Line>) {
     let mut lines: Vec<&mut Line> = lines.into_iter().collect();
     let mut first: BTreeMap<String, (u64, u64)> = BTreeMap::new();
@@ -94,7 +94,7 @@ pub fn translate(export: &str) -> anyhow::Result<String> {
     translate_piece(&lines, &tags(&lines)?)
 }
 
-/// The same of a piece of it, with the tags that were given anywhere.
+/// Translates a piece of an export, with the tags of all pieces.
 pub(crate) fn translate_piece(lines: &[Line], tags: &Tags<'_>) -> anyhow::Result<String> {
     let mut text = String::new();
     for command in lines.chunk_by(|one, next| one.at == next.at) {
@@ -127,7 +127,7 @@ fn entry(line: &Line, tags: &Tags<'_>) -> anyhow::Result<Option<Entry>> {
         return Ok(None);
     }
     let result = json!(line.result);
-    // A write without a condition has no result: that it was refused would be one too many.
+    // An unconditional write has no result. A refusal is kept, so that it contradicts the model.
     let done = match line.result {
         Some(true) => Value::Null,
         _ => result.clone(),
@@ -190,8 +190,8 @@ fn number(value: &Value) -> anyhow::Result<i64> {
 // Lines of an export that are about the books, as entries of an applied log: one command is one entry, whose lines share their
 // place in the log.
 //
-// A command under an idempotency key has it as `op`; one without is told by the id of what it makes, transfers by that of the
-// first. Clients name transfers so that the two cannot be taken for each other.
+// The `op` of a command is its idempotency key, or else the id of the first object that it creates.
+// Clients choose names that keep both apart.
 
 /// The prefix of operations on the ledger and of their transfers.
 pub(crate) const BOOKS: &str = "q";
@@ -208,7 +208,7 @@ pub(super) fn is_of_books(lines: &[&Line]) -> bool {
         && name.starts_with(BOOKS)
 }
 
-/// The entry that they are.
+/// Translates the lines of one command.
 pub(super) fn ledger_entry(lines: &[&Line]) -> anyhow::Result<Entry> {
     let first = lines[0];
     let is_transfer = first.is_transfer();
@@ -264,7 +264,8 @@ fn said(line: &Line, has_key: bool, is_retry: bool) -> String {
         (None, _) => UNSAID,
         (Some(false), Some(code)) => code,
         (Some(false), None) => REFUSED,
-        // The answer that was given first is not told anew, nor whether a ledger or an account was there before.
+        // The export shows neither the stored reply nor whether a ledger or an account already
+        // existed.
         (Some(true), _) if has_key && (is_retry || !is_transfer) => DONE,
         (Some(true), _) if line.dup => EXISTS,
         (Some(true), _) => CREATED,

@@ -28,17 +28,18 @@ const PATIENCE: Duration = Duration::from_secs(8);
 const ATTEMPTS: u32 = 4;
 /// Share of unknown writes that are tried again, in percent.
 const RETRIED: u64 = 70;
-/// Within so many milliseconds most answered writes are sent once more, if they are.
+/// Most repetitions of acknowledged writes follow within this time, in milliseconds.
 const AGAIN_SOON: u64 = 4_000;
-/// And the others: by then a node that was away has got their names by snapshot. What is not due in the end is sent then.
+/// The limit for the other repetitions. By then, a returning node has received their ids in a
+/// snapshot. Those that remain are sent at the end.
 const AGAIN_LATE: u64 = 60_000;
-/// How long a read that must see an index is asked for until it does.
+/// How long a client repeats a read that must see a certain index.
 const CATCHES_UP: Duration = Duration::from_secs(4);
 /// The age that a read accepts, if it names one, in nanoseconds.
 const AGE_MAX: u64 = 200_000_000;
 /// Pages of a list of accounts that are read one after the other.
 const PAGES: u32 = 4;
-/// The pause before it is asked for again.
+/// The pause before a read is repeated.
 const AGAIN: Duration = Duration::from_millis(10);
 
 /// A client.
@@ -46,7 +47,7 @@ pub(crate) struct Client {
     world: Arc<World>,
     random: Random,
     process: i64,
-    /// The node that it always asks, for as long as that is there; none for one that asks any.
+    /// The node that this client uses while it is a member. With `None`, the client uses any node.
     home: Option<u64>,
     connections: BTreeMap<u64, LazyConnection>,
     /// Answered writes to be sent once more, with the node that answered, when they are due.
@@ -84,7 +85,7 @@ impl Client {
         }
     }
 
-    /// Works until everybody is asked to stop.
+    /// Performs operations until the run stops.
     pub(crate) fn run(mut self, workload: &dyn Workload, think: Duration) {
         while !self.world.is_stopped() {
             self.send_again(false);
@@ -99,7 +100,7 @@ impl Client {
         self.send_again(true);
     }
 
-    /// An operation; of a list that goes on, some pages more.
+    /// Performs an operation, and reads some further pages of a list.
     fn perform_pages(&mut self, mut planned: Planned) {
         for _ in 0..PAGES {
             let told = self.perform(planned.clone(), None);
@@ -113,7 +114,7 @@ impl Client {
     /// Performs one operation at `node`, or at the usual node of this client. Returns the answer, if there is one.
     pub(crate) fn perform(&mut self, planned: Planned, node: Option<u64>) -> Option<Told> {
         let asked = self.asked(planned);
-        // Its own writes are seen at once where they were answered: of interest is another node.
+        // The node that acknowledged a write shows it at once, so the read goes to another node.
         let writer = self.wrote.filter(|_| asked.min_index.is_some());
         let node = node.or_else(|| writer.map(|(_, node)| self.another(node)));
         if let Some(key) = &asked.key {
@@ -239,7 +240,7 @@ impl Client {
         });
     }
 
-    /// Asks until it is settled or given up.
+    /// Retries until the outcome is known or no attempt is left.
     fn settle(&mut self, asked: &Asked, node: Option<u64>) -> (u64, Said) {
         let mut doubt: Option<String> = None;
         let mut node = node.unwrap_or_else(|| self.whom());
@@ -383,7 +384,7 @@ impl Client {
     }
 }
 
-/// Puts a page to those before it; whether it is one.
+/// Appends a page to a list. Returns false if it is not a page.
 fn add_page(list: &mut Answer, page: Answer) -> bool {
     let (Answer::Seen(list), Answer::Seen(page)) = (list, page) else {
         return false;
@@ -410,16 +411,17 @@ fn add_page(list: &mut Answer, page: Answer) -> bool {
     }
 }
 
-// A single request of a client on a good or a bad line.
+// A single request of a client on a healthy or a faulty connection.
 //
-// What a bad line leaves in doubt is unknown, whatever the client could see: it has no answer. Half of a request was none, and
-// an answer that was lost was given, but who sent it cannot know either.
+// After a fault of the connection, the outcome counts as unknown, because a real client could not
+// know whether its request arrived.
 
 /// The longest time from a request to the reset of its connection, in milliseconds: most are answered within it.
 const RESET_MAX: u64 = 10;
 
 impl Client {
-    /// Sends one request to `node`. Of one that is sent to two, `node` becomes the one whose word counted.
+    /// Sends one request to `node`. If it goes to two nodes, `node` becomes the one whose response
+    /// counts.
     pub(super) fn attempt_one(&mut self, asked: &Asked, node: &mut u64) -> Said {
         let request = api::request(asked);
         let addr = self.world.addr(*node);
@@ -430,7 +432,7 @@ impl Client {
             };
         }
         let connection = self.connections.entry(*node).or_default();
-        // Now and then a client sends a write and goes away at once; it asks what became of it by sending it again.
+        // Sometimes a client disconnects right after a write, and learns the outcome by a retry.
         if asked.call.is_write() && self.random.percent(1) {
             broken_requests::abandon(connection, addr, &request, PATIENCE);
             return Said::Unknown("the answer was not waited for".to_owned());
@@ -483,7 +485,7 @@ impl Client {
         for (to, mut connection) in connections {
             let (tell, addr, request) = (tell.clone(), self.world.addr(to), request.clone());
             thread::spawn(move || {
-                // Once one has answered, nobody listens to the other.
+                // The receiver is gone after the first response.
                 let _ = tell.send((to, connection.ask(addr, &request, PATIENCE)));
             });
         }

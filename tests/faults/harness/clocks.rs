@@ -15,13 +15,13 @@ use anyhow::Context as _;
 #[derive(Clone)]
 pub(crate) struct Clocks {
     library: PathBuf,
-    /// Where the files are that say how far a wall clock is ahead.
+    /// The folder of the files with the offsets of the wall clocks.
     dir: PathBuf,
     /// By node, in percent of the true rate; 100 where none is.
     rates: BTreeMap<u64, u64>,
 }
 
-/// The library for programs with threads, beside the other.
+/// The thread-safe variant of the library.
 const THREADS: &str = "libfaketimeMT.so.1";
 
 /// Whether clocks can be made wrong here.
@@ -52,7 +52,7 @@ impl Clocks {
     pub(crate) fn set_ahead(&self, node: u64, seconds: i64) -> anyhow::Result<()> {
         let (file, fresh) = (self.file(node), self.dir.join(format!("n{node}.clock.new")));
         fs::write(&fresh, format!("{seconds:+}\n"))?;
-        // A reader finds one or the other.
+        // The rename is atomic, so a reader never sees half a file.
         fs::rename(fresh, file)?;
         Ok(())
     }
@@ -61,12 +61,13 @@ impl Clocks {
         self.dir.join(format!("n{node}.clock"))
     }
 
-    /// Has a node that is about to start see these clocks.
+    /// Makes the process of `command` use the clocks of `node`.
     pub(crate) fn apply(&self, node: u64, command: &mut Command) {
         command.env("LD_PRELOAD", &self.library);
         match self.rates.get(&node).copied().unwrap_or(100) {
             100 => command
-                // Each look at the clock is one at its file; only this variant does not mix up those of several threads.
+                // Each reading of the clock reads the file, which is thread-safe only in this
+                // variant.
                 .env("LD_PRELOAD", self.library.with_file_name(THREADS))
                 .env("FAKETIME_TIMESTAMP_FILE", self.file(node))
                 .env("FAKETIME_NO_CACHE", "1")
@@ -79,7 +80,7 @@ impl Clocks {
     }
 }
 
-/// Where Debian and its like put it.
+/// Finds the library in the folders of Debian and similar systems.
 fn library() -> Option<PathBuf> {
     let dirs = ["x86_64-linux-gnu", "aarch64-linux-gnu"];
     let mut paths = dirs

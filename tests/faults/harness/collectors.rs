@@ -5,8 +5,9 @@
 //! the thread sees them. Another node has those entries, so the pieces are joined by log index and must leave no gap ([`holes`]).
 //! Where pieces overlap, the checkers compare them.
 //!
-//! An export that begins in a cut journal lacks some outcomes. If a node has closed entries before its thread saw them, the thread
-//! therefore goes on with a copy of the export of another node.
+//! An export that begins in a truncated journal lacks some outcomes. If a node has archived entries
+//! before its thread saw them, the thread therefore continues with a copy of the export of another
+//! node.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -21,21 +22,21 @@ use quorate_test_support::http::{LazyConnection, Request};
 
 use super::world::World;
 
-/// Between two looks at a node: much less than a second, after which a snapshot may let it purge what it applied. What is written in
-/// this time must be less than what it keeps of its log behind that.
+/// The poll interval. A node may purge applied entries after its next snapshot, within a second.
+/// The log that it keeps must be longer than the writes of one interval.
 const PACE: Duration = Duration::from_millis(50);
 /// How long a node may take to answer.
 const GLANCE: Duration = Duration::from_secs(2);
-/// At the end every node is asked once more, so often at most.
+/// The maximum number of attempts for the last poll of a node.
 const LAST_LOOKS: u32 = 10;
 
-/// What is wrong with an export that only has to be begun again: a node purged its log meanwhile, or restarted.
+/// Errors after which an export only has to begin again: the node has purged its log or restarted.
 const BEGIN_AGAIN: &[&str] = &["purged meanwhile", "has applied less than"];
 
 /// The entries that a node applied from one log index to another, without a gap.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Piece {
-    /// Whose.
+    /// The id of the node.
     pub node: u64,
     /// The first index that it covers.
     pub from: u64,
@@ -57,15 +58,15 @@ pub(crate) struct Collected {
 /// The export of each node. It is absent while the node has left it behind.
 type Exports = Arc<Mutex<BTreeMap<u64, ExportPages>>>;
 
-/// Threads that ask.
+/// The threads that collect the logs.
 pub(crate) struct Collectors {
     stop: Arc<AtomicBool>,
     starting: JoinHandle<Vec<JoinHandle<Collected>>>,
 }
 
 impl Collectors {
-    /// Starts one thread per node, also for later nodes, because a request to a frozen node blocks its thread. `has_truncations` says
-    /// whether the journal is cut.
+    /// Starts one thread per node, also for later nodes, because a request to a frozen node blocks
+    /// its thread.
     pub(crate) fn start(world: &Arc<World>, has_truncations: bool) -> Collectors {
         let exports = Exports::default();
         let stop = Arc::new(AtomicBool::new(false));
@@ -110,7 +111,7 @@ impl Collectors {
     }
 }
 
-/// Asks one node.
+/// Collects the log of one node.
 struct Collector {
     addr: SocketAddr,
     connection: LazyConnection,
@@ -163,7 +164,8 @@ impl Collector {
         self.collected
     }
 
-    /// Takes what the node applied since the last look; whether it answered to the end. `Err` says what is wrong with it.
+    /// Fetches the entries since the last poll. Returns whether the node sent all of them, or an
+    /// error for an invalid export.
     fn look(&mut self) -> Result<bool, String> {
         loop {
             let (from, to) = self.wanted();
@@ -211,8 +213,8 @@ impl Collector {
         }
     }
 
-    /// Returns the log indexes of the next page. If the node has no export, begins one. With cuts, that is a copy of the export that has
-    /// come furthest.
+    /// Returns the log indexes of the next page. If the node has no export, begins one. With
+    /// truncations, that is a copy of the most advanced export.
     fn wanted(&mut self) -> (u64, Option<u64>) {
         let mut exports = self.exports.lock();
         if !exports.contains_key(&self.piece.node) {
@@ -240,7 +242,7 @@ impl Collector {
         self.fresh.clear();
     }
 
-    /// Puts the piece under way to the others, if there is anything in it.
+    /// Stores the current piece unless it is empty, and begins a new one.
     fn begin_piece(&mut self) {
         let node = self.piece.node;
         let next = Piece {

@@ -14,7 +14,7 @@ const SHUTDOWN: &str = "import fcntl, os, struct, sys
 for path in sys.argv[1:]:
     fcntl.ioctl(os.open(path, os.O_RDONLY), 0x8004587d, struct.pack('I', 2))";
 
-/// Takes all blocks that are free: most at once, what is left and what becomes free meanwhile by writing. Ends when there is none.
+/// Allocates all free blocks: most at once, and the rest by writing until the disk is full.
 const FILL: &str = r#"fallocate --length "$(df --output=avail --block-size=1 "$1" | tail -n 1)" "$1/filler" || true
 cat /dev/zero >"$1/filler.rest" || true"#;
 
@@ -40,7 +40,7 @@ impl Disks {
         Ok(disks)
     }
 
-    /// One more.
+    /// Adds the disk of another node.
     pub(crate) fn add(&mut self, node: u64) -> anyhow::Result<()> {
         self.nodes.push(node);
         let image = self.image(node);
@@ -62,7 +62,7 @@ impl Disks {
         self.dir.join(format!("n{node}"))
     }
 
-    /// Without syncs of its own in the time of a run.
+    /// Mounts a disk so that the file system does not sync by itself during a run.
     fn mount(&self, node: u64) -> anyhow::Result<()> {
         let mut mount = Command::new("mount");
         mount.args(["-t", "ext4", "-o", "loop,commit=300"]);
@@ -98,7 +98,7 @@ impl Disks {
 impl Drop for Disks {
     fn drop(&mut self) {
         for node in &self.nodes {
-            // One that was never mounted is as good as one that is mounted no more.
+            // The disk may never have been mounted.
             let _ = run(Command::new("umount").arg(self.mount_point(*node)));
         }
     }

@@ -1,5 +1,5 @@
-//! Disks that fail: a library of ours (`errors.c`, compiled when a run needs it) stands between a node and its files, and fails, tears
-//! or holds what it is told to. No privileges are needed, but a C compiler is, which RocksDB takes too.
+//! Injects disk errors. The preloaded library `errors.c` fails, tears or delays the file operations
+//! of a node. It is compiled on demand and needs no privileges.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -16,7 +16,7 @@ const SOURCE: &str = include_str!("errors.c");
 /// A fault of a disk. The numbers are those of `errors.c`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Error {
-    /// A sync fails, and the ones after it do not: as where the system reports lost writes once and forgets them.
+    /// One sync fails, as on a system that reports lost writes only once.
     SyncOnce = 1,
     /// Every sync fails from then on.
     SyncAlways = 2,
@@ -24,20 +24,20 @@ pub(crate) enum Error {
     WriteOnce = 3,
     /// Every write fails from then on.
     WriteAlways = 4,
-    /// A write is done by half and says so, which is no fault.
+    /// A short write, which the node must continue.
     Short = 5,
     /// Half of a write reaches the file, and the node ends there.
     Torn = 6,
-    /// Syncs do not come back until it is over.
+    /// Syncs block until the fault is healed.
     Held = 7,
     /// A read fails, and the ones after it do not.
     ReadOnce = 8,
 }
 
-/// Which files it does that to.
+/// The files that a fault affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Place {
-    /// The write-ahead log and its witness.
+    /// The write-ahead log and its sync mark.
     Log = 1,
     /// The state database.
     State = 2,
@@ -46,7 +46,7 @@ pub(crate) enum Place {
 }
 
 impl Error {
-    /// In words.
+    /// Returns a description.
     pub(crate) fn says(self) -> &'static str {
         match self {
             Error::SyncOnce => "a sync fails",
@@ -60,7 +60,7 @@ impl Error {
         }
     }
 
-    /// The signal with which a node may end that meets it.
+    /// Returns the signal with which a node may end after this error.
     pub(crate) fn ends_with(self) -> Option<Signal> {
         match self {
             Error::Short => None,
@@ -69,8 +69,8 @@ impl Error {
         }
     }
 
-    /// Whether a node that meets it must end at once: it cannot know what is on its disk any more. A snapshot is one of several things
-    /// that it could do without.
+    /// Returns true if the node must end at once, because the content of its disk is unknown. A
+    /// node can continue without a snapshot.
     pub(crate) fn must_end(self, place: Place) -> bool {
         match self {
             Error::Short | Error::Held | Error::ReadOnce => false,
@@ -111,7 +111,7 @@ impl Errors {
         Ok(errors)
     }
 
-    /// One for another node.
+    /// Adds the disk of another node.
     pub(crate) fn add(&self, node: u64) -> anyhow::Result<()> {
         Ok(fs::write(self.file(node), [0; 16])?)
     }
@@ -120,7 +120,7 @@ impl Errors {
         self.dir.join(format!("n{node}.errors"))
     }
 
-    /// Puts the library between a node that is about to start and its disk. It may not be the only one that is put before it.
+    /// Adds the library to those that `command` preloads.
     pub(crate) fn apply(&self, node: u64, data_dir: &Path, command: &mut Command) {
         let before = command.get_envs().find(|(name, _)| *name == "LD_PRELOAD");
         let mut preload = match before {
@@ -134,7 +134,7 @@ impl Errors {
             .env("QUORATE_ERRORS_IN", data_dir);
     }
 
-    /// Has the disk of a node do that from the operation on that comes `after` so many.
+    /// Injects an error into the disk of a node after `after` further operations.
     pub(crate) fn set(
         &self,
         node: u64,
@@ -158,7 +158,7 @@ impl Errors {
         Ok(())
     }
 
-    /// How many operations that was done to since it was set.
+    /// Returns how many operations the current fault has affected.
     pub(crate) fn done(&self, node: u64) -> anyhow::Result<u32> {
         let mut done = [0; 4];
         File::open(self.file(node))?.read_exact_at(&mut done, 12)?;
@@ -166,7 +166,7 @@ impl Errors {
     }
 }
 
-/// All that disks do and to which files, the log more often than the others.
+/// Returns all pairs of error and place, with more weight on the log.
 pub(crate) fn all() -> Vec<(Error, Place)> {
     use Error::{Held, ReadOnce, Short, SyncAlways, SyncOnce, Torn, WriteAlways, WriteOnce};
     let errors = [
@@ -182,11 +182,11 @@ pub(crate) fn all() -> Vec<(Error, Place)> {
     let some = errors
         .iter()
         .flat_map(|error| places.map(|place| (*error, place)));
-    // Only for the log does anybody wait.
+    // Requests wait only for syncs of the log.
     some.chain([(Held, Place::Log); 3]).collect()
 }
 
-/// Draws after how many operations that is done to those files.
+/// Draws the number of operations before the error.
 pub(crate) fn after(place: Place, random: &mut Random) -> u32 {
     let most = if place == Place::Log { 50 } else { 10 };
     u32::try_from(random.below(most)).unwrap_or(0)

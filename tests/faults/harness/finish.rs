@@ -38,7 +38,7 @@ const TOLD: Duration = Duration::from_secs(5);
 /// How long stopping may take.
 const STOPPED: Duration = Duration::from_secs(60);
 
-/// Heals everything and waits until the cluster is ready; how long that took.
+/// Heals all faults and waits until the cluster is ready. Returns the time that this took.
 pub(crate) fn heal(nodes: &mut Nodes) -> anyhow::Result<Duration> {
     nodes.net.heal_all()?;
     for id in nodes.ids() {
@@ -116,7 +116,8 @@ pub(crate) fn converge(nodes: &Nodes) -> anyhow::Result<()> {
     }
 }
 
-/// Writes down who belongs to the cluster, as each node says it: as soon as it is what the operator was told, or after a while.
+/// Records the membership that each node reports, as soon as it is the expected one or after a
+/// timeout.
 pub(crate) fn members(world: &World, nodes: &Nodes) {
     let start = Instant::now();
     let glance = Duration::from_millis(500);
@@ -139,7 +140,7 @@ pub(crate) fn members(world: &World, nodes: &Nodes) {
     }
 }
 
-/// The applied index of a node, if it says.
+/// Returns the applied index of a node, if it responds.
 fn applied_by(nodes: &Nodes, id: u64) -> Option<u64> {
     Endpoint::with_timeout(nodes.addr(id), Duration::from_millis(500)).applied_index()
 }
@@ -169,7 +170,8 @@ pub(crate) fn final_phase(world: &Arc<World>, has_bank: bool, seed: u64) {
     read_ledgers(world, &mut client, &mut random);
 }
 
-/// Does an operation until it is answered; a write is a new one each time. Its answer, if it has one in time.
+/// Repeats an operation until it gets a response or the time is up. Each attempt of a write is a
+/// new operation.
 fn answered(
     world: &World,
     client: &mut Client,
@@ -203,8 +205,8 @@ fn answered(
     }
 }
 
-/// Stops every node and leaves what they applied in `dir`: what is in their logs, and the pieces that were collected before; and
-/// what is damaged of it. `has_truncations` says whether the journal was cut.
+/// Stops all nodes, and writes their applied logs, the collected pieces and any corruption that was
+/// found to `dir`.
 pub(crate) fn collect(
     nodes: &mut Nodes,
     dir: &Path,
@@ -219,7 +221,7 @@ pub(crate) fn collect(
     collected
 }
 
-/// The same of stopped nodes, without those whose directories are damaged.
+/// Collects the logs of the stopped nodes whose directories are intact.
 fn collect_sound(
     nodes: &Nodes,
     dir: &Path,
@@ -249,7 +251,7 @@ fn collect_sound(
         let Some((lines, digest)) = unless_damaged(exported, damage)? else {
             continue;
         };
-        // An export after a cut lacks some outcomes.
+        // An export after a truncation lacks some outcomes.
         if !has_truncations {
             last_pieces.push(Piece {
                 node: *id,
@@ -292,7 +294,8 @@ fn collect_sound(
     Ok(())
 }
 
-/// Has every stopped node's directory verified; index and digest of each, at the last index that all have applied.
+/// Verifies the directory of each stopped node. Returns the digests at the last index that all have
+/// applied.
 pub(crate) fn digests(nodes: &Nodes, binary: &Path) -> anyhow::Result<Vec<(u64, String)>> {
     let ids = nodes.ids();
     let verified = ids.iter().map(|id| {
@@ -351,8 +354,8 @@ fn leave_logs(dir: &Path, pieces: &[Piece]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Has the newest snapshot of each node say at which index it has which digest, and another node what its journal says of that. No
-/// journal is closed beyond `floor`.
+/// Records the digest of the newest snapshot of each node, and the digest of another node's journal
+/// at the same index. No journal is archived beyond `floor`.
 fn mark_snapshots(
     nodes: &Nodes,
     binary: &Path,
@@ -399,10 +402,10 @@ fn newest_snapshot(dir: &Path) -> anyhow::Result<Option<(u64, String)>> {
 
 /// Accounts of a page.
 const PAGE: usize = 50;
-/// Transfers of a page, and pages of an account: more than there are.
+/// The page size and the number of pages, which together cover all transfers of an account.
 const TRANSFERS: (usize, usize) = (1000, 10);
 
-/// Does it, if there are books.
+/// Reads all ledgers, if the run has any.
 pub(super) fn read_ledgers(world: &World, client: &mut Client, random: &mut Random) {
     let known = world.known();
     if !known.accounts.is_empty() {
@@ -448,8 +451,8 @@ fn history(account: &str) -> Look {
     })
 }
 
-// What the directories of stopped nodes hold, by the program's own commands. What these find wrong is evidence against the node, and no
-// failure of the harness: the other nodes go on to say what they can.
+// Reads the directories of stopped nodes with the commands of the program. An error is evidence
+// against that node and not a failure of the harness, so the other nodes are still read.
 
 /// The result of a check.
 #[derive(Debug, thiserror::Error)]
@@ -472,7 +475,7 @@ pub(super) fn unless_damaged<T>(
     }
 }
 
-/// Leaves it in the directory of the run, if there is any.
+/// Writes the findings, if any, to the directory of the run.
 pub(super) fn leave(dir: &Path, damage: &[String]) -> anyhow::Result<()> {
     if !damage.is_empty() {
         fs::write(dir.join("damage.txt"), damage.join("\n") + "\n")?;
@@ -480,7 +483,8 @@ pub(super) fn leave(dir: &Path, damage: &[String]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The facts about a directory: the applied index, the first index in its log, the last closed index, and the number of seals.
+/// The facts about a directory: the applied index, the first index in its log, the last archived
+/// index, and the number of index flushes.
 pub(super) struct Verified {
     pub(super) applied: u64,
     pub(super) first: u64,
@@ -488,7 +492,7 @@ pub(super) struct Verified {
     pub(super) seals: u64,
 }
 
-/// Has the binary check a directory.
+/// Verifies a directory with the program.
 pub(super) fn verify(binary: &Path, data: &Path) -> anyhow::Result<Verified> {
     let output = Command::new(binary)
         .args(["verify", "-o", "json"])

@@ -1,15 +1,16 @@
-//! What clients know of the books: what was answered to any of them, of each kind the first and the newest. New operations are
-//! drawn from it, so that what is old is asked for again too, of nodes that have it on the disk by now or got it by snapshot.
+//! The ledger objects that clients have seen: the oldest and the newest of each kind. New
+//! operations refer to them, so they also reach data that nodes have flushed or received in a
+//! snapshot.
 
 use quorate_checkers::history::books::{Fate, Item, NewAccount, NewLedger, STEPS, What, Write};
 use quorate_checkers::history::{Answer, Call};
 
 /// Accounts that are remembered.
 const ACCOUNTS_MAX: usize = 48;
-/// Everything else of a kind.
+/// How many objects of each other kind are remembered.
 const OTHERS_MAX: usize = 48;
 
-/// See the module.
+/// The remembered objects.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Known {
     /// Ledgers that are open.
@@ -28,7 +29,7 @@ pub(crate) struct Known {
     pub(crate) missing: Vec<String>,
     /// Idempotency keys with their writes.
     pub(crate) keys: Vec<String>,
-    /// Idempotency keys of writes whose answer was lost: they may stand for something.
+    /// Idempotency keys of writes with an unknown outcome.
     pub(crate) in_doubt: Vec<String>,
 }
 
@@ -43,7 +44,7 @@ impl Known {
         }
     }
 
-    /// Takes an answer in.
+    /// Remembers the objects of a response.
     pub(crate) fn learn(&mut self, call: &Call, answer: &Answer) {
         let (Call::Book(write), Answer::Fates(fates)) = (call, answer) else {
             return;
@@ -95,7 +96,7 @@ impl Known {
     }
 }
 
-/// Half of them stay for good, the others make room for newer ones.
+/// Adds to a bounded list. Its older half stays, and the rest is replaced over time.
 fn keep<T>(list: &mut Vec<T>, new: T, max: usize) {
     list.push(new);
     if list.len() > max {

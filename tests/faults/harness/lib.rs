@@ -3,7 +3,7 @@
 //! ```text
 //! options -> nodes (processes) + net (between them)   -> workloads: clients -> api, http -> history
 //!                  |      ^ nemesis: faults                                     |
-//!                  +-> follow: applied logs, if they are kept short             |
+//!                  +-> collectors: applied logs, if they are kept short         |
 //!            finish: heal, read everything once more, stop, export <------------+
 //! ```
 //!
@@ -15,8 +15,9 @@
 //! | a workload | its file in `workloads/`, its line in `workloads::ALL` |
 //! | a fault | its row and its function in `faults/`, its line in `faults::ALL` |
 //! | a scenario | its row and its function in `scenarios/`, its line in `scenarios::ALL` |
-//! | a known bug | its line in `src/mutants.rs`, where it is broken, its line in `mutants::CASES` |
-//! | a kind of outage under volume | `volume/`, which is a program of its own beside the runs |
+//! | a known bug | its line in `src/machine/mutants.rs`, where it is broken, its line in `mutants::CASES` |
+//! | a kind of outage under load | [`outages`] |
+//! | a kind of corruption | [`corruption`] |
 //! | an operation | `history::operation` or `history::books`, and how the API spells it in [`api`] and [`applied`] |
 
 pub mod api;
@@ -343,7 +344,7 @@ fn work(
     if let Err(error) = &healed {
         world.fail(format!("healed: {error:#}"));
     }
-    // A little of the healed cluster under load.
+    // The clients work on the healed cluster for a moment.
     thread::sleep(Duration::from_millis(500));
     world.stop();
     for client in clients {

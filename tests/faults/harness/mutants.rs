@@ -1,7 +1,8 @@
-//! Which run must find which mutant, and the proof that it does: each mutant is run with new seeds until a checker that was to
-//! find it is red, or the time is up.
+//! Proves that the tests find each known bug. Its test is repeated with new seeds until an expected
+//! checker is red or the time is up.
 //!
-//! A run may be red for any reason, a failure of the harness among them. Only the promises named here count.
+//! A run can also be red for other reasons, such as a failure of the harness. Only the findings in
+//! the table count.
 
 mod cases;
 
@@ -54,22 +55,23 @@ const SKIPPED: &str = "(not possible here)";
 
 /// The result of a case.
 struct Outcome {
-    /// Broken promises of those that were to be broken; none if it stayed undetected.
+    /// The expected findings that occurred. Empty if the bug was not found.
     broken: Vec<String>,
-    /// Broken promises that prove nothing.
+    /// Other findings, which prove nothing.
     beside: Vec<String>,
     runs: u64,
     took: Duration,
 }
 
-/// Mutants that no case is about.
+/// Returns the known bugs without a case.
 pub fn forgotten() -> Vec<&'static str> {
     let has_case = |mutant: &Mutant| CASES.iter().any(|case| case.mutant == *mutant);
     let without = Mutant::ALL.iter().filter(|mutant| !has_case(mutant));
     without.map(|mutant| mutant.name()).collect()
 }
 
-/// One line for each known bug: its name, its description, and each test that must find it with the promises that can break.
+/// Returns one line for each known bug: its name, its description, and its tests with their
+/// expected findings.
 pub(crate) fn list() -> impl Iterator<Item = String> {
     Mutant::ALL.iter().map(|mutant| {
         let cases = CASES.iter().filter(|case| case.mutant == *mutant);
@@ -83,7 +85,7 @@ pub(crate) fn list() -> impl Iterator<Item = String> {
     })
 }
 
-/// Runs mutants; whether each was found, and `none` was green.
+/// Tests the known bugs. Returns true if each was found and `none` was green.
 pub fn hunt(options: &Options, say: impl Fn(&str) + Sync) -> anyhow::Result<bool> {
     let known = |name: &String| {
         name == mutants::NONE || CASES.iter().any(|case| case.mutant.name() == name)
@@ -184,7 +186,7 @@ fn unit_test(options: &Options, path: &str) -> anyhow::Result<Command> {
     Ok(command)
 }
 
-/// The build without any of its bugs, under a bit of everything.
+/// Makes a mixed run with no bug active, which must be green.
 fn check_none(options: &Options) -> anyhow::Result<(String, bool)> {
     let start = Instant::now();
     let by = By::Run("register,bank,set", "kill,pause,partition", 20);
@@ -229,7 +231,7 @@ fn find(options: &Options, case: &Case) -> anyhow::Result<Outcome> {
     }
 }
 
-/// One run in a process of its own, which the mutant's name is handed to; the promises that were broken.
+/// Runs one test in a new process with the bug `name` active, and returns its findings.
 fn run(
     options: &Options,
     name: &str,
@@ -250,7 +252,7 @@ fn run(
             ));
         }
         By::Corruption(_) | By::Sim(..) => Command::new(&options.harness),
-        // This very program, though it may be built anew meanwhile.
+        // This path stays valid if the program is rebuilt meanwhile.
         _ => {
             let mut command = Command::new("/proc/self/exe");
             command.env("QUORATE_BIN", &options.binary);
@@ -318,7 +320,7 @@ fn arguments(by: &By, seed: u64, left: u64) -> Vec<String> {
     words.map(str::to_owned).collect()
 }
 
-/// The broken promises, according to the files that the run left in `dir`.
+/// Returns the findings in the files that a run left in `dir`.
 fn broken(by: &By, dir: &Path) -> anyhow::Result<Vec<String>> {
     match by {
         By::Run(..) | By::Long(..) => {
@@ -369,7 +371,8 @@ fn broken(by: &By, dir: &Path) -> anyhow::Result<Vec<String>> {
     }
 }
 
-/// The promise that a finding of the simulation is about. What is about none is an invariant, or a node's own check that ended it.
+/// Returns the checker that a finding of the simulation names. Other findings come from an
+/// invariant or from a check inside a node.
 fn kind_of(what: &str) -> &str {
     let named = what.split_once(": ").map_or("", |(name, _)| name);
     match checkers::ALL.iter().any(|checker| checker.name == named) {

@@ -17,7 +17,7 @@ use crate::faults::{Fault, Heal, Installed, NotInstalled, Until};
 use crate::nodes::Nodes;
 use crate::world::World;
 
-/// How often is looked whether something is due.
+/// The poll interval.
 const LOOK: Duration = Duration::from_millis(5);
 
 /// The longest time that a fault waits for a leader. Faults in force remain meanwhile.
@@ -26,14 +26,14 @@ const LEADERLESS: Duration = Duration::from_secs(4);
 /// Longer than any run.
 const FOREVER: Duration = Duration::from_secs(3600);
 
-/// Does things to the cluster.
+/// Installs and heals faults.
 pub(crate) struct Nemesis {
     world: Arc<World>,
     random: Random,
     turns: Turns,
     /// Faults that may be in force at once.
     overlap: usize,
-    /// The pause between two installs, in the mean.
+    /// The mean pause between two installs.
     every: Duration,
     active: Vec<Active>,
     installs: u64,
@@ -53,7 +53,7 @@ struct Active {
 }
 
 impl Nemesis {
-    /// One that installs the faults of these turns.
+    /// Returns a scheduler for the faults of `turns`.
     pub(crate) fn new(
         world: Arc<World>,
         turns: Turns,
@@ -73,7 +73,8 @@ impl Nemesis {
         }
     }
 
-    /// Works for this long, and for up to as long again while not all is installed that is due, then heals everything.
+    /// Installs faults for `length`, or up to twice as long if required faults are missing. Then
+    /// heals all of them.
     pub(crate) fn run(&mut self, nodes: &mut Nodes, length: Duration) {
         let start = Instant::now();
         let mut next = start;
@@ -93,7 +94,7 @@ impl Nemesis {
         self.wind_up(nodes);
     }
 
-    /// Heals everything. What waits for something gets it first, within its time, now that nothing else is in its way.
+    /// Heals all faults. A fault with a condition first gets its remaining time to meet it.
     fn wind_up(&mut self, nodes: &mut Nodes) {
         let now = Instant::now();
         for active in &mut self.active {
@@ -119,7 +120,7 @@ impl Nemesis {
         let leader = nodes.leader().map(|(leader, _)| leader);
         let wants_leader = self.turns.wants_leader(fault);
         if wants_leader && leader.is_none() && self.leaderless() {
-            // It has its turn as soon as somebody leads.
+            // The fault is tried again as soon as there is a leader.
             self.turns.give_back(fault);
             return Duration::ZERO;
         }
@@ -161,7 +162,7 @@ impl Nemesis {
         outcome
     }
 
-    /// Whether to wait for a leader; at some time something must happen without one.
+    /// Returns true while a fault should still wait for a leader.
     fn leaderless(&mut self) -> bool {
         let since = *self.leaderless.get_or_insert_with(Instant::now);
         let is_patient = since.elapsed() < LEADERLESS;
@@ -260,29 +261,30 @@ fn step(id: u64, outcome: Done, reason: Option<String>) -> Step {
     }
 }
 
-// Which class of faults comes next. A seed says so, with what is in force and what came of those before: there is no clock in it.
+// The order of the fault classes. It depends on the seed, the active faults and earlier outcomes,
+// but not on a clock.
 //
-// Classes come by turns, in a new order each turn. What is not possible while another fault is in force is put off. Once the time is up,
-// only classes come that were installed, or met the leader, less often than the run demands.
+// Each turn has all classes in a new order. A fault that another one prevents is postponed. After
+// the planned time, only classes below their required counts are installed.
 
 /// How often a fault that is not possible is put off: another that is in force may be over then.
 const PUT_OFF_MAX: u32 = 8;
 
-/// Whose turn it is.
+/// Chooses the class of the next fault.
 pub(crate) struct Turns {
     faults: Vec<&'static Fault>,
     /// The rest of this turn.
     left: Vec<&'static Fault>,
     /// By class, how often it must be installed.
     due: BTreeMap<String, Installs>,
-    /// By class, how often it was.
+    /// By class, how often it was installed.
     done: BTreeMap<&'static str, Installs>,
     /// How often a fault was put off, in a row.
     put_off: u32,
 }
 
 impl Turns {
-    /// Of these faults, each of which must be installed as often as `due` says; one that is not in it need not be.
+    /// `due` gives the required counts. A fault without an entry is optional.
     pub(crate) fn new(faults: &[&'static Fault], due: BTreeMap<String, Installs>) -> Turns {
         Turns {
             faults: faults.to_vec(),
@@ -293,7 +295,7 @@ impl Turns {
         }
     }
 
-    /// The next one; none if all that could come are in force still.
+    /// Returns the next fault, or `None` if all candidates are still active.
     pub(crate) fn next(
         &mut self,
         in_force: &[&str],
@@ -329,12 +331,12 @@ impl Turns {
         times.is_multiple_of(2) || 2 * on_leader < times
     }
 
-    /// It was not tried, and has its turn yet.
+    /// Returns an untried fault to the current turn.
     pub(crate) fn give_back(&mut self, fault: &'static Fault) {
         self.left.push(fault);
     }
 
-    /// It was not possible, and has its turn a little later, unless it never will be.
+    /// Postpones a fault that was not possible, or drops it if it never will be.
     pub(crate) fn put_off(&mut self, fault: &'static Fault, may_be_possible: bool) {
         if may_be_possible && self.put_off < PUT_OFF_MAX {
             self.put_off += 1;
@@ -344,7 +346,7 @@ impl Turns {
         }
     }
 
-    /// It was installed.
+    /// Counts an install.
     pub(crate) fn installed(&mut self, fault: &'static Fault, on_leader: bool) {
         let done = self.done.entry(fault.name).or_default();
         done.times += 1;

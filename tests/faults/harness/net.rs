@@ -16,8 +16,8 @@ use super::world::lock;
 pub(crate) enum Odd {
     /// It arrives twice, the second time on a connection of its own.
     Repeated,
-    /// Its connection is closed, and it arrives on one of its own: late by something up to this, or when no more are held. A
-    /// later one may be there before.
+    /// Its connection is closed. It arrives on a new one after at most this delay, or when the
+    /// fault ends. Later messages may overtake it.
     Held(Duration),
     /// It arrives, and its answer is lost with the connection.
     Unanswered,
@@ -27,25 +27,25 @@ pub(crate) enum Odd {
     HalfOpen,
 }
 
-/// To how many messages something odd has happened so far.
+/// Counters of disturbed messages.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Tally {
-    /// All of them.
+    /// All disturbed messages.
     pub(crate) met: u64,
-    /// Of those that come late or twice, so many are still to come.
+    /// Delayed or duplicated messages that are still in flight.
     pub(crate) under_way: u64,
-    /// And so many came and were answered.
+    /// Delayed or duplicated messages that got a response.
     pub(crate) arrived: u64,
 }
 
-/// How one direction of a pair is.
+/// The state of one direction of a link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Quality {
     /// Nothing comes through.
     pub(crate) partitioned: bool,
-    /// Cut and whole by turns of this length.
+    /// The direction alternates between blocked and open at this interval.
     pub(crate) flaps: Option<Duration>,
-    /// Every piece is late by something up to this.
+    /// The maximum delay of each piece.
     pub(crate) delay: Duration,
     /// The percentage of packets that are lost and sent again.
     pub(crate) spikes: u64,
@@ -121,13 +121,13 @@ impl Net {
         Ok(())
     }
 
-    /// Has a node be reached elsewhere too: its address is the new one from now on.
+    /// Gives a node a new address. The former one stays open.
     pub(crate) fn relocate(&mut self, node: u64) -> anyhow::Result<()> {
         let own = self.listens(node);
         self.add(node, own)
     }
 
-    /// Has a node be reached nowhere else any more.
+    /// Closes the former addresses of a node.
     pub(crate) fn close_former(&mut self, node: u64) {
         self.proxies.close_former(node);
     }
@@ -142,12 +142,12 @@ impl Net {
         self.places[&node].reached
     }
 
-    /// A node has another process now.
+    /// Records the new process id of a node.
     pub(crate) fn set_process(&self, node: u64, process: u32) {
         self.proxies.set_process(node, process);
     }
 
-    /// To how many messages something odd has happened.
+    /// Returns the counters of disturbed messages.
     pub(crate) fn tally(&self) -> Tally {
         self.proxies.tally()
     }
@@ -171,7 +171,7 @@ impl Net {
         self.change(directions, |quality| *quality = quality.healed(is_lost))
     }
 
-    /// Makes everything whole.
+    /// Heals all faults.
     pub(crate) fn heal_all(&self) -> anyhow::Result<()> {
         let mut table = lock(&self.table);
         for quality in table.values_mut() {

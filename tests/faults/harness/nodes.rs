@@ -29,9 +29,9 @@ use crate::errors::Errors;
 use crate::net::{Addresses, Net};
 use crate::roster::Roster;
 
-/// What keeps a log so short that a node that is away for seconds comes back by snapshot, but no shorter than what is written
-/// between two looks of who collects it; what makes the transfer so slow that other faults meet it; and what has the state sealed
-/// every other second, so that most of it is read from its tables.
+/// Settings with a short log, so that a node needs a snapshot after a few seconds of absence. The
+/// log still covers one poll interval of the collectors. Snapshots are sent slowly, so that other
+/// faults hit them. An index flush about every two seconds makes most reads use the tables.
 const SNAPSHOTS: &[&str] = &[
     "--log-segment-bytes",
     "32KiB",
@@ -59,7 +59,7 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    /// With a lease of that length, and the rest as it is to a lease by default.
+    /// Returns the timeouts for this lease, in the default proportions.
     pub(crate) fn of_lease(lease: Duration) -> Pace {
         Pace {
             heartbeat: lease / 10,
@@ -88,7 +88,7 @@ pub(crate) struct Nodes {
     changed: Option<Membership>,
     /// Nodes that may be removed by the change under way, or were: they end by themselves.
     leaving: BTreeSet<u64>,
-    /// Nodes that were, in this order.
+    /// The removed nodes, in the order of their removal.
     removed: Vec<u64>,
     /// Nodes whose directory is gone: they do not start again.
     wiped: BTreeSet<u64>,
@@ -101,7 +101,7 @@ pub(crate) struct Nodes {
     failing: BTreeMap<u64, errors::Failing>,
     /// The damage in each directory.
     rotten: BTreeMap<u64, errors::Rot>,
-    /// Nodes of which anything ever was.
+    /// Nodes whose files were ever corrupted.
     rotted: BTreeSet<u64>,
     clocks: Option<Clocks>,
     certificates: Option<Certificates>,
@@ -174,7 +174,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// Every node's id; of those that were removed none.
+    /// Returns the ids of all nodes that were not removed.
     pub(crate) fn ids(&self) -> Vec<u64> {
         let present = self.roster.present().into_iter();
         present.map(|(id, _)| id).collect()
@@ -185,7 +185,7 @@ impl Nodes {
         self.pace
     }
 
-    /// Where a node serves clients, past the network.
+    /// Returns the client address of a node, which bypasses its proxy.
     pub(crate) fn addr(&self, id: u64) -> SocketAddr {
         self.roster.addr(id)
     }
@@ -195,13 +195,13 @@ impl Nodes {
         self.dir.join("data").join(format!("n{id}")).join("node")
     }
 
-    /// Gives every node clocks that can be made wrong; before any is started.
+    /// Gives every node adjustable clocks. Call it before the first start.
     pub(crate) fn make_clocks(&mut self) -> anyhow::Result<()> {
         self.clocks = Some(Clocks::make(&self.dir.join("data"), &self.ids())?);
         Ok(())
     }
 
-    /// Gives every node a certificate, and has it require encryption and tokens; before any is started.
+    /// Makes every node require TLS and tokens. Call it before the first start.
     pub(crate) fn secure(&mut self) -> anyhow::Result<()> {
         self.certificates = Some(Certificates::make(&self.dir, &self.binary)?);
         Ok(())
@@ -217,7 +217,7 @@ impl Nodes {
         self.clocks.as_mut()
     }
 
-    /// Has the nodes make snapshots and keep little of their log; before any is started. Otherwise they keep all of it.
+    /// Turns on snapshots and short logs. Call it before the first start.
     pub(crate) fn make_snapshots(&mut self) {
         self.set_snapshots(SNAPSHOTS);
     }
@@ -227,12 +227,12 @@ impl Nodes {
         self.snapshots = Some(flags);
     }
 
-    /// Whether they do.
+    /// Returns true if the nodes make snapshots.
     pub(crate) fn have_snapshots(&self) -> bool {
         self.snapshots.is_some()
     }
 
-    /// Where it prints.
+    /// Returns the file with the output of a node.
     pub(crate) fn log(&self, id: u64) -> PathBuf {
         self.dir.join("logs").join(format!("n{id}.log"))
     }
@@ -396,7 +396,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// Notes nodes that ended by themselves; gives the ids of those that may not.
+    /// Records the nodes that have ended by themselves. Returns those whose end was unexpected.
     pub(crate) fn look_for_dead(&mut self) -> anyhow::Result<Vec<u64>> {
         let mut dead = Vec::new();
         for (id, node) in &mut self.running {
@@ -416,7 +416,8 @@ impl Nodes {
         Ok(strange)
     }
 
-    /// Whether a node may have ended like that: at a crash point, since it was removed, or for its disk, which is noted.
+    /// Returns true if a crash point, a removal or a disk fault explains this exit. A disk fault
+    /// records that it has ended the node.
     pub(super) fn may_end(&mut self, id: u64, is_armed: bool, status: ExitStatus) -> bool {
         if let Some(failing) = self.failing.get_mut(&id)
             && failing.ends(status)
@@ -432,7 +433,7 @@ impl Nodes {
         (is_armed && status.signal() == Some(ABORT)) || self.is_due(id, status)
     }
 
-    /// A node that was armed, and was struck, may not end by itself any more.
+    /// Marks a node as past its crash point, so that a later exit is unexpected.
     pub(crate) fn disarm(&mut self, id: u64) {
         if let Some(node) = self.running.get_mut(&id) {
             node.is_armed = false;
@@ -450,7 +451,8 @@ impl Nodes {
         Ok(dead)
     }
 
-    /// Whether a node may end so for what the operator did: one that is removed stops in good order, one that came back with nothing is refused.
+    /// Returns true if a membership change explains this exit: a removed node stops cleanly, and a
+    /// wiped node is refused.
     fn is_due(&self, id: u64, status: ExitStatus) -> bool {
         self.leaving.contains(&id) && (status.success() || self.hollow.contains(&id))
     }
@@ -466,7 +468,7 @@ impl Nodes {
 
 // Processes that stand still, or hardly run, for a while.
 
-/// Nobody is kept from running for longer.
+/// The longest pause of a node.
 const LONGEST: Duration = Duration::from_secs(30);
 
 /// The largest part of a run for which a node may be paused at once.

@@ -24,7 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(8);
 /// Between a refusal and the next attempt.
 const PAUSE: Duration = Duration::from_millis(60);
 
-/// How long he may take to go on to the next step, in milliseconds.
+/// The longest pause before the next step, in milliseconds.
 const LINGERS: u64 = 1500;
 
 /// The role of a member.
@@ -32,7 +32,7 @@ const LINGERS: u64 = 1500;
 pub(crate) enum Role {
     /// It votes.
     Voter,
-    /// It does not.
+    /// The member has no vote.
     Learner,
     /// It is no member.
     Gone,
@@ -49,7 +49,7 @@ pub(crate) struct Request {
 }
 
 impl Request {
-    /// Adds a member, said as a request says it.
+    /// Adds the node that `member` describes.
     pub(crate) fn add(id: u64, member: &Value) -> Request {
         Request::post("", member.to_string(), &[(id, Role::Learner)])
     }
@@ -81,12 +81,12 @@ impl Request {
         }
     }
 
-    /// Has it be reached where `member`, said as a request says it, is.
+    /// Changes the addresses of a node to those in `member`.
     pub(crate) fn relocate(id: u64, member: &Value) -> Request {
         let place = json!({"peer_addr": member["peer_addr"], "client_url": member["client_url"]});
         Request {
             method: "PUT",
-            // That it is reached there is nothing that its role says.
+            // The roles do not show whether the address has changed.
             ..Request::post(&format!("/{id}"), place.to_string(), &[])
         }
     }
@@ -114,7 +114,7 @@ impl Request {
         })
     }
 
-    /// Whose vote it takes though it stays.
+    /// Returns the node that this request demotes.
     fn demoted(&self) -> Option<u64> {
         let is_demotion = self.path.contains("/demote");
         self.goal.first().filter(|_| is_demotion).map(|(id, _)| *id)
@@ -124,9 +124,10 @@ impl Request {
 /// A step of a change.
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
-    /// Asked until one of them is done.
+    /// The requests are repeated until one succeeds.
     Until(Vec<Request>),
-    /// Two at once to different nodes, each once; whether only one of them may be done.
+    /// Two concurrent requests to different nodes, each sent once, and whether they exclude each
+    /// other.
     Race([Request; 2], bool),
 }
 
@@ -139,7 +140,7 @@ pub(crate) struct Change {
     pub(crate) legal: Vec<BTreeSet<u64>>,
 }
 
-/// An operator at work.
+/// The thread that makes a change.
 pub(crate) struct Operator {
     thread: JoinHandle<anyhow::Result<Membership>>,
     shared: Arc<Shared>,
@@ -152,7 +153,7 @@ struct Shared {
 }
 
 impl Operator {
-    /// Sets one to work, on a cluster that is as `before`, with these nodes to ask. What he asks and is told goes to `log`.
+    /// Starts a change from the membership `before`. Requests and responses are written to `log`.
     pub(crate) fn start(
         change: Change,
         before: &Membership,
@@ -178,7 +179,7 @@ impl Operator {
         Operator { thread, shared }
     }
 
-    /// Whether he has come to an end, for a look from elsewhere.
+    /// Returns a function that tells whether the operator has finished.
     pub(crate) fn is_done(&self) -> impl Fn() -> bool + 'static {
         let shared = Arc::clone(&self.shared);
         move || shared.is_done.load(Ordering::Relaxed)
@@ -200,7 +201,7 @@ impl Operator {
 struct Heard {
     /// The members after the request, if it was done.
     done: Option<Membership>,
-    /// Whether it is so because of this request.
+    /// Whether this request changed the membership.
     is_changed: bool,
 }
 
@@ -209,7 +210,7 @@ struct Work {
     random: Random,
     /// See [`Membership::either`].
     either: BTreeSet<u64>,
-    /// The newest change that was heard of: what is not as new is what somebody knew before.
+    /// The newest change seen so far. Responses about older ones are stale.
     newest: u64,
     /// The last answer, for people.
     last: String,

@@ -118,7 +118,7 @@ impl Options {
         Duration::from_secs(self.seconds)
     }
 
-    /// The line that does it again, as far as a seed can: which operations, faults, targets and times.
+    /// Returns the command that repeats the run, as far as the seed determines it.
     pub(crate) fn again(&self, seed: u64) -> String {
         let mut line = format!(
             "scripts/faults.sh run --seed {seed} --workload {} --faults {} --nodes {} --clients {} --seconds {} \

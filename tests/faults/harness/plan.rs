@@ -19,11 +19,11 @@ const RATE_MIN: f64 = 5.0;
 const LEASE_MIN: f64 = 20.0;
 /// Seconds in which each class of faults must have been installed once.
 const SECONDS_AN_INSTALL: u64 = 12;
-/// No fewer than so many for each class there is.
+/// The minimum time in a turn for each class.
 const SECONDS_IN_A_TURN: u64 = 2;
-/// The same where the members change, which now and then leaves nobody to lead, and others to wait for that.
+/// The time per install in runs with membership changes, where faults often wait for a leader.
 const SECONDS_AN_INSTALL_BESIDE: u64 = 15;
-/// Seconds in which each node must have sealed its state once: a few times as many as it takes on a slow machine.
+/// Each node must have made one index flush in this time, which is generous for a slow machine.
 const SECONDS_PER_INDEX_FLUSH: u64 = 20;
 
 /// Writes `plan.json`.

@@ -1,4 +1,4 @@
-//! Who can be asked: the nodes that belong to the cluster or are about to, and the addresses of all that ever did.
+//! The present and former nodes of a run, with their addresses.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,11 +9,11 @@ use quorate_test_support::random::Random;
 
 use crate::world::lock;
 
-/// Shared by the one who starts and removes nodes and those who ask them.
+/// Shared between the main thread, which adds and removes nodes, and the clients.
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
     nodes: Mutex<BTreeMap<u64, Entry>>,
-    /// How bad the lines to them are.
+    /// The faults of the connections from clients.
     pub(crate) lines: Lines,
 }
 
@@ -24,20 +24,20 @@ struct Entry {
 }
 
 impl Roster {
-    /// A node comes, and serves clients there.
+    /// Adds a node with its client address.
     pub(crate) fn join(&self, node: u64, addr: SocketAddr) {
         let is_present = true;
         lock(&self.nodes).insert(node, Entry { addr, is_present });
     }
 
-    /// A node is gone for good.
+    /// Marks a node as removed.
     pub(crate) fn leave(&self, node: u64) {
         if let Some(entry) = lock(&self.nodes).get_mut(&node) {
             entry.is_present = false;
         }
     }
 
-    /// Whether it is there.
+    /// Returns true if the node is present.
     pub(crate) fn has(&self, node: u64) -> bool {
         lock(&self.nodes)
             .get(&node)
@@ -113,12 +113,12 @@ struct State {
 }
 
 impl Lines {
-    /// Has one of these harms come to so many of a hundred requests to a node.
+    /// Applies one of `harms` to this percentage of the requests to a node.
     pub(crate) fn spoil(&self, node: u64, harms: &[Harm], percent: u64) {
         lock(&self.0).bad.insert(node, (harms.to_vec(), percent));
     }
 
-    /// The line to a node is good again.
+    /// Heals the connections to a node.
     pub(crate) fn mend(&self, node: u64) {
         lock(&self.0).bad.remove(&node);
     }
@@ -130,7 +130,7 @@ impl Lines {
         random.percent(*percent).then(|| *random.pick(harms))
     }
 
-    /// It became that of a request to a node; once the line is good again, that is not counted any more.
+    /// Counts a damaged request, unless the fault has been healed.
     pub(crate) fn count(&self, node: u64, harm: Harm) {
         let mut state = lock(&self.0);
         if state.bad.contains_key(&node) {
@@ -138,7 +138,7 @@ impl Lines {
         }
     }
 
-    /// Whether any request met something on lines that are bad.
+    /// Returns true if any request was damaged.
     pub(crate) fn has_met(&self) -> bool {
         !lock(&self.0).met.is_empty()
     }

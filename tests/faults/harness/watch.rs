@@ -13,7 +13,7 @@ use quorate_test_support::http::{LazyConnection, Request};
 use crate::nodes::Nodes;
 use crate::world::World;
 
-/// Time between two looks.
+/// The poll interval.
 const PACE: Duration = Duration::from_millis(100);
 
 /// A thread that watches.
@@ -52,7 +52,7 @@ impl Watch {
 
 // Short questions to running nodes: the leader, and the progress.
 
-/// How long a look at a node may take.
+/// The timeout of a poll.
 const GLANCE: Duration = Duration::from_millis(250);
 
 impl Nodes {

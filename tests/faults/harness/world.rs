@@ -64,7 +64,7 @@ impl World {
         self.record(happening.event());
     }
 
-    /// The run is worth nothing: it is written down, and everybody stops.
+    /// Records a failure of the harness and stops the run.
     pub(crate) fn fail(&self, what: impl Into<String>) {
         let what = what.into();
         self.say(&Happening::Failure(what.clone()));
@@ -91,12 +91,12 @@ impl World {
         self.next_value.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Asks everybody to come to an end.
+    /// Asks all threads to stop.
     pub(crate) fn stop(&self) {
         self.stop.store(true, Ordering::Relaxed);
     }
 
-    /// Whether to come to an end.
+    /// Returns true if the threads must stop.
     pub(crate) fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
     }

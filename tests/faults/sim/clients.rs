@@ -1,7 +1,7 @@
 //! The clients of a simulated cluster: one operation at a time, each written down when it begins and when it ends.
 //!
-//! What a client sends takes its time to the node, and what it is told takes its time back. A write whose fate is unknown may
-//! be sent again, under its name; then only an answer settles it.
+//! Requests and responses have a latency. A write with an unknown outcome may be retried with the
+//! same id, and only a result settles it.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use super::stage::{self, Stage};
 
 /// How long a node may try, by its own clock.
 const PATIENCE: Duration = Duration::from_millis(1500);
-/// How long a client waits for it to say so.
+/// How long a client waits for a response.
 const WAIT_MS: u64 = 2_500;
 /// Attempts for one write.
 const ATTEMPTS: u32 = 3;
@@ -43,10 +43,10 @@ impl Planned {
 /// Where an operation is.
 enum At {
     Nowhere,
-    /// On its way to the node, where it is due.
+    /// The request arrives at the node at this time.
     Sent(u64),
     Asked(Slot),
-    /// On its way back.
+    /// The response arrives at the client at this time.
     Told(u64, Said),
 }
 
@@ -55,7 +55,7 @@ pub(crate) struct Client {
     process: i64,
     /// The node that it always asks; none for one that looks for the leader.
     home: Option<u64>,
-    /// Whether it goes on by itself.
+    /// Whether the client begins operations by itself.
     works: bool,
     only_reads: bool,
     /// The one key and level that it works with.
@@ -100,7 +100,7 @@ impl Client {
         }
     }
 
-    /// One that never writes.
+    /// Restricts the client to reads.
     pub(crate) fn reading(self) -> Client {
         Client {
             only_reads: true,
@@ -108,7 +108,7 @@ impl Client {
         }
     }
 
-    /// One that works with one key, reading at one level or else only writing, as quickly as it can.
+    /// Restricts the client to one key, which it reads at one level or writes without pauses.
     pub(crate) fn only(self, key: &'static str, level: Level) -> Client {
         Client {
             only: Some((key, level)),
@@ -116,7 +116,7 @@ impl Client {
         }
     }
 
-    /// It begins nothing more.
+    /// Keeps the client from beginning further operations.
     pub(crate) fn stop(&mut self) {
         self.works = false;
     }
@@ -168,7 +168,7 @@ impl Client {
         self.until_ms = now_ms + WAIT_MS;
     }
 
-    /// One look at how far it is.
+    /// Advances the current operation.
     pub(crate) fn look(&mut self, stage: &mut Stage) {
         let now_ms = stage.now_ms();
         match std::mem::replace(&mut self.at, At::Nowhere) {

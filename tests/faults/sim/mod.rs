@@ -1,9 +1,10 @@
-//! The simulation: a cluster on one thread and in a time of its own, so that a seed is a run ([`quorate_raft::sim`]).
+//! The simulation: a cluster on one thread in virtual time, so that a seed determines a run
+//! ([`quorate_raft::sim`]).
 //!
-//! A [`stage`] is a cluster with the history of its clients. On it a [`run`] plays faults drawn from its seed, and a
-//! [`scenario`] steps taken on purpose. Either leaves what a run on real processes leaves, in the same formats, for the same
-//! checkers; what only a simulation can see, it judges itself: the invariants of consensus at every tick, and that a cluster
-//! whose faults are over gets on in bounded time.
+//! A [`stage`] is a cluster with the history of its clients. A [`run`] injects random faults, and a
+//! [`scenario`] takes fixed steps. Both produce the same evidence as a run on real processes, for
+//! the same checkers. The simulation also checks the invariants of consensus at every tick, and
+//! that a healed cluster makes progress in bounded time.
 //!
 //! | to add | touch |
 //! |---|---|
@@ -82,14 +83,14 @@ struct Played {
     on_leader: u64,
     /// The simulated time in milliseconds.
     simulated_ms: u64,
-    /// The steps were taken as they should be, in time; always so without a scenario.
+    /// The scenario took its steps in time. Always true for a random run.
     is_set: bool,
-    /// Of everything that happened.
+    /// A fingerprint of all events.
     trace: (u64, String),
 }
 
 impl Played {
-    /// There was not even a cluster.
+    /// Returns the result of a seed whose cluster did not form.
     fn nothing(why: String) -> Played {
         Played {
             files: Files::default(),
@@ -104,7 +105,7 @@ impl Played {
     }
 }
 
-/// So many seeds must have met everything together.
+/// From this number of seeds on, a missing kind of event makes the result red.
 const BATCH: u64 = 20;
 
 /// Plays the seed that it is given.
@@ -132,7 +133,7 @@ struct Total {
     stop: AtomicBool,
 }
 
-/// Plays the seeds; whether all were green.
+/// Runs the seeds. Returns true if all were green.
 pub(crate) fn play(options: &Options, say: fn(&str)) -> anyhow::Result<bool> {
     let named = std::env::var(quorate_machine::mutants::VARIABLE).ok();
     let notice = quorate_machine::mutants::choose(named.as_deref()).map_err(anyhow::Error::msg)?;
@@ -219,7 +220,7 @@ fn play_seeds(options: &Options, say: fn(&str)) -> anyhow::Result<bool> {
     Ok(total.red.into_inner() == 0 && missing.is_empty())
 }
 
-/// Events without which so many seeds prove nothing.
+/// Returns the required kinds of events that no seed has produced.
 fn missing(total: &Total, is_scenario: bool) -> Vec<String> {
     let played = total.played.load(Ordering::Relaxed);
     // The steps of a scenario decide which node is a leader when a fault begins.

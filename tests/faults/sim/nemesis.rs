@@ -11,7 +11,7 @@ enum Fault {
     Kill(u64),
     /// The power of these machines fails at once.
     Power(Vec<u64>),
-    /// Nothing passes on these ways, each from a node to another.
+    /// These directions are blocked, each with the sender first.
     Partition(&'static str, Vec<(u64, u64)>),
     /// Everything from and to a node takes long.
     Slow(u64),
@@ -131,7 +131,7 @@ fn set_slow(stage: &Stage, id: u64, is_slow: bool) {
     }
 }
 
-/// A fault and how long it lasts. Some are over as they are done.
+/// Draws a fault and its duration. Instantaneous faults take effect here.
 fn draw(stage: &mut Stage) -> Option<(Fault, u64)> {
     let ids = stage.world.ids();
     let leader = ids.iter().copied().find(|id| stage.world.leads(*id));

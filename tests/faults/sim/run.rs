@@ -1,4 +1,5 @@
-//! A run: clients at work while faults come and go as the seed has it; then all is healed, and the cluster must get on.
+//! A random run: clients work under the faults of a seed, and the healed cluster must then make
+//! progress.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -26,7 +27,7 @@ pub(crate) fn play(seed: u64) -> Played {
     let count = *random.pick(&[3_u64, 3, 3, 5]);
     let is_skewed = random.percent(50);
     let clocks = (0..count).map(|_| match is_skewed {
-        // Any two of them apart by no more than lease reads allow for.
+        // The clocks drift apart by no more than lease reads tolerate.
         true => (
             random.between(900, 1081),
             i64::try_from(random.below(8_000)).expect("small") - 4_000,

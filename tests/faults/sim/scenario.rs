@@ -1,4 +1,4 @@
-//! Steps taken on purpose, with everything that is left to chance drawn from the seed.
+//! Fixed sequences of faults, whose timing is drawn from the seed.
 
 use quorate_checkers::history::{Call, Level};
 use quorate_raft::Options;
@@ -41,8 +41,9 @@ pub(crate) fn named(name: &str) -> Option<Play> {
         .map(|(.., play)| *play)
 }
 
-/// One voter is cut off and wants to lead; then the leader is cut off, and the voter that kept it from that restarts within
-/// the lease. Nobody may read from the old leader what a new one has changed.
+/// One voter loses contact with the leader and asks for votes. Then the leader is isolated, and the
+/// voter that refused its vote restarts within the lease. The old leader must not serve a stale
+/// read.
 fn bridge_restart(seed: u64) -> Played {
     played(seed, |stage, is_set| {
         let (leader, wants, restarts) = bridge(stage)?;
@@ -64,9 +65,10 @@ fn bridge_restart(seed: u64) -> Played {
     })
 }
 
-/// The same, but that voter's answers are late, and then it is only not to be reached any more: it goes on answering what it got
-/// before. The leader must not take those answers for later ones. Its clock is as slow as it may be, beside fast ones. Heartbeats are
-/// as rare as the election times permit, because a leader waits for an answer only until the next one is due.
+/// Like [`bridge_restart`], but the responses of the second voter are delayed, and only its
+/// incoming direction is blocked. The leader must not extend its lease from their arrival. Its
+/// clock is as slow as allowed, and the others are fast. Heartbeats are as rare as possible,
+/// because a leader waits for a response only until the next one.
 fn late_answers(seed: u64) -> Played {
     const SLOW: u64 = 1;
     let clocks = vec![(900, 0), (1_080, 0), (1_080, 0)];
@@ -83,18 +85,18 @@ fn late_answers(seed: u64) -> Played {
         stage
             .world
             .set_latency(late, leader, (late_us, late_us + 1_000));
-        // The time of the cut decides which messages are on their way.
+        // The time of the partition decides which messages are in flight.
         let settled_ms = lease_ms + stage.random.below(lease_ms);
         stage.pass(settled_ms)?;
         *is_set = leader == SLOW && stage.world.leads(leader);
         stage.install("partition", &[leader]);
         stage.world.set_cut(leader, late, true);
-        // A client waits if it is told to wait for a majority. New clients are of interest.
+        // Earlier clients may be waiting for a majority, so new ones keep arriving.
         for comes_ms in (0..lease_ms * 3 / 2).step_by(50) {
             stage.clients.iter_mut().for_each(Client::stop);
             let reader = lease_reader(stage, leader);
             stage.clients.push(reader);
-            // Nobody else leads before.
+            // No other node can lead earlier.
             if comes_ms >= lease_ms / 2 {
                 let writer = Client::new(stage, Some(wants), true).only(KEY, Level::Leader);
                 stage.clients.push(writer);
@@ -106,7 +108,8 @@ fn late_answers(seed: u64) -> Played {
     })
 }
 
-/// Cuts one voter off from the leader, until it has long wanted to lead: the leader, that voter, and the one that keeps it from it.
+/// Separates one voter from the leader until it asks for votes. Returns the leader, that voter and
+/// the third node.
 fn bridge(stage: &mut Stage) -> Result<(u64, u64, u64), String> {
     let lease_ms = lease_ms();
     let leader = leader(stage)?;
@@ -120,7 +123,8 @@ fn bridge(stage: &mut Stage) -> Result<(u64, u64, u64), String> {
     stage.pass(200)?;
     stage.install("bridge", &[leader, wants]);
     stage.set_partitioned(leader, wants, true);
-    // It hears nobody for a lease, then asks for votes every half to whole one: how far it is with that is chance.
+    // After a lease without messages, the voter asks for votes at intervals. The wait ends at a
+    // random moment of one.
     let wait_ms = 2 * lease_ms + stage.random.below(lease_ms * 3 / 4);
     stage.pass(wait_ms)?;
     Ok((leader, wants, keeps))
@@ -198,7 +202,7 @@ pub(super) fn lease_reader(stage: &mut Stage, leader: u64) -> Client {
     reader.only(KEY, Level::Lease)
 }
 
-/// One write that is answered. An answer may be lost; some attempts will do.
+/// Writes once. It retries a few times, because a response may be lost.
 pub(super) fn write(stage: &mut Stage, node: u64) -> Result<(), String> {
     for _ in 0..5 {
         if attempt(stage, node)? {

@@ -22,10 +22,10 @@ use super::run::Files;
 
 /// Names a file to write every event of a simulation to, for one seed.
 const TRACE: &str = "QUORATE_SIM_TRACE";
-/// How long a whole cluster may take to get on, in simulated milliseconds.
+/// How long a healed cluster may take to make progress, in simulated milliseconds.
 const HEALED_WITHIN_MS: u64 = 20_000;
 
-/// See the module.
+/// The state of one simulated run.
 pub(crate) struct Stage {
     pub(crate) world: World,
     pub(crate) random: Random,
@@ -66,7 +66,7 @@ fn serve() -> Serve {
     Arc::new(|peer, listener| {
         Box::pin(async move {
             let router = quorate_server::peer::router(peer);
-            // It goes on until the node is no more.
+            // The server runs until the node ends.
             let _ = axum::serve(Door(listener), router).await;
         })
     })
@@ -156,7 +156,7 @@ impl Stage {
         self.next_process - 1
     }
 
-    /// Writes down that a fault begins; the number of it.
+    /// Records the beginning of a fault, and returns its id.
     pub(crate) fn install(&mut self, fault: &str, nodes: &[u64]) -> u64 {
         self.next_step += 1;
         let id = self.next_step;
@@ -166,7 +166,7 @@ impl Stage {
         id
     }
 
-    /// Writes down that it is over.
+    /// Records the end of a fault.
     pub(crate) fn healed(&mut self, fault: &str, id: u64, nodes: &[u64]) {
         self.say(&Happening::Heal(fault.to_owned(), self.step(id, nodes)));
     }
@@ -198,12 +198,12 @@ impl Stage {
         Ok(())
     }
 
-    /// So many milliseconds pass.
+    /// Advances the simulation by `ms` milliseconds.
     pub(crate) fn pass(&mut self, ms: u64) -> Result<(), String> {
         (0..ms).try_for_each(|_| self.tick())
     }
 
-    /// Ticks until `holds`; whether it came to that within `ms`.
+    /// Ticks until `holds` is true. Returns false after `ms`.
     pub(crate) fn until(
         &mut self,
         ms: u64,
@@ -218,13 +218,13 @@ impl Stage {
         Ok(holds(self))
     }
 
-    /// Cuts both ways between two nodes, or heals them.
+    /// Blocks or heals both directions between two nodes.
     pub(crate) fn set_partitioned(&mut self, a: u64, b: u64, is_partitioned: bool) {
         self.world.set_cut(a, b, is_partitioned);
         self.world.set_cut(b, a, is_partitioned);
     }
 
-    /// Makes everything whole.
+    /// Heals all faults.
     pub(crate) fn heal(&mut self) -> Result<(), String> {
         self.say(&Happening::Phase("heal".to_owned()));
         let ids = self.world.ids();
@@ -243,7 +243,8 @@ impl Stage {
         Ok(())
     }
 
-    /// The end, once all is whole: clients stop, every key is written and read at every level, all nodes agree.
+    /// The final phase: clients stop, every key is written and read at every level, and all nodes
+    /// must agree.
     pub(crate) fn finish(&mut self) -> Result<(), String> {
         self.clients.iter_mut().for_each(Client::stop);
         let late = || format!("no progress {HEALED_WITHIN_MS} ms after all was healed");
@@ -276,7 +277,7 @@ impl Stage {
         }
     }
 
-    /// One operation, again and again by new clients until it is answered.
+    /// Repeats an operation with new clients until it gets a response.
     fn at_last(&mut self, planned: &Planned) -> Result<(), String> {
         let until = self.now_ms() + HEALED_WITHIN_MS;
         while self.now_ms() < until {

@@ -1,10 +1,10 @@
-//! Linearizability of every register, from the history alone: no node is believed.
+//! Checks the linearizability of every register from the history alone, without trusting a node.
 //!
-//! Each key is searched by itself (linearizability is local), once with the reads of each level that promises it and once
-//! with all of them. The search is in [`search`], what is taken off its shoulders first in [`prepare`].
+//! Linearizability is local, so each key is searched separately: once with the reads of each
+//! linearizable level, and once with all of them. [`search::prepare`] reduces the problem first.
 //!
-//! Reads at level `follower` promise less; here they are only asked whether anybody ever wrote what they returned, and
-//! [`super::log_oracle`] compares them with the log.
+//! For a read at level `follower`, this checker only requires that its value was written.
+//! [`super::log_oracle`] compares such reads with the log.
 
 pub(crate) mod search;
 
@@ -69,7 +69,7 @@ fn check(evidence: &Evidence, limits: &Limits) -> Verdict {
     ))
 }
 
-/// Whether an operation is one of a register. A read without an answer says nothing and belongs to nobody.
+/// Returns true for an operation on a register. A read without a response does not count.
 fn is_of_register(operation: &Operation) -> bool {
     match (&operation.call, &operation.outcome) {
         (Call::Write(_) | Call::Cas(..), _) => true,
@@ -120,8 +120,8 @@ fn at_levels<'a>(operations: &[&'a Operation], levels: &[Level]) -> Vec<&'a Oper
 
 /// The operation whose end made the history impossible, and the one that it contradicts.
 ///
-/// A longer history is harder to explain, so the shortest impossible beginning is found by bisection. Its last line is
-/// the end of the culprit: without that answer everything before it can still be put into an order.
+/// Bisection finds the shortest prefix of the history that is not linearizable. Its last line is
+/// the response of the operation at fault.
 pub(crate) fn explain(operations: &[&Operation], deadline: Instant) -> Fact {
     let mut ends: Vec<u64> = operations
         .iter()
@@ -158,7 +158,8 @@ fn overwritten(culprit: &Operation, before: &[&Operation]) -> Option<Fact> {
             .iter()
             .find(|operation| put(operation) == Some(value))
     });
-    // Absent was there before every write, so any write will do; otherwise one that began after the writer was over.
+    // Every write is later than the initial absence. Otherwise the write must begin after the
+    // writer has ended.
     let is_later = |newer: &Operation| match (seen, writer) {
         (None, _) => true,
         (Some(_), Some(writer)) => {

@@ -1,9 +1,9 @@
-//! The search for an order: Wing and Gong's, with Lowe's memory of the places it has been at.
+//! The search for a linearization: the algorithm of Wing and Gong, with Lowe's memoization.
 //!
-//! An operation may come next if it began before the earliest end of those that have not come yet. The search takes one,
-//! goes on, and comes back when it is stuck. A place is the set of operations taken and the value of the register; from
-//! one place everything goes on in the same way, so none is visited twice. Operations in order of their invokes make that
-//! set a solid beginning and a few bits, at most as many as there are clients.
+//! An operation may come next if it began before the earliest end of the remaining ones. The search
+//! takes such an operation, and backtracks when there is none. A place consists of the operations
+//! taken and the value of the register, and no place is visited twice. Operations are sorted by
+//! their invokes, so the set is a prefix and at most one bit per client.
 //!
 //! An operation whose effect no client observed ([`May`]) is not tried at every place. It matters only directly before a cas
 //! that was refused because of it. At any other place, the operation can be moved to a later one or dropped, and all answers
@@ -20,13 +20,13 @@ use crate::history::{Answer, Call, Operation, Outcome};
 pub(crate) enum Found {
     /// An order that explains every answer.
     Order,
-    /// That there is none.
+    /// No order explains the history.
     None,
-    /// Neither, before the deadline.
+    /// The deadline passed before a decision.
     OutOfTime,
 }
 
-/// Steps between two looks at the clock.
+/// The number of steps between two checks of the deadline.
 const STEPS_PER_LOOK: u32 = 4096;
 
 /// Which operations have been taken.
@@ -69,7 +69,7 @@ impl Bits {
         self.high[word] |= 1 << (bit % 64);
     }
 
-    /// Drops the lowest bits while they are set; says how many.
+    /// Drops the lowest bits while they are set, and returns their number.
     fn drop_solid(&mut self) -> u32 {
         let mut dropped = 0;
         loop {
@@ -109,10 +109,10 @@ impl Taken {
     }
 }
 
-/// A place on the way, with the ways on that are left.
+/// A place of the search, with its untried continuations.
 struct Place {
     taken: Taken,
-    /// Ways on, to be tried from the last.
+    /// The last continuation is tried first.
     ways: Vec<Way>,
 }
 
@@ -206,8 +206,8 @@ fn earliest_end(must: &[Must], taken: &Taken) -> u64 {
 
 /// Ways to take the refused cas `at`, which expects what the register holds, by an unseen write right before it.
 ///
-/// Writes whose value no refused cas expects are alike: if one can be had now, it can be had later, so the first stands
-/// for all of them; so it is with cas from this state, which are good for nothing else and are preferred.
+/// Writes whose value no refused cas expects are interchangeable, so only the first one is tried.
+/// The same holds for a cas from this state, which is preferred because it fits nowhere else.
 fn made_possible(
     problem: &Problem,
     taken: &Taken,
@@ -308,7 +308,7 @@ pub(crate) struct Must {
     pub(crate) step: Step,
 }
 
-/// An operation that may have taken place, at any time after its invoke, unseen by anybody.
+/// An unobserved operation that may have taken effect at any time after its invoke.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct May {
     /// Its invoke.
@@ -426,8 +426,8 @@ fn unanswered(call: &Call) -> Option<Step> {
     }
 }
 
-/// A value that was read although nobody can have written it, or that two writes share. Asked of every level: not even
-/// a stale read may invent. Without this the reduction would not be sound, which rests on unique values.
+/// Finds a value that was read at any level but never written, or that two writes share. The
+/// reduction is only sound with unique values.
 pub(crate) fn invented(operations: &[&Operation]) -> Option<Fact> {
     let mut writers: BTreeMap<i64, &Operation> = BTreeMap::new();
     for operation in operations {
@@ -475,7 +475,7 @@ pub(crate) fn invented(operations: &[&Operation]) -> Option<Fact> {
     None
 }
 
-/// When a write was certainly over: its end, or that of the first that saw it.
+/// Returns the line by which a write had taken effect: its end, or that of its first observer.
 pub(crate) fn is_over(writer: &Operation, operations: &[&Operation]) -> Option<u64> {
     let (Call::Write(value) | Call::Cas(_, value)) = writer.call else {
         return None;

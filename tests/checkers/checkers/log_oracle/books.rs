@@ -1,4 +1,4 @@
-//! The meaning of the commands to the ledger, written without looking at the state machine.
+//! A model of the ledger that is independent of the state machine.
 //!
 //! A transfer gets the first refusal of these that holds: `chain_open`, `chain_failed`, `amount_must_not_be_zero`, what its id
 //! stands for already, `accounts_must_differ`, `debit_account_not_found`, `credit_account_not_found`, `ledger_mismatch`,
@@ -6,7 +6,7 @@
 //! caused and can take back stays with the id for ever; the others leave the id free. A chain is posted whole or not at all. A
 //! transaction is a chain that belongs together for ever: once its first id stands for something, nothing more of it is posted.
 //!
-//! Every entry is carried out, retries among them: that they do nothing is what the rules are about.
+//! The model also applies retries, because the rules themselves must leave them without effect.
 
 mod steps;
 
@@ -199,7 +199,7 @@ impl Books {
         fates
     }
 
-    /// A transaction whose id stands for something: for all of it, or for a refusal.
+    /// Returns the results of a transaction whose id was already posted or refused.
     fn repeat(&self, chain: &[Item]) -> Vec<Fate> {
         let known = |item: &Item| match self.transfers.get(&item.id) {
             Some(old) => known(old, item),
@@ -267,7 +267,7 @@ impl Books {
         created(vec![debit, credit], index)
     }
 
-    /// The ledger, the effect, and both accounts after it, if it may be posted; or why not.
+    /// Returns the ledger, the effect and the new sums of both accounts, or the refusal.
     fn allows(&self, item: &Item) -> Result<(String, Effect, Sums, Sums), Fate> {
         if item.from == item.to {
             return Err(Fate::of("accounts_must_differ"));
@@ -286,7 +286,7 @@ impl Books {
         let debit = Sums(plus(from.sums.0)?, from.sums.1);
         let credit = Sums(to.sums.0, plus(to.sums.1)?);
         plus(totals.0)?;
-        // What is held counts as if it had moved.
+        // Held money counts as if it had moved.
         let counted = |sum: u128, held: u128| {
             let held = (held + effect.held).checked_sub(effect.released);
             held.and_then(|held| sum.checked_add(held))
@@ -333,7 +333,7 @@ impl Books {
         }
     }
 
-    /// A refusal that the state caused stays with the id; whether it does.
+    /// Stores a refusal under the id if the state caused it. Returns true in that case.
     fn remember(&mut self, item: &Item, code: &str, index: u64) -> bool {
         let refusal = REMEMBERED.into_iter().find(|known| *known == code);
         if refusal.is_none() || self.transfers.contains_key(&item.id) {
@@ -381,7 +381,7 @@ fn refusal(code: &str, debit: Sums, credit: Sums) -> Fate {
     }
 }
 
-/// Something of that id is there: with these fields, or with others.
+/// Returns the result for an id that exists with the same fields or with different ones.
 fn existing(odd: &[(&str, bool)], sums: Vec<Sums>, made_at: u64) -> Fate {
     let fields = odd.iter().filter(|(_, is_odd)| *is_odd);
     let fields: Vec<String> = fields.map(|(name, _)| (*name).to_owned()).collect();
@@ -428,7 +428,7 @@ fn known(old: &Posted, new: &Item) -> Fate {
     }
 }
 
-/// Whether an answer tells a fate rightly: its result, and of the rest all that it tells.
+/// Returns true if the result and all details that the response gives match `fate`.
 pub(crate) fn tells(answered: &Fate, fate: &Fate) -> bool {
     answered.result == fate.result
         && (answered.fields.is_empty() || answered.fields == fate.fields)
@@ -495,7 +495,7 @@ impl Books {
             accounts,
             totals,
             summed,
-            // By the rules it always does.
+            // The rules keep every ledger balanced.
             balanced: true,
         })
     }

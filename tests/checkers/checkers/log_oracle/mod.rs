@@ -1,16 +1,16 @@
-//! The nodes' applied logs as witnesses: one total order that must explain everything that any client saw.
+//! The log oracle: the applied logs give one total order, which must explain every response.
 //!
-//! The log is a claim, and the claim is tested in parts, each a file. It is linear in the length of the run, so that it
-//! checks what no search can: the ledger, every follower read, strict serializability of everything together.
+//! The check takes linear time, so it covers what a search cannot: the ledger, every follower read,
+//! and strict serializability of all operations together. It has these parts:
 //!
 //! 1. [`merge`]: the nodes agree on what is at each index.
 //! 2. [`once`]: each acknowledged write is there once, with its answer; nothing failed is; nothing unknown is twice.
 //! 3. [`replay`]: an independent model ([`model`], [`books`]), fed with the log, gives every answer that the log and the clients were given.
 //! 4. [`order`]: the order of the log does not contradict real time, nor do reads that promise to be fresh.
-//! 5. [`sessions`]: reads of one client at one node never go back, and demands of freshness are met.
-//! 6. [`times`]: log time does not run backwards.
+//! 5. [`order::sessions`]: reads of one client at one node never go back, and demands of freshness are met.
+//! 6. [`order::times`]: log time does not run backwards.
 //!
-//! [`super::linear`] trusts no node and guards against a log that lies; this guards against what that cannot search.
+//! [`super::linear`] complements this checker, because it does not trust the logs.
 
 pub(crate) mod books;
 pub(crate) mod model;
@@ -33,7 +33,7 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 /// The merged log and how the clients' operations relate to it.
-pub(crate) struct Claim<'a> {
+pub(crate) struct Oracle<'a> {
     /// The operations of the clients.
     pub(crate) history: &'a History,
     /// Every command in the order of application.
@@ -44,8 +44,8 @@ pub(crate) struct Claim<'a> {
     pub(crate) placed: BTreeMap<&'a str, usize>,
 }
 
-impl<'a> Claim<'a> {
-    fn new(history: &'a History, log: Vec<&'a Entry>) -> Claim<'a> {
+impl<'a> Oracle<'a> {
+    fn new(history: &'a History, log: Vec<&'a Entry>) -> Oracle<'a> {
         let asked = history
             .operations
             .iter()
@@ -55,7 +55,7 @@ impl<'a> Claim<'a> {
         for (at, entry) in log.iter().enumerate().filter(|(_, entry)| !entry.dup) {
             placed.entry(entry.op.as_str()).or_insert(at);
         }
-        Claim {
+        Oracle {
             history,
             log,
             asked,
@@ -83,15 +83,15 @@ fn check(evidence: &Evidence, _: &Limits) -> Verdict {
         };
     }
     let (log, mut facts) = merge(&evidence.logs);
-    let claim = Claim::new(history, log);
+    let oracle = Oracle::new(history, log);
     facts.extend(shared_ids(history));
-    facts.extend(once::check(&claim));
-    facts.extend(order::check(&claim));
-    facts.extend(order::sessions(&claim));
-    facts.extend(order::times(&claim));
-    // A log that is wrong in itself explains nothing rightly: the replay's facts would only repeat those above.
-    facts.extend(replay::check(&claim));
-    Verdict::of(history.operations.len() + claim.log.len(), facts)
+    facts.extend(once::check(&oracle));
+    facts.extend(order::check(&oracle));
+    facts.extend(order::sessions(&oracle));
+    facts.extend(order::times(&oracle));
+    // With an inconsistent log, the replay would only repeat the findings above.
+    facts.extend(replay::check(&oracle));
+    Verdict::of(history.operations.len() + oracle.log.len(), facts)
 }
 
 /// One idempotency key for two operations: a fault of the harness that would hide faults of the cluster.
@@ -185,7 +185,7 @@ fn disagreement(
     Fact::new(format!("log index {index}: {what}"))
 }
 
-/// An entry for people.
+/// Describes an entry for a report.
 pub(crate) fn told(entry: &Entry) -> String {
     let key = entry
         .key

@@ -1,4 +1,4 @@
-//! The meaning of the commands, written without looking at the state machine.
+//! A model of the commands that is independent of the state machine.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +22,7 @@ pub(crate) struct Model {
 }
 
 impl Model {
-    /// With a bank that has been opened.
+    /// Returns a model whose bank has these accounts.
     pub(crate) fn new(accounts: &Accounts) -> Model {
         Model {
             balances: accounts.balances.clone(),
@@ -31,7 +31,8 @@ impl Model {
         }
     }
 
-    /// Carries a write out that is none to the books; gives its result as the applied log has it.
+    /// Applies a write to a register, a set or the bank. Returns the result in the form of the
+    /// applied log.
     pub(crate) fn apply(&mut self, key: Option<&str>, call: &Call) -> Value {
         let key = key.unwrap_or_default();
         match call {
@@ -76,8 +77,8 @@ impl Model {
         true
     }
 
-    /// Why this state does not give the answer that a read was given; nothing if it does.
-    /// The next entry has the log time `until_ns`.
+    /// Returns how the response to a read differs from this state, if it does. The next entry has
+    /// the log time `until_ns`.
     pub(crate) fn contradicts(&self, read: &Operation, until_ns: u64) -> Option<String> {
         let key = read.key.as_deref().unwrap_or_default();
         match read.answer()? {
@@ -135,7 +136,7 @@ impl Model {
     }
 }
 
-/// So much of a value is shown.
+/// The maximum length of a value in a report.
 const SHOWN_MAX: usize = 300;
 
 /// The first difference between the state and an answer.

@@ -1,4 +1,5 @@
-//! Exactly once: what was acknowledged is in the log once, what failed is not, what is unknown is at most once.
+//! Checks that the log contains an acknowledged write exactly once, a failed write never, and a
+//! write with an unknown outcome at most once.
 
 use std::collections::BTreeMap;
 
@@ -8,17 +9,17 @@ use crate::checkers::Fact;
 use crate::history::applied::Entry;
 use crate::history::{Answer, Call, Operation, Outcome};
 
-use super::Claim;
+use super::Oracle;
 use crate::checkers::log_oracle::told;
 
 /// Compares every operation with its entries, and every entry with its operation.
-pub(crate) fn check(claim: &Claim<'_>) -> Vec<Fact> {
+pub(crate) fn check(oracle: &Oracle<'_>) -> Vec<Fact> {
     let mut carried: BTreeMap<&str, Vec<&Entry>> = BTreeMap::new();
-    for entry in &claim.log {
+    for entry in &oracle.log {
         carried.entry(&entry.op).or_default().push(entry);
     }
     let nothing = Vec::new();
-    let writes = claim
+    let writes = oracle
         .history
         .operations
         .iter()
@@ -32,7 +33,7 @@ pub(crate) fn check(claim: &Claim<'_>) -> Vec<Fact> {
     facts.extend(
         carried
             .values()
-            .filter_map(|entries| of_entries(claim, entries)),
+            .filter_map(|entries| of_entries(oracle, entries)),
     );
     facts
 }
@@ -100,9 +101,9 @@ fn of_place(operation: &Operation, entries: &[&Entry]) -> Option<String> {
 }
 
 /// Whether the entries of one idempotency key have the request of the client, and its retries the first result.
-fn of_entries(claim: &Claim<'_>, entries: &[&Entry]) -> Option<Fact> {
+fn of_entries(oracle: &Oracle<'_>, entries: &[&Entry]) -> Option<Fact> {
     let first = entries.first()?;
-    let Some(operation) = claim.operation(first) else {
+    let Some(operation) = oracle.operation(first) else {
         return Some(Fact::new(format!(
             "log index {}: {}, which nobody asked for",
             first.index,

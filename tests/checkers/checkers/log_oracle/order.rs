@@ -1,30 +1,30 @@
-//! The order of the log against real time.
+//! Compares the order of the log with real time.
 
 use std::collections::BTreeMap;
 
 use crate::checkers::Fact;
-use crate::checkers::log_oracle::{Claim, told};
+use crate::checkers::log_oracle::{Oracle, told};
 use crate::history::{Level, Operation};
 
 /// Writes among each other, then reads against the writes.
-pub(crate) fn check(claim: &Claim<'_>) -> Vec<Fact> {
-    let mut facts = writes(claim);
-    facts.extend(floors(claim));
-    facts.extend(ceilings(claim));
+pub(crate) fn check(oracle: &Oracle<'_>) -> Vec<Fact> {
+    let mut facts = writes(oracle);
+    facts.extend(floors(oracle));
+    facts.extend(ceilings(oracle));
     facts
 }
 
 /// A write that was over before another began comes before it in the log.
-fn writes(claim: &Claim<'_>) -> Vec<Fact> {
+fn writes(oracle: &Oracle<'_>) -> Vec<Fact> {
     let mut facts = Vec::new();
     let mut latest: Option<&Operation> = None;
-    let placed = claim
+    let placed = oracle
         .log
         .iter()
         .enumerate()
-        .filter(|(at, entry)| claim.placed.get(entry.op.as_str()) == Some(at));
+        .filter(|(at, entry)| oracle.placed.get(entry.op.as_str()) == Some(at));
     for (_, entry) in placed {
-        let Some(operation) = claim.operation(entry) else {
+        let Some(operation) = oracle.operation(entry) else {
             continue;
         };
         if let Some(latest) = latest.filter(|latest| operation.precedes(latest)) {
@@ -43,8 +43,8 @@ fn writes(claim: &Claim<'_>) -> Vec<Fact> {
 }
 
 /// A leader or lease read sees everything that was acknowledged, or seen by another read, before it began.
-fn floors(claim: &Claim<'_>) -> Vec<Fact> {
-    let operations = &claim.history.operations;
+fn floors(oracle: &Oracle<'_>) -> Vec<Fact> {
+    let operations = &oracle.history.operations;
     let mut known: Vec<(u64, u64, &Operation)> = operations
         .iter()
         .filter_map(|operation| Some((operation.returned()?, index_shown(operation)?, operation)))
@@ -81,20 +81,20 @@ fn floors(claim: &Claim<'_>) -> Vec<Fact> {
     facts
 }
 
-/// No read, of any level, sees a write that was only asked for after it was over.
-fn ceilings(claim: &Claim<'_>) -> Vec<Fact> {
-    // For each beginning of the log, the write in it that was asked for last.
+/// No read at any level sees a write that was invoked after the read had ended.
+fn ceilings(oracle: &Oracle<'_>) -> Vec<Fact> {
+    // For each prefix of the log, the write that was invoked last.
     let mut newest: Vec<Option<&Operation>> = vec![None];
-    for entry in &claim.log {
+    for entry in &oracle.log {
         let last = *newest.last().expect("begins with one");
-        let asked = claim.operation(entry).filter(|_| !entry.dup);
+        let asked = oracle.operation(entry).filter(|_| !entry.dup);
         let later = match (last, asked) {
             (Some(last), Some(asked)) if last.invoked.index > asked.invoked.index => Some(last),
             (last, asked) => asked.or(last),
         };
         newest.push(later);
     }
-    let reads = claim
+    let reads = oracle
         .history
         .operations
         .iter()
@@ -102,9 +102,9 @@ fn ceilings(claim: &Claim<'_>) -> Vec<Fact> {
     reads
         .filter_map(|read| {
             let (end, applied) = (read.returned()?, read.applied?);
-            let seen = claim.log.partition_point(|entry| entry.index <= applied);
+            let seen = oracle.log.partition_point(|entry| entry.index <= applied);
             let write = newest[seen].filter(|write| write.invoked.index > end)?;
-            let entry = told(claim.log[*claim.placed.get(write.id.as_deref()?)?]);
+            let entry = told(oracle.log[*oracle.placed.get(write.id.as_deref()?)?]);
             let what = format!("{} saw {entry}, which was not asked for yet", read.told());
             Some(Fact::new(what).about([read, write]))
         })
@@ -116,29 +116,29 @@ pub(crate) fn index_shown(operation: &Operation) -> Option<u64> {
     operation.log_index.or(operation.applied)
 }
 
-// Promises to one client from one read to the next, and the demands of a read.
+// Session guarantees, and the freshness that a read demands.
 
 /// Checks every follower read that was answered.
-pub(crate) fn sessions(claim: &Claim<'_>) -> Vec<Fact> {
-    let mut facts = going_back(claim);
-    facts.extend(demands(claim));
-    facts.extend(beyond_bound(claim));
+pub(crate) fn sessions(oracle: &Oracle<'_>) -> Vec<Fact> {
+    let mut facts = going_back(oracle);
+    facts.extend(demands(oracle));
+    facts.extend(beyond_bound(oracle));
     facts
 }
 
-fn follower_reads<'a>(claim: &Claim<'a>) -> impl Iterator<Item = &'a Operation> {
-    let operations = claim.history.operations.iter();
+fn follower_reads<'a>(oracle: &Oracle<'a>) -> impl Iterator<Item = &'a Operation> {
+    let operations = oracle.history.operations.iter();
     operations.filter(|operation| {
         operation.level == Some(Level::Follower) && operation.answer().is_some()
     })
 }
 
-/// At one node the applied index never falls, restarts included: what was committed when it stopped is applied before
-/// it answers again. Between nodes only a demanded index says anything.
-fn going_back(claim: &Claim<'_>) -> Vec<Fact> {
+/// The applied index of a node never decreases, even across a restart. Reads at different nodes are
+/// only ordered if they demand an index.
+fn going_back(oracle: &Oracle<'_>) -> Vec<Fact> {
     let mut last: BTreeMap<(i64, u64), &Operation> = BTreeMap::new();
     let mut facts = Vec::new();
-    for read in follower_reads(claim) {
+    for read in follower_reads(oracle) {
         let (Some(node), Some(_)) = (read.node, read.applied) else {
             continue;
         };
@@ -157,8 +157,8 @@ fn going_back(claim: &Claim<'_>) -> Vec<Fact> {
 }
 
 /// A read that demands an index (its session's token) sees at least that, at every level.
-fn demands(claim: &Claim<'_>) -> Vec<Fact> {
-    let reads = claim
+fn demands(oracle: &Oracle<'_>) -> Vec<Fact> {
+    let reads = oracle
         .history
         .operations
         .iter()
@@ -176,9 +176,9 @@ fn demands(claim: &Claim<'_>) -> Vec<Fact> {
 }
 
 /// A read that demands a bound on its age, or names one, is no older.
-fn beyond_bound(claim: &Claim<'_>) -> Vec<Fact> {
-    let ages = Ages::new(&claim.history.operations);
-    follower_reads(claim)
+fn beyond_bound(oracle: &Oracle<'_>) -> Vec<Fact> {
+    let ages = Ages::new(&oracle.history.operations);
+    follower_reads(oracle)
         .filter_map(|read| {
             let bound = [read.max_staleness, read.staleness]
                 .into_iter()
@@ -198,7 +198,7 @@ fn beyond_bound(claim: &Claim<'_>) -> Vec<Fact> {
         .collect()
 }
 
-/// How old reads certainly were: since when something had been known that they did not see.
+/// Lower bounds for the staleness of reads: the time since a client saw a newer state.
 pub(crate) struct Ages<'a> {
     /// By index shown, from the highest down: the earliest moment at which that index or a higher one was shown.
     shown: Vec<(u64, u64, &'a Operation)>,
@@ -235,13 +235,17 @@ impl<'a> Ages<'a> {
     }
 }
 
-// Log time, as answers tell it beside log indexes: one for each entry, and never earlier than that of an entry before it.
+// Each entry has one log time, and log time never decreases.
 
 /// Checks every time in every answer, whichever node gave it and however its clock goes.
-pub(crate) fn times(claim: &Claim<'_>) -> Vec<Fact> {
+pub(crate) fn times(oracle: &Oracle<'_>) -> Vec<Fact> {
     let mut told: BTreeMap<u64, (&str, &Operation)> = BTreeMap::new();
     let mut facts = Vec::new();
-    let all = claim.history.operations.iter().chain(&claim.history.again);
+    let all = oracle
+        .history
+        .operations
+        .iter()
+        .chain(&oracle.history.again);
     for (operation, (index, time)) in all.flat_map(|one| one.times.iter().map(move |at| (one, at)))
     {
         let (first, by) = *told.entry(*index).or_insert((time.as_str(), operation));

@@ -11,16 +11,16 @@ use crate::history::nemesis::Accounts;
 use crate::history::{Answer, Call, Happening, Operation};
 
 use super::model::Model;
-use super::{Claim, books};
+use super::{Oracle, books};
 use crate::checkers::log_oracle::told;
 
 /// Replays the log; stops at the first result that the model does not give, since everything after is suspect.
-pub(crate) fn check(claim: &Claim<'_>) -> Vec<Fact> {
-    let mut model = Model::new(&accounts(claim));
+pub(crate) fn check(oracle: &Oracle<'_>) -> Vec<Fact> {
+    let mut model = Model::new(&accounts(oracle));
     // By the number of log entries that a read saw, the reads.
     let mut reads: BTreeMap<usize, Vec<&Operation>> = BTreeMap::new();
     let mut facts = Vec::new();
-    for read in claim
+    for read in oracle
         .history
         .operations
         .iter()
@@ -33,12 +33,12 @@ pub(crate) fn check(claim: &Claim<'_>) -> Vec<Fact> {
             }
             continue;
         };
-        let seen = claim.log.partition_point(|entry| entry.index <= applied);
+        let seen = oracle.log.partition_point(|entry| entry.index <= applied);
         reads.entry(seen).or_default().push(read);
     }
-    look(claim, &model, 0, &reads, &mut facts);
+    look(oracle, &model, 0, &reads, &mut facts);
     let (mut fates, mut is_whole) = (Fates::new(), true);
-    for (at, entry) in claim.log.iter().enumerate() {
+    for (at, entry) in oracle.log.iter().enumerate() {
         let Ok(call) = Call::parse(&entry.f, &entry.value) else {
             continue;
         };
@@ -49,13 +49,13 @@ pub(crate) fn check(claim: &Claim<'_>) -> Vec<Fact> {
                 entry.index,
                 told(entry)
             ));
-            facts.push(fact.about(claim.operation(entry)));
+            facts.push(fact.about(oracle.operation(entry)));
             is_whole = false;
             break;
         }
-        look(claim, &model, at + 1, &reads, &mut facts);
+        look(oracle, &model, at + 1, &reads, &mut facts);
     }
-    facts.extend(answers(claim, &fates, is_whole));
+    facts.extend(answers(oracle, &fates, is_whole));
     facts
 }
 
@@ -89,8 +89,12 @@ fn contradiction<'a>(
 }
 
 /// Compares every answer to a write to the ledger with its result at the index that it names.
-fn answers(claim: &Claim<'_>, fates: &Fates<'_>, is_whole: bool) -> Vec<Fact> {
-    let all = claim.history.operations.iter().chain(&claim.history.again);
+fn answers(oracle: &Oracle<'_>, fates: &Fates<'_>, is_whole: bool) -> Vec<Fact> {
+    let all = oracle
+        .history
+        .operations
+        .iter()
+        .chain(&oracle.history.again);
     let wrong = all.filter_map(|operation| {
         let Answer::Fates(answered) = operation.answer()? else {
             return None;
@@ -126,18 +130,18 @@ const AFTER_LAST_NS: u64 = 60_000_000_000;
 
 /// Checks the reads that saw the first `seen` entries.
 fn look(
-    claim: &Claim<'_>,
+    oracle: &Oracle<'_>,
     model: &Model,
     seen: usize,
     reads: &BTreeMap<usize, Vec<&Operation>>,
     facts: &mut Vec<Fact>,
 ) {
-    let last_ns = claim.log.last().map_or(0, |last| last.time_ns);
-    let next = claim.log.get(seen);
+    let last_ns = oracle.log.last().map_or(0, |last| last.time_ns);
+    let next = oracle.log.get(seen);
     let until_ns = next.map_or(last_ns + AFTER_LAST_NS, |next| next.time_ns);
     for read in reads.get(&seen).into_iter().flatten() {
         if let Some(held) = model.contradicts(read, until_ns) {
-            let last = seen.checked_sub(1).map(|at| told(claim.log[at]));
+            let last = seen.checked_sub(1).map(|at| told(oracle.log[at]));
             let last = last.unwrap_or_else(|| "nothing".to_owned());
             let what = format!(
                 "{}, but at that index {held}; the last that it saw is {last}",
@@ -148,8 +152,8 @@ fn look(
     }
 }
 
-fn accounts(claim: &Claim<'_>) -> Accounts {
-    let opened = claim
+fn accounts(oracle: &Oracle<'_>) -> Accounts {
+    let opened = oracle
         .history
         .moments
         .iter()

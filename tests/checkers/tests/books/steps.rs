@@ -1,4 +1,4 @@
-//! Holds, refunds and transactions: each thing that must not be accepted, and the legal neighbour.
+//! Holds, refunds and transactions: each violation, and the most similar valid history.
 
 use super::super::history_builder::evidence;
 use super::super::{assert_green, assert_red};

@@ -292,7 +292,7 @@ fn a_repeated_ledger_write_gets_the_same_answer() {
         &log,
         "nothing of it stands there in the log",
     );
-    // Under a key the answer is the first one to the letter, with its place.
+    // With an idempotency key, the response is identical to the first one, including its log index.
     let keyed = paid().replace("{\"transfers\"", "{\"under\":\"o6\",\"transfers\"");
     let created = r#"[{"result":"created","sums":[["5","0"],["0","5"]]}]"#;
     let again = |answer: &str, at: u64| format!("{keyed}1 > again o6\n1 ok ={answer} @{at} n3\n");

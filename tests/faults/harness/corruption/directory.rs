@@ -7,10 +7,10 @@ use quorate_test_support::random::Random;
 use super::harm::Harm;
 use super::{Subject, Tree, Verdict, harm, tree_of};
 
-/// Bytes that may be harmed after the last one that is not zero.
+/// How many bytes after the last nonzero byte may be corrupted.
 const MARGIN: usize = 512;
 
-/// The directory as something to draw harms from.
+/// A data directory as a subject of corruption.
 struct Directory {
     tree: Tree,
 }
@@ -61,7 +61,7 @@ pub(crate) fn draw(home: &Path, random: &mut Random) -> anyhow::Result<Harm> {
     let of = random.pick(&there);
     directory.tree.retain(|name, _| of(name));
     for bytes in directory.tree.values_mut() {
-        // A log has room to grow, where hardly any harm would meet anything.
+        // Corruption in the preallocated end of a log would have almost no effect.
         let written = bytes.iter().rposition(|byte| *byte != 0);
         let written = written.map_or(0, |last| last + 1);
         bytes.truncate(written + MARGIN);

@@ -15,10 +15,10 @@ pub(crate) const FLIP: &str = "a bit flipped";
 /// The size of a sector in bytes.
 const SECTOR: usize = 512;
 
-/// Cuts and zeroed sectors of a file, at most.
+/// The maximum number of truncations and zeroed sectors for one file.
 const SPOTS_MAX: usize = 40;
 
-/// A file that was harmed.
+/// A corrupted file.
 #[derive(Debug)]
 pub(crate) struct Harmed {
     /// Its path in the directory.
@@ -29,7 +29,7 @@ pub(crate) struct Harmed {
     pub(crate) is: Option<Vec<u8>>,
 }
 
-/// One harm.
+/// One corruption.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Harm {
     /// A bit flips.
@@ -56,7 +56,7 @@ impl Harm {
         }
     }
 
-    /// The file that is harmed.
+    /// Returns the corrupted file.
     pub(crate) fn file(&self) -> &str {
         match self {
             Harm::Flip { file, .. }
@@ -67,7 +67,7 @@ impl Harm {
         }
     }
 
-    /// Every file it has to do with.
+    /// Returns all affected files.
     pub(crate) fn files(&self) -> Vec<&str> {
         match self {
             Harm::Swap { file, other } => vec![file, other],
@@ -75,7 +75,7 @@ impl Harm {
         }
     }
 
-    /// The files of `tree` that are others afterwards.
+    /// Returns the files of `tree` that change, with their new content.
     pub(crate) fn apply(&self, tree: &Tree) -> Vec<(String, Option<Vec<u8>>)> {
         let mut bytes = tree[self.file()].clone();
         match self {
@@ -145,9 +145,10 @@ impl fmt::Display for Harm {
     }
 }
 
-/// Harms to the files of `subject`: every byte of the small ones has a bit flipped, once or more, and of the others so many that there
-/// are about `flips`; some are cut, some sectors zeroed; every file is deleted once, and swapped with another. Unless it `is_long`, it is
-/// left at `flips`, which may not be enough for every byte.
+/// Draws corruptions for the files of `subject`. Each byte of the small files gets a bit flip, and
+/// the other files fill the total up to about `flips`. Some files are truncated, some sectors are
+/// zeroed, and each file is deleted and swapped once. Unless `is_long`, `flips` is a limit, which
+/// may not cover every byte.
 pub(crate) fn draw(
     subject: &dyn Subject,
     flips: usize,
@@ -176,7 +177,7 @@ pub(crate) fn draw(
         let picked = (first..bytes.len()).step_by(step);
         harms.extend(picked.map(|byte| flip(name, byte, random)));
     }
-    // However large the small ones are together.
+    // The large files get at least a third of the flips.
     let left = flips.saturating_sub(whole).max(flips / 3);
     for _ in 0..if large.is_empty() { 0 } else { left } {
         let (name, bytes) = random.pick(&large);

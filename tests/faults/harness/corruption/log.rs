@@ -1,4 +1,4 @@
-//! The log and its witness, on a disk in memory, as a killed node leaves them.
+//! The log and its sync mark on a disk in memory, as a killed node leaves them.
 
 use std::path::Path;
 
@@ -54,7 +54,7 @@ impl Killed {
         }
         log.purge(entry(1, 5).id);
         step(&log)?;
-        // Some groups in the last segment: no later one says that it ends too soon.
+        // The last segment needs some groups, because no later segment can reveal its truncation.
         for _ in 0..3 {
             let next = log.state().last.map_or(0, |last| last.index + 1);
             log.append(vec![entry(3, next)], Box::new(|_| ()));

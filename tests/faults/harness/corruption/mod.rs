@@ -1,13 +1,13 @@
-//! Damage to files: one harm at a time to what a node leaves on its disk, then everything is opened and read as a node does.
+//! Corrupts one file of a node at a time, and then opens and reads everything as a node does.
 //!
-//! Whatever is harmed, the verdict must be one of three: nothing of what was held is different; the damage was found, so that a
-//! node sets aside what is damaged and gets it back; or the directory is refused, with the reason. What is never allowed is
-//! silence: something else than was written, or less, given as if it were whole.
+//! Three results are allowed: the data is unaffected, the node detects the corruption and restores
+//! the data, or it refuses the directory with a reason. Silent corruption is a failure: wrong or
+//! incomplete data that is served as valid.
 //!
 //! | to add | touch |
 //! |---|---|
-//! | something that is harmed | its file with a [`Subject`], its line in [`subjects`] |
-//! | a kind of harm | its variant of [`harm::Harm`] and its arms there |
+//! | files to corrupt | a file with a [`Subject`], its line in [`subjects`] |
+//! | a kind of corruption | its variant of [`harm::Harm`] and its arms there |
 
 pub(crate) mod directory;
 pub(crate) mod harm;
@@ -30,10 +30,10 @@ use serde_json::json;
 
 use self::harm::Harm;
 
-/// From so many flips on, every byte of the small files has one.
+/// With at least this many flips, every byte of the small files gets one.
 const LONG: usize = 20_000;
 
-/// Silent harms that are told in full.
+/// How many silent corruptions are reported in detail.
 const TOLD_MAX: usize = 5;
 
 /// A trial takes milliseconds.
@@ -70,11 +70,11 @@ pub(crate) enum Verdict {
     Repaired,
     /// It was found, and the directory was refused, for this reason.
     Refused(String),
-    /// Something else is given than was there, or nobody knows.
+    /// Wrong data was returned, or the result is unknown.
     Silent(String),
 }
 
-/// Something that is harmed.
+/// A set of files to corrupt.
 pub(crate) trait Subject: Sync {
     /// Its files as they should be.
     fn tree(&self) -> &Tree;
@@ -85,13 +85,13 @@ pub(crate) trait Subject: Sync {
     /// Whether every byte of that file is flipped; of others a sample is.
     fn is_small(&self, file: &str) -> bool;
 
-    /// Opens and reads everything in `dir`, an empty directory of this trial, after the files in `changed` became those (`None`:
-    /// gone).
+    /// Opens and reads the files in the empty directory `dir`, with the content of `changed`.
+    /// `None` stands for a deleted file.
     fn attempt(&self, dir: &Path, changed: &[(String, Option<Vec<u8>>)])
     -> anyhow::Result<Verdict>;
 }
 
-/// Verdicts counted, by kind of file and kind of harm.
+/// The number of verdicts for each kind of file and of corruption.
 #[derive(Default)]
 struct Table {
     rows: BTreeMap<(&'static str, &'static str), [usize; 4]>,
@@ -142,7 +142,7 @@ impl Table {
     }
 }
 
-/// Tries everything; whether nothing was silent.
+/// Tries all corruptions. Returns true if none was silent.
 pub fn play(options: &Options, say: fn(&str)) -> anyhow::Result<bool> {
     let named = std::env::var(mutants::VARIABLE).ok();
     if let Some(notice) = mutants::choose(named.as_deref()).map_err(anyhow::Error::msg)? {
@@ -212,7 +212,7 @@ fn subjects(dir: &Path) -> anyhow::Result<Vec<(usize, Box<dyn Subject>)>> {
     ])
 }
 
-/// Tries each harm in a directory of its own, on all cores.
+/// Tries each corruption in its own directory, on all cores.
 fn try_all(
     subject: &dyn Subject,
     harms: &[Harm],
@@ -250,8 +250,8 @@ fn try_all(
     failed.map_or(Ok(()), Err)
 }
 
-/// Ends everything if a trial, of which it is told when it begins, goes on for ever: a node that hangs says nothing of what is
-/// wrong, and who hangs in a library cannot be ended otherwise.
+/// Ends the process if a trial hangs, because a thread that is stuck in a library cannot be
+/// stopped. `begun` announces each trial.
 fn watch(begun: &mpsc::Receiver<String>, say: fn(&str)) {
     let Ok(mut harm) = begun.recv() else { return };
     loop {

@@ -16,7 +16,7 @@ use super::{Subject, Tree, Verdict, lay_out, tree_of};
 /// Entries applied.
 const ENTRIES: u64 = 90;
 
-/// A state that was closed in good order.
+/// A state after a clean shutdown.
 pub(crate) struct Closed {
     dir: PathBuf,
     tree: Tree,
@@ -25,7 +25,8 @@ pub(crate) struct Closed {
 }
 
 impl Closed {
-    /// Makes one in `dir`: sealed twice, with journal after that, in several files of several tables.
+    /// Creates a state in `dir` with two index flushes and later journal records, in several files
+    /// of several tables.
     pub(crate) fn new(dir: &Path) -> anyhow::Result<Closed> {
         let dir = dir.join("state");
         let entries = entries();
@@ -234,7 +235,7 @@ impl Subject for Made {
         let verified = snapshot::read(&dir)
             .and_then(|manifest| snapshot::verify(&dir, &manifest).map(|()| manifest));
         Ok(match verified {
-            // The node does without it, and nobody is sent it: another is made, or asked for.
+            // The node neither uses nor sends this snapshot. It creates or requests another one.
             Err(_) => Verdict::Repaired,
             Ok(manifest) if manifest == self.manifest => {
                 Verdict::Silent("it was found to be whole".to_owned())

@@ -73,7 +73,7 @@ fn disk(
     let says = error.says();
     Ok(Installed {
         how: Some(format!("{says}, {place:?}, after {after} others")),
-        // One that hangs does so for its time.
+        // A disk hangs for the whole duration of the fault.
         until: (error != Error::Held).then(|| {
             Box::new(move |nodes: &Nodes| waited.iter().all(|id| nodes.is_done_with(*id))) as _
         }),
@@ -86,7 +86,7 @@ fn disk(
     })
 }
 
-/// A file of a node rots: the node is killed, a bit flips in its directory, or worse, and it starts again on that, under load.
+/// A node is killed, one of its files is corrupted, and it restarts under load.
 ///
 /// The node may be unaffected, repair its state, or refuse to start. A node that refuses stays down until its directory is restored
 /// to the state at the kill. The checkers verify that no answer comes from damaged data.

@@ -9,8 +9,8 @@ use super::{Fault, Installed, NotInstalled, leader_first};
 use crate::nodes::Nodes;
 use crate::operator::{Change, Operator, Request, Step};
 
-/// The members are changed while other faults are in force: nodes come under new ids and others go, as an operator would have it
-/// who asks again until it is so. A removed node stops by itself.
+/// Changes the membership during other faults. Nodes join with new ids and others leave, and each
+/// request is repeated until it succeeds. A removed node stops by itself.
 pub(super) const MEMBERS: Fault = Fault {
     name: "members",
     says: "nodes come and go, lose and get votes, are wiped and replaced, get another address; two operators at once",
@@ -62,8 +62,8 @@ fn members(
 /// A change with its description, and its nodes.
 type Drawn = (Change, String, Vec<u64>);
 
-/// Draws what is to be done to the nodes in `order`, first to the first, and does what takes no request: nodes are started or
-/// wiped.
+/// Draws a change for the nodes in `order`, beginning with the first. Starts or wipes nodes as the
+/// change requires.
 fn drawn(nodes: &mut Nodes, order: &[u64], random: &mut Random) -> anyhow::Result<Drawn> {
     let one = order[0];
     let two = order[1 % order.len()];
@@ -97,7 +97,7 @@ fn drawn(nodes: &mut Nodes, order: &[u64], random: &mut Random) -> anyhow::Resul
         };
         return Ok((change, format!("n{one} {how} gets it back"), touched));
     }
-    // A wiped voter must not be one of two that may be all there are.
+    // Wiping one of only two voters would destroy the majority.
     let may_wipe = order.len() > 2 && nodes.membership().either.is_empty();
     let is_wiped = kind > 7 && may_wipe && nodes.awake().contains(&one);
     if is_wiped {

@@ -1,4 +1,4 @@
-//! What is done to the cluster. To add a fault, write its row and its function in one of the files here, and add it to [`ALL`].
+//! The faults. To add one, write its row and its function in a file here, and add it to [`ALL`].
 
 mod disks;
 mod members;
@@ -13,11 +13,12 @@ use super::nodes::Nodes;
 
 /// A fault that was installed.
 pub(crate) struct Installed {
-    /// The nodes that lose something by it.
+    /// The affected nodes.
     pub(crate) nodes: Vec<u64>,
-    /// Those of them that it is aimed at: they lose what the others keep. Whether it meets the leader is counted by these.
+    /// The targets, which are worse off than the other nodes. They decide whether the fault counts
+    /// as hitting the leader.
     pub(crate) aim: Vec<u64>,
-    /// Details for people.
+    /// A description for reports.
     pub(crate) how: Option<String>,
     /// How long it is to last.
     pub(crate) lasts: Duration,
@@ -60,7 +61,7 @@ pub(crate) type Heal = Box<dyn FnOnce(&mut Nodes) -> anyhow::Result<()>>;
 pub(crate) enum NotInstalled {
     /// It was not possible here and now.
     Skipped(String),
-    /// Nobody knows whether it is in force.
+    /// It is unknown whether the fault is active.
     Indeterminate(String),
 }
 
@@ -86,13 +87,14 @@ pub(crate) enum Need {
 /// A class of faults.
 #[derive(Debug)]
 pub(crate) struct Fault {
-    /// A word.
+    /// The name in commands and reports.
     pub(crate) name: &'static str,
-    /// A sentence.
+    /// A description in one sentence.
     pub(crate) says: &'static str,
     /// Its requirements. A fault that lacks one is skipped.
     needs: &'static [Need],
-    /// Whether it goes on beside other faults. It takes the place of none, and ends after all of them.
+    /// Whether the fault runs in the background. It then does not count towards the overlap, and
+    /// ends after all others.
     pub(crate) is_beside: bool,
     /// Installs one. The second argument is the leader, if the fault is to hit it.
     pub(crate) install: fn(&mut Nodes, Option<u64>, &mut Random) -> Result<Installed, NotInstalled>,
@@ -189,17 +191,19 @@ fn no_clocks() -> NotInstalled {
     NotInstalled::Skipped("there are no clocks to make wrong: that takes libfaketime".to_owned())
 }
 
-/// Where something is wrong with the network: both ways between one node and the others, or between all.
+/// The links that a network fault affects: both directions between one node and the others, or all
+/// links.
 struct Area {
-    /// The nodes around which it is, or all.
+    /// The node at the centre, or all nodes.
     aim: Vec<u64>,
     /// Pairs, the sender first.
     directions: Vec<(u64, u64)>,
-    /// For people.
+    /// A description for reports.
     told: String,
 }
 
-/// Draws one, around the leader if it is to be hit; so often in a hundred times it is everywhere.
+/// Draws an area, around the leader if one is given. With a probability of `everywhere` percent, it
+/// covers all links.
 fn area(nodes: &Nodes, leader: Option<u64>, everywhere: u64, random: &mut Random) -> Area {
     let ids = nodes.ids();
     let centre = leader.unwrap_or_else(|| *random.pick(&ids));
@@ -218,7 +222,7 @@ fn area(nodes: &Nodes, leader: Option<u64>, everywhere: u64, random: &mut Random
     }
 }
 
-/// Nodes for people: `n1 n3`.
+/// Formats ids as in `n1 n3`.
 fn named_nodes(ids: &[u64]) -> String {
     let names: Vec<String> = ids.iter().map(|id| format!("n{id}")).collect();
     names.join(" ")
@@ -244,7 +248,7 @@ fn leader_first(from: &[u64], leader: Option<u64>, random: &mut Random) -> Vec<u
     order
 }
 
-/// That much of a time, in percent.
+/// Returns a percentage of a duration.
 fn part(of: Duration, percent: u32) -> Duration {
     of * percent / 100
 }

@@ -15,8 +15,8 @@ use crate::net::{self, Tally};
 use crate::nodes::Nodes;
 use crate::roster::Harm;
 
-/// Nodes are cut from each other: one alone, in two parts, in a ring, with a bridge between, in one direction only, or again
-/// and again. What was under way comes late or never.
+/// Partitions the network: an isolated node, two halves, a ring, a bridge, one direction, or
+/// flapping. Messages in flight arrive late or never.
 pub(super) const PARTITION: Fault = Fault {
     name: "partition",
     says: "nodes are cut from each other: alone, halves, ring, bridge, one way, flapping",
@@ -56,13 +56,13 @@ fn partition(
 
 /// The shape of a partition.
 struct Shape {
-    /// A word.
+    /// The name in commands and reports.
     name: &'static str,
-    /// The cut directions. The node to hit is the first in the order.
+    /// The blocked directions. The target is the first node in the order.
     blocks: fn(&[u64]) -> Directions,
-    /// The nodes that are worse off than the others, of the same.
+    /// The nodes that are worse off than the others.
     aims: fn(&[u64]) -> Vec<u64>,
-    /// For people.
+    /// A description for reports.
     tells: fn(&[u64]) -> String,
 }
 
@@ -128,7 +128,7 @@ fn parts(left: &[u64], right: &[u64]) -> String {
     format!("{} | {}", named_nodes(left), named_nodes(right))
 }
 
-/// The nodes that lose something.
+/// Returns the affected nodes.
 fn touched(directions: &[(u64, u64)]) -> Vec<u64> {
     let mut nodes: Vec<u64> = directions.iter().flat_map(|(a, b)| [*a, *b]).collect();
     nodes.sort_unstable();
@@ -140,12 +140,12 @@ fn both_ways(pairs: impl Iterator<Item = (u64, u64)>) -> Directions {
     pairs.flat_map(|(a, b)| [(a, b), (b, a)]).collect()
 }
 
-/// The first from all others.
+/// Isolates the first node.
 fn alone(order: &[u64]) -> Directions {
     both_ways(order[1..].iter().map(|other| (order[0], *other)))
 }
 
-/// A minority, with the first, from the others.
+/// Separates a minority with the first node from the others.
 fn halves(order: &[u64]) -> Directions {
     let (few, many) = order.split_at((order.len() - 1) / 2);
     both_ways(few.iter().flat_map(|a| many.iter().map(|b| (*a, *b))))
@@ -170,12 +170,12 @@ fn two_sides(order: &[u64]) -> Directions {
     both_ways(left.iter().flat_map(|a| right.iter().map(|b| (*a, *b))))
 }
 
-/// Cuts the messages from all other nodes to the first node of `order`.
+/// Blocks the messages from all other nodes to the first node of `order`.
 fn deaf(order: &[u64]) -> Directions {
     order[1..].iter().map(|other| (*other, order[0])).collect()
 }
 
-/// Cuts the messages from the first node of `order` to all others.
+/// Blocks the messages from the first node of `order` to all others.
 fn dumb(order: &[u64]) -> Directions {
     order[1..].iter().map(|other| (order[0], *other)).collect()
 }
@@ -215,8 +215,8 @@ fn slow(
     })
 }
 
-/// Single messages between nodes come twice or late, when somebody else may lead, or are lost with their answer or their
-/// connection: appends and votes of peers, and requests that one node forwards to another.
+/// Duplicates, delays or loses single messages between nodes: appends, votes and forwarded
+/// requests. A late message may arrive under another leader.
 pub(super) const ODD: Fault = Fault {
     name: "odd",
     says: "single messages come twice or late, or are lost with their answer or connection, around one node or everywhere",
@@ -227,16 +227,17 @@ pub(super) const ODD: Fault = Fault {
 /// How long the last messages may take to arrive. It is longer than nodes wait for an answer.
 const ARRIVED: Duration = Duration::from_secs(4);
 
-/// What happens to them: a word for people, the same for the network, given how long it lasts, and to how many of a hundred.
+/// A variant of the fault: its name, its effect for a given duration, and the possible percentages
+/// of messages.
 type Way = (&'static str, fn(Duration) -> net::Odd, &'static [u64]);
 
-/// All messages of one node: what it said as the leader is heard when another one leads.
+/// With all messages of a leader delayed, they arrive when another node leads.
 const EVERY: u64 = 100;
 
 const WAYS: &[Way] = &[
     ("repeated", |_| net::Odd::Repeated, &[5, 30]),
     ("held", net::Odd::Held, &[5, 30]),
-    // None before the end: old heartbeats would keep the others from electing anybody.
+    // Messages are held until the end, because old heartbeats would prevent an election.
     (
         "held",
         |_| net::Odd::Held(Duration::from_secs(3600)),
@@ -255,7 +256,7 @@ fn odd(
     let before = nodes.net.tally();
     let (word, way, shares) = *random.pick(WAYS);
     let share = *random.pick(shares);
-    // The others must be able to elect somebody, and have the time.
+    // The other nodes need a healthy network and enough time for an election.
     let (everywhere, times): (u64, &[u32]) = match share {
         EVERY => (0, &[500, 800]),
         _ => (40, &[200, 400, 800]),
@@ -299,7 +300,7 @@ fn odd(
     })
 }
 
-/// Waits until the network says that it is so; whether it did in time.
+/// Waits until the counters satisfy `is_so`. Returns false after `most`.
 fn wait(nodes: &Nodes, most: Duration, is_so: impl Fn(Tally) -> bool) -> bool {
     let start = Instant::now();
     while !is_so(nodes.net.tally()) {
@@ -311,8 +312,8 @@ fn wait(nodes: &Nodes, most: Duration, is_so: impl Fn(Tally) -> bool) -> bool {
     true
 }
 
-/// The lines between clients and nodes are bad: answers are lost, connections close after half of a request or are reset, and the
-/// same request comes twice at once. Who asks cannot know what was done, and asks again under the same name.
+/// Disturbs the connections of clients: responses are lost, connections close in the middle of a
+/// request or are reset, and requests are duplicated. A client then retries with the same id.
 pub(super) const LINE: Fault = Fault {
     name: "line",
     says: "clients lose answers, send half of a request or the same one twice at once, and their connections are reset",
@@ -320,7 +321,7 @@ pub(super) const LINE: Fault = Fault {
     ..Fault::PLAIN
 };
 
-/// How long a request is waited for that meets it: a fault that nobody meets is none.
+/// How long to wait for an affected request. Without one, the fault does not count.
 const MET: Duration = Duration::from_millis(700);
 
 fn line(
@@ -395,7 +396,7 @@ fn moves(
             until: None,
             heal: Box::new(|_| Ok(())),
         }),
-        // A refusal changes nothing; one that timed out may yet come true, which is as good.
+        // A refusal changes nothing. A transfer that timed out may still happen, which is harmless.
         Ok(response) => Err(NotInstalled::Skipped(format!(
             "{} {}",
             response.status,
@@ -435,7 +436,7 @@ fn bridge(
         quality.partitioned = true
     })?;
     let lease = nodes.pace().election_max;
-    // Until the heir wants to be elected; how far it is with that is up to chance.
+    // Waits until the successor asks for votes, to a random moment of its election timeout.
     thread::sleep(part(
         lease,
         150 + u32::try_from(random.below(100)).unwrap_or(0),
@@ -465,8 +466,9 @@ fn bridge(
     })
 }
 
-/// A node is away, killed or cut off, until every other one has purged what it lacks: it comes back by snapshot, while clients
-/// write. Every second time it is killed again as it returns, which finds it with half of a snapshot, or about to install it.
+/// A node is killed or isolated until all others have purged the entries that it lacks, so it needs
+/// a snapshot while clients write. Half of the time it is killed again while it receives or
+/// installs the snapshot.
 pub(super) const AWAY: Fault = Fault {
     name: "away",
     says: "a node is down or cut off until the others have purged what it lacks, and returns by snapshot (--snapshots)",
@@ -475,10 +477,10 @@ pub(super) const AWAY: Fault = Fault {
     ..Fault::PLAIN
 };
 
-/// The others take a snapshot each second; if they do not get to it in this time, it comes back all the same.
+/// The node returns after this time, even if the others have not purged their logs.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Between two looks at how far they are.
+/// The poll interval.
 const LOOK: Duration = Duration::from_millis(100);
 
 fn away(

@@ -67,7 +67,7 @@ fn pause(
         _ => nodes.longest_pause().max(several),
     };
     let chosen = match lasts > several {
-        // The others are to go on meanwhile.
+        // The other nodes must remain a majority.
         true => minority(nodes, leader, random)?,
         false => targets(nodes, leader, random)?,
     };
@@ -144,13 +144,13 @@ fn jumps(
     })
 }
 
-/// Moves clocks by so many times their jump.
+/// Sets the offset of each clock to `times` its jump.
 fn set(clocks: &Clocks, jumps: &[(u64, i64)], times: i64) -> anyhow::Result<()> {
     let mut jumps = jumps.iter();
     jumps.try_for_each(|(id, jump)| clocks.set_ahead(*id, jump * times))
 }
 
-/// Has clocks jump back and forth until `stopped` has no other end.
+/// Makes clocks jump back and forth until the sender of `stopped` is dropped.
 fn strobe(
     clocks: &Clocks,
     jumps: &[(u64, i64)],

@@ -1,20 +1,20 @@
-//! The table: every mutant, the run that must find it, and the promises of which one must break.
+//! For each known bug, the test that must find it and the expected findings.
 
 use quorate_machine::mutants::Mutant;
 
-/// How a mutant is brought to light.
+/// The test that finds a known bug.
 pub(super) enum By {
     /// A run: workload, faults, seconds of faults.
     Run(&'static str, &'static str, u64),
-    /// The same with the lease that nodes have by default, and faults that last as much longer: longer than a client waits.
+    /// A run with the default lease. Its faults last longer than a client waits.
     Long(&'static str, &'static str, u64),
     /// A scenario, by name.
     Scenario(&'static str),
-    /// Outages under volume, by their command, so many.
+    /// Outages under load: the command and the number of hits.
     Outages(&'static str, &'static str),
-    /// Harm to files: so many flips.
+    /// Corruption of files, with the number of bit flips.
     Corruption(u64),
-    /// The simulation: the scenario, if it is one, and so many seeds at most.
+    /// The simulation: an optional scenario and the maximum number of seeds.
     Sim(Option<&'static str>, u64),
     /// A unit test, by its path. The path begins with the name of the crate without `quorate-`.
     Test(&'static str),
@@ -34,7 +34,7 @@ pub(super) struct Case {
     pub(super) mutant: Mutant,
     /// How it is found.
     pub(super) by: By,
-    /// Promises of which one at least must be broken.
+    /// At least one of these findings must occur.
     pub(super) breaks: &'static [&'static str],
 }
 
@@ -47,7 +47,7 @@ pub(super) const SILENT: &str = "silent harm";
 /// The finding of a unit test.
 pub(super) const FAILED: &str = "unit test";
 
-/// A finding of the simulation that is no promise: an invariant, or a node's own check.
+/// A finding of the simulation that comes from an invariant or from a check inside a node.
 pub(super) const INVARIANT: &str = "invariant";
 
 /// Every mutant that is found.
@@ -356,7 +356,7 @@ const IN_SIM: &[&str] = &[
     INVARIANT, "linear", "witness", "durable", "digests", "crash",
 ];
 
-/// The findings of outages under volume.
+/// The findings of outages under load.
 const FOUND: &[&str] = &["lost", "doubled", "books", "crash"];
 
 /// The case of a mutant.

@@ -1,15 +1,16 @@
-//! A proxy in front of every node, which knows who is connected. No privileges needed.
+//! A proxy in front of each node, which knows the sender of each connection and needs no
+//! privileges.
 //!
-//! A node advertises its proxy's addresses, one for peers and one for requests that others forward to it. Whose connection
-//! it is the system says: the process that owns the other end of the socket.
+//! A node advertises the addresses of its proxy: one for peers, and one for forwarded requests. The
+//! sender is the process that owns the other end of the socket.
 //!
 //! ```text
 //! client -> odd (single messages) -> pipe (bytes) -> node
 //! client <- pipe (bytes) <- odd (lost answers) <---- node
 //! ```
 //!
-//! Bytes that were sent while a direction was cut are held and delivered when it is healed, or thrown away with their
-//! connection, as the fault wants: an old message may come late, and an answer never.
+//! During a partition, the proxy holds the bytes. The fault decides whether they are delivered
+//! afterwards or dropped with their connection.
 
 mod odd;
 
@@ -42,7 +43,8 @@ struct Shared {
     table: watch::Sender<Table>,
     processes: Processes,
     finder: Finder,
-    /// Says which messages are met: one for all connections, since each may see but one.
+    /// Selects the disturbed messages. It is shared, because a connection may carry only one
+    /// message.
     random: Mutex<Random>,
     tally: Mutex<Tally>,
 }
@@ -57,7 +59,7 @@ pub(super) struct Proxies {
 }
 
 impl Proxies {
-    /// None yet.
+    /// Starts the runtime, without any proxy.
     pub(super) fn start() -> io::Result<Proxies> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
@@ -104,12 +106,12 @@ impl Proxies {
         self.shared.table.send_replace(table.clone());
     }
 
-    /// A node has another process now.
+    /// Records the new process id of a node.
     pub(super) fn set_process(&self, node: u64, process: u32) {
         lock(&self.shared.processes).insert(node, process);
     }
 
-    /// To how many messages something odd has happened.
+    /// Returns the counters of disturbed messages.
     pub(super) fn tally(&self) -> Tally {
         *lock(&self.shared.tally)
     }
@@ -197,7 +199,7 @@ async fn join(line: &Arc<Line>, client: &mut TcpStream, node: &mut TcpStream) ->
 
 // The owner of a socket, found in the files that the system shows of its processes.
 //
-// One thread looks for all that wait: however many connections come at once, one look at the nodes' files is under way.
+// One thread serves all waiting connections, so only one scan runs at a time.
 
 /// The processes of the nodes.
 pub(super) type Processes = Arc<Mutex<BTreeMap<u64, u32>>>;
@@ -205,7 +207,7 @@ pub(super) type Processes = Arc<Mutex<BTreeMap<u64, u32>>>;
 /// A question: the node whose socket is at the first address and connected to the second.
 type Question = ((SocketAddr, SocketAddr), oneshot::Sender<Option<u64>>);
 
-/// Answers whose sockets are.
+/// Finds the node that owns a socket.
 #[derive(Clone)]
 pub(super) struct Finder {
     questions: std::sync::mpsc::Sender<Question>,
@@ -237,7 +239,7 @@ impl Finder {
 fn answer(waiting: Vec<Question>, inodes: &mut Inodes, processes: &BTreeMap<u64, u32>) {
     let mut owners = None;
     for ((local, remote), sender) in waiting {
-        // A line that fails is as good as a socket that is gone: the connection is closed, and made again.
+        // A failed query counts as a closed socket. The node then connects again.
         let inode = inodes.of(local, remote).ok().flatten();
         let owner = inode.and_then(|inode| {
             let owners = owners.get_or_insert_with(|| sockets(processes));
@@ -272,8 +274,8 @@ fn sockets(processes: &BTreeMap<u64, u32>) -> HashMap<String, u64> {
     owners
 }
 
-// The inode of a connection, asked of the system for this one alone (`sock_diag`): its table of all of them takes longer to
-// read the busier the machine is, longer than nodes wait for each other.
+// Looks up the inode of one connection with `sock_diag`. On a busy machine, reading the table of
+// all connections takes longer than nodes wait for each other.
 
 /// `SOCK_DIAG_BY_FAMILY`.
 const BY_FAMILY: u16 = 20;
@@ -286,11 +288,11 @@ const INODE: usize = HEAD + 4 + 48 + 16;
 const AF_INET: u8 = 2;
 const IPPROTO_TCP: u8 = 6;
 
-/// A line to the system.
+/// A netlink socket.
 pub(super) struct Inodes(File);
 
 impl Inodes {
-    /// Opens one; nobody needs a privilege for it.
+    /// Opens the socket, which needs no privileges.
     pub(super) fn open() -> io::Result<Inodes> {
         let protocol = Some(netlink::SOCK_DIAG);
         let line = socket(AddressFamily::NETLINK, SocketType::DGRAM, protocol)?;
@@ -340,8 +342,9 @@ const WINDOW: usize = 256;
 /// How often a flapping direction is looked at.
 const LOOK: Duration = Duration::from_millis(10);
 
-/// Passes bytes on until one end closes, or the direction loses its connections. How late they come is drawn from `random`: its own for
-/// each connection, or what was too late for one would be so for all that are made in its place.
+/// Forwards bytes until one end closes or the direction loses its connections. Each connection
+/// needs its own `random`, or a delay that broke one connection would also break all its
+/// successors.
 pub(super) async fn run(
     mut from: impl AsyncRead + Unpin,
     mut to: impl AsyncWrite + Unpin,

@@ -19,9 +19,9 @@ use crate::disks::Disks;
 use crate::errors::{Error, Errors, Place};
 use crate::nodes::Nodes;
 
-/// How long a node may go on whose disk failed it.
+/// How long a node may keep running after a disk error.
 const GOES_ON: Duration = Duration::from_secs(1);
-/// Between two looks.
+/// The poll interval.
 const LOOK: Duration = Duration::from_millis(2);
 
 /// The current fault of a disk.
@@ -29,14 +29,14 @@ const LOOK: Duration = Duration::from_millis(2);
 pub(super) struct Failing {
     error: Error,
     place: Place,
-    /// The node ended for it.
+    /// The error has ended the node.
     has_ended: bool,
-    /// When it was first seen that the node met it.
+    /// When the harness first saw a failed operation.
     met: OnceLock<Instant>,
 }
 
 impl Failing {
-    /// Whether the node ended for it, having ended like that. One whose disk fails while it starts does not come up.
+    /// Returns true if the error explains this exit, which includes a failed start.
     pub(super) fn ends(&mut self, status: ExitStatus) -> bool {
         let by = self.error.ends_with().map(Signal::as_raw);
         let is_refused = self.error.ends_with().is_some() && status.code() == Some(1);
@@ -47,18 +47,18 @@ impl Failing {
 }
 
 impl Nodes {
-    /// Has every node reach its disk through something that can fail; before any is started.
+    /// Prepares every node for injected disk errors. Call it before the first start.
     pub(crate) fn make_errors(&mut self) -> anyhow::Result<()> {
         self.errors = Some(Errors::make(&self.dir.join("data"), &self.ids())?);
         Ok(())
     }
 
-    /// Whether they do.
+    /// Returns true if disk errors can be injected.
     pub(crate) fn has_errors(&self) -> bool {
         self.errors.is_some()
     }
 
-    /// Has the disk of a node fail, from the operation on that comes `after` so many.
+    /// Injects an error into the disk of a node after `after` further operations.
     pub(crate) fn fail_disk(
         &mut self,
         id: u64,
@@ -82,13 +82,13 @@ impl Nodes {
         Ok(())
     }
 
-    /// How many operations of a node its disk has failed since.
+    /// Returns how many operations the current fault has affected.
     pub(crate) fn met(&self, id: u64) -> u32 {
         let errors = self.errors.as_ref();
         errors.map_or(0, |errors| errors.done(id).unwrap_or(0))
     }
 
-    /// Whether the disk of a node has failed it since, and the node has done what it must then, or may have done and did not.
+    /// Returns true if the error has occurred, and the node has either ended or may keep running.
     pub(crate) fn is_done_with(&self, id: u64) -> bool {
         let Some(failing) = self.failing.get(&id) else {
             return true;
@@ -99,14 +99,15 @@ impl Nodes {
         let met = failing.met.get_or_init(Instant::now);
         let has_ended = failing.has_ended || !self.is_running(id);
         let error = failing.error;
-        // One that hangs does so for as long as it is told to.
+        // A disk hangs for the whole duration of the fault.
         let is_over = error == Error::Held || met.elapsed() > GOES_ON;
         let may_go_on = error.ends_with().is_none() || is_over;
         has_ended || (!error.must_end(failing.place) && may_go_on)
     }
 
-    /// Lets the disk of a node work again, and starts the node if it ended for it. One that must have and goes on is ended, which
-    /// counts as a node that ended for no reason. Gives how many operations failed.
+    /// Heals the disk of a node, and restarts the node if the error has ended it. A node that had
+    /// to end but still runs is killed, which counts as an unexpected exit. Returns the number of
+    /// failed operations.
     pub(crate) fn mend_disk(&mut self, id: u64) -> anyhow::Result<u32> {
         let met = {
             let errors = self.errors.as_ref().context("disks that cannot fail")?;
@@ -168,7 +169,7 @@ impl Nodes {
     }
 }
 
-// Disks of the nodes' own: their power, and their room.
+// Power cuts and full disks.
 
 impl Nodes {
     /// Gives every node a disk of that size, whose power can be cut; before any is started.
@@ -223,21 +224,23 @@ pub(super) struct Rot {
     files: Vec<Rotten>,
     /// How much the node had printed before.
     printed: u64,
-    /// The node ended for it, and was not started again.
+    /// The corruption has ended the node, and it was not restarted.
     pub(super) has_ended: bool,
-    /// It would not start with it.
+    /// The node refused to start.
     is_refused: bool,
 }
 
 #[derive(Debug)]
 struct Rotten {
     harmed: Harmed,
-    /// Its number, by which it is found under whatever name it has by now; of a file that is gone, that of its directory.
+    /// The inode, which identifies the file after a rename. For a deleted file, the inode of its
+    /// directory.
     inode: u64,
 }
 
 impl Rot {
-    /// Whether the node ended for it, having ended like that: it would not start, or stops for the next start to repair it.
+    /// Returns true if the corruption explains this exit: the node refused to start, or aborted so
+    /// that the next start repairs it.
     pub(super) fn ends(&mut self, status: ExitStatus) -> bool {
         let is_refused = status.code() == Some(1);
         let is_for_it = is_refused || status.signal() == Some(Signal::ABORT.as_raw());
@@ -318,13 +321,14 @@ impl Nodes {
         Ok(harm)
     }
 
-    /// Nodes whose directories were ever harmed.
+    /// Returns the nodes whose files were ever corrupted.
     pub(crate) fn rotted(&self) -> &std::collections::BTreeSet<u64> {
         &self.rotted
     }
 
-    /// Ends a node whose directory was harmed, puts right what is still as it was harmed, and starts it again, unless another fault keeps
-    /// it down; what came of the harm. So whatever nobody has read is whole again, and only what the node made of the harm remains.
+    /// Kills a node, restores the corrupted files that it has not changed, and restarts it unless
+    /// another fault keeps it down. Only the node's reaction to the corruption remains. Returns a
+    /// description of that reaction.
     pub(crate) fn cure(&mut self, id: u64) -> anyhow::Result<String> {
         self.look_for_dead()?;
         if !self.rotten.contains_key(&id) {

@@ -51,7 +51,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// How others reach a node, as requests about members say it.
+    /// Describes a node for a membership request.
     pub(crate) fn member(&self, id: u64) -> Value {
         let Addresses { peer, client } = self.net.address(id);
         endpoint::member(id, peer, client)
@@ -75,8 +75,8 @@ impl Nodes {
         Ok(id)
     }
 
-    /// Ends a node and removes its directory. It never comes back, or comes back with nothing: then nobody must take it for what
-    /// it was.
+    /// Kills a node and removes its directory. If it `comes_back` empty, the cluster must not
+    /// accept it as the former member.
     pub(crate) fn wipe(&mut self, id: u64, comes_back: bool) -> anyhow::Result<()> {
         self.kill(id)?;
         self.rotten.remove(&id);
@@ -103,7 +103,7 @@ impl Nodes {
         &self.membership
     }
 
-    /// Whether no voter was wiped, or those that have their data are a majority without that one.
+    /// Returns true if no voter was wiped, or the voters with data are a majority without `id`.
     pub(crate) fn can_lose(&self, id: u64) -> bool {
         let voters = &self.membership.voters;
         let mut whole = voters - &(&self.wiped | &self.hollow);
@@ -112,12 +112,12 @@ impl Nodes {
         is_whole || whole.len() > voters.len() / 2
     }
 
-    /// These may be removed from now on, and end by themselves then.
+    /// Allows these nodes to end by themselves, because they may be removed.
     pub(crate) fn may_leave(&mut self, ids: &[u64]) {
         self.leaving.extend(ids);
     }
 
-    /// A change of the members is completed: so it is now.
+    /// Records the membership after a completed change.
     pub(crate) fn settle(&mut self, now: Membership) -> anyhow::Result<()> {
         let all = now.all();
         for hollow in std::mem::take(&mut self.hollow) {
@@ -146,7 +146,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// The cluster that a node says to belong to, if it answers and does.
+    /// Returns the cluster id that a node reports, if any.
     fn cluster_of(&self, id: u64) -> Option<String> {
         let response = http::ask(self.addr(id), "GET", "/v1/cluster", "", GLANCE).ok()?;
         let cluster = response.field("cluster_id");

@@ -68,9 +68,9 @@ pub(super) fn shown(nodes: &Nodes, id: u64) -> anyhow::Result<Sums> {
     sums.context("an account without a balance")
 }
 
-/// Stops the nodes, has each directory verified, compares digests, and looks for crashes.
+/// Stops the nodes, verifies their directories, compares digests, and looks for crashes.
 pub(super) fn of_nodes(nodes: &mut Nodes, binary: &Path) -> anyhow::Result<Vec<Finding>> {
-    // A cut would move the end of the log while the nodes stop one after another.
+    // A truncation would move the end of the log while the nodes stop one after another.
     let last_truncation = finish::set_retention(nodes, "forever");
     let stopped = nodes.stop_all(STOPPED).and(last_truncation);
     let mut evidence = Evidence {

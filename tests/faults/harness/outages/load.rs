@@ -20,7 +20,7 @@ use crate::roster::Roster;
 use crate::world::lock;
 use crate::{api, finish, post};
 
-/// Accounts between which everything goes; all of them may owe, so no transfer is refused.
+/// The number of accounts. They have no limits, so no transfer is refused.
 const ACCOUNTS: u64 = 16;
 /// How long a client waits for an answer.
 const PATIENCE: Duration = Duration::from_secs(8);
@@ -30,8 +30,8 @@ const TENACITY: Duration = Duration::from_secs(120);
 const PAUSE: Duration = Duration::from_millis(20);
 /// Share of answered batches that are sent again at once, in percent.
 const RESENT: u64 = 5;
-/// Share of batches before which another one is sent whose transfers are one chain and whose last one cannot be: nothing of it may be
-/// posted, in percent.
+/// The percentage of batches that are preceded by a chain whose last transfer is invalid. No
+/// transfer of that chain may be posted.
 const DOOMED: u64 = 5;
 
 /// A transfer: debit, credit, amount.
@@ -58,20 +58,20 @@ const FORWARDED: &str = "quorate-forwarded";
 
 /// The meaning of an answer for a batch.
 enum Said {
-    /// All of it is there; so many were posted now.
+    /// All transfers exist, and this many are new.
     Posted(u64),
-    /// Nothing of it happened, and why.
+    /// The batch was not applied, for this reason.
     NotApplied(String),
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown,
-    /// No correct node answers so.
+    /// No correct node sends this response.
     Absurd(String),
 }
 
 /// A request, and its expected result.
 struct Batch {
     request: Request,
-    /// Nothing of it, rather than all.
+    /// The whole batch must be refused.
     is_doomed: bool,
 }
 
@@ -80,7 +80,7 @@ struct Batch {
 struct Answered {
     /// Transfers that the last attempt posted.
     created: u64,
-    /// Another may have posted some before.
+    /// An earlier attempt had an unknown outcome.
     was_doubted: bool,
     /// The last answer that nothing was applied.
     denied: Option<String>,
@@ -107,7 +107,7 @@ pub(super) fn start(load: &Arc<Load>, clients: u64) -> Vec<JoinHandle<u64>> {
     (0..clients).map(client).collect()
 }
 
-/// Ends them; by client, how many batches were acknowledged.
+/// Stops the clients, and returns the number of acknowledged batches of each.
 pub(super) fn end(load: &Load, clients: Vec<JoinHandle<u64>>) -> Vec<u64> {
     load.stop.store(true, Ordering::Relaxed);
     let ended = clients.into_iter().map(JoinHandle::join);
@@ -144,7 +144,7 @@ impl Load {
         self.acked.load(Ordering::Relaxed)
     }
 
-    /// Times that a node said that a disk has no room.
+    /// Returns how often a node reported a full disk.
     pub(super) fn no_room(&self) -> u64 {
         self.no_room.load(Ordering::Relaxed)
     }
@@ -158,7 +158,7 @@ impl Load {
         lock(&self.findings).push(Finding::new(kind, what));
     }
 
-    /// For people and programs.
+    /// Returns a summary for the report.
     pub(super) fn told(&self) -> Value {
         let (acked, doubts) = (self.acked(), self.doubts.load(Ordering::Relaxed));
         let resent = self.resent.load(Ordering::Relaxed);
@@ -194,8 +194,8 @@ impl Load {
         sums
     }
 
-    /// A batch of a client. One that is doomed has the transfers of the other, under other names, as one chain, and its last one is to
-    /// go from an account to itself.
+    /// Returns a batch of a client. A doomed batch has the same transfers with other ids in one
+    /// chain, and its last transfer debits and credits the same account.
     fn request(&self, client: u64, number: u64, is_doomed: bool) -> Batch {
         let mut body = String::from("{\"transfers\":[");
         for ((debit, credit, amount), at) in self.transfers(client, number).zip(0..) {
@@ -254,7 +254,8 @@ impl Load {
                 );
                 break;
             };
-            // Nobody has sent these ids before; but a node that forwards asks the next leader if one is lost, and then all are there.
+            // The ids are new. But a forwarding node retries at the next leader, where all of them
+            // may exist already.
             let was_forwarded = !is_direct(client) && created == 0;
             if created < self.batch && !was_doubted && !was_forwarded {
                 let before = self.batch - created;
@@ -324,7 +325,8 @@ impl Load {
     ) {
         match self.insist(request, connections, random) {
             Some(Answered { created: 0, .. }) => {}
-            // An attempt before, whose outcome is unknown, may have posted it: then too it was lost, and is now there.
+            // If an attempt with an unknown outcome has posted the batch again, it was lost as
+            // well.
             Some(Answered { created, .. }) => self.found(
                 "lost",
                 format!("{created} transfers of batch {name} were acknowledged, and were posted anew when sent again"),
@@ -363,7 +365,7 @@ impl Load {
     }
 }
 
-/// Of every two clients one has its requests answered by the node that it asks, or not at all.
+/// Returns true for every second client, whose requests must not be forwarded.
 fn is_direct(client: u64) -> bool {
     client % 2 == 1
 }

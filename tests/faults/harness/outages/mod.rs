@@ -1,9 +1,10 @@
-//! Outages by the hundreds under a load of transfers by the million: nothing acknowledged may be lost, nothing may be done twice.
+//! Hundreds of outages under a load of millions of transfers. No acknowledged transfer may be lost
+//! or posted twice.
 //!
-//! The other runs record every operation and judge each answer, which volume does not allow. Here each client sends batches of
-//! transfers whose ids and amounts follow from seed, client and number ([`load`]), sends a batch until it is answered, and in the
-//! end the books must say what all of them together come to ([`audit`]): each batch, sent once more, is found whole, and each
-//! account has on every node the debits and credits of every batch exactly once.
+//! This load is too large for a history. Instead, the ids and amounts of a batch follow from the
+//! seed, the client and a number ([`load`]), and a client repeats each batch until it gets a
+//! response. At the end, every batch must exist completely, and the accounts on every node must
+//! contain it exactly once ([`audit`]).
 //!
 //! The seed determines the outages ([`schedule`]): one node, a majority or all nodes are killed, lose their power, have a full disk, or end
 //! at a crash point, between two steps that make something durable.
@@ -36,10 +37,10 @@ pub enum Outage {
     Kill,
     /// Its power is cut: its process ends, and what was not synced is gone.
     PowerCut,
-    /// Its disk is filled to the last block, and it must live on.
+    /// Its disk is filled to the last block, which the node must survive.
     Fill,
-    /// It ends at a crash point ([`quorate_machine::mutants::CRASH_POINTS`]), and half of the times loses its power there too, where there are
-    /// disks for that; or it sleeps there.
+    /// The node sleeps or ends at a crash point ([`quorate_machine::mutants::CRASH_POINTS`]). Where
+    /// possible, half of the nodes that end also lose power.
     Point,
 }
 
@@ -71,13 +72,13 @@ pub struct Options {
     common: Common,
 }
 
-/// The long form: hits, transfers.
+/// The default numbers of hits and transfers.
 const KILLS: (u64, u64) = (1000, 1_000_000);
 const POWER_CUTS: (u64, u64) = (300, 300_000);
 const FILLS: (u64, u64) = (50, 50_000);
 const POINTS: (u64, u64) = (400, 200_000);
 
-/// A log that is purged while the run goes on, a state that is sealed, and a journal that is cut, so that outages meet that too.
+/// Settings with which outages also hit log purges, index flushes and truncations.
 const FLAGS: &[&str] = &[
     "--log-segment-bytes",
     "2MiB",
@@ -114,12 +115,12 @@ const SMALL: &[&str] = &[
     "32MiB",
 ];
 
-/// Something that is wrong, by its kind.
+/// A violation, or a failure of the harness.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Finding {
     /// `lost`, `doubled`, `books`, `crash`, `late`, `reads`, `unnoticed`, `coverage`, or `failure`, which is one of the harness.
     pub(crate) kind: &'static str,
-    /// In words.
+    /// A description for reports.
     pub(crate) what: String,
 }
 
@@ -143,7 +144,7 @@ impl Outage {
     }
 }
 
-/// Plays it; whether nothing was found.
+/// Runs the outages. Returns true if there was no finding.
 pub fn play(outage: Outage, options: &Options, say: impl Fn(&str)) -> anyhow::Result<bool> {
     anyhow::ensure!((2..=7).contains(&options.nodes), "from 2 to 7 nodes");
     anyhow::ensure!(
@@ -181,7 +182,7 @@ pub fn play(outage: Outage, options: &Options, say: impl Fn(&str)) -> anyhow::Re
     let flags = Vec::from_iter((outage == Outage::Point).then_some(flush_abort));
     let mut nodes = Nodes::new(&dir, &binary, options.nodes, pace, &flags)?;
     let (flags, size) = match outage {
-        // A load that goes on while nodes are waited for leaves more than one that keeps pace.
+        // The load continues while the harness waits for crash points, so it needs more space.
         Outage::Point => (SMALL, "3G"),
         _ => (FLAGS, disks::SIZE),
     };
@@ -205,7 +206,7 @@ pub fn play(outage: Outage, options: &Options, say: impl Fn(&str)) -> anyhow::Re
     conclude(command, about, &told, &findings, took, &dir, say)
 }
 
-/// How much is to happen.
+/// The numbers of hits and transfers to reach.
 #[derive(Clone, Copy, Debug)]
 struct Aim {
     hits: u64,

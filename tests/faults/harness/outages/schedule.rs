@@ -14,18 +14,18 @@ use super::load::Load;
 use super::{Aim, Finding, Outage, audit};
 use crate::nodes::Nodes;
 
-/// How long the cluster may take to acknowledge something after everybody is back.
+/// How long the cluster may take to acknowledge a write after all nodes are back.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// How long a cluster may take to acknowledge something after all its disks have room.
 const RECOVERED: Duration = Duration::from_secs(10);
 /// How long a node that was started again is watched, whether it ends once more.
 const LOOP: Duration = Duration::from_secs(2);
-/// Between two looks.
+/// The poll interval.
 const LOOK: Duration = Duration::from_millis(2);
 /// The message of a node that ends because its log seems to hang.
 const HUNG: &str = "cannot go on: the disk of the log has not finished a write for ";
 
-/// See the module.
+/// Causes the outages and counts them.
 pub(super) struct Schedule {
     outage: Outage,
     random: Random,
@@ -60,7 +60,7 @@ impl Schedule {
         }
     }
 
-    /// For people and programs.
+    /// Returns a summary for the report.
     pub(super) fn told(&self) -> Value {
         let [one, some, all] = self.sizes;
         let done = match self.outage {
@@ -117,7 +117,7 @@ impl Schedule {
         self.outage != Outage::Point || self.points.is_once_through()
     }
 
-    /// One outage, and everybody back.
+    /// Causes one outage, and brings all nodes back.
     fn hit(&mut self, nodes: &mut Nodes, load: &Load) -> anyhow::Result<()> {
         let dead = nodes.look_for_dead()?;
         anyhow::ensure!(dead.is_empty(), "nodes {dead:?} ended by themselves");
@@ -161,7 +161,8 @@ impl Schedule {
         self.resume(load)
     }
 
-    /// Waits for an acknowledgement, as a rule: now and then the next outage meets a cluster that is not back yet.
+    /// Usually waits for an acknowledgement. Sometimes it does not, so that the next outage hits a
+    /// recovering cluster.
     fn resume(&mut self, load: &Load) -> anyhow::Result<()> {
         if self.random.percent(80) {
             let back = Instant::now();
@@ -172,7 +173,7 @@ impl Schedule {
         Ok(())
     }
 
-    /// What full disks did that they may not, beside what the books say; and a run in which nobody noticed them proves nothing.
+    /// Returns the findings about full disks. A run in which no node noticed them proves nothing.
     pub(super) fn findings(&self, load: &Load) -> Vec<Finding> {
         let mut findings = self.findings.clone();
         let [_, some, all] = self.sizes;
@@ -186,8 +187,8 @@ impl Schedule {
         findings
     }
 
-    /// A node may end once because its disk is full, as one without a block left must; started again it waits for room. All
-    /// others serve reads. Then there is room again, and the cluster goes on soon.
+    /// Frees the full disks. Before that, a node may have ended once and must then wait for space,
+    /// and all other nodes must serve reads. Afterwards the cluster must resume soon.
     fn drain(&mut self, nodes: &mut Nodes, load: &Load, chosen: &[u64]) -> anyhow::Result<()> {
         let ended = nodes.revive()?;
         self.ended += ended.len() as u64;
@@ -245,7 +246,7 @@ impl Schedule {
             5..8 => (1, majority),
             _ => (2, order.len()),
         };
-        // An armed node needs others that go on, unless everybody passes its point.
+        // An armed node needs running peers, unless every node passes its point.
         let (size, count) = match point {
             Some(point) if size == 2 || points::is_of_return(point) => (0, 1),
             _ => (size, count),

@@ -1,9 +1,4 @@
-//! A voter forgets what it acknowledged: only it and the leader have what was written last when a bit of its log flips, and then the
-//! leader is cut off.
-//!
-//! The third node never had those writes. If the log were taken to end where it cannot be read, the two would elect one of them, and what
-//! was acknowledged would be gone. So the node refuses to start, and nobody leads. With its log as it was the two go on, and only the one
-//! that has everything can be elected first.
+//! A voter must not forget acknowledged writes because its log is corrupt.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -24,12 +19,12 @@ const WRITES: usize = 30;
 /// How long two nodes may take to refuse or to serve.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// A voter forgets what it acknowledged: only it and the leader have what was written last when a bit of its log flips, and then the
-/// leader is cut off.
+/// Only one voter and the leader have the newest writes. A bit flips in the log of that voter, and
+/// the leader is isolated.
 ///
-/// The third node never had those writes. If the log were taken to end where it cannot be read, the two would elect one of them, and what
-/// was acknowledged would be gone. So the node refuses to start, and nobody leads. With its log as it was the two go on, and only the one
-/// that has everything can be elected first.
+/// If the voter treated the corruption as the end of its log, it would elect a leader with the
+/// third node, and acknowledged writes would be lost. It must therefore refuse to start. After its
+/// log is restored, only this voter can win the first election.
 pub(super) const AMNESIA: Scenario = Scenario {
     name: "amnesia",
     says: "a bit flips in what only a voter and the leader have, the voter restarts, and the leader is cut off",

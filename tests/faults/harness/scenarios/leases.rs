@@ -9,14 +9,14 @@ use quorate_test_support::http::{self, LazyConnection};
 use super::probe::ms;
 use super::{Scenario, Stage, Tried};
 
-/// Reads that wait at the door.
+/// The number of reads that queue at the frozen leader.
 const WAITING: u32 = 12;
 /// How long they wait.
 const PATIENCE: Duration = Duration::from_secs(8);
 
-/// The leader is frozen for longer than its lease, while reads wait at its door.
+/// The leader is frozen for longer than its lease, while reads queue in its sockets.
 ///
-/// When it goes on it knows nothing of the leader that was elected meanwhile, and the first thing it finds is reads.
+/// When it resumes, it handles these reads before it learns of the new leader.
 pub(super) const PAUSED_LEADER: Scenario = Scenario {
     name: "paused-leader",
     says: "the leader is frozen beyond its lease, others lead and write, and it wakes up to reads that waited for it",
@@ -137,11 +137,11 @@ fn fast_followers(stage: &mut Stage) -> anyhow::Result<Tried> {
     })
 }
 
-/// Has the node with the slow clock lead at the next try.
+/// Transfers the leadership to the node with the slow clock.
 fn let_slow_lead(stage: &Stage, leader: u64) -> Tried {
     let (body, path) = (format!("{{\"to\":{SLOW}}}"), "/v1/cluster/leader/transfer");
     let limit = Duration::from_secs(5);
-    // Whether that came to pass is seen at the next try.
+    // The next try shows whether the transfer succeeded.
     let _ = http::ask(stage.target(leader).1, "POST", path, &body, limit);
     Tried::skipped("the node with the slow clock did not lead")
 }

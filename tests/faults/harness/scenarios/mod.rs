@@ -1,10 +1,11 @@
-//! Directed scenarios: where chance would have to be very lucky, each step is taken on purpose.
+//! Scenarios: fixed sequences of faults that random runs would rarely produce.
 //!
-//! A scenario is played again and again, each time on a cluster that is whole and idle, with the timeouts that nodes have by
-//! default. What it demands is one thing: no read answers less than what was acknowledged before it began ([`probe`]).
-//! Each try says too whether it got to where the danger is, since a try that did not proves nothing.
+//! A scenario is repeated on a healthy, idle cluster with the default timeouts. No read may return
+//! an older value than one that was acknowledged before the read began ([`probe`]). Each try also
+//! reports whether it reached the critical state, because otherwise it proves nothing.
 //!
-//! To add one, write its row and its function, and add it to [`ALL`]. The simulation plays more of them ([`crate::sim`]).
+//! To add one, write its row and its function, and add it to [`ALL`]. The simulation has further
+//! scenarios.
 
 mod acknowledged;
 mod amnesia;
@@ -29,11 +30,11 @@ use self::stage::Stage;
 use super::Common;
 use super::nodes::{Nodes, Pace};
 
-/// Steps taken on purpose.
+/// A fixed sequence of faults.
 struct Scenario {
-    /// A word.
+    /// The name in commands and reports.
     name: &'static str,
-    /// A sentence.
+    /// A description in one sentence.
     says: &'static str,
     /// The speed of the nodes' clocks in percent, from node 1 on. Without numbers, the clocks are right.
     rates: &'static [u64],
@@ -73,12 +74,12 @@ struct Tried {
     skipped: Option<String>,
     /// The steps were in time.
     is_set: bool,
-    /// It got to where the danger is: as a rule a second leader while the first could still answer. Where a guard is in its
-    /// place this does not happen.
+    /// The try reached the critical state, usually a second leader while the first could still
+    /// respond. A working guard prevents that.
     is_reached: bool,
-    /// How it went, for people.
+    /// A description for reports.
     told: String,
-    /// A read that should have seen more.
+    /// A stale read, if one occurred.
     stale: Option<String>,
 }
 
@@ -127,7 +128,7 @@ pub(crate) fn list() -> impl Iterator<Item = (&'static str, &'static str)> {
     ALL.iter().map(|known| (known.name, known.says))
 }
 
-/// Plays a scenario; whether nothing was stale and nothing failed.
+/// Runs a scenario. Returns true if no read was stale and nothing failed.
 pub fn play(options: &Options, say: impl Fn(&str) + Sync) -> anyhow::Result<bool> {
     let found = ALL.iter().find(|known| known.name == options.name);
     let scenario = found.with_context(|| {
@@ -244,7 +245,7 @@ fn conclude(
     Ok(is_green)
 }
 
-/// Whether so many of the tries were in time that they prove something: a quarter, and one at least.
+/// Returns true if at least one try, and a quarter of all, took its steps in time.
 fn is_enough(played: usize, in_time: usize) -> bool {
     in_time >= (played / 4).max(1)
 }

@@ -1,8 +1,8 @@
-//! One key, written and read in loops, and the one question: does a read that began after a write was acknowledged answer an
-//! older value?
+//! Writes and reads one key in loops, and looks for stale reads.
 //!
-//! Every value is written once. Where each was applied is what its acknowledgement says, so a read is judged by the order of
-//! the log and not by what the node that answers says of itself. A value whose write was not acknowledged is not judged.
+//! Each value is written once, and its acknowledgement gives its log index. Reads are checked
+//! against this order, without trusting the node that serves them. Unacknowledged values are not
+//! checked.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -21,13 +21,13 @@ use crate::world::lock;
 const PAUSE: Duration = Duration::from_millis(1);
 /// The longest time that a node may take for a request of a loop.
 const TIMEOUT: Duration = Duration::from_millis(150);
-/// How much longer the loop waits for it to say so.
+/// The additional time that the loop waits for the response.
 const GRACE: Duration = Duration::from_millis(350);
 
 /// A node, and where it serves clients.
 pub(crate) type Target = (u64, SocketAddr);
 
-/// See the module.
+/// The key and its observations.
 pub(crate) struct Probe {
     key: String,
     start: Instant,
@@ -65,7 +65,7 @@ impl Seen {
         self.by_lease.map(|at| at.saturating_sub(since))
     }
 
-    /// The two for people.
+    /// Describes the first write of another leader and the last lease read.
     pub(crate) fn told(&self, leader: u64, since: Duration) -> String {
         let time = |at: Option<Duration>| at.map_or("none".to_owned(), ms);
         format!(
@@ -84,13 +84,13 @@ struct Write {
     at: Duration,
 }
 
-/// A time for people.
+/// Formats a duration in milliseconds.
 pub(super) fn ms(time: Duration) -> String {
     format!("{:.1} ms", time.as_secs_f64() * 1e3)
 }
 
 impl Probe {
-    /// With a key that nobody else uses.
+    /// Returns a probe for an otherwise unused key.
     pub(crate) fn new(key: String) -> Probe {
         Probe {
             key,
@@ -101,7 +101,7 @@ impl Probe {
         }
     }
 
-    /// How long it has been there.
+    /// Returns the time since the probe was created.
     pub(crate) fn now(&self) -> Duration {
         self.start.elapsed()
     }
@@ -208,7 +208,7 @@ impl Probe {
         }
     }
 
-    /// Writes in a loop whenever the node says that it leads: so no write of it is anybody else's.
+    /// Writes in a loop while the node reports that it leads, so that no write is forwarded.
     pub(crate) fn keep_writing(&self, target: Target) {
         let mut connection = LazyConnection::default();
         while !self.is_stopped() {

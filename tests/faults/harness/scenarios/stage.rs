@@ -14,11 +14,11 @@ use crate::{finish, net};
 /// How long the cluster may take to elect, to answer or to catch up.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// See the module.
+/// A cluster with the steps that scenarios share.
 pub(crate) struct Stage {
     /// The cluster.
     pub(crate) nodes: Nodes,
-    /// Where all chance comes from.
+    /// The source of all random choices.
     pub(crate) random: Random,
     keys: u64,
 }
@@ -43,7 +43,7 @@ impl Stage {
         self.lease() * percent / 100
     }
 
-    /// A time below that, by chance.
+    /// Returns a random duration below this one.
     pub(crate) fn chance(&mut self, below: Duration) -> Duration {
         let most = u64::try_from(below.as_micros()).unwrap_or(u64::MAX);
         Duration::from_micros(self.random.below(most.max(1)))
@@ -67,7 +67,7 @@ impl Stage {
         Ok((leader, others))
     }
 
-    /// A node as loops ask it.
+    /// Returns a node with its client address.
     pub(crate) fn target(&self, id: u64) -> Target {
         (id, self.nodes.addr(id))
     }
@@ -88,7 +88,7 @@ impl Stage {
         Ok(probe)
     }
 
-    /// Cuts pairs from each other, both ways.
+    /// Blocks both directions between each pair.
     pub(crate) fn partition(&self, pairs: &[(u64, u64)]) {
         let ways: Vec<_> = pairs
             .iter()
@@ -97,14 +97,14 @@ impl Stage {
         self.partition_one_way(&ways);
     }
 
-    /// Cuts single directions, the sender first.
+    /// Blocks single directions, each with the sender first.
     pub(crate) fn partition_one_way(&self, ways: &[(u64, u64)]) {
         let partition = |quality: &mut net::Quality| quality.partitioned = true;
         let changed = self.nodes.net.change(ways, partition);
         changed.expect("proxies take every change");
     }
 
-    /// Waits until all of these serve again; how long after `since` that is.
+    /// Waits until these nodes serve again. Returns the time since `since`.
     pub(crate) fn back(&self, ids: &[u64], since: Instant) -> anyhow::Result<Duration> {
         let glance = Duration::from_millis(100);
         let serves =

@@ -7,14 +7,14 @@ use quorate_test_support::random::Random;
 use super::{Planned, Workload, any_level, reads_at_every_level};
 use crate::world::World;
 
-/// Accounts beside the one that owes what they hold.
+/// The number of accounts, without the mint.
 const ACCOUNTS: u64 = 8;
 /// The balance of each account when the bank opens.
 pub(crate) const OPENING: i64 = 40;
 /// The account that may owe.
 pub(crate) const MINT: &str = "mint";
 
-/// See the module.
+/// The workload `bank`.
 pub(crate) struct Bank;
 
 /// The accounts as the bank opens.

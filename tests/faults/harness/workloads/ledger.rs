@@ -1,8 +1,7 @@
-//! The whole ledger: ledgers, accounts with limits, transfers by themselves, in batches and in chains, under idempotency keys and
-//! under their ids alone; requests that must be refused, each for its own reason; every read of it at each level, but for lists that
-//! are sent whole (CSV, NDJSON) or bounded by log time (`from`, `to`) or by how ids begin (`prefix`).
-//! Many requests that were answered are sent again, to another node, up to seconds later: each has its effect once and its
-//! answer for ever. Beside it the bank, whose total is seen in every read of it.
+//! Covers the ledger: accounts with limits, single transfers, batches and chains with and without
+//! idempotency keys, and each kind of refusal. It uses every read at each level, except for
+//! streamed lists (CSV, NDJSON) and the filters `from`, `to` and `prefix`. Many acknowledged writes
+//! are repeated later at another node. It also includes the operations of the bank.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +34,7 @@ const REFUSALS: [&str; 12] = [
     "idempotency_key_reused",
 ];
 
-/// See the module.
+/// The workload `ledger`.
 pub(crate) struct Ledger;
 
 impl Workload for Ledger {
@@ -82,7 +81,7 @@ impl Workload for Ledger {
 
 // Reads of the ledger, mostly of known rows, sometimes of missing ones.
 
-/// Something that is not there.
+/// An id that does not exist.
 const NOWHERE: &str = "nowhere";
 
 /// Any read.
@@ -210,7 +209,7 @@ pub(super) fn id(name: &str, has_key: bool, at: usize) -> String {
     }
 }
 
-/// One that is not open yet; or any, now and then with another scale or asset than it has.
+/// Draws a new ledger or an existing one, sometimes with another scale or asset.
 fn ledger(name: &str, known: &Known, random: &mut Random) -> Write {
     let is_open = |id: &&&str| known.ledgers.iter().any(|ledger| ledger.id == **id);
     let closed = LEDGERS.iter().find(|id| !is_open(id));
@@ -231,19 +230,20 @@ fn ledger(name: &str, known: &Known, random: &mut Random) -> Write {
     }
 }
 
-/// A new account; one that a transfer named before it was there; or one that is there, as it is or otherwise.
+/// Draws a new account, one that a refused transfer has named, or an existing one with the same or
+/// other fields.
 fn account(name: &str, known: &Known, world: &World, random: &mut Random) -> Write {
     let ledger = match random.percent(4) {
         true => "nowhere".to_owned(),
         false => random.pick(&known.ledgers).id.clone(),
     };
     let limits = match random.below(10) {
-        // Few others take amounts that are as large as can be.
+        // Accounts with limits would refuse most huge amounts.
         _ if ledger == HUGE && random.percent(60) => 0,
         0..4 => 0,
         4..7 => DEBITS_LIMITED,
         7..9 => CREDITS_LIMITED,
-        // Nothing can move it: either limit is in the way.
+        // With both limits, the account refuses every transfer.
         _ => DEBITS_LIMITED | CREDITS_LIMITED,
     };
     let new = NewAccount {
@@ -263,7 +263,8 @@ fn account(name: &str, known: &Known, world: &World, random: &mut Random) -> Wri
             id: random.pick(&known.missing).clone(),
             ..new
         },
-        // Without a key it is named by its id, and what is refused for want of a ledger is judged anew.
+        // Without a key, the id names the write, and a refusal for a missing ledger is evaluated
+        // again.
         40..70 if new.ledger != "nowhere" => {
             let new = NewAccount {
                 id: name.to_owned(),
@@ -297,7 +298,7 @@ fn single(name: &str, known: &Known, world: &World, random: &mut Random) -> Writ
     }
 }
 
-/// Several, among them what was posted before, as it was or otherwise, and now and then one twice.
+/// Draws a batch. It can contain earlier transfers with the same or other fields, and duplicates.
 fn batch(name: &str, known: &Known, world: &World, random: &mut Random) -> Write {
     let under = key(name, random);
     let count = usize::try_from(random.between(2, 6)).expect("few");
@@ -322,7 +323,7 @@ fn batch(name: &str, known: &Known, world: &World, random: &mut Random) -> Write
     }
 }
 
-/// A chain, whole as a rule, and what comes after it.
+/// Draws a chain, which is usually complete, and further transfers after it.
 fn chain(name: &str, known: &Known, world: &World, random: &mut Random) -> Write {
     let Write { under, what } = batch(name, known, world, random);
     let What::Transfers(mut items) = what else {
@@ -438,7 +439,7 @@ fn any(id: String, known: &Known, world: &World, random: &mut Random) -> Item {
             to: random.pick(&foreign).id.clone(),
             ..item
         },
-        // Two of these fill the books to the brim.
+        // Two of these reach the limit of the sums.
         16..90 if from.ledger == HUGE => Item {
             amount: u128::MAX / 3 + u128::from(random.below(1000)),
             ..item

@@ -18,15 +18,15 @@ use crate::world::World;
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Planned {
     pub(crate) call: Call,
-    /// Of which register or set; nothing is the bank.
+    /// The register or set, or `None` for the bank.
     pub(crate) key: Option<String>,
-    /// Reads: how fresh.
+    /// The level of a read.
     pub(crate) level: Option<Level>,
     /// Conditional writes: the tag of the value expected. Further pages: the cursor.
     pub(crate) tag: Option<String>,
     /// Reads: whether everything that this client wrote must be seen, on whichever node.
     pub(crate) own: bool,
-    /// Writes: their name, if the client is not to find one.
+    /// The id of a write. Without it, the client chooses one.
     pub(crate) name: Option<String>,
 }
 
@@ -86,9 +86,9 @@ impl Planned {
 
 /// A kind of load.
 pub(crate) trait Workload: Sync {
-    /// A word.
+    /// The name in commands and reports.
     fn name(&self) -> &'static str;
-    /// A sentence.
+    /// A description in one sentence.
     fn says(&self) -> &'static str;
     /// Whether the bank must be opened before.
     fn needs_bank(&self) -> bool {
@@ -98,13 +98,13 @@ pub(crate) trait Workload: Sync {
     fn resent(&self) -> u64 {
         3
     }
-    /// The pause of a client between two operations, in the mean.
+    /// The mean pause of a client between two operations.
     fn think(&self) -> Duration {
         Duration::from_millis(25)
     }
     /// Kinds of operation that must have been answered for a run to count.
     fn expects(&self) -> Vec<String>;
-    /// Promises that must have found something to check.
+    /// Checkers that must have found something to check.
     fn checkers(&self) -> &'static [&'static str];
     /// The next operation of a client.
     fn next(&self, world: &World, random: &mut Random) -> Planned;
@@ -137,7 +137,7 @@ pub(crate) fn reads_at_every_level() -> Vec<String> {
     kinds.collect()
 }
 
-/// Hardly anything: leases and confirmations of a leader that has nothing to do.
+/// Very few operations, to test the leases and confirmations of an idle leader.
 pub(crate) struct Idle;
 
 impl Workload for Idle {
@@ -166,17 +166,17 @@ impl Workload for Idle {
     }
 }
 
-// Registers: reads at each level, writes, compare-and-set. The basic claim.
+// Registers: reads at each level, writes and compare-and-set.
 
 /// Registers in use at once.
 const ACTIVE: u64 = 4;
-/// Operations on a register before another takes its place: what unknown outcomes cost grows with it.
+/// The number of operations before a register is replaced. The cost of the search grows with it.
 const REGISTER_USES: u64 = 300;
 
-/// See the module.
+/// The workload `register`.
 pub(crate) struct Register;
 
-/// A register in use: slots go on to another one each after so many uses.
+/// Draws one of the active registers.
 pub(super) fn register(world: &World, random: &mut Random) -> String {
     let slot = random.below(ACTIVE);
     (0..)
@@ -233,9 +233,9 @@ impl Workload for Register {
     }
 }
 
-/// Sessions: mostly follower reads on all nodes, between writes. What a client read on a node it never unreads there, what a
-/// read shows is a state that the log went through, and a client that wants to see its own writes sees them on every node: it
-/// names the index of its last write, or the token of its session.
+/// Mostly follower reads on all nodes, between writes. Reads at one node must be monotonic and show
+/// a prefix of the log. A client that sends the index of its last write or its session token must
+/// read its own writes on every node.
 pub(crate) struct Session;
 
 impl Workload for Session {
@@ -273,7 +273,7 @@ impl Workload for Session {
 /// Operations on a set before another takes its place: a read of it is one page.
 const SET_USES: u64 = 800;
 
-/// See the module.
+/// The workload `set`.
 pub(crate) struct Set;
 
 impl Workload for Set {

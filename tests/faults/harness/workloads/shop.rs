@@ -26,7 +26,7 @@ const REFUSALS: [&str; 4] = [
     "chain_failed",
 ];
 
-/// See the module.
+/// The workload `shop`.
 pub(crate) struct Shop;
 
 impl Workload for Shop {
@@ -203,7 +203,7 @@ fn step(known: &Known, random: &mut Random) -> Item {
     }
 }
 
-/// A posting of a transaction. Most of them succeed, because one that is refused is the end of all.
+/// Draws a posting. Most are valid, because one refusal fails the whole transaction.
 fn posting(known: &Known, random: &mut Random) -> Item {
     match random.below(20) {
         0..12 => transfer(true, random, 20),

@@ -91,7 +91,7 @@ impl Books {
         to.pending.1 = change(to.pending.1);
     }
 
-    /// An entry with this log time begins: the holds end that are due.
+    /// Expires the holds that are due at the log time of the next entry.
     pub(crate) fn pass(&mut self, time_ns: u64) {
         self.time_ns = time_ns;
         while self.next_end().is_some_and(|ends_ns| ends_ns <= time_ns) {

@@ -1,7 +1,7 @@
 //! Damage to single requests, and to their connections.
 //!
-//! TCP hides what a network repeats, loses or mixes up: bytes come once and in order or not at all. So an old message comes
-//! again only if somebody sends it who knows it for a message, here on a connection of its own, whose answer nobody hears.
+//! TCP delivers bytes once and in order. To duplicate or reorder a message, the proxy must
+//! therefore parse it and send it on a new connection, whose response it discards.
 
 use std::io;
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ use crate::net::proxies::{PIECE, Shared};
 use crate::net::{Odd, Table};
 use crate::world::lock;
 
-/// How long an answer is waited for that nobody hears: a node that is told to drops what it was about to do.
+/// How long to wait for a discarded response. A node cancels a request whose connection closes.
 const ANSWERED: Duration = Duration::from_secs(3);
 /// Messages that may be kept or repeated at once. Beyond that they are lost instead of kept, and not repeated.
 const APART_MAX: u64 = 64;
@@ -27,11 +27,11 @@ const APART_MAX: u64 = 64;
 /// How a connection ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
-    /// Both sides are told.
+    /// Both sides see a normal close.
     Closed,
-    /// Both are told that it failed.
+    /// Both sides see a reset.
     Reset,
-    /// One of them is not told.
+    /// One side does not notice the end.
     HalfOpen,
 }
 
@@ -53,8 +53,8 @@ pub(super) struct Line {
 }
 
 impl Line {
-    /// Passes on what is asked until something odd ends the connection. Who asks no more is no such thing: what was passed on
-    /// still goes out.
+    /// Forwards requests until a fault ends the connection. If the sender closes it, the forwarded
+    /// bytes are still delivered.
     pub(super) async fn requests(
         self: &Arc<Line>,
         from: impl AsyncRead + Unpin,
@@ -135,7 +135,7 @@ impl Line {
         }
     }
 
-    /// Waits until connections are no more left half open.
+    /// Waits until the fault that leaves connections half open has ended.
     pub(super) async fn half_open(&self) {
         self.over(|odd| odd == Odd::HalfOpen).await;
     }
@@ -159,7 +159,7 @@ impl Line {
         end
     }
 
-    /// Sends a message on a connection of its own, late by something up to `most`, but as soon as nothing is held any more.
+    /// Sends a message on a new connection after a delay of at most `most`, or when the fault ends.
     fn send_apart(self: &Arc<Line>, message: Message, most: Duration) {
         let mut tally = lock(&self.shared.tally);
         if tally.under_way >= APART_MAX {
@@ -180,7 +180,7 @@ impl Line {
         });
     }
 
-    /// Waits until nothing like that happens here any more.
+    /// Waits until this direction has no matching fault.
     async fn over(&self, is_it: impl Fn(Odd) -> bool) {
         let mut table = self.shared.table.subscribe();
         let is_over =
@@ -209,12 +209,13 @@ async fn send(to: SocketAddr, message: &Message) -> io::Result<()> {
     Ok(())
 }
 
-// Where a message ends in what nodes send each other: as little of their protocols as it takes to do something to one message.
+// Finds the boundaries of the messages between nodes.
 //
-// Known are requests of HTTP/1.1 that say their length, those between peers and those that are forwarded for clients, and the
-// frames of an append stream. Whatever else there is, snapshots above all, passes as it comes.
+// It recognizes HTTP/1.1 requests with a length, and the frames of an append stream. Other bytes,
+// such as snapshots, pass unchanged.
 
-/// Longest message that is waited for: more than any node takes. What claims to be longer passes as it comes.
+/// The longest message that is buffered, which exceeds the limit of a node. Longer ones pass
+/// unchanged.
 const WHOLE_MAX: usize = 16 << 20;
 /// Longest head of a request, likewise.
 const HEAD_MAX: usize = 64 << 10;
@@ -224,12 +225,12 @@ pub(super) const HEAD_END: &[u8] = b"\r\n\r\n";
 /// The kind of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// A request that promises to do the same if it comes late or again: of a peer, or a read.
+    /// A request of a peer or a read. It may be delayed or duplicated.
     Lasting,
-    /// A write that is done once however often it comes: a transfer by its id, or any under an idempotency key. It may come late. But
-    /// twice at once one may be refused and the other done, and who sent it once takes the refusal for the whole truth.
+    /// An idempotent write, which may be delayed but not duplicated. Of two copies, one could be
+    /// refused and the other applied, and the sender would trust the refusal.
     Named,
-    /// A request that promises no such thing.
+    /// A request that may be neither delayed nor duplicated.
     Single,
     /// A frame of an append stream, which was opened by the request with these bytes.
     Frame(Arc<[u8]>),
@@ -237,7 +238,7 @@ pub(crate) enum Kind {
     Other,
 }
 
-/// Something that goes out at once or not at all.
+/// Bytes that are sent together or not at all.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Message {
     /// As it was sent.
@@ -266,7 +267,7 @@ pub(crate) struct Splitter {
 }
 
 impl Splitter {
-    /// More has come.
+    /// Appends received bytes.
     pub(crate) fn push(&mut self, bytes: &[u8]) {
         self.buffer.extend_from_slice(bytes);
     }
@@ -276,7 +277,7 @@ impl Splitter {
         self.buffer
     }
 
-    /// How long the message at the front is, and what it is; none as long as too little has come to say so.
+    /// Returns the length and the kind of the first message, or `None` if more bytes are needed.
     fn front(&mut self) -> Option<(usize, Kind)> {
         let front = match &self.speech {
             Speech::Requests => self.request(),

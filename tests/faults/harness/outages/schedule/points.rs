@@ -1,9 +1,9 @@
 //! Crash points: nodes that are started so that they end between two steps that make something durable, or sleep there.
 //!
-//! Each point has its turn to end and to sleep at before any is tried again, in an order drawn from the seed, as is the pass at which
-//! it strikes. A node that does not come to its point in time is killed and the point tried again. Where nodes have disks of their
-//! own, every second one that ended loses its power at the point as well: then what the steps before did not sync is gone. One that
-//! slept goes on. A point at which no node ended, or none slept, in the whole run is a finding.
+//! Each point is tried with a crash and with a sleep before any is repeated. The seed determines
+//! the order, and the pass at which a point triggers. A node that does not reach its point in time
+//! is killed, and the point is tried again. Where possible, half of the crashes also cut the power.
+//! A point without both a crash and a sleep in the whole run is a finding.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -27,7 +27,8 @@ const AWAY: Duration = Duration::from_secs(15);
 const MADE: Duration = Duration::from_secs(30);
 /// Times that a point is tried in a turn.
 const TRIES: u64 = 3;
-/// Passes from which the one is drawn at which a node ends, at points that are passed with every write, and at others.
+/// The ranges for the pass at which a point triggers: for points that every write passes, and for
+/// the others.
 const PASSES: [u64; 2] = [200, 2];
 
 /// A crash point, and the action there.
@@ -75,7 +76,7 @@ impl Points {
         self.turn[at].0
     }
 
-    /// Starts these nodes anew, armed with `trap`; those that do not come to it are killed. How many did.
+    /// Restarts these nodes armed with `trap`. Returns how many reached it, and kills the others.
     pub(super) fn strike(
         &mut self,
         random: &mut Random,
@@ -104,7 +105,8 @@ impl Points {
         Ok(met)
     }
 
-    /// Starts nodes that are armed to be struck at that pass, waits for it, and kills those that do not come there. How many did.
+    /// Starts nodes whose trap triggers at the given pass. Returns how many reached it, and kills
+    /// the others.
     fn spring(
         &mut self,
         random: &mut Random,
@@ -238,7 +240,7 @@ fn is_first_only(point: &str) -> bool {
     point.starts_with("identity:")
 }
 
-/// Points that only a node passes that gets a snapshot.
+/// Returns true for points that a node passes only when it receives a snapshot.
 pub(super) fn is_of_return(point: &str) -> bool {
     ["staging:", "install:", "current:"]
         .iter()
@@ -256,8 +258,8 @@ fn wait_ended(nodes: &mut Nodes, armed: &[u64]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Cuts the power of nodes that have ended and gives it back, where they have disks for that; whether they do. Nobody synced
-/// anything since, so it is as if it had gone at the point.
+/// Cuts and restores the power of nodes that have ended. Nothing was synced since, so this equals a
+/// power cut at the crash point. Returns false if the disks do not support it.
 fn lose_power(nodes: &mut Nodes, ended: &[u64]) -> anyhow::Result<bool> {
     if ended.is_empty() || !nodes.has_disks() {
         return Ok(false);
@@ -267,7 +269,7 @@ fn lose_power(nodes: &mut Nodes, ended: &[u64]) -> anyhow::Result<bool> {
     Ok(true)
 }
 
-/// Waits until everybody is back and ready.
+/// Waits until all nodes are running and ready.
 pub(super) fn wait_ready(nodes: &mut Nodes) -> anyhow::Result<()> {
     let ready = finish::wait_ready(nodes);
     let dead = nodes.look_for_dead()?;
@@ -291,8 +293,9 @@ fn wait_serving(nodes: &mut Nodes, node: u64) -> anyhow::Result<()> {
     Ok(())
 }
 
-// Nodes that sleep at a crash point, as if their disk took that long: for less than a lease, beyond it, and beyond what a node waits
-// for its disk. They go on as if nothing had been; only one whose log seems to hang may end for it, and must say so.
+// A sleep at a crash point imitates a slow disk. It is shorter than a lease, longer than one, or
+// longer than a node waits for its disk. The node must continue, unless it reports that its log
+// hangs and ends.
 
 /// How long they sleep, in percent of the lease.
 const LENGTHS: [u32; 4] = [50, 90, 110, 150];
@@ -310,7 +313,8 @@ struct Sleeper {
     from: u64,
 }
 
-/// Starts these nodes so that they sleep at a point and a pass, and waits until they are awake again. Which of them have slept.
+/// Starts these nodes so that they sleep at a point, and waits until they are awake. Returns those
+/// that slept.
 pub(super) fn play(
     random: &mut Random,
     nodes: &mut Nodes,
