@@ -58,14 +58,15 @@ TEXT
   "$(binary)" config example | sed --regexp-extended 's/^#((node_id|data_dir|listen|peer_listen) = )/\1/'
 }
 
-# notices: prints the licences of all crates in the binary, because their authors require them to accompany it.
+# notices: prints the licences of all foreign crates in the binary, because their authors require them to accompany it.
 notices() {
   local crate licence name version folder
   cargo metadata --locked --format-version 1 | grep --only-matching '"manifest_path":"[^"]*' | cut --delimiter='"' --fields=4 >"$WORK/manifests"
-  cargo tree --locked --edges normal,no-proc-macro --no-dedupe --prefix none --format '{p}|{l}' | sort --unique >"$WORK/crates"
+  cargo tree --locked --package quorate --edges normal,no-proc-macro --no-dedupe --prefix none --format '{p}|{l}' |
+    sort --unique >"$WORK/crates"
   while IFS='|' read -r crate licence; do
     read -r name version _ <<<"$crate"
-    [[ $name != quorate ]] || continue
+    [[ " ${CRATES[*]} " != *" $name "* ]] || continue
     folder=$(grep --fixed-strings "/$name-${version#v}/Cargo.toml" "$WORK/manifests")
     printf '\n==== %s %s: %s ====\n\n' "$name" "${version#v}" "$licence"
     find "${folder%/*}" -maxdepth 2 -type f '(' -iname 'licen[cs]e*' -o -iname 'copyright*' -o -iname 'notice*' ')' -print0 |

@@ -19,7 +19,7 @@ BESIDE=()
 case ${1:-} in
   '') ;;
   checks) CHECKS=yes ;;
-  first) BESIDE=(env CARGO_INCREMENTAL=0 cargo build --locked --lib) ;;
+  first) BESIDE=(env CARGO_INCREMENTAL=0 cargo build --locked --package quorate --lib) ;;
   tests) CHECKS=yes TESTS=yes ;;
   help | --help | -h) usage && exit ;;
   *) die "$1 is not an option; see --help" ;;

@@ -19,6 +19,11 @@ BUILT=${CARGO_TARGET_DIR:-target}/$PROFILE
 # Binaries of this many sources are kept.
 BINARIES_MAX=5
 
+# manifests: prints the lock file and the manifests, which select the dependencies and their features.
+manifests() {
+  find Cargo.toml src tests -name Cargo.toml -print0 | sort --zero-terminated | xargs --null cat Cargo.lock
+}
+
 # sum: prints a checksum of the compiler version, of all settings that cargo reads from the environment and from files, and of the
 # source.
 sum() {
@@ -26,22 +31,11 @@ sum() {
     rustc --verbose --version
     env | grep --extended-regexp '^(CARGO_(BUILD|PROFILE|TARGET_[A-Z0-9_]*_)|RUSTFLAGS|ROCKSDB_)' | sort || true
     cat "${CARGO_HOME:-$HOME/.cargo}"/config.toml .cargo/config.toml 2>/dev/null || true
+    manifests
     # The clients in other languages are not part of the binary.
-    find src Cargo.toml Cargo.lock '(' -path src/client/python -o -path src/client/typescript ')' -prune -o -type f -print0 |
+    find src '(' -path src/client/python -o -path src/client/typescript ')' -prune -o -type f -print0 |
       sort --zero-terminated | xargs --null sha256sum
   } | sha256sum | cut --delimiter=' ' --fields=1
-}
-
-# copy_crates FROM TO: copies the compiled dependencies, but not Quorate itself. Cargo uses file times to decide whether Quorate
-# is up to date, and these times mean nothing in another checkout. Fingerprints are copied first. Cargo writes a fingerprint after
-# the files that it describes, so the copy contains all of these files.
-copy_crates() {
-  local new=$2.$$
-  rm --recursive --force "$new"
-  mkdir --parents "$new"
-  tar --create --directory "$1" --exclude '*quorate*' .fingerprint build deps | tar --extract --directory "$new"
-  # Fails if another checkout was faster. Its copy is as good.
-  mv --no-target-directory "$new" "$2" 2>/dev/null || rm --recursive --force "$new"
 }
 
 # copy_file FROM TO: copies a file completely or not at all. It replaces the file at TO instead of overwriting it, because cargo
@@ -59,7 +53,7 @@ keep() {
   copy_file "$BUILT/quorate" "$CACHE/$PROFILE/binaries/$1"
   find "$CACHE/$PROFILE/binaries" -type f -printf '%T@ %p\n' | sort --numeric-sort --reverse | tail --lines "+$((BINARIES_MAX + 1))" |
     cut --delimiter=' ' --fields=2- | xargs --no-run-if-empty --delimiter='\n' rm --force
-  crates=$CACHE/$PROFILE/crates/$( (rustc --verbose --version && cat Cargo.lock Cargo.toml) | sha256sum | cut --characters=1-12)
+  crates=$CACHE/$PROFILE/crates/$( (rustc --verbose --version && manifests) | sha256sum | cut --characters=1-12)
   [[ ! -d $crates ]] || return 0
   rm --recursive --force "$CACHE/$PROFILE/crates"
   copy_crates "$BUILT" "$crates"

@@ -9,6 +9,14 @@ ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 # Files that all checkouts of one user share: compiled code, and how long each step took.
 CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/quorate
 
+# The crates of the program, and the flags with which cargo does not optimize them in the release
+# profile. For many tests the optimizer takes longer than they run. The fault harness is compiled
+# again with these crates, because it depends on them.
+CRATES=(quorate quorate-{client,interchange,machine,net,raft,server,storage})
+UNOPTIMIZED=()
+for crate in "${CRATES[@]}" quorate-fault-harness; do UNOPTIMIZED+=(--config "profile.release.package.$crate.opt-level=0"); done
+unset crate
+
 say() { printf '%s\n' "$*"; }
 die() {
   printf '%s: %s\n' "$(basename "$0")" "$*" >&2
@@ -233,11 +241,34 @@ build_profile() {
   local sum
   sum=$(PROFILE=$1 "$ROOT/scripts/lib/cache.sh" sum)
   # A first build is much faster without the files for incremental builds.
-  CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0} cargo_step "building Quorate ($1)" "$2" build --locked --bin quorate "${@:3}"
+  CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0} cargo_step "building Quorate ($1)" "$2" build --locked --package quorate --bin quorate "${@:3}"
   PROFILE=$1 "$ROOT/scripts/lib/cache.sh" keep "$sum"
 }
 
+# copy_crates FROM TO: copies the compiled dependencies, but not Quorate itself. Cargo uses file times to decide whether Quorate
+# is up to date, and these times mean nothing in another checkout. Fingerprints are copied first. Cargo writes a fingerprint after
+# the files that it describes, so the copy contains all of these files.
+copy_crates() {
+  local new=$2.$$
+  rm --recursive --force "$new"
+  mkdir --parents "$new"
+  # Cargo holds this lock while it changes the files.
+  flock "$1/.cargo-lock" tar --create --format=posix --directory "$1" --exclude '*quorate*' .fingerprint build deps |
+    tar --extract --directory "$new"
+  # Fails if another checkout was faster. Its copy is as good.
+  mv --no-target-directory "$new" "$2" 2>/dev/null || rm --recursive --force "$new"
+}
+
+# copy_debug_crates TARGET: gives a new target directory the dependencies that this checkout has
+# compiled in the debug profile, if there are any.
+copy_debug_crates() {
+  local built=${CARGO_TARGET_DIR:-$ROOT/target}/debug
+  [[ ! -d $built/deps ]] || copy_crates "$built" "$1/debug"
+}
+
 # cargo_step NAME SECONDS ARGUMENT...: runs cargo in the checkout, and reports its progress.
+# A build of the program names `--package quorate`. Otherwise cargo unites the features of all
+# members, also those for their tests, and compiles the crates again.
 cargo_step() {
   local name=$1 expected=$2
   shift 2

@@ -23,7 +23,7 @@ MYPY=$(mypy_folder)/bin/mypy
 for tool in "$MYPY" node npm jq; do has "$tool" || die "$tool is missing; see scripts/setup.sh tests"; done
 build_binary
 if [[ -z ${QUORATE_BIN:-} ]]; then
-  cargo_step "building the recipes in Rust" 20 build --release --locked --example recipes
+  cargo_step "building the recipes in Rust" 20 build --release --locked --package quorate --example recipes
   QUORATE_RECIPES=$(dirname "$(binary)")/examples/recipes
 fi
 QUORATE_BIN=$(realpath "$(binary)")

@@ -18,7 +18,8 @@
 # Found inputs are stored in target/fuzz/inputs, and the next run begins with them. An input that fails is stored in
 # target/fuzz/failed, and its path is printed.
 #
-# The example inputs of a reader are in tests/fuzz/corpus. Each line is one input, in hexadecimal digits. The unit tests read them too.
+# The example inputs of a reader are in tests/fuzz/corpus. Each line is one input, in hexadecimal digits.
+# `ci` fails if a reader has none.
 set -euo pipefail
 
 # Cargo runs this script instead of the compiler for the crates of this project. Only their code is observed by the fuzzer, so the
@@ -51,9 +52,12 @@ FAILED=0
 
 # build LEVEL: builds the fuzzer. With a higher optimization level, the fuzzer is faster, but the build takes longer.
 build() {
+  local crate levels=("${UNOPTIMIZED[@]/%=0/=$1}")
+  # Cargo builds the crates of the tests for every example, although the fuzzer calls none of them.
+  for crate in quorate-{checkers,fault-harness,test-support}; do levels+=(--config "profile.release.package.$crate.opt-level=0"); done
   "$ROOT/scripts/setup.sh"
   RUSTC_WORKSPACE_WRAPPER=$ROOT/tests/fuzz/fuzz.sh cargo_step "building the fuzzer" 120 build --release --locked \
-    --features fuzzing --example fuzzer --config "profile.release.package.quorate.opt-level=$1"
+    --package quorate --features fuzzing --example fuzzer "${levels[@]}"
 }
 
 readers() { "$FUZZER" 2>/dev/null; }
@@ -114,6 +118,10 @@ ci() {
   local reader running=0 features=0
   # With 0, libFuzzer would choose a seed itself.
   [[ $SEED =~ ^[1-9][0-9]{0,8}$ ]] || die "QUORATE_SEED must be a number from 1 to 999999999"
+  [[ -n $(readers) ]] || die "the fuzzer lists no readers"
+  while read -r reader; do
+    grep --quiet --no-messages . "$CORPUS/$reader" || die "$reader has no example inputs in tests/fuzz/corpus"
+  done < <(readers)
   mkdir --parents "$WORK"
   cc -shared -fPIC -o "$WORK/random.so" "$ROOT/tests/fuzz/random.c"
   while read -r reader; do

@@ -219,25 +219,17 @@ check_package() {
 
 # ---- from the source -------------------------------------------------------------------------------------------------
 
-# copy_crates FOLDER: copies the compiled dependencies of Quorate, but not Quorate itself. Cargo does not check the file times of
-# source that comes from a repository, so it could otherwise install a binary of other source. For the same reason, the folder is
-# not shared.
-copy_crates() {
-  mkdir --parents "$1"
-  tar --create --format=posix --directory "$TARGET" --exclude='*quorate*' release/.fingerprint release/build release/deps |
-    tar --extract --directory "$1"
-}
-
 check_source() {
   local target=$TARGET/package-check.$$ library
-  progress "copying compiled crates" 15 copy_crates "$target"
+  # Cargo does not check the file times of source that comes from a repository. In a shared folder,
+  # it could therefore install a binary of other source.
+  progress "copying compiled crates" 15 copy_crates "$TARGET/release" "$target/release"
   # Cargo reads no .cargo/config.toml during an installation.
   library=$(sed --quiet 's/^ROCKSDB_LIB_DIR = { value = "\(.*\)", relative = true }$/\1/p' "$ROOT/.cargo/config.toml" 2>/dev/null || true)
   [[ -z $library ]] || export ROCKSDB_LIB_DIR=$ROOT/$library
   # The check needs no fast binary, and the optimizer takes most of the time of an installation.
   (cd "$WORK" && progress "installing from the source" 90 \
-    cargo install --git "file://$ROOT" quorate --locked --root "$WORK/source" --target-dir "$target" \
-    --config 'profile.release.package.quorate.opt-level=0')
+    cargo install --git "file://$ROOT" quorate --locked --root "$WORK/source" --target-dir "$target" "${UNOPTIMIZED[@]}")
   PROGRAM=$WORK/source/bin/quorate
   try_dev
 }
