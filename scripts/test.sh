@@ -3,8 +3,8 @@
 # each step, and the file with the output of a failed one.
 #
 #   scripts/test.sh check             format, all lints, documentation and rules of the source
-#   scripts/test.sh quick             format, lints, rules of the source, unit tests and a small cluster: six minutes after the build
-#   scripts/test.sh                   everything that must succeed before a change is merged: 75 minutes on two cores
+#   scripts/test.sh quick             format, lints, `cargo test` and a small cluster: six minutes after the build
+#   scripts/test.sh                   everything that must succeed before a change is merged: an hour on two cores
 #   scripts/test.sh --list            lists the steps with their usual duration
 #   scripts/test.sh --only STEP,...   runs these steps, and the steps that they need
 #   scripts/test.sh --from STEP       the same for STEP and all steps after it
@@ -16,48 +16,53 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib/steps.sh"
 
 CHECK=format,scripts,lints,other-lints,fault-lints,bench-lints,documentation,rules
-QUICK=format,scripts,lints,rules,units,demo
-# For the largest tests the optimizer takes longer than they run.
-UNOPTIMIZED="--release --locked --config profile.release.package.quorate.opt-level=0"
+QUICK=format,scripts,lints,units,demo
+# Without the name of the package, the features that only unit tests need would reach the program.
+OPTIMIZED="--release --locked --package quorate"
+# Cargo locks its folder, so the steps in the background have another one.
+APART=$(printf 'export CARGO_INCREMENTAL=0 CARGO_TARGET_DIR=%q' "${CARGO_TARGET_DIR:-target}/lints")
 
 step setup 60 '' "the tools for the build and the checks, and RocksDB, which is compiled once per machine" \
   'scripts/setup.sh checks'
 step format 5 setup "the format of the Rust code" \
-  "$(printf 'cargo fmt --check --manifest-path %q; ' "$ROOT"/{.,benches/compare/*}/Cargo.toml)"
+  "$(printf 'cargo fmt --all --check --manifest-path %q; ' "$ROOT"/{.,benches/compare/*}/Cargo.toml)"
 step scripts 15 setup "mistakes in shell scripts" \
   'shellcheck --external-sources scripts/*.sh {scripts,tests,benches}/*/*.sh .ci/run'
-step lints 240 setup "the lints of the compiler and of Clippy" \
-  'cargo clippy --release --all-targets --locked -- --deny warnings'
 step demo 240 setup "the first command of the README, built as on its first run" \
   'tests/install/demo-check.sh'
-step unit-build 240 setup "the build of the unit tests and of a program without optimization" \
-  "cargo test $UNOPTIMIZED --no-run --lib --test tidy"
-# Only the optimizer removes the crash points of the fault tests from the program. The step `build` looks for them.
-CRASH_POINTS=nothing_of_the_crash_points_is_in_the_program
-step rules 10 unit-build "layers, names and wording of the source, and the links of the manual" \
-  "cargo test $UNOPTIMIZED --quiet --test tidy -- --skip $CRASH_POINTS"
-step units 60 unit-build "the unit tests" \
-  "cargo test $UNOPTIMIZED --quiet --lib"
+step unit-build 300 setup "the build of the tests that need only cargo" \
+  'cargo test --locked --no-run'
+step rules 10 unit-build "names and wording of the source, and the links of the manual" \
+  'cargo test --locked --quiet --test tidy'
+step units 300 unit-build "plain cargo test: unit tests, the state machine, the API and the checkers" \
+  'cargo test --locked --quiet --no-fail-fast'
 
 step test-tools 60 setup "the tools that only the following steps need, such as a browser" \
   'scripts/setup.sh tests'
 step other-lints 45 '' "the lints and the types of Python, JavaScript and TypeScript" \
   'scripts/lint/lint.sh'
-step fault-lints 120 setup "the lints of the code that only the fault tests build" \
-  'scripts/faults.sh lint'
-step bench-lints 60 setup "the lints of the load generators, which are packages of their own" \
-  "source scripts/lib/lib.sh; install_protoc; export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-target}/bench-lints
-   $(printf 'cargo clippy --all-targets --locked --manifest-path %q -- --deny warnings; ' "$ROOT"/benches/compare/*/Cargo.toml)"
-step documentation 60 setup "the documentation of the source" \
-  'RUSTDOCFLAGS="--deny warnings" cargo doc --document-private-items --release --no-deps --locked'
-step api 180 unit-build "every request to the API" \
-  "cargo test $UNOPTIMIZED --quiet --test api"
-step build 240 setup "the optimized program" \
-  "source scripts/lib/lib.sh; build_binary; cargo test --release --locked --quiet --test tidy $CRASH_POINTS"
+# Only the optimizer removes the crash points of the fault tests from the program.
+step build 300 setup "the optimized program" \
+  "source scripts/lib/lib.sh; build_binary; cargo test $OPTIMIZED --quiet --test tidy nothing_of_the_crash_points_is_in_the_program"
 step clusters 300 'build test-tools' "clusters of real processes" \
-  'cargo test --release --locked --quiet --bins --test cluster'
-step models 240 build "models of the ledger and of votes, and the checkers of the fault tests" \
-  'QUORATE_SEED=1 cargo test --release --locked --test machine --test model --test faults'
+  "cargo test $OPTIMIZED --quiet --test cluster -- --test-threads $(nproc)"
+step models 120 build "models of the ledger and of votes" \
+  "QUORATE_SEED=1 cargo test $OPTIMIZED --package quorate-machine --test machine --test model -- --test-threads $(nproc)"
+
+step protoc 10 '' "the compiler for Protocol Buffers, which the load generators need" \
+  'source scripts/lib/lib.sh; install_protoc'
+background_step lints 240 setup "the lints of the compiler and of Clippy" \
+  "$APART; cargo clippy --release --locked --all-targets -- --deny warnings
+   cargo clippy --release --locked --test cluster --test model -- --deny warnings"
+background_step fault-lints 90 setup "the lints of the code that only the fault tests build" \
+  "$APART; scripts/faults.sh lint"
+background_step bench-lints 60 'setup protoc' "the lints of the load generators, which are packages of their own" \
+  "$APART; $(printf 'cargo clippy --all-targets --locked --manifest-path %q -- --deny warnings; ' "$ROOT"/benches/compare/*/Cargo.toml)"
+background_step documentation 60 setup "the documentation of the source" \
+  "$APART; RUSTDOCFLAGS='--deny warnings' cargo doc --document-private-items --release --no-deps --locked"
+background_step releases 400 build "the programs of the releases, which are compiled once per machine" \
+  'tests/cluster/upgrade.sh build'
+
 step description 60 'build test-tools' "the answers to generated requests match the description of the API" \
   'tests/compat/schemathesis.sh short'
 step browser 60 'build test-tools' "the console in a browser" \
@@ -101,6 +106,10 @@ step bootstrap 120 'build test-tools' "new, changed and replaced hosts over ssh"
   'tests/install/bootstrap-check.sh'
 step kubernetes 10 'build test-tools' "the manifest for Kubernetes" \
   'tests/install/kubernetes-check.sh'
+step rust-client 60 build "a program outside the checkout that depends on the Rust client" \
+  'tests/install/rust-client.sh'
+step upgrades 90 'releases test-tools' "a cluster of each release is upgraded under load" \
+  'tests/cluster/upgrade.sh'
 step manual 120 'build test-tools' "every command of the README and of the tour" \
   'tests/install/manual.sh'
 
@@ -111,5 +120,9 @@ case ${1:-} in
     export CARGO_INCREMENTAL=1
     run_steps --only "$QUICK" "${@:2}"
     ;;
-  *) run_steps "$@" ;;
+  *)
+    # A first build is much faster without the files for incremental builds.
+    export CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0}
+    run_steps "$@"
+    ;;
 esac

@@ -10,7 +10,7 @@ LOGS=${CARGO_TARGET_DIR:-$ROOT/target}/test
 
 # The names in their order, then the parts of each step by its name.
 STEPS=()
-declare -A ABOUT=() EXPECTED=() NEEDS=() COMMAND=() CHOSEN=() RESULT=() TOOK=() NOTE=()
+declare -A ABOUT=() EXPECTED=() NEEDS=() COMMAND=() CHOSEN=() RESULT=() TOOK=() NOTE=() IN_BACKGROUND=() JOB=()
 INTERRUPTED=
 
 # step NAME SECONDS 'NEEDS' ABOUT COMMAND: adds a step. NEEDS are the names of earlier steps that must succeed first. SECONDS is the
@@ -18,6 +18,13 @@ INTERRUPTED=
 step() {
   STEPS+=("$1")
   EXPECTED[$1]=$2 NEEDS[$1]=$3 ABOUT[$1]=$4 COMMAND[$1]=$5
+}
+
+# background_step NAME ...: adds a step that runs beside the following ones, with the CPU time that they leave. It suits a step that
+# only compiles, beside tests that mostly wait. One such step runs at a time.
+background_step() {
+  step "$@"
+  IN_BACKGROUND[$1]=yes
 }
 
 check_name() { [[ " ${STEPS[*]} " == *" $1 "* && -n $1 ]] || die "no step is called '$1'. The steps are: ${STEPS[*]}"; }
@@ -63,16 +70,48 @@ obstacle() {
 }
 
 run_step() {
-  local name=$1 began=$SECONDS status=0 log=$LOGS/$1.log
+  local name=$1 began status=0 need
+  for need in ${NEEDS[$name]}; do await "$need"; done
   NOTE[$name]=$(obstacle "$name")
   if [[ -n ${NOTE[$name]} ]]; then
     RESULT[$name]=skipped
     return
   fi
-  printf '\n== %s: %s\n' "$name" "${ABOUT[$name]}"
+  printf '\n== %s: %s\n' "$name" "${ABOUT[$name]}${IN_BACKGROUND[$name]:+ (in the background)}"
+  if [[ -n ${IN_BACKGROUND[$name]:-} ]]; then
+    # Linux can share the CPU between sessions first, so the step needs a session of its own, with the lowest priority too.
+    setsid flock "$LOGS/background.lock" nice -n 19 bash -euo pipefail -c "{ echo 19 >/proc/self/autogroup; } 2>/dev/null || true
+      ${COMMAND[$name]}" </dev/null &>"$LOGS/$name.log" &
+    JOB[$name]=$!
+    return
+  fi
+  began=$SECONDS
   # After Ctrl-C, the log and the screen still get the last lines of the command.
-  progress "$name" "${EXPECTED[$name]}" bash -euo pipefail -c "${COMMAND[$name]}" | tee --ignore-interrupts "$log" || status=$?
+  progress "$name" "${EXPECTED[$name]}" bash -euo pipefail -c "${COMMAND[$name]}" | tee --ignore-interrupts "$LOGS/$name.log" || status=$?
   TOOK[$name]=$(duration "$((SECONDS - began))")
+  judge "$name" "$status"
+}
+
+# await NAME: waits for a step if it runs in the background. The table shows only this wait as its time.
+await() {
+  local began=$SECONDS status=0
+  [[ -n ${JOB[$1]:-} ]] || return 0
+  progress "waiting for $1" "${EXPECTED[$1]}" tail --pid "${JOB[$1]}" --sleep-interval 0.1 --follow /dev/null || true
+  wait "${JOB[$1]}" || status=$?
+  unset "JOB[$1]"
+  TOOK[$1]=$(duration "$((SECONDS - began))")
+  judge "$1" "$status"
+}
+
+# end_jobs: ends the steps in the background, which Ctrl-C does not reach.
+end_jobs() {
+  local job
+  for job in "${JOB[@]}"; do kill -- "-$job" 2>/dev/null || true; done
+}
+
+# judge NAME STATUS: records the result of a step whose command has ended with this exit code.
+judge() {
+  local name=$1 status=$2 log=$LOGS/$1.log
   if ((status != 0)); then
     RESULT[$name]=failed NOTE[$name]=${INTERRUPTED:+interrupted, }$log
     return
@@ -124,10 +163,12 @@ run_steps() {
   (($# <= 2)) || die "$3 is one argument too many; see --help"
   mkdir --parents "$LOGS"
   cd "$ROOT" || exit
-  trap 'INTERRUPTED=yes' INT
+  trap 'INTERRUPTED=yes; end_jobs' INT
+  trap end_jobs EXIT
   for name in "${STEPS[@]}"; do
     [[ -z ${CHOSEN[$name]:-} ]] || run_step "$name"
   done
+  for name in "${STEPS[@]}"; do await "$name"; done
   report || status=1
   [[ -z $INTERRUPTED ]] || status=130
   exit "$status"

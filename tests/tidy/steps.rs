@@ -21,12 +21,28 @@ step last 1 '' 'a step that needs nothing' 'true'
 run_steps "$@"
 "#;
 
+/// The first step ends only after the second one, so it must run in the background.
+const BACKGROUND_STEPS: &str = r#"
+source "$ROOT/scripts/lib/steps.sh"
+background_step early 1 '' 'waits' 'touch "$CARGO_TARGET_DIR/early"; source scripts/lib/lib.sh
+  wait_until 30 test -e "$CARGO_TARGET_DIR/go" || [[ -n $WAIT ]]'
+step go 1 '' 'lets it end' 'source scripts/lib/lib.sh; wait_until 60 test -e "$CARGO_TARGET_DIR/early"
+  echo begun; [[ -z $WAIT ]] || sleep 1000; touch "$CARGO_TARGET_DIR/go"'
+step after 1 early 'needs it' 'true'
+background_step broken 1 '' 'a failure that no step waits for' 'false; true'
+run_steps
+"#;
+
 fn steps(args: &[&str], is_slow: bool, logs: &tempfile::TempDir) -> Command {
+    script(STEPS, args, is_slow, logs)
+}
+
+fn script(text: &str, args: &[&str], is_slow: bool, logs: &tempfile::TempDir) -> Command {
     // A shell starts its background jobs with SIGINT ignored, and bash cannot change that.
     let mut command = Command::new("env");
     command.args(["--default-signal=INT", "bash"]);
     command
-        .args(["-euo", "pipefail", "-c", STEPS, "steps"])
+        .args(["-euo", "pipefail", "-c", text, "steps"])
         .args(args)
         .env("ROOT", root())
         .env("WAIT", if is_slow { "yes" } else { "" })
@@ -116,10 +132,8 @@ fn a_wrong_selection_names_the_steps_and_runs_nothing() {
     }
 }
 
-#[test]
-fn ctrl_c_ends_the_running_step_and_shows_the_table() {
-    let logs = tempfile::tempdir().expect("a temporary directory");
-    let mut command = steps(&["--from", "poor"], true, &logs);
+/// Sends Ctrl-C when a step has begun, and returns the output.
+fn interrupt(mut command: Command) -> String {
     // Ctrl-C reaches all processes of the group.
     let mut child = command.process_group(0).spawn().expect("bash runs");
     let mut output = BufReader::new(child.stdout.take().expect("a pipe"));
@@ -131,6 +145,36 @@ fn ctrl_c_ends_the_running_step_and_shows_the_table() {
     kill_process_group(group, Signal::INT).expect("the group exists");
     output.read_to_string(&mut text).expect("text");
     assert_eq!(child.wait().expect("an end").code(), Some(130), "{text}");
+    text
+}
+
+#[test]
+fn ctrl_c_ends_the_running_step_and_shows_the_table() {
+    let logs = tempfile::tempdir().expect("a temporary directory");
+    let text = interrupt(steps(&["--from", "poor"], true, &logs));
     let expected = [("poor", "skipped"), ("slow", "failed"), ("last", "skipped")];
     assert_eq!(table(&text), expected);
+}
+
+#[test]
+fn steps_in_the_background_count_like_others() {
+    let logs = tempfile::tempdir().expect("a temporary directory");
+    let mut command = script(BACKGROUND_STEPS, &[], false, &logs);
+    let output = command.output().expect("bash runs");
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(1), "{text}");
+    let expected = [
+        ("early", "passed"),
+        ("go", "passed"),
+        ("after", "passed"),
+        ("broken", "failed"),
+    ];
+    assert_eq!(table(&text), expected);
+}
+
+#[test]
+fn ctrl_c_ends_a_step_in_the_background() {
+    let logs = tempfile::tempdir().expect("a temporary directory");
+    let text = interrupt(script(BACKGROUND_STEPS, &[], true, &logs));
+    assert_eq!(table(&text)[0], ("early", "failed"));
 }

@@ -4,7 +4,11 @@
 //! `generate.py` wrote the modules from that release. They never change with the source: if one does
 //! not compile, a program that was written against the release does not either.
 
-#![allow(warnings, clippy::all, reason = "generated code that uses deprecated names")]
+#![allow(
+    warnings,
+    clippy::all,
+    reason = "generated code that uses deprecated names"
+)]
 
 /// Calls a method from a trait, because only there can a signature name `Self`.
 macro_rules! method {
