@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use super::source::root;
+use super::source::{blank, root};
 use super::{FOLDERS, assert_clean};
 
 /// Longest `README.md`, in bytes: a first page that a new user reads to its end.
@@ -158,6 +158,31 @@ fn paths(page: &Page) -> Vec<String> {
     complaints
 }
 
+/// Items that a page names in brackets after their file, as in `` `src/main.rs` (`main`) ``, and
+/// that this file does not define.
+fn items(page: &Page) -> Vec<String> {
+    let parts: Vec<&str> = page.text.split('`').collect();
+    let mut complaints = Vec::new();
+    for window in parts.windows(3) {
+        let (path, between, item) = (window[0], window[1], window[2]);
+        if path.ends_with(".rs") && between.trim() == "(" && !defines(path, item) {
+            complaints.push(format!("{}: no {item} in {path}", page.path));
+        }
+    }
+    complaints
+}
+
+/// Whether the Rust file at `path` defines a function, a type or a constant with this name.
+fn defines(path: &str, name: &str) -> bool {
+    const KEYWORDS: [&str; 6] = ["fn", "struct", "enum", "trait", "const", "static"];
+    let code = blank(&fs::read_to_string(root().join(path)).unwrap_or_default());
+    let is_separator = |c: char| !c.is_alphanumeric() && c != '_';
+    let words: Vec<&str> = code.split(is_separator).collect();
+    words
+        .windows(2)
+        .any(|pair| KEYWORDS.contains(&pair[0]) && pair[1] == name)
+}
+
 /// Lines with a date, such as 2026-01-31. In code it is an example; elsewhere it tells of the past.
 fn dates(page: &Page) -> Vec<String> {
     let is_date = |text: &[u8]| {
@@ -221,6 +246,20 @@ fn every_path_that_the_manual_names_exists() {
         paths,
         "`src/lib.rs`, `src/`, `scripts/cluster.sh up`, data/gone, `data/gone`, not code: src/gone",
     ));
+}
+
+#[test]
+fn every_item_that_the_manual_names_is_in_its_file() {
+    assert_clean(&manual().iter().flat_map(items).collect::<Vec<_>>());
+    for broken in [
+        "`src/main.rs` (`gone`)",
+        "`src/main.rs`\n(`mai`)",
+        "`src/gone.rs` (`main`)",
+        "only used there: `tests/tidy/manual.rs` (`assert_clean`)",
+    ] {
+        assert_eq!(about(items, broken).len(), 1, "{broken}");
+    }
+    assert_clean(&about(items, "`src/main.rs` (`main`), `src/lib.rs` or `a`"));
 }
 
 #[test]
