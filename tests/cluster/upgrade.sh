@@ -4,9 +4,11 @@
 # restores a backup that the old one made. One node also returns to the old version in between. After the upgrade, the transfers must move
 # to period files, and the old version must refuse the data.
 #
-#   tests/cluster/upgrade.sh [FROM]
+#   tests/cluster/upgrade.sh         from every release, side by side
+#   tests/cluster/upgrade.sh FROM    from one commit, or from the binary at that path
+#   tests/cluster/upgrade.sh build   only builds the releases
 #
-#   FROM  a commit of the older version, or a path to its binary (default: the first release)
+# The binary of a commit is built once per machine, and kept in the user's cache directory.
 #
 #   QUORATE_UPGRADE_PORT  first of the ports (default 18700)
 set -euo pipefail
@@ -17,40 +19,99 @@ source "$ROOT/tests/cluster/posting.sh"
 [[ ${1:-} != @(help|--help|-h) ]] || help_if_asked "$@"
 watch_itself 400 "$@"
 
-FIRST_RELEASE=6e6f76c
-FROM=${1:-$FIRST_RELEASE}
+RELEASES=(6e6f76c 70e2d65 2746b46)
+FROM=${1:-}
 PORT=${QUORATE_UPGRADE_PORT:-18700}
 CLIENTS=2
 BATCH=50
 PATIENCE=120
 
-# build_old COMMIT: compiles the older version beside this one, and prints the path of its binary. The library of RocksDB is shared if
-# both versions need the same one. The check needs no fast binary, and the optimizer takes most of the time.
-build_old() {
-  local folder=${CARGO_TARGET_DIR:-$ROOT/target}/upgrade/$1 library version
-  if [[ ! -x $folder/quorate ]]; then
-    rm --recursive --force "$folder/source"
-    mkdir --parents "$folder/source"
-    git -C "$ROOT" archive "$1" | tar --extract --directory "$folder/source"
-    library=$(find "$ROOT/.cargo/rocksdb" -mindepth 1 -maxdepth 1 -type d -print -quit)
-    version=$(grep --after-context=1 '^name = "librocksdb-sys"$' "$folder/source/Cargo.lock" | tail --lines 1 | cut --delimiter='"' --fields=2)
-    [[ $(cat "$library/version") != "$version" ]] || export ROCKSDB_LIB_DIR=$library
-    (cd "$folder/source" && CARGO_TARGET_DIR=$folder/target cargo build --release --locked --bin quorate \
-      --config 'profile.release.package.quorate.opt-level=0')
-    mv "$folder/target/release/quorate" "$folder/quorate"
-    rm --recursive --force "$folder/source" "$folder/target"
-  fi
-}
+commit_of() { git -C "$ROOT" rev-parse --verify --quiet "$1^{commit}" 2>/dev/null; }
+old_binary() { printf '%s' "$CACHE/releases/$(commit_of "$1")/quorate"; }
 
-build_binary
-BIN=$(realpath "$(binary)")
+# compile COMMIT FOLDER: builds that version in FOLDER/target. The check needs no fast binary, so
+# nothing is optimized. The library of RocksDB is shared if both versions need the same one.
+compile() (
+  mkdir "$2/source"
+  # With the times of the commit, cargo would take the build of the previous commit as up to date.
+  git -C "$ROOT" archive "$1" | tar --extract --touch --directory "$2/source"
+  cd "$2/source"
+  version=$(grep --after-context=1 '^name = "librocksdb-sys"$' Cargo.lock | tail --lines 1 | cut --delimiter='"' --fields=2)
+  for library in "$ROOT/.cargo/rocksdb/$version"-*; do
+    [[ ! -d $library ]] || export ROCKSDB_LIB_DIR=$library
+  done
+  # 2746b46 fails debug assertions. The other crates keep theirs, so that their builds can be shared.
+  CARGO_INCREMENTAL=0 cargo build --locked --package quorate --bin quorate --target-dir "$2/target" \
+    --config profile.dev.debug=false --config profile.dev.opt-level=0 --config 'profile.dev.package."*".opt-level=0' \
+    --config profile.dev.package.quorate.debug-assertions=false --config profile.dev.package.clap_builder.debug-assertions=false
+  rm --recursive --force "$2/source"
+)
+
+# build_old COMMIT...: builds the binaries that the cache lacks. They share their dependencies.
+build_old() (
+  folder=
+  trap '[[ -z $folder ]] || rm --recursive --force "$folder"' EXIT
+  mkdir --parents "$CACHE/releases"
+  # A second run waits here and then finds the binaries.
+  exec {lock}>"$CACHE/releases/lock"
+  flock "$lock"
+  for commit in "$@"; do
+    kept=$(old_binary "$commit")
+    [[ ! -x $kept ]] || continue
+    if [[ -z $folder ]]; then
+      "$ROOT/scripts/setup.sh"
+      # Inside the checkout, cargo would take the old package for a member of the workspace.
+      folder=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-releases.XXXXXX")
+      copy_debug_crates "$folder/target"
+    fi
+    say "upgrade: building $commit"
+    compile "$commit" "$folder"
+    install -D "$folder/target/debug/quorate" "$kept.new"
+    mv "$kept.new" "$kept"
+  done
+)
+
+# upgrade_releases: runs this script for each release, all at once, and prints their output in turn.
+upgrade_releases() (
+  build_binary
+  logs=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-upgrades.XXXXXX")
+  trap 'wait; rm --recursive --force "$logs"' EXIT
+  runs=() failed=()
+  for place in "${!RELEASES[@]}"; do
+    # A background job would otherwise ignore Ctrl-C.
+    env --default-signal=INT QUORATE_BIN="$(binary)" QUORATE_UPGRADE_PORT=$((PORT + 10 * place)) \
+      "$0" "${RELEASES[place]}" >"$logs/$place" 2>&1 &
+    runs+=("$!")
+  done
+  for place in "${!RELEASES[@]}"; do
+    wait "${runs[place]}" || failed+=("${RELEASES[place]}")
+    say "upgrade: from ${RELEASES[place]}"
+    cat "$logs/$place"
+  done
+  ((${#failed[@]} == 0)) || die "FAILED: the upgrade from ${failed[*]}"
+)
+
+if [[ -z $FROM || $FROM == build ]]; then
+  for release in "${RELEASES[@]}"; do
+    if ! commit_of "$release" >/dev/null; then
+      say "skipped: this clone lacks the commit of the release $release"
+      exit
+    fi
+  done
+  build_old "${RELEASES[@]}"
+  [[ $FROM == build ]] || upgrade_releases
+  exit
+fi
+
 if [[ -x $FROM && -f $FROM ]]; then
   OLD=$(realpath "$FROM")
 else
-  commit=$(git -C "$ROOT" rev-parse --verify --quiet "$FROM^{commit}") || die "$FROM is neither a program nor a commit"
-  progress "building the older version" 300 build_old "$commit"
-  OLD=$(realpath "${CARGO_TARGET_DIR:-$ROOT/target}/upgrade/$commit/quorate")
+  commit_of "$FROM" >/dev/null || die "$FROM is neither a program nor a commit"
+  build_old "$FROM"
+  OLD=$(old_binary "$FROM")
 fi
+build_binary
+BIN=$(realpath "$(binary)")
 
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-upgrade.XXXXXX")
 
@@ -123,16 +184,16 @@ printf '\n'
 check_books 1 2 3
 check_row "the new version accepts the backup of the old one" "$RESTORED" "$RESTORED == 1"
 
-say "upgrade: the upgrade ends, and the journal is closed"
-# closed NODE: the number of transfers in the period files of a node.
-closed() { curl --silent "$(url "$1" /v1/periods)" | { grep --only-matching '"transfers":"[0-9]*' || true; } | awk -F '"' '{ sum += $4 } END { print sum + 0 }'; }
-is_closed() { (($(closed 1) == POSTED && $(closed 2) == POSTED && $(closed 3) == POSTED)); }
+say "upgrade: the upgrade ends, and the journal is archived"
+# archived NODE: the number of transfers in the period files of a node.
+archived() { curl --silent "$(url "$1" /v1/periods)" | { grep --only-matching '"transfers":"[0-9]*' || true; } | awk -F '"' '{ sum += $4 } END { print sum + 0 }'; }
+is_archived() { (($(archived 1) == POSTED && $(archived 2) == POSTED && $(archived 3) == POSTED)); }
 for node in 1 2 3; do QUORATE_FLAGS="--cut-every 1s" cluster "$BIN" restart "$node" >/dev/null; done
 "$BIN" upgrade finish >/dev/null
 POSTED=$(($(all_done) * BATCH))
 "$BIN" history set --age 1s >/dev/null
-wait_until "$PATIENCE" is_closed || true
-check_row "transfers in the period files of each node" "$(closed 1)" "$(closed 1) == $POSTED && $(closed 2) == $POSTED && $(closed 3) == $POSTED"
+wait_until "$PATIENCE" is_archived || true
+check_row "transfers in the period files of each node" "$(archived 1)" "$(archived 1) == $POSTED && $(archived 2) == $POSTED && $(archived 3) == $POSTED"
 stop_counting
 # of_key NODE KEY FIELD: a field of the record of a key, as that node has it.
 of_key() { curl --silent --header 'accept: application/json' "$(url "$1" "/v1/kv/$2?consistency=follower")" | field "$3" || say none; }
