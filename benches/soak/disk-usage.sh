@@ -78,7 +78,7 @@ keys() {
   check_row "  and receives, MB (at most 3500)" "$received" "$received > 1000 && $received <= 3500"
 }
 
-# A cut is due at 256 MiB beyond the window.
+# A truncation is due at 256 MiB beyond the retention.
 is_closed() { (($(metric 1 quorate_history_backlog_bytes) < 300 << 20)); }
 
 ledger() {

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests a cluster under ten times the load that it can handle. Three nodes run on this machine. First, clients fill the cluster,
-# until it has closed a part of its journal. A new cluster has no tables to merge and no journal to close, so it is faster than one in
+# until it has archived a part of its journal. A new cluster has no tables to compact and no journal to archive, so it is faster than one in
 # permanent use. Then the script measures the peak throughput with clients that wait for their answers, sends requests at ten times
 # that rate, and measures the peak again. The result is compared with the mean of both peaks. The script prints a table and ends
 # with 0 only if every line is as promised: a goodput of at least 80 % of the peak, no election, constant memory, refusals only as
@@ -106,7 +106,7 @@ peak() {
   bench "$PEAK_SECONDS" --clients "$PEAK_CLIENTS" >"$WORK/peak-$1"
   number ops_per_s "$WORK/peak-$1"
 }
-# is_filled: adds transfers, and says whether the leader has closed a part of its journal.
+# is_filled: adds transfers, and says whether the leader has archived a part of its journal.
 is_filled() {
   peak "while it fills" >/dev/null
   curl --silent --max-time 5 "$(url "$leader" /metrics)" | grep '^quorate_history_closed_index [1-9]' >/dev/null
@@ -151,7 +151,7 @@ check_row "refusals asked by curl, without Retry-After" "$bare of $told" "$bare 
 check_row "other answers to curl" "$odd" "$odd == 0"
 check_row "elections (term before and after)" "$term_before, $term_after" "$term_before == $term_after"
 for node in "${NODES[@]}"; do
-  # Flat: what it has after a third of the time is what it ends with, give or take a seal of the state.
+  # Flat: what it has after a third of the time is what it ends with, give or take one index flush.
   read -r early late most < <(awk -v field="$((node + 1))" '
     { all[NR] = $field; if ($field > most) most = $field }
     END { print all[int(NR / 3) + 1], all[NR], most }' "$WORK/memory")

@@ -1,4 +1,4 @@
-# Three Quorate nodes in Kubernetes. They form a cluster by themselves. docs/kubernetes.md describes the image, the certificates and
+# Three Quorate nodes in Kubernetes. They form a cluster by themselves. docs/deployment.md describes the image, the certificates and
 # changes of the cluster. tests/install/kubernetes-check.sh checks this file.
 
 # The name of each node. Nodes must find each other before they are ready.

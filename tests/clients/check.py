@@ -521,7 +521,7 @@ class Manual(unittest.TestCase):
     def test_the_rust_program_has_the_recipes(self):
         program = (HERE / "recipes.rs").read_text()
         body = program.partition("\nasync fn main")[2].partition("\n")[2].rpartition("Ok(())")[0]
-        self.assertEqual("".join(self.blocks("rust")).split(), re.findall(r"(?m)^use .*\n(?:use .*\n)*", program)[0].split() + body.split())
+        self.assertEqual("".join(self.blocks("rust")).split(), " ".join(re.findall(r"(?m)^use .*", program)).split() + body.split())
 
     @unittest.skipUnless(os.environ["QUORATE_RECIPES"], "the recipes in Rust are not compiled")
     def test_rust(self):

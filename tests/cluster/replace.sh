@@ -2,7 +2,7 @@
 # Replaces every node of a cluster while clients use it. Three nodes on this machine hold more than a gigabyte. Clients post
 # batches of transfers with `quorate transfer batch`, which knows the addresses of the old and the new nodes. The script kills
 # node 1 while it leads, and deletes its data. It replaces nodes 2 and 3 while they run, each while it leads. Nodes 4, 5 and 6
-# take their places as the manual describes, each with a snapshot of the complete state. The script prints a table and ends with 0
+# take their places as docs/operations.md describes, each with a snapshot of the complete state. The script prints a table and ends with 0
 # only if every line is as promised: no request of a client failed, and each new node has every transfer exactly once.
 #
 #   tests/cluster/replace.sh
@@ -71,7 +71,7 @@ received() {
   curl --silent "$(url "$1" /metrics)" | awk '/^quorate_snapshot_transfer_bytes_total.direction="in"/ { printf "%d", $2 / 1048576 }'
 }
 
-# join NODE: starts a new node with an empty directory, as the manual describes.
+# join NODE: starts a new node with an empty directory, as docs/operations.md describes.
 join() {
   local flags=()
   read -r -a flags <<<"$FLAGS"

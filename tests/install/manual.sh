@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Runs every command of README.md and docs/tour.md as written, in order, and fails if one does not do what the text says. A line
-# that ends with "# refused: ..." must fail; every other command must succeed. Tables in the text must have the columns that the commands
-# print.
+# Runs every command of README.md, docs/tour.md and docs/ledger.md as written, in order, and fails if
+# one does not do what the text says. A line that ends with "# refused: ..." must fail; every other
+# command must succeed. Tables in the text must have the columns that the commands print.
 #
 #   tests/install/manual.sh [FILE...]
 #
-# Needs the ports 7001 to 7003 and 7101 to 7103. `cargo install` installs into a temporary directory. scripts/test.sh is
-# left out: this script is part of it.
+# Needs the ports 7001 to 7003 and 7101 to 7103. `cargo install` installs into a temporary directory. scripts/test.sh and
+# `cargo test` are left out: the complete run contains this script and those tests.
 set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
@@ -33,7 +33,7 @@ commands() {
   awk '
     /^```sh$/ { inside = 1; print ""; next }
     /^```/ { inside = 0 }
-    !inside || /^scripts\/test\.sh/ { print ""; next }
+    !inside || /^(scripts\/test\.sh|cargo test)/ { print ""; next }
     # The next command needs the cluster, which a reader sees become ready.
     /^quorate dev.*&$/ { print $0 " echo $! >>\"$WORK/started\"; until quorate status >/dev/null 2>&1; do sleep 0.1; done"; next }
     { print }' "$1"
@@ -66,5 +66,5 @@ $(grep '^[<>]' "$WORK/difference")"
   say "$file: all commands did what it says"
 }
 
-(($# > 0)) || set -- README.md docs/tour.md
+(($# > 0)) || set -- README.md docs/tour.md docs/ledger.md
 for file in "$@"; do progress "running the commands of $file" 90 run "$file"; done

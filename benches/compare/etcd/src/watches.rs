@@ -113,7 +113,7 @@ async fn follow(
 impl Seen {
     fn take(&mut self, message: &WatchResponse) {
         self.created += usize::from(message.created());
-        // The default window of the journal is much longer than a run.
+        // The default retention of the journal is much longer than a run.
         self.wrong += u64::from(message.canceled());
         for row in message.events().iter().filter_map(|event| event.kv()) {
             let watch = &mut self.watches[message.watch_id() as usize - 1];
