@@ -9,7 +9,7 @@ use super::Client;
 use super::answer::{Answer, Error, Page, Read, Written};
 use super::ledgers::Range;
 use super::request::{Ask, Key, Repeat, escaped};
-use crate::api::text;
+use crate::api::kv::{DeleteBody, PutBody};
 
 pub use crate::api::kv::{Record, Tag};
 
@@ -126,20 +126,35 @@ pub struct Value {
 
 /// The result of writing a value.
 #[derive(Clone, Debug, Deserialize)]
+#[serde(from = "PutBody")]
 pub struct Stored {
     /// Version tag of the new value. The condition of a later write can refer to it.
-    #[serde(rename = "mod_index")]
     pub tag: Tag,
     /// Number of writes since the key was created. It is 1 if this write created the key.
-    #[serde(with = "text")]
     pub version: u64,
+}
+
+impl From<PutBody> for Stored {
+    fn from(body: PutBody) -> Stored {
+        Stored {
+            tag: body.mod_index,
+            version: body.version,
+        }
+    }
 }
 
 /// The result of deleting a key.
 #[derive(Clone, Debug, Deserialize)]
+#[serde(from = "DeleteBody")]
 pub struct Deleted {
     /// The version tag of the deleted value.
     pub was: Tag,
+}
+
+impl From<DeleteBody> for Deleted {
+    fn from(body: DeleteBody) -> Deleted {
+        Deleted { was: body.was }
+    }
 }
 
 /// Returns the API path of a key.

@@ -1,5 +1,6 @@
 //! Requests for ledgers, accounts and transfers.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
@@ -7,9 +8,12 @@ use serde::{Deserialize, Serialize};
 use super::Client;
 use super::answer::{Created, Error, Existence, Page, Read, SearchPage, Written};
 use super::request::{Ask, Key, Repeat, escaped};
+use crate::api::batch::{BatchBody, BatchRow};
+use crate::api::ledgers::AccountBody;
 pub use crate::api::ledgers::{Account, Balance, Ledger, Limits, Sums, TrialBalance};
 use crate::api::text;
 pub use crate::api::transfers::{BalancesAfter, BatchFate, StatementLine, Summary};
+use crate::api::transfers::{TransactionBody, TransferBody};
 use quorate_machine::BATCH_LEN_MAX;
 pub use quorate_machine::id::POSTINGS_MAX;
 
@@ -75,16 +79,24 @@ impl NewDescribedAccount {
 
 /// An account with the fields that can change.
 #[derive(Clone, Debug, Deserialize)]
+#[serde(from = "AccountBody")]
 pub struct DescribedAccount {
     /// The account, with its balance.
-    #[serde(flatten)]
     pub account: Account,
     /// Metadata: names and values.
-    #[serde(default)]
     pub metadata: BTreeMap<String, String>,
     /// Set if the account is closed.
-    #[serde(default)]
     pub closed: bool,
+}
+
+impl From<AccountBody> for DescribedAccount {
+    fn from(body: AccountBody) -> DescribedAccount {
+        DescribedAccount {
+            account: body.posted,
+            metadata: body.metadata,
+            closed: body.closed,
+        }
+    }
 }
 
 /// A change of an account or a transfer. Fields that are not given stay as they are.
@@ -135,13 +147,23 @@ pub struct AccountFilter {
 
 /// An account as it was at a past moment.
 #[derive(Clone, Debug, Deserialize)]
+#[serde(try_from = "AccountBody")]
 pub struct PastAccount {
     /// The account, with its balance at that moment.
-    #[serde(flatten)]
     pub account: Account,
     /// False if a later transfer could still get a log time before the requested moment.
-    #[serde(rename = "final")]
     pub is_final: bool,
+}
+
+impl TryFrom<AccountBody> for PastAccount {
+    type Error = &'static str;
+
+    fn try_from(body: AccountBody) -> Result<PastAccount, Self::Error> {
+        Ok(PastAccount {
+            account: body.posted,
+            is_final: body.is_final.ok_or("missing field `final`")?,
+        })
+    }
 }
 
 /// A moment in the past.
@@ -511,6 +533,7 @@ impl NewTransaction {
 
 /// A transaction that was posted or refused.
 #[derive(Clone, Debug, Deserialize)]
+#[serde(from = "TransactionBody")]
 pub struct Transaction {
     /// Id of the transaction.
     pub id: String,
@@ -524,8 +547,20 @@ pub struct Transaction {
     /// Time of the log entry that contains the transaction, in the format of RFC 3339.
     pub created_at: String,
     /// Index of the log entry that contains the transaction.
-    #[serde(with = "text")]
     pub created_index: u64,
+}
+
+impl From<TransactionBody> for Transaction {
+    fn from(body: TransactionBody) -> Transaction {
+        Transaction {
+            id: body.id,
+            status: body.status.into_owned(),
+            metadata: body.metadata.unwrap_or_default(),
+            postings: body.postings.into_iter().map(Transfer::from).collect(),
+            created_at: body.created_at,
+            created_index: body.created_index,
+        }
+    }
 }
 
 /// The result of a [`NewStep`].
@@ -540,16 +575,26 @@ pub enum Taken {
 
 /// A hold, as it is now.
 #[derive(Clone, Debug, Deserialize)]
+#[serde(try_from = "TransferBody")]
 pub struct Hold {
     /// The fields that every transfer has. The status is `held`, `captured`, `voided` or `expired`.
-    #[serde(flatten)]
     pub transfer: Transfer,
     /// Amount that is still held, in minor units.
-    #[serde(with = "text")]
     pub remaining: u128,
     /// Log time at which the hold ends by itself, in the format of RFC 3339.
-    #[serde(default)]
     pub expires_at: Option<String>,
+}
+
+impl TryFrom<TransferBody> for Hold {
+    type Error = &'static str;
+
+    fn try_from(mut body: TransferBody) -> Result<Hold, Self::Error> {
+        Ok(Hold {
+            remaining: body.remaining.ok_or("missing field `remaining`")?,
+            expires_at: body.expires_at.take(),
+            transfer: body.into(),
+        })
+    }
 }
 
 /// The money of an account that open holds reserve.
@@ -567,13 +612,13 @@ pub struct Pending {
 
 /// A transfer that was posted or refused.
 #[derive(Clone, Debug, Deserialize)]
+#[serde(from = "TransferBody")]
 pub struct Transfer {
     /// Id of the transfer.
     pub id: String,
     /// Status of the transfer: `posted` or `refused`, or for a hold `held` and then the way in which it ended.
     pub status: String,
     /// The reason for the refusal. Absent if the transfer was posted.
-    #[serde(default)]
     pub refusal: Option<String>,
     /// Id of the ledger that both accounts belong to. Absent if the transfer was refused because an account did not exist.
     pub ledger: Option<String>,
@@ -582,25 +627,42 @@ pub struct Transfer {
     /// Id of the credited account.
     pub credit_account: String,
     /// Amount in minor units.
-    #[serde(with = "text")]
     pub amount: u128,
     /// The kind of the transfer, as a number that the sender chose.
     pub code: u32,
     /// Set if the transfer was linked to the next one of its batch.
     pub linked: bool,
     /// Metadata of the transfer. Empty if it is only in a period file that the node cannot reach.
-    #[serde(deserialize_with = "or_default")]
     pub metadata: BTreeMap<String, String>,
     /// Sums of both accounts right after the transfer. See [`Transfer::is_archived`].
-    #[serde(deserialize_with = "or_default")]
     pub balances_after: BalancesAfter,
     /// Time of the log entry that contains the transfer, in the format of RFC 3339.
     pub created_at: String,
     /// Index of the log entry that contains the transfer.
-    #[serde(with = "text")]
     pub created_index: u64,
     /// Position of the transfer in its log entry.
     pub seq: u32,
+}
+
+impl From<TransferBody> for Transfer {
+    fn from(body: TransferBody) -> Transfer {
+        Transfer {
+            id: body.id,
+            status: body.status.into_owned(),
+            refusal: body.refusal.map(Cow::into_owned),
+            ledger: body.ledger,
+            debit_account: body.debit_account,
+            credit_account: body.credit_account,
+            amount: body.amount,
+            code: body.code,
+            linked: body.linked,
+            metadata: body.metadata.unwrap_or_default(),
+            balances_after: body.balances_after.unwrap_or_default(),
+            created_at: body.created_at,
+            created_index: body.created_index,
+            seq: body.seq,
+        }
+    }
 }
 
 impl Transfer {
@@ -609,13 +671,6 @@ impl Transfer {
     pub fn is_archived(&self) -> bool {
         self.status == "posted" && self.balances_after == BalancesAfter::default()
     }
-}
-
-/// Reads a value that can be null.
-fn or_default<'de, D: serde::Deserializer<'de>, T: Default + Deserialize<'de>>(
-    from: D,
-) -> Result<T, D::Error> {
-    Ok(Option::deserialize(from)?.unwrap_or_default())
 }
 
 /// Transfers that are posted in order, in one log entry. Each transfer succeeds or fails independently, unless it is
@@ -630,7 +685,7 @@ pub struct Batch {
 }
 
 #[derive(Serialize)]
-struct BatchBody<'a> {
+struct BatchRequest<'a> {
     transfers: &'a [NewTransfer],
 }
 
@@ -653,7 +708,7 @@ impl Batch {
             let why = format!("a batch has 1 to {BATCH_LEN_MAX} transfers, this one has {count}");
             return Err(Error::Invalid(why));
         }
-        let body = BatchBody {
+        let body = BatchRequest {
             transfers: &self.transfers,
         };
         let repeat = Repeat::ByKey(self.idempotency_key.clone());
@@ -663,6 +718,7 @@ impl Batch {
 
 /// The results of a batch.
 #[derive(Clone, Debug, Deserialize)]
+#[serde(from = "BatchBody<BatchResult>")]
 pub struct BatchResults {
     /// Number of transfers with each result.
     pub summary: Summary,
@@ -670,19 +726,38 @@ pub struct BatchResults {
     pub results: Vec<BatchResult>,
 }
 
+impl From<BatchBody<BatchResult>> for BatchResults {
+    fn from(body: BatchBody<BatchResult>) -> BatchResults {
+        BatchResults {
+            summary: body.summary,
+            results: body.results,
+        }
+    }
+}
+
 /// The result of one transfer of a batch.
 #[derive(Clone, Debug, Deserialize)]
+#[serde(from = "BatchRow<'static>")]
 pub struct BatchResult {
     /// Id of the transfer.
     pub id: String,
     /// Result of the transfer.
     pub result: BatchFate,
     /// Machine-readable code of the refusal. Absent if the transfer was not refused.
-    #[serde(default)]
     pub code: Option<String>,
     /// Human-readable reason for the refusal. Absent if the transfer was not refused.
-    #[serde(default)]
     pub detail: Option<String>,
+}
+
+impl From<BatchRow<'_>> for BatchResult {
+    fn from(body: BatchRow<'_>) -> BatchResult {
+        BatchResult {
+            id: body.id.into_owned(),
+            result: body.result,
+            code: body.code.map(Cow::into_owned),
+            detail: body.detail,
+        }
+    }
 }
 
 /// The order of a list of transfers.

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde::Deserialize;
+use serde::Deserialize as _;
 use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -17,16 +17,11 @@ use super::kv::{Condition, Put, Record, Stored, Tag, path};
 use super::ledgers::Range;
 use super::request::{Ask, Key, Repeat};
 use super::{Client, Level};
-use crate::api::text;
+use crate::api::events::KeyState;
+use crate::api::kv::LeaseBody;
 
 /// Pause before a failed request is sent again.
 const PAUSE: Duration = Duration::from_millis(100);
-
-#[derive(Debug, Deserialize)]
-struct Granted {
-    #[serde(with = "text")]
-    id: u64,
-}
 
 /// A candidate for a lock. A task renews its lease in the background. If the value is dropped, the lock is free after its time to live.
 #[derive(Debug)]
@@ -64,7 +59,12 @@ impl Client {
             json!({ "ttl": format!("{}ms", ttl.as_millis()) }),
         );
         let grant = Ask::post("/v1/leases", &body, Repeat::ByKey(Key::make()));
-        let lease = self.for_lease(ttl).write::<Granted>(&grant).await?.value.id;
+        let lease = self
+            .for_lease(ttl)
+            .write::<LeaseBody>(&grant)
+            .await?
+            .value
+            .id;
         let prefix = format!("{name}/");
         let put = Put::new(format!("{prefix}{lease:x}"), value).only_if(Condition::Absent);
         let ask = put.ask()?.param("lease", Some(&lease.to_string()));
@@ -241,7 +241,9 @@ impl Lock {
             if self.valid.has_changed().is_err() {
                 return Err(gone(&key));
             }
-            if event.name == "delete" && [ahead, &key].iter().any(|key| event.data["key"] == **key)
+            if event.name == "delete"
+                && let Ok(deleted) = KeyState::deserialize(&event.data)
+                && (deleted.key() == ahead || deleted.key() == key)
             {
                 return Ok(false);
             }

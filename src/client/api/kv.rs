@@ -5,8 +5,8 @@ use std::str::FromStr;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
-use quorate_machine::KvRow;
 use quorate_machine::id::is_digits;
+use quorate_machine::{KvRow, ModIndex};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -37,6 +37,12 @@ impl FromStr for Tag {
     }
 }
 
+impl From<ModIndex> for Tag {
+    fn from(at: ModIndex) -> Tag {
+        Tag(at.to_string())
+    }
+}
+
 impl fmt::Display for Tag {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
@@ -62,7 +68,7 @@ pub struct Record {
     #[serde(with = "text")]
     #[schema(schema_with = schema::digits)]
     pub version: u64,
-    /// Revision of the write that created the key. Keys that were last written before level 3 have no revisions.
+    /// Revision of the write that created the key. Keys that were last written before cluster version 3 have no revisions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::digits, required = false)]
     create_revision: Option<Text<u64>>,
@@ -94,8 +100,8 @@ impl From<KvRow> for Record {
             key: row.key,
             value,
             encoding,
-            create_index: Tag(row.created.to_string()),
-            mod_index: Tag(row.modified.to_string()),
+            create_index: row.created.into(),
+            mod_index: row.modified.into(),
             version: row.version,
             create_revision: revisions.map(|revisions| Text(revisions.created)),
             mod_revision: revisions.map(|revisions| Text(revisions.modified)),
@@ -117,6 +123,12 @@ impl Record {
         self.lease.is_some()
     }
 
+    /// Returns the value as the API shows it: as text if it is valid UTF-8, else as base64.
+    #[doc(hidden)]
+    pub fn encoded(&self) -> &str {
+        &self.value
+    }
+
     /// Returns the bytes of the value, or `None` if the record contains invalid base64.
     pub fn bytes(&self) -> Option<Bytes> {
         match self.encoding {
@@ -124,6 +136,92 @@ impl Record {
             Encoding::Base64 => BASE64_STANDARD.decode(&self.value).ok().map(Bytes::from),
         }
     }
+}
+
+/// The result of a write.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Put)]
+pub struct PutBody {
+    /// The log index of this write.
+    #[serde(default, with = "text")]
+    #[schema(schema_with = schema::digits, required = true)]
+    pub index: u64,
+    /// Version tag of this write.
+    #[schema(schema_with = schema::mod_index)]
+    pub mod_index: Tag,
+    /// Version tag of the write that created the key.
+    #[serde(default)]
+    #[schema(schema_with = schema::mod_index, required = true)]
+    pub create_index: String,
+    /// Number of writes since the key was created, including the first.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::digits)]
+    pub version: u64,
+}
+
+/// The result of a deletion.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Deleted)]
+pub struct DeleteBody {
+    /// The number of removed keys.
+    #[serde(default)]
+    #[schema(schema_with = schema::small, required = true)]
+    pub deleted: u32,
+    /// The modification index of the deleted value.
+    #[schema(schema_with = schema::mod_index)]
+    pub was: Tag,
+    /// The log index of this write.
+    #[serde(default, with = "text")]
+    #[schema(schema_with = schema::digits, required = true)]
+    pub index: u64,
+}
+
+/// The result of a transaction.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = TxnResult)]
+pub struct TxnBody {
+    /// Whether all conditions held.
+    pub succeeded: bool,
+    #[expect(missing_docs, reason = "a comment would change the OpenAPI document")]
+    pub results: Vec<OpResult>,
+    /// The newest revision after the transaction.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::digits)]
+    pub revision: u64,
+    /// The log index of this write.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::digits)]
+    pub index: u64,
+}
+
+/// The result of an operation.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum OpResult {
+    /// The new `mod_index` of the key.
+    ModIndex(String),
+    /// The number of removed keys.
+    Deleted(u64),
+    /// The keys that were read.
+    Keys(Vec<Record>),
+}
+
+/// A lease.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Lease)]
+pub struct LeaseBody {
+    /// The id of the lease.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::digits)]
+    pub id: u64,
+    /// The time to live, such as `30s`.
+    pub ttl: String,
+    /// The part of it that is left. Only a read shows it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub left: Option<String>,
+    /// The keys. Only a read shows them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keys: Option<Vec<String>>,
 }
 
 #[cfg(test)]

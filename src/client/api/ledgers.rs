@@ -1,5 +1,7 @@
 //! Types of ledgers and accounts.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -115,6 +117,39 @@ pub struct Account {
 
 fn sides() -> utoipa::openapi::Object {
     schema::one_of(&["debit", "credit"])
+}
+
+/// An account with the money that open holds reserve.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = AccountWithHolds)]
+pub struct AccountBody {
+    #[expect(missing_docs, reason = "a comment would change the OpenAPI document")]
+    #[serde(flatten)]
+    pub posted: Account,
+    /// The present metadata, also in answers about the past.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub metadata: BTreeMap<String, String>,
+    /// Whether the account is closed now. It then takes part in no new transfers.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub closed: bool,
+    /// The debits that open holds reserve, in minor units. Null in answers about the past.
+    #[serde(default, with = "text::option")]
+    #[schema(schema_with = schema::maybe_digits, required = true)]
+    pub debits_pending: Option<u128>,
+    /// The credits that open holds reserve, in minor units. Null in answers about the past.
+    #[serde(default, with = "text::option")]
+    #[schema(schema_with = schema::maybe_digits, required = true)]
+    pub credits_pending: Option<u128>,
+    /// The balance without the money that is held, in minor units. Money that is held for the account is not part of it. Null in
+    /// answers about the past.
+    #[schema(required = true)]
+    pub available: Option<String>,
+    /// Only in answers about the past: false if a later transfer could still get a log time before the requested moment.
+    #[serde(rename = "final", skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::flag, required = false)]
+    pub is_final: Option<bool>,
 }
 
 /// The balance of an account.

@@ -7,7 +7,9 @@
 //! nodes do not send.
 
 pub mod answer;
+pub mod batch;
 pub mod cluster;
+pub mod events;
 pub mod kv;
 pub mod ledgers;
 pub mod schema;

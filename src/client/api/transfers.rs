@@ -1,13 +1,176 @@
-//! Types that describe transfers and the results of a batch.
+//! Types that describe transfers, transactions and statements.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use quorate_machine::refusal;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use utoipa::ToSchema;
-use utoipa::openapi::schema::{Object, Type};
+use utoipa::openapi::schema::Object;
 
+use super::answer::{Existence, created_or_exists};
+pub use super::batch::{BatchFate, Summary};
 use super::ledgers::Sums;
-use super::schema;
+use super::{schema, text};
+
+/// A transfer that was posted or permanently refused.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Transfer)]
+pub struct TransferBody {
+    /// The id. `o77/2` is the second posting of the transaction `o77`.
+    #[schema(schema_with = schema::transfer_id)]
+    pub id: String,
+    /// In the answer to a create: `created` by this request, or `exists` if it was posted earlier with the same fields.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = created_or_exists, required = false)]
+    pub result: Option<Existence>,
+    /// For a hold: `held` while it is open, and then the way in which it ended.
+    #[schema(schema_with = statuses)]
+    pub status: Cow<'static, str>,
+    /// The reason for the refusal, if the transfer was refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = refusals, required = false)]
+    pub refusal: Option<Cow<'static, str>>,
+    /// The id of the ledger. Null in a refused transfer if an account did not exist.
+    pub ledger: Option<String>,
+    /// The id of the debited account.
+    #[schema(schema_with = schema::id)]
+    pub debit_account: String,
+    /// The id of the credited account.
+    #[schema(schema_with = schema::id)]
+    pub credit_account: String,
+    /// The amount in minor units.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::minor_units)]
+    pub amount: u128,
+    /// The kind of the transfer, as a number chosen by the client.
+    #[schema(schema_with = schema::small)]
+    pub code: u32,
+    /// Whether the transfer is linked to the next one in its batch. Linked transfers are posted together or not at all.
+    pub linked: bool,
+    /// Null if the transfer has metadata, and it is only in the file that `archived` names.
+    #[schema(required = true)]
+    pub metadata: Option<BTreeMap<String, String>>,
+    /// Null if the transfer is `archived`.
+    #[schema(required = true)]
+    pub balances_after: Option<BalancesAfter>,
+    /// The period file with the whole transfer, if the node cannot reach it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub archived: Option<ArchivedIn>,
+    /// The log time of the transfer. Log time never decreases from one log entry to the next.
+    #[schema(schema_with = schema::time)]
+    pub created_at: String,
+    /// The log index of the entry that contains the transfer.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::digits)]
+    pub created_index: u64,
+    /// The position of the transfer among the records of its log entry, from 0.
+    #[schema(schema_with = schema::small)]
+    pub seq: u32,
+    /// Kind of the transfer. Absent for an ordinary transfer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = kinds, required = false)]
+    pub kind: Option<Cow<'static, str>>,
+    /// The earlier transfer that was captured, voided or refunded. Absent if its period file is missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::transfer_id, required = false)]
+    pub of: Option<String>,
+    /// The amount that a hold still reserves, in minor units.
+    #[serde(
+        default,
+        with = "text::option",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schema(schema_with = schema::minor_units, required = false)]
+    pub remaining: Option<u128>,
+    /// The log time at which a hold ends by itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::time, required = false)]
+    pub expires_at: Option<String>,
+    /// The log index of this write, or the applied index of this read. Absent in lists, where each page has one index.
+    #[serde(
+        default,
+        with = "text::option",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schema(schema_with = schema::digits, required = false)]
+    pub index: Option<u64>,
+}
+
+/// A period file that the operator has deleted or moved out of reach.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ArchivedIn {
+    /// The path below the folder for periods.
+    pub file: String,
+    /// The BLAKE3 hash of the file.
+    pub hash: String,
+}
+
+/// The kinds of transfers that are not ordinary ones.
+pub const KINDS: &[&str; 4] = &["hold", "capture", "void", "refund"];
+
+fn statuses() -> Object {
+    schema::one_of(&["posted", "refused", "held", "captured", "voided", "expired"])
+}
+
+fn kinds() -> Object {
+    schema::one_of(KINDS)
+}
+
+fn refusals() -> Object {
+    let mut names: Vec<_> = (1..=refusal::LAST).filter_map(refusal::name).collect();
+    names.dedup();
+    schema::one_of(&names)
+}
+
+/// A transaction that was posted or permanently refused.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Transaction)]
+pub struct TransactionBody {
+    /// The id, which is also that of the first posting.
+    #[schema(schema_with = schema::id)]
+    pub id: String,
+    /// In the answer to a create: `created` by this request, or `exists` if it was posted earlier with the same fields.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = created_or_exists, required = false)]
+    pub result: Option<Existence>,
+    /// `posted` or `refused`.
+    #[schema(schema_with = transaction_statuses)]
+    pub status: Cow<'static, str>,
+    /// Null if the metadata is only in a period file that the node cannot reach.
+    #[schema(required = true)]
+    pub metadata: Option<BTreeMap<String, String>>,
+    /// The postings as transfers. If the transaction was refused, these are the first posting and the one that caused the refusal.
+    pub postings: Vec<TransferBody>,
+    /// The log time of the transaction.
+    #[schema(schema_with = schema::time)]
+    pub created_at: String,
+    /// The log index of the entry that contains the transaction.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::digits)]
+    pub created_index: u64,
+    /// The log index of this write, or the applied index of this read.
+    #[serde(default, with = "text")]
+    #[schema(schema_with = schema::digits, required = true)]
+    pub index: u64,
+}
+
+fn transaction_statuses() -> Object {
+    schema::one_of(&["posted", "refused"])
+}
+
+/// The answer to a transfer.
+#[derive(Clone, Debug, Deserialize, ToSchema)]
+#[serde(untagged)]
+#[schema(as = Posted)]
+pub enum PostedBody {
+    #[expect(missing_docs, reason = "a comment would change the OpenAPI document")]
+    Transfer(Box<TransferBody>),
+    /// A step that was taken for each posting of a transaction.
+    Transaction(TransactionBody),
+}
 
 /// The debits and credits of both accounts right after the transfer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -67,38 +230,28 @@ impl StatementLine {
         "metadata",
         "final",
     ];
+
+    /// Returns the cells of this line in a CSV file, in the order of [`StatementLine::NAMES`].
+    #[doc(hidden)]
+    pub fn cells(&self) -> [String; 11] {
+        let line = self.clone();
+        let cells = [
+            Some(line.kind),
+            line.time,
+            line.date,
+            line.id,
+            line.other_account,
+            line.debit,
+            line.credit,
+            Some(line.balance),
+            Some(line.asset),
+            line.metadata.map(|pairs| json!(pairs).to_string()),
+            line.is_final.map(|is_final| is_final.to_string()),
+        ];
+        cells.map(Option::unwrap_or_default)
+    }
 }
 
 fn line_kinds() -> Object {
     schema::one_of(&["opening", "transfer", "closing"])
-}
-
-/// The number of transfers with each result.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Summary {
-    /// Number of transfers that this batch posted.
-    #[schema(schema_with = count)]
-    pub created: u64,
-    /// Number of transfers that were posted earlier, with the same fields.
-    #[schema(schema_with = count)]
-    pub exists: u64,
-    /// Number of transfers that were refused.
-    #[schema(schema_with = count)]
-    pub refused: u64,
-}
-
-fn count() -> Object {
-    schema::object(Type::Integer).minimum(Some(0u64)).build()
-}
-
-/// The kind of result of one transfer in a batch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum BatchFate {
-    /// The transfer was posted by this batch.
-    Created,
-    /// The transfer was posted earlier, with the same fields.
-    Exists,
-    /// The transfer was refused.
-    Refused,
 }

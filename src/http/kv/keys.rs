@@ -9,17 +9,14 @@ use std::sync::LazyLock;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use quorate_client::api::answer::{Indexed, Page};
-use quorate_client::api::kv::Record;
+use quorate_client::api::kv::{DeleteBody, PutBody, Record};
 use quorate_client::api::schema;
-use quorate_client::api::text::Text;
 use quorate_machine::{
     ACCESS_KEY, Attach, Command, Compare, Done, Expect, KEY_LEN_MAX, KeyCommand, KeyRange,
     KvDelete, KvPut, ModIndex, Op, Rejection, Relation, Reply, Target, VALUE_LEN_MAX,
 };
 use quorate_raft::Written;
 use quorate_storage::state::{At, KvPage, When};
-use serde::Serialize;
-use utoipa::ToSchema;
 use utoipa::openapi::Object;
 
 use crate::access::{Access, READ_KEYS, Scope, WRITE_KEYS};
@@ -173,20 +170,6 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
     Ok(Answer::page(call, &page).read(found.index, &permit))
 }
 
-/// The result of a write.
-#[derive(Debug, Serialize, ToSchema)]
-struct Put {
-    /// The log index of this write.
-    #[schema(schema_with = schema::digits)]
-    index: Text<u64>,
-    #[schema(schema_with = schema::mod_index)]
-    mod_index: String,
-    #[schema(schema_with = schema::mod_index)]
-    create_index: String,
-    #[schema(schema_with = schema::digits)]
-    version: Text<u64>,
-}
-
 async fn put(app: &Shared, call: &ClientRequest) -> Result {
     let key = key(call)?;
     let mut params = call.params(&PUT_PARAMS);
@@ -214,11 +197,11 @@ async fn put(app: &Shared, call: &ClientRequest) -> Result {
             _ => return Err(ApiError::lost("key")),
         },
     };
-    let body = Put {
-        index: Text(written.index),
-        mod_index: modified.to_string(),
+    let body = PutBody {
+        index: written.index,
+        mod_index: modified.into(),
         create_index: created.to_string(),
-        version: Text(version),
+        version,
     };
     let status = match version {
         1 => StatusCode::CREATED,
@@ -286,19 +269,6 @@ async fn put_leased(
     execute(app, call, terms, KeyCommand::Txn(ops)).await
 }
 
-/// The result of a deletion.
-#[derive(Debug, Serialize, ToSchema)]
-struct Deleted {
-    #[schema(schema_with = schema::small)]
-    deleted: u32,
-    /// The modification index of the deleted value.
-    #[schema(schema_with = schema::mod_index)]
-    was: String,
-    /// The log index of this write.
-    #[schema(schema_with = schema::digits)]
-    index: Text<u64>,
-}
-
 async fn delete(app: &Shared, call: &ClientRequest) -> Result {
     let key = key(call)?;
     let (expect, terms) = write_condition(call, call.params(WRITE_PARAMS), "DELETE /v1/kv/{key}")?;
@@ -309,10 +279,10 @@ async fn delete(app: &Shared, call: &ClientRequest) -> Result {
         .map_err(|error| error.check(|| check_url(call)))?;
     match written.reply {
         Reply::KvDeleted { was } => {
-            let body = Deleted {
+            let body = DeleteBody {
                 deleted: 1,
-                was: was.to_string(),
-                index: Text(written.index),
+                was: was.into(),
+                index: written.index,
             };
             Ok(Answer::json(&body).written(&written))
         }
@@ -385,8 +355,8 @@ pub fn routes(limits: &Limits) -> Routes {
             .query("ttl", "Removes the key after this time, unless it is written again.", ttl_schema())
             .query("lease", "Removes the key when this lease ends.", lease_schema())
             .takes_bytes(BYTES, limits.value_bytes_max)
-            .answers::<Put>(201, "The key was created.")
-            .answers::<Put>(200, "The value was replaced.")
+            .answers::<PutBody>(201, "The key was created.")
+            .answers::<PutBody>(200, "The value was replaced.")
             .sends(&["ETag", "Kv-Version"]),
         )
         .route(
@@ -398,7 +368,7 @@ pub fn routes(limits: &Limits) -> Routes {
                 "Remove a key",
                 "The removal can depend on a condition.",
             ))
-            .answers::<Deleted>(200, "The key was removed."),
+            .answers::<DeleteBody>(200, "The key was removed."),
         )
 }
 

@@ -6,18 +6,15 @@ use axum::http::StatusCode;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
 use quorate_client::api::answer::Indexed;
-use quorate_client::api::kv::Record;
+use quorate_client::api::kv::{LeaseBody, OpResult, Record, TxnBody};
 use quorate_client::api::schema;
-use quorate_client::api::text::Text;
 use quorate_machine::id::is_digits;
 use quorate_machine::{
     Attach, Compare, Done, KEY_LEN_MAX, KeyCommand, KeyRange, ModIndex, OPS_MAX, Op, Relation,
     Reply, TTL_MAX, Target,
 };
 use quorate_raft::Written;
-use serde::Serialize;
 use serde_json::json;
-use utoipa::ToSchema;
 use utoipa::openapi::Object;
 
 use crate::access::{READ_KEYS, WRITE_KEYS};
@@ -68,7 +65,7 @@ pub fn routes() -> Routes {
             )
             .writes()
             .takes(describe(read_txn), example)
-            .answers::<TxnResult>(200, "The results of the executed operations."),
+            .answers::<TxnBody>(200, "The results of the executed operations."),
         )
         .route(
             "POST /v1/leases",
@@ -77,7 +74,7 @@ pub fn routes() -> Routes {
             Operation::new("createLease", "kv", "Create a lease", renewals)
                 .writes()
                 .takes(describe(read_grant), json!({ "ttl": "30s" }))
-                .answers::<Indexed<Lease>>(201, "The lease."),
+                .answers::<Indexed<LeaseBody>>(201, "The lease."),
         )
         .route(
             "GET /v1/leases/{id}",
@@ -85,7 +82,7 @@ pub fn routes() -> Routes {
             show,
             of_lease("getLease", "Get a lease", "The client must be able to read all its keys.")
                 .reads()
-                .answers::<Indexed<Lease>>(200, "The lease with its keys."),
+                .answers::<Indexed<LeaseBody>>(200, "The lease with its keys."),
         )
         .route(
             "POST /v1/leases/{id}/renew",
@@ -96,7 +93,7 @@ pub fn routes() -> Routes {
             renew,
             of_lease("renewLease", "Renew a lease", renewals)
                 .waits()
-                .answers::<Indexed<Lease>>(200, "The time to live has begun again."),
+                .answers::<Indexed<LeaseBody>>(200, "The time to live has begun again."),
         )
         .route(
             "DELETE /v1/leases/{id}",
@@ -104,7 +101,7 @@ pub fn routes() -> Routes {
             revoke,
             of_lease("revokeLease", "End a lease", "Removes its keys, up to 1000 in one revision, and answers when the last one is gone.")
                 .writes()
-                .answers::<Indexed<Lease>>(200, "The lease has ended."),
+                .answers::<Indexed<LeaseBody>>(200, "The lease has ended."),
         )
 }
 
@@ -133,32 +130,6 @@ pub fn results(written: &Written) -> Result<(u64, &[Done])> {
         Reply::Keys { revision, results } => Ok((*revision, results)),
         _ => Err(ApiError::refused(written)),
     }
-}
-
-/// The result of a transaction.
-#[derive(Debug, Serialize, ToSchema)]
-struct TxnResult {
-    /// Whether all conditions held.
-    succeeded: bool,
-    results: Vec<OpResult>,
-    /// The newest revision after the transaction.
-    #[schema(schema_with = schema::digits)]
-    revision: Text<u64>,
-    /// The log index of this write.
-    #[schema(schema_with = schema::digits)]
-    index: Text<u64>,
-}
-
-/// The result of an operation.
-#[derive(Debug, Serialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-enum OpResult {
-    /// The new `mod_index` of the key.
-    ModIndex(String),
-    /// The number of removed keys.
-    Deleted(u64),
-    /// The keys that were read.
-    Keys(Vec<Record>),
 }
 
 async fn txn(app: &Shared, call: &ClientRequest) -> Result {
@@ -191,11 +162,11 @@ fn txn_answer(written: &Written) -> Result {
         Done::Got(rows) => Some(OpResult::Keys(rows.into_iter().map(Record::from).collect())),
         Done::If(_) | Done::Lease { .. } | Done::Selected { .. } | Done::KeysLeft => None,
     });
-    let body = TxnResult {
+    let body = TxnBody {
         succeeded: done.first() == Some(&Done::If(true)),
         results: results.collect(),
-        revision: Text(revision),
-        index: Text(written.index),
+        revision,
+        index: written.index,
     };
     Ok(Answer::json(&body).written(written))
 }
@@ -356,21 +327,6 @@ fn read_grant(fields: &mut Fields<'_, '_>) -> u64 {
     parse_ttl(&ttl).unwrap_or_default()
 }
 
-/// A lease.
-#[derive(Debug, Serialize, ToSchema)]
-struct Lease {
-    #[schema(schema_with = schema::digits)]
-    id: Text<u64>,
-    /// The time to live, such as `30s`.
-    ttl: String,
-    /// The part of it that is left. Only a read shows it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    left: Option<String>,
-    /// The keys. Only a read shows them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    keys: Option<Vec<String>>,
-}
-
 fn lease_id(call: &ClientRequest) -> Result<u64> {
     let id = call.path_id(LEASES)?;
     let wrong = || ApiError::invalid(Place::parameter("id"), format!("{id:?} is not {LEASE}"));
@@ -383,8 +339,8 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let found = find_lease(app, call, id, Keys::Listed).await?;
     let absent = || ApiError::absent(Code::LeaseNotFound, &id.to_string(), found.index, &permit);
     let row = found.value.ok_or_else(absent)?;
-    let lease = Lease {
-        id: Text(id),
+    let lease = LeaseBody {
+        id,
         ttl: format!("{}s", row.ttl),
         left: Some(format!("{}s", row.left)),
         keys: Some(row.keys),
@@ -421,8 +377,8 @@ async fn change(
     let (_, &[Done::Lease { id, ttl }]) = results(&written)? else {
         return Err(ApiError::lost("lease"));
     };
-    let lease = Lease {
-        id: Text(id),
+    let lease = LeaseBody {
+        id,
         ttl: format!("{ttl}s"),
         left: None,
         keys: None,

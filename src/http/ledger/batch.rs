@@ -2,20 +2,18 @@
 //! transfer is independent, unless it is linked with others into a chain. A batch of transactions is such a command too, with one chain
 //! and one result for each transaction.
 
+use std::borrow::Cow;
 use std::ops::Range;
 use std::time::Instant;
 
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use quorate_client::api::batch::{BatchBody, BatchFate, BatchRow, Summary};
 use quorate_client::api::schema;
-use quorate_client::api::text::Text;
-use quorate_client::api::transfers::{BatchFate, Summary};
 use quorate_interchange::{Format, Options, Transfer, Unreadable};
 use quorate_machine::{Command, Fault, NewTransfer, Rejection, Reply, TransferResult, reply};
 use quorate_raft::{ReadLevel, Written};
 use quorate_storage::state::View;
-use serde::Serialize;
 use serde_json::json;
-use utoipa::ToSchema;
 use utoipa::openapi::schema::{AdditionalProperties, ArrayBuilder, Object, ObjectBuilder};
 
 use crate::access::{Access, Scope, WRITE_LEDGER};
@@ -30,7 +28,7 @@ use crate::input::json::{Pairs, Value, read_list};
 use crate::ledger::references::find_earlier_transfers;
 use crate::ledger::transactions::{self, OTHER_POSTINGS};
 use crate::ledger::transfers::{
-    Draft, Earlier, REFUSALS, REFUSED_EARLIER, TAKEN, example, find_earlier, find_units,
+    Draft, Earlier, REFUSED_EARLIER, TAKEN, example, find_earlier, find_units,
 };
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -109,10 +107,6 @@ fn body(transfers_max: usize) -> Object {
         .required(LIST)
         .additional_properties(Some(AdditionalProperties::FreeForm(false)))
         .build()
-}
-
-fn refusals() -> Object {
-    schema::one_of(&REFUSALS.iter().map(|code| code.name()).collect::<Vec<_>>())
 }
 
 /// Reads the parameters of a request to `endpoint`. Also returns whether it is an error if nothing is posted.
@@ -236,7 +230,7 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
     let mut explained = explain(app, call, written.index, &mut postings, &results).await?;
     for (which, fate) in explained.results.iter_mut().enumerate() {
         let first = spans[which].start;
-        fate.id = &drafts[first].id;
+        fate.id = Cow::Borrowed(&drafts[first].id);
         match results[which] {
             // Only the last posting of a transaction is not linked.
             TransferResult::Refused(Rejection::ExistsWithDifferentFields { fields })
@@ -321,57 +315,11 @@ pub fn read(body: &[u8], max: usize) -> Result<Vec<Draft<'_>>> {
     Ok(drafts)
 }
 
-#[derive(Debug, Serialize, ToSchema)]
-struct Results<'a> {
-    /// The log index of this write.
-    #[schema(schema_with = schema::digits)]
-    index: Text<u64>,
-    summary: Summary,
-    /// The results of the transfers or transactions, in the order of the request.
-    results: Vec<Fate<'a>>,
-}
+type Results<'a> = BatchBody<BatchRow<'a>>;
 
-impl Results<'_> {
-    /// Returns whether an earlier request had already received one of the refusals.
-    fn is_repeated(&self) -> bool {
-        self.results.iter().any(|fate| fate.refused_at.is_some())
-    }
-}
-
-/// The result of one transfer or transaction.
-#[derive(Debug, Serialize, ToSchema)]
-struct Fate<'a> {
-    #[schema(schema_with = schema::id)]
-    id: &'a str,
-    #[schema(inline)]
-    result: BatchFate,
-    /// The reason for the refusal, if the transfer was refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = refusals, required = false)]
-    code: Option<&'static str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    detail: Option<String>,
-    /// The place of the posting that was refused in its transaction, from 0.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = schema::small, required = false)]
-    posting: Option<usize>,
-    /// The log index of the existing transfer, if `result` is `exists`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = schema::digits, required = false)]
-    created_index: Option<Text<u64>>,
-    /// The log time of the first refusal, if the transfer was refused before this request. The id stays refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = schema::time, required = false)]
-    refused_at: Option<String>,
-    /// The log index of the first refusal, if the transfer was refused before this request.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = schema::digits, required = false)]
-    refused_index: Option<Text<u64>>,
-    /// The position of the transfer among the records of its log entry, from 0. Absent if the transfer was refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = schema::small, required = false)]
-    seq: Option<u32>,
+/// Returns whether an earlier request had already received one of the refusals.
+fn is_repeated(results: &Results<'_>) -> bool {
+    results.results.iter().any(|fate| fate.refused_at.is_some())
 }
 
 /// Describes the results of a batch. `earlier` has one element for each refused transfer. If an earlier request had already received
@@ -391,17 +339,7 @@ fn describe<'d>(
     let mut summary = Summary::default();
     let mut earlier = earlier.into_iter();
     let results = drafts.iter().zip(results).map(|(draft, result)| {
-        let mut fate = Fate {
-            id: &draft.id,
-            result: BatchFate::Created,
-            code: None,
-            detail: None,
-            posting: None,
-            created_index: None,
-            refused_at: None,
-            refused_index: None,
-            seq: None,
-        };
+        let mut fate = BatchRow::new(&*draft.id, BatchFate::Created);
         match result {
             TransferResult::Created(at) => {
                 summary.created += 1;
@@ -410,13 +348,13 @@ fn describe<'d>(
             TransferResult::Exists(at) => {
                 summary.exists += 1;
                 fate.result = BatchFate::Exists;
-                fate.created_index = Some(Text(at.index));
+                fate.created_index = Some(at.index);
                 fate.seq = Some(at.record);
             }
             TransferResult::Refused(rejection) => {
                 summary.refused += 1;
                 fate.result = BatchFate::Refused;
-                fate.code = Some(rejection.code());
+                fate.code = Some(rejection.code().into());
                 let is_taken = matches!(rejection, Rejection::ExistsWithDifferentFields { .. });
                 let reason = match is_taken && !sees_all {
                     true => TAKEN.to_owned(),
@@ -426,7 +364,7 @@ fn describe<'d>(
                     None => reason,
                     Some(first) => {
                         let detail = first.describe(&reason);
-                        fate.refused_index = Some(Text(first.index));
+                        fate.refused_index = Some(first.index);
                         fate.refused_at = Some(first.at);
                         detail
                     }
@@ -437,7 +375,7 @@ fn describe<'d>(
     });
     let results = results.collect();
     Results {
-        index: Text(index),
+        index,
         summary,
         results,
     }
@@ -459,9 +397,10 @@ fn answer(results: &Results<'_>) -> Answer {
         _ => StatusCode::MULTI_STATUS,
     };
     let answer = Answer::json(results).status(status);
-    match results.is_repeated() {
-        true => answer.header(REFUSED_EARLIER, HeaderValue::from_static("true")),
-        false => answer,
+    if is_repeated(results) {
+        answer.header(REFUSED_EARLIER, HeaderValue::from_static("true"))
+    } else {
+        answer
     }
 }
 
@@ -469,15 +408,16 @@ fn answer(results: &Results<'_>) -> Answer {
 /// the consequence of another one.
 fn nothing_posted(results: &Results<'_>) -> Problem {
     let mut refusals = results.results.iter();
-    let cause = refusals.find(|fate| fate.code != Some(Code::ChainFailed.name()));
+    let cause = refusals.find(|fate| fate.code.as_deref() != Some(Code::ChainFailed.name()));
     let cause = cause.and_then(|fate| Some(format!(". {}: {}", fate.id, fate.detail.as_ref()?)));
     let detail = format!("no transfer was posted{}", cause.unwrap_or_default());
     let problem = Problem::new(Code::NothingPosted, detail)
         .with("summary", json!(results.summary))
         .with("results", json!(results.results));
-    match results.is_repeated() {
-        true => problem.header(REFUSED_EARLIER, HeaderValue::from_static("true")),
-        false => problem,
+    if is_repeated(results) {
+        problem.header(REFUSED_EARLIER, HeaderValue::from_static("true"))
+    } else {
+        problem
     }
 }
 

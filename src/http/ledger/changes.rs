@@ -3,8 +3,9 @@
 use std::borrow::Cow;
 
 use quorate_client::api::answer::Indexed;
+use quorate_client::api::ledgers::AccountBody;
 use quorate_client::api::schema;
-use quorate_client::api::text::Text;
+use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_machine::{
     ALL_POSTINGS, Change, ChangeOf, Command, Fault, METADATA_LEN_MAX, METADATA_PAIRS_MAX,
     Rejection, Reply, TRANSACTION_METADATA_MAX, id,
@@ -19,10 +20,10 @@ use crate::core::{Answer, ApiError, ClientRequest, Code, Repeat, Result, Rules};
 use crate::idempotency::{Terms, write};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
-use crate::ledger::ledgers::{ACCOUNTS, Account};
+use crate::ledger::ledgers::{ACCOUNTS, account_body};
 use crate::ledger::references::{postings, read_named};
-use crate::ledger::transactions::{TRANSACTIONS, Transaction};
-use crate::ledger::transfers::{TRANSFERS, Transfer, check_writable};
+use crate::ledger::transactions::{TRANSACTIONS, transaction_body};
+use crate::ledger::transfers::{TRANSFERS, check_writable, transfer_body};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -46,7 +47,7 @@ pub fn routes() -> Routes {
             .writes()
             .path("id", "The account.", schema::id())
             .takes(describe(of_account), example.clone())
-            .answers::<Indexed<Account>>(200, "The account as it is now."),
+            .answers::<Indexed<AccountBody>>(200, "The account as it is now."),
         )
         .route(
             "PATCH /v1/transfers/{id}",
@@ -64,7 +65,7 @@ pub fn routes() -> Routes {
             .writes()
             .path("id", "The transfer.", schema::transfer_id())
             .takes(describe(of_transfer), example.clone())
-            .answers::<Transfer>(200, "The transfer, or the first posting, as it is now."),
+            .answers::<TransferBody>(200, "The transfer, or the first posting, as it is now."),
         )
         .route(
             "PATCH /v1/transactions/{id}",
@@ -79,7 +80,7 @@ pub fn routes() -> Routes {
             .writes()
             .path("id", "The transaction.", schema::id())
             .takes(describe(of_transfer), example)
-            .answers::<Transaction>(200, "The transaction as it is now."),
+            .answers::<TransactionBody>(200, "The transaction as it is now."),
         )
 }
 
@@ -110,7 +111,7 @@ async fn change_account(app: &Shared, call: &ClientRequest) -> Result {
     let written = change(app, call, &terms, Change { of, metadata }).await?;
     let account = app.raft.view().account(&id)?.value;
     let account = account.ok_or_else(|| ApiError::lost("account"))?;
-    Ok(Answer::at(written.index, Account::from(account)).written(&written))
+    Ok(Answer::at(written.index, account_body(account)).written(&written))
 }
 
 async fn change_transfer(app: &Shared, call: &ClientRequest) -> Result {
@@ -123,8 +124,8 @@ async fn change_transfer(app: &Shared, call: &ClientRequest) -> Result {
     let written = change_postings(app, call, &terms, found, &metadata).await?;
     let view = app.raft.view();
     let row = blocking(move || view.transfer_at(at, &first)).await?;
-    let mut transfer = Transfer::from(row.value);
-    transfer.index = Some(Text(written.index));
+    let mut transfer = transfer_body(row.value);
+    transfer.index = Some(written.index);
     Ok(Answer::json(&transfer).written(&written))
 }
 
@@ -145,7 +146,7 @@ async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
     let answer = async move {
         let view = app.raft.view();
         let rows = blocking(move || postings(&view, &id)).await?;
-        let transaction = Transaction::new(rows.value, written.index);
+        let transaction = transaction_body(rows.value, written.index);
         Ok(Answer::json(&transaction).written(&written))
     };
     app.budget.run_if(is_large, answer).await

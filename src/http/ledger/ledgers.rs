@@ -1,11 +1,11 @@
 //! The endpoints for ledgers and their accounts. A ledger is a set of accounts in the same asset.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::convert::identity;
 
 use quorate_client::api::answer::{Created, Indexed, Page};
-use quorate_client::api::ledgers::{Ledger, TrialBalance};
-use quorate_client::api::text::Text;
+use quorate_client::api::ledgers::{AccountBody, Ledger, TrialBalance};
 use quorate_client::api::{ledgers, schema};
 use quorate_machine::metadata::pairs;
 use quorate_machine::mutants::Mutant;
@@ -14,9 +14,7 @@ use quorate_machine::{
     SCALE_MAX, id, mutants,
 };
 use quorate_storage::state::{AccountRow, At, LedgerRow, View};
-use serde::Serialize;
 use serde_json::json;
-use utoipa::ToSchema;
 
 use crate::access::{Access, Need, READ_ALL_LEDGERS, READ_LEDGER, Scope, WRITE_LEDGER};
 use crate::app::{Shared, blocking};
@@ -103,8 +101,8 @@ fn account_routes() -> Routes {
             )
             .writes()
             .takes(describe(new_account), example)
-            .answers::<Created<Account>>(201, "The account was created.")
-            .answers::<Created<Account>>(200, "The account already exists with the same fields.")
+            .answers::<Created<AccountBody>>(201, "The account was created.")
+            .answers::<Created<AccountBody>>(200, "The account already exists with the same fields.")
             .sends(&["Location"]),
         )
         .route(
@@ -135,7 +133,7 @@ fn account_routes() -> Routes {
                 schema::small(),
             )
             .query(METADATA, "Only accounts with this metadata, such as `metadata.customer=9`.", schema::text())
-            .answers::<Page<Account>>(200, "A page of accounts."),
+            .answers::<Page<AccountBody>>(200, "A page of accounts."),
         )
         .route(
             "GET /v1/accounts/{id}",
@@ -144,7 +142,7 @@ fn account_routes() -> Routes {
             past::describe(about("getAccount", "Get an account", "The answer includes the balance."))
                 .reads()
                 .path("id", "The account.", schema::id())
-                .answers::<Indexed<Account>>(200, "The account."),
+                .answers::<Indexed<AccountBody>>(200, "The account."),
         )
 }
 
@@ -291,47 +289,19 @@ fn signed(side: &str, sums: Balance) -> (&'static str, u128) {
     (if plus < minus { "-" } else { "" }, plus.abs_diff(minus))
 }
 
-/// An account with the money that open holds reserve.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = AccountWithHolds)]
-pub struct Account {
-    #[serde(flatten)]
-    pub posted: ledgers::Account,
-    /// The present metadata, also in answers about the past.
-    metadata: BTreeMap<String, String>,
-    /// Whether the account is closed now. It then takes part in no new transfers.
-    closed: bool,
-    /// The debits that open holds reserve, in minor units. Null in answers about the past.
-    #[schema(schema_with = schema::maybe_digits, required = true)]
-    debits_pending: Option<Text<u128>>,
-    /// The credits that open holds reserve, in minor units. Null in answers about the past.
-    #[schema(schema_with = schema::maybe_digits, required = true)]
-    credits_pending: Option<Text<u128>>,
-    /// The balance without the money that is held, in minor units. Money that is held for the account is not part of it. Null in
-    /// answers about the past.
-    #[schema(required = true)]
-    available: Option<String>,
-    /// Only in answers about the past: false if a later transfer could still get a log time before the requested moment.
-    #[serde(rename = "final", skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = schema::flag, required = false)]
-    is_final: Option<bool>,
-}
-
-impl Account {
-    /// Returns the account in `row` with its balance in the state `past`. Returns `None` if the account did not exist yet.
-    fn of_past(view: &View, row: AccountRow, past: Past) -> Result<Option<Account>, Fault> {
-        if row.created.index > past.index {
-            return Ok(None);
-        }
-        let balance = view.balance_at(&row.id, past.index)?.unwrap_or_default();
-        Ok(Some(Account {
-            debits_pending: None,
-            credits_pending: None,
-            available: None,
-            is_final: Some(past.is_final),
-            ..AccountRow { balance, ..row }.into()
-        }))
+/// Returns the account in `row` with its balance in the state `past`. Returns `None` if the account did not exist yet.
+fn past_account(view: &View, row: AccountRow, past: Past) -> Result<Option<AccountBody>, Fault> {
+    if row.created.index > past.index {
+        return Ok(None);
     }
+    let balance = view.balance_at(&row.id, past.index)?.unwrap_or_default();
+    Ok(Some(AccountBody {
+        debits_pending: None,
+        credits_pending: None,
+        available: None,
+        is_final: Some(past.is_final),
+        ..account_body(AccountRow { balance, ..row })
+    }))
 }
 
 /// Returns `balance` on the normal side of the account `row`, as a decimal number.
@@ -340,51 +310,50 @@ pub fn decimal(row: &AccountRow, balance: Balance) -> String {
     format!("{sign}{}", display(size, row.scale))
 }
 
-impl From<AccountRow> for Account {
-    fn from(row: AccountRow) -> Account {
-        let side = normal_side(row.limits);
-        let (sign, size) = signed(side, row.balance);
-        // Held money is missing on the normal side, so it counts on the other one.
-        let Balance { debits, credits } = row.balance;
-        let counted = match side {
-            "debit" => Balance {
-                debits,
-                credits: credits.saturating_add(row.pending.credits),
-            },
-            _ => Balance {
-                debits: debits.saturating_add(row.pending.debits),
-                credits,
-            },
-        };
-        let (free_sign, free) = signed(side, counted);
-        let display = decimal(&row, row.balance);
-        let posted = ledgers::Account {
-            id: row.id,
-            ledger: row.ledger,
-            code: row.code,
-            normal_side: side.to_owned(),
-            limits: ledgers::Limits {
-                debits_must_not_exceed_credits: row.limits.debits_must_not_exceed_credits,
-                credits_must_not_exceed_debits: row.limits.credits_must_not_exceed_debits,
-            },
-            balance: ledgers::Balance {
-                sums: row.balance.into(),
-                balance: format!("{sign}{size}"),
-                display,
-                asset: row.asset,
-            },
-            created_at: rfc3339(row.created_ns),
-            created_index: row.created.index,
-        };
-        Account {
-            posted,
-            metadata: metadata_pairs(&row.metadata),
-            closed: row.is_closed,
-            debits_pending: Some(Text(row.pending.debits)),
-            credits_pending: Some(Text(row.pending.credits)),
-            available: Some(format!("{free_sign}{free}")),
-            is_final: None,
-        }
+/// Returns an account as responses show it.
+pub fn account_body(row: AccountRow) -> AccountBody {
+    let side = normal_side(row.limits);
+    let (sign, size) = signed(side, row.balance);
+    // Held money is missing on the normal side, so it counts on the other one.
+    let Balance { debits, credits } = row.balance;
+    let counted = match side {
+        "debit" => Balance {
+            debits,
+            credits: credits.saturating_add(row.pending.credits),
+        },
+        _ => Balance {
+            debits: debits.saturating_add(row.pending.debits),
+            credits,
+        },
+    };
+    let (free_sign, free) = signed(side, counted);
+    let display = decimal(&row, row.balance);
+    let posted = ledgers::Account {
+        id: row.id,
+        ledger: row.ledger,
+        code: row.code,
+        normal_side: side.to_owned(),
+        limits: ledgers::Limits {
+            debits_must_not_exceed_credits: row.limits.debits_must_not_exceed_credits,
+            credits_must_not_exceed_debits: row.limits.credits_must_not_exceed_debits,
+        },
+        balance: ledgers::Balance {
+            sums: row.balance.into(),
+            balance: format!("{sign}{size}"),
+            display,
+            asset: row.asset,
+        },
+        created_at: rfc3339(row.created_ns),
+        created_index: row.created.index,
+    };
+    AccountBody {
+        posted,
+        metadata: metadata_pairs(&row.metadata),
+        closed: row.is_closed,
+        debits_pending: Some(row.pending.debits),
+        credits_pending: Some(row.pending.credits),
+        available: Some(format!("{free_sign}{free}")),
+        is_final: None,
     }
 }
 
@@ -426,7 +395,7 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
                 existence,
                 &written,
                 &url,
-                Account::from(row),
+                account_body(row),
             ))
         }
         Reply::Rejected(rejection) => {
@@ -553,8 +522,8 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
         let found = look(&view, &wanted, ids.as_ref(), &metadata, after, limit)?;
         let rows = found.rows.into_iter();
         let rows = rows.filter_map(|row| match past {
-            Some(past) => Account::of_past(&view, row, past).transpose(),
-            None => Some(Ok(row.into())),
+            Some(past) => past_account(&view, row, past).transpose(),
+            None => Some(Ok(account_body(row))),
         });
         Ok((found.index, rows.collect::<Result<_, _>>()?, found.more))
     })
@@ -714,19 +683,19 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
     let view = app.raft.view();
     let found = view.account(&id)?;
     let Some(past) = past else {
-        return Answer::found(found, Account::from, Code::AccountNotFound, &id, &permit);
+        return Answer::found(found, account_body, Code::AccountNotFound, &id, &permit);
     };
     app.take_turn(call).await?;
     let exists = found.value.is_some();
     let account = move || match found.value {
-        Some(row) => Account::of_past(&view, row, past),
+        Some(row) => past_account(&view, row, past),
         None => Ok(None),
     };
     let found = At {
         index: past.index,
         value: blocking(account).await?,
     };
-    let answer = Answer::found(found, Account::from, Code::AccountNotFound, &id, &permit);
+    let answer = Answer::found(found, identity, Code::AccountNotFound, &id, &permit);
     answer.map_err(|absent| match exists {
         true => absent.explained(format!("{id:?} did not exist yet at that moment")),
         false => absent,

@@ -7,7 +7,6 @@ use quorate_client::api::transfers::StatementLine;
 use quorate_interchange::record;
 use quorate_machine::{Balance, Fault, Position};
 use quorate_storage::state::{AccountRow, Order, TransferRow};
-use serde_json::Value;
 
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::{Shared, blocking};
@@ -143,8 +142,8 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     }
     let (_, found) = step(scan, asked.range.limit).await?;
     let Found { rows, more } = found.unwrap_or_default();
-    let opening = Some(opening).filter(|_| page.is_none());
-    let closing = Some(closing).filter(|_| more.is_none());
+    let opening = page.is_none().then_some(opening);
+    let closing = more.is_none().then_some(closing);
     let transfers = rows.into_iter().map(|row| transfer(&account, row));
     let lines = opening.into_iter().chain(transfers).chain(closing);
     let next = more.map(|after| cursor(end.index, after));
@@ -195,15 +194,9 @@ fn transfer(account: &AccountRow, row: TransferRow) -> StatementLine {
 
 /// Returns the text of a line in the format `media`.
 fn text(line: &StatementLine, media: &str) -> String {
-    let ours = "our own types are JSON";
-    if media != CSV {
-        return serde_json::to_string(line).expect(ours) + "\n";
+    if media == CSV {
+        record(line.cells().iter().map(String::as_str))
+    } else {
+        serde_json::to_string(line).expect("our own types are JSON") + "\n"
     }
-    let line = serde_json::to_value(line).expect(ours);
-    let cells = StatementLine::NAMES.map(|name| match &line[name] {
-        Value::Null => String::new(),
-        Value::String(text) => text.clone(),
-        other => other.to_string(),
-    });
-    record(cells.iter().map(String::as_str))
 }

@@ -6,21 +6,17 @@
 //! last one, so that each account has the money that it gives back.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::slice;
 use std::time::Instant;
 
-use quorate_client::api::answer::{Existence, created_or_exists};
 use quorate_client::api::schema;
-use quorate_client::api::text::Text;
+use quorate_client::api::transfers::{PostedBody, TransactionBody};
 use quorate_machine::entry::ENTRY_LEN_MAX;
 use quorate_machine::id::{POSTINGS_MAX, is_posting, posting};
 use quorate_machine::{Command, Rejection, Reply, TransferResult, reply};
 use quorate_raft::Written;
 use quorate_storage::state::{At, TransferRow};
-use serde::Serialize;
 use serde_json::{Value, json};
-use utoipa::ToSchema;
 
 use crate::access::{READ_LEDGER, WRITE_LEDGER};
 use crate::app::{Shared, blocking};
@@ -34,7 +30,7 @@ use crate::input::json::read_object;
 use crate::ledger::metadata::read_metadata;
 use crate::ledger::references::{find_earlier_transfers, postings, read_earlier, several_postings};
 use crate::ledger::transfers::{
-    self, Draft, Transfer, check_seen, example as transfer_example, refused, show_as_made,
+    self, Draft, check_seen, example as transfer_example, refused, show_as_made, transfer_body,
 };
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -64,8 +60,8 @@ pub fn routes() -> Routes {
             )
             .writes()
             .takes(describe(Draft::read), transfer_example("t1"))
-            .answers::<Posted>(201, "The transfer was posted.")
-            .answers::<Posted>(200, "The transfer was posted earlier, with the same fields.")
+            .answers::<PostedBody>(201, "The transfer was posted.")
+            .answers::<PostedBody>(200, "The transfer was posted earlier, with the same fields.")
             .sends(&["Location"]),
         )
         .route(
@@ -82,8 +78,8 @@ pub fn routes() -> Routes {
             )
             .writes()
             .takes(describe(read), example("o77"))
-            .answers::<Transaction>(201, "The transaction was posted.")
-            .answers::<Transaction>(200, "The transaction was posted earlier, with the same fields.")
+            .answers::<TransactionBody>(201, "The transaction was posted.")
+            .answers::<TransactionBody>(200, "The transaction was posted earlier, with the same fields.")
             .sends(&["Location"]),
         )
         .route(
@@ -98,7 +94,7 @@ pub fn routes() -> Routes {
             )
             .reads()
             .path("id", "The transaction.", schema::id())
-            .answers::<Transaction>(200, "The transaction."),
+            .answers::<TransactionBody>(200, "The transaction."),
         )
 }
 
@@ -161,63 +157,20 @@ pub fn copy_metadata(call: &ClientRequest, drafts: &mut [Draft<'_>]) -> Result<(
     call.draw(bytes)
 }
 
-/// The answer to a transfer.
-#[derive(Debug, Serialize, ToSchema)]
-#[serde(untagged)]
-#[expect(dead_code, reason = "the type describes both answers")]
-enum Posted {
-    Transfer(Box<Transfer>),
-    /// A step that was taken for each posting of a transaction.
-    Transaction(Transaction),
-}
-
-/// A transaction that was posted or permanently refused.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct Transaction {
-    #[schema(schema_with = schema::id)]
-    id: String,
-    /// In the answer to a create: `created` by this request, or `exists` if it was posted earlier with the same fields.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = created_or_exists, required = false)]
-    result: Option<Existence>,
-    #[schema(schema_with = statuses)]
-    status: &'static str,
-    /// Null if the metadata is only in a period file that the node cannot reach.
-    #[schema(required = true)]
-    metadata: Option<BTreeMap<String, String>>,
-    /// The postings as transfers. If the transaction was refused, these are the first posting and the one that caused the refusal.
-    postings: Vec<Transfer>,
-    /// The log time of the transaction.
-    #[schema(schema_with = schema::time)]
-    created_at: String,
-    /// The log index of the entry that contains the transaction.
-    #[schema(schema_with = schema::digits)]
-    created_index: Text<u64>,
-    /// The log index of this write, or the applied index of this read.
-    #[schema(schema_with = schema::digits)]
-    index: Text<u64>,
-}
-
-fn statuses() -> utoipa::openapi::Object {
-    schema::one_of(&["posted", "refused"])
-}
-
-impl Transaction {
-    /// Creates the answer for the transaction with these postings, of which there must be at least one.
-    pub fn new(postings: Vec<TransferRow>, index: u64) -> Transaction {
-        let is_refused = postings[0].refusal != 0;
-        let postings: Vec<_> = postings.into_iter().map(Transfer::from).collect();
-        let first = &postings[0];
-        Transaction {
-            id: first.id.clone(),
-            result: None,
-            status: if is_refused { "refused" } else { "posted" },
-            metadata: first.metadata.clone(),
-            created_at: first.created_at.clone(),
-            created_index: Text(first.created_index.0),
-            postings,
-            index: Text(index),
-        }
+/// Creates the answer for the transaction with these postings, of which there must be at least one.
+pub fn transaction_body(postings: Vec<TransferRow>, index: u64) -> TransactionBody {
+    let is_refused = postings[0].refusal != 0;
+    let postings: Vec<_> = postings.into_iter().map(transfer_body).collect();
+    let first = &postings[0];
+    TransactionBody {
+        id: first.id.clone(),
+        result: None,
+        status: Cow::from(if is_refused { "refused" } else { "posted" }),
+        metadata: first.metadata.clone(),
+        created_at: first.created_at.clone(),
+        created_index: first.created_index,
+        postings,
+        index,
     }
 }
 
@@ -334,7 +287,7 @@ async fn posted(
     if existence == reply::Existence::Created {
         show_as_made(&mut postings, chain);
     }
-    let mut transaction = Transaction::new(postings, written.index);
+    let mut transaction = transaction_body(postings, written.index);
     let (status, result) = created_status(existence);
     transaction.result = Some(result);
     Ok(Answer::json(&transaction).status(status).written(written))
@@ -397,6 +350,6 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         );
         return Err(absent().explained(detail));
     }
-    let transaction = Transaction::new(value, index);
+    let transaction = transaction_body(value, index);
     Ok(Answer::json(&transaction).read(index, &permit))
 }

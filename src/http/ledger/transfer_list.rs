@@ -14,6 +14,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_client::api::answer::SearchPage;
 use quorate_client::api::schema;
+use quorate_client::api::transfers::TransferBody;
 use quorate_interchange::record;
 use quorate_machine::{Balance, Fault, Position, metadata};
 use quorate_storage::state::{At, Order, Part, Query, TransferRow, View};
@@ -25,7 +26,7 @@ use crate::core::{
     Range, ReadTerms, Result, Rules, choose_media, list_params, rfc3339,
 };
 use crate::ledger::ledgers::{ACCOUNTS, check_ledger};
-use crate::ledger::transfers::{Transfer, is_seen, position, position_text};
+use crate::ledger::transfers::{is_seen, position, position_text, transfer_body};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -115,7 +116,7 @@ fn about(id: &'static str, summary: &'static str) -> Operation {
             &format!("Only transfers before this log time. {time}"),
             schema::moment(),
         )
-        .answers_also::<SearchPage<Transfer>>(
+        .answers_also::<SearchPage<TransferBody>>(
             200,
             "A page of transfers as JSON, or all transfers as CSV or NDJSON.",
             &[(CSV, schema::text()), (NDJSON, schema::text())],
@@ -243,7 +244,7 @@ async fn answer_page(
     let found = found.ok_or_else(absent)?;
     let pin = scan.pin();
     let next = found.more.map(|after| cursor(pin, after));
-    let rows = found.rows.into_iter().map(Transfer::from).collect();
+    let rows = found.rows.into_iter().map(transfer_body).collect();
     let page = SearchPage {
         page: range.page_to(pin, rows, next),
         complete_from: scan.complete_from(),
@@ -832,7 +833,7 @@ async fn length(mut scan: Scan, layout: &Layout) -> Result<u64> {
 
 fn row_text(row: TransferRow, media: &str) -> String {
     if media != CSV {
-        let json = serde_json::to_string(&Transfer::from(row)).expect("our own types are JSON");
+        let json = serde_json::to_string(&transfer_body(row)).expect("our own types are JSON");
         return json + "\n";
     }
     let cells = [

@@ -3,19 +3,15 @@
 mod reasons;
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::slice;
 
 use axum::http::{HeaderName, HeaderValue};
-use serde::Serialize;
 use serde_json::{Value, json};
-use utoipa::ToSchema;
 
 pub use self::reasons::find_units;
-use quorate_client::api::answer::{Existence, created_or_exists};
 use quorate_client::api::schema;
-use quorate_client::api::text::Text;
-use quorate_client::api::transfers::BalancesAfter;
+use quorate_client::api::transfers::{ArchivedIn, BalancesAfter, KINDS, TransferBody};
 use quorate_machine::{
     AccountRef, Command, Ending, Left, NewTransfer, Position, Rejection, Reply, Step,
     TransferResult, id, refusal, reply,
@@ -53,28 +49,9 @@ pub fn routes() -> Routes {
         )
         .reads()
         .path("id", "The transfer.", schema::transfer_id())
-        .answers::<Transfer>(200, "The transfer."),
+        .answers::<TransferBody>(200, "The transfer."),
     )
 }
-
-/// Codes of the errors that a client gets if the ledger refuses a transfer.
-pub const REFUSALS: &[Code] = &[
-    Code::ExistsWithDifferentFields,
-    Code::AmountMustNotBeZero,
-    Code::AccountsMustDiffer,
-    Code::DebitAccountNotFound,
-    Code::CreditAccountNotFound,
-    Code::LedgerMismatch,
-    Code::AmountOverflow,
-    Code::ExceedsCredits,
-    Code::ExceedsDebits,
-    Code::AccountClosed,
-    Code::WrongKind,
-    Code::ExceedsRemaining,
-    Code::HoldEnded,
-    Code::ChainOpen,
-    Code::ChainFailed,
-];
 
 /// Returns an example of a valid transfer.
 pub fn example(id: &str) -> Value {
@@ -103,9 +80,6 @@ pub struct Draft<'a> {
     /// The transfer that `of` names, after [`Draft::refer_to`].
     referred: Option<Box<Referred>>,
 }
-
-/// The kinds of transfers that are not ordinary ones.
-const KINDS: &[&str; 4] = &["hold", "capture", "void", "refund"];
 
 /// Position of an earlier transfer that was not looked up yet.
 const UNKNOWN: Position = Position {
@@ -341,87 +315,6 @@ impl From<quorate_interchange::Transfer> for Draft<'static> {
     }
 }
 
-/// A transfer that was posted or permanently refused.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct Transfer {
-    /// The id. `o77/2` is the second posting of the transaction `o77`.
-    #[schema(schema_with = schema::transfer_id)]
-    pub id: String,
-    /// In the answer to a create: `created` by this request, or `exists` if it was posted earlier with the same fields.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = created_or_exists, required = false)]
-    result: Option<Existence>,
-    /// For a hold: `held` while it is open, and then the way in which it ended.
-    #[schema(schema_with = statuses)]
-    status: &'static str,
-    /// The reason for the refusal, if the transfer was refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = refusals, required = false)]
-    refusal: Option<&'static str>,
-    /// The id of the ledger. Null in a refused transfer if an account did not exist.
-    ledger: Option<String>,
-    #[schema(schema_with = schema::id)]
-    debit_account: String,
-    #[schema(schema_with = schema::id)]
-    credit_account: String,
-    /// The amount in minor units.
-    #[schema(schema_with = schema::minor_units)]
-    amount: Text<u128>,
-    /// The kind of the transfer, as a number chosen by the client.
-    #[schema(schema_with = schema::small)]
-    code: u32,
-    /// Whether the transfer is linked to the next one in its batch. Linked transfers are posted together or not at all.
-    linked: bool,
-    /// Null if the transfer has metadata, and it is only in the file that `archived` names.
-    #[schema(required = true)]
-    pub metadata: Option<BTreeMap<String, String>>,
-    /// Null if the transfer is `archived`.
-    #[schema(required = true)]
-    balances_after: Option<BalancesAfter>,
-    /// The period file with the whole transfer, if the node cannot reach it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    archived: Option<ArchivedIn>,
-    /// The log time of the transfer. Log time never decreases from one log entry to the next.
-    #[schema(schema_with = schema::time)]
-    pub created_at: String,
-    /// The log index of the entry that contains the transfer.
-    #[schema(schema_with = schema::digits)]
-    pub created_index: Text<u64>,
-    /// The position of the transfer among the records of its log entry, from 0.
-    #[schema(schema_with = schema::small)]
-    seq: u32,
-    /// Kind of the transfer. Absent for an ordinary transfer.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = kinds, required = false)]
-    kind: Option<&'static str>,
-    /// The earlier transfer that was captured, voided or refunded. Absent if its period file is missing.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = schema::transfer_id, required = false)]
-    of: Option<String>,
-    /// The amount that a hold still reserves, in minor units.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = schema::minor_units, required = false)]
-    remaining: Option<Text<u128>>,
-    /// The log time at which a hold ends by itself.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = schema::time, required = false)]
-    expires_at: Option<String>,
-    /// The log index of this write, or the applied index of this read. Absent in lists, where each page has one index.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = schema::digits, required = false)]
-    pub index: Option<Text<u64>>,
-}
-
-/// A period file that the operator has deleted or moved out of reach.
-#[derive(Debug, Serialize, ToSchema)]
-struct ArchivedIn {
-    /// The path below the folder for periods.
-    file: String,
-    /// The BLAKE3 hash of the file.
-    hash: String,
-}
-
 /// Describes for an error message what a transfer does. `of` is the earlier transfer.
 fn describe_step(step: Step, of: Option<&str>) -> String {
     let kind = step.name().unwrap_or("transfer");
@@ -436,59 +329,45 @@ fn describe_step(step: Step, of: Option<&str>) -> String {
     format!("{kind}{of}{more}")
 }
 
-fn statuses() -> utoipa::openapi::Object {
-    schema::one_of(&["posted", "refused", "held", "captured", "voided", "expired"])
-}
-
-fn kinds() -> utoipa::openapi::Object {
-    schema::one_of(KINDS)
-}
-
-fn refusals() -> utoipa::openapi::Object {
-    let mut names: Vec<_> = (1..=refusal::LAST).filter_map(refusal_name).collect();
-    names.dedup();
-    schema::one_of(&names)
-}
-
-impl From<TransferRow> for Transfer {
-    fn from(row: TransferRow) -> Transfer {
-        let step = row.step.as_ref();
-        let left = step.and_then(|step| step.left);
-        let expires = step.filter(|step| left.is_some() && step.ends_ns != 0);
-        Transfer {
-            id: row.id,
-            result: None,
-            status: match (row.refusal, left, step) {
-                (1.., ..) => "refused",
-                (_, Some(left), _) => left.ended.map_or("held", Ending::name),
-                (_, _, Some(step)) if !step.step.moves() => Ending::Voided.name(),
-                _ => "posted",
-            },
-            kind: step.and_then(|step| step.step.name()),
-            remaining: left.map(|left| Text(left.amount)),
-            expires_at: expires.map(|step| rfc3339(step.ends_ns)),
-            of: row.step.and_then(|step| step.of),
-            refusal: refusal_name(row.refusal),
-            ledger: row.ledger,
-            debit_account: row.debit_account,
-            credit_account: row.credit_account,
-            amount: Text(row.amount),
-            code: row.code,
-            linked: row.linked,
-            metadata: (!row.lacks_metadata).then(|| metadata_pairs(&row.metadata)),
-            balances_after: row.archived.is_none().then(|| BalancesAfter {
-                debit: row.debit_after.into(),
-                credit: row.credit_after.into(),
-            }),
-            archived: row.archived.map(|archived| ArchivedIn {
-                file: archived.file,
-                hash: hex::encode(archived.hash),
-            }),
-            created_at: rfc3339(row.time_ns),
-            created_index: Text(row.position.index),
-            seq: row.position.record,
-            index: None,
-        }
+/// Returns a transfer as responses show it.
+pub fn transfer_body(row: TransferRow) -> TransferBody {
+    let step = row.step.as_ref();
+    let left = step.and_then(|step| step.left);
+    let expires = step.filter(|step| left.is_some() && step.ends_ns != 0);
+    let status = match (row.refusal, left, step) {
+        (1.., ..) => "refused",
+        (_, Some(left), _) => left.ended.map_or("held", Ending::name),
+        (_, _, Some(step)) if !step.step.moves() => Ending::Voided.name(),
+        _ => "posted",
+    };
+    TransferBody {
+        id: row.id,
+        result: None,
+        status: status.into(),
+        kind: step.and_then(|step| step.step.name()).map(Cow::from),
+        remaining: left.map(|left| left.amount),
+        expires_at: expires.map(|step| rfc3339(step.ends_ns)),
+        of: row.step.and_then(|step| step.of),
+        refusal: refusal_name(row.refusal).map(Cow::from),
+        ledger: row.ledger,
+        debit_account: row.debit_account,
+        credit_account: row.credit_account,
+        amount: row.amount,
+        code: row.code,
+        linked: row.linked,
+        metadata: (!row.lacks_metadata).then(|| metadata_pairs(&row.metadata)),
+        balances_after: row.archived.is_none().then(|| BalancesAfter {
+            debit: row.debit_after.into(),
+            credit: row.credit_after.into(),
+        }),
+        archived: row.archived.map(|archived| ArchivedIn {
+            file: archived.file,
+            hash: hex::encode(archived.hash),
+        }),
+        created_at: rfc3339(row.time_ns),
+        created_index: row.position.index,
+        seq: row.position.record,
+        index: None,
     }
 }
 
@@ -531,10 +410,10 @@ pub async fn post(
     if existence == reply::Existence::Created {
         show_as_made(slice::from_mut(&mut row), slice::from_ref(&draft));
     }
-    let mut transfer = Transfer::from(row);
+    let mut transfer = transfer_body(row);
     let (status, result) = created_status(existence);
     transfer.result = Some(result);
-    transfer.index = Some(Text(written.index));
+    transfer.index = Some(written.index);
     let answer = Answer::json(&transfer).status(status).written(&written);
     Ok(location(answer, &format!("{TRANSFERS}{}", draft.id)))
 }
@@ -693,8 +572,8 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         .value
         .ok_or_else(|| ApiError::absent(Code::TransferNotFound, &id, row.index, &permit))?;
     check_seen(call, &found)?;
-    let mut transfer = Transfer::from(found);
-    transfer.index = Some(Text(row.index));
+    let mut transfer = transfer_body(found);
+    transfer.index = Some(row.index);
     Ok(Answer::json(&transfer).read(row.index, &permit))
 }
 

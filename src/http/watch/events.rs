@@ -13,17 +13,16 @@ use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
+use quorate_client::api::events::{EventBody, EventPage, KeyLog, KeyState, WithPrevious};
 use quorate_client::api::kv::Record;
 use quorate_client::api::schema;
 use quorate_machine::id::is_digits;
 use quorate_machine::{Fault, KeyRange, KvRow, Position, Step};
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{KeyChange, StateChange, TransferRow, View};
-use serde::Serialize;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 use tokio_util::task::AbortOnDropHandle;
-use utoipa::ToSchema;
 
 use crate::access::{Access, READ_ALL_LEDGERS, READ_KEYS, Scope};
 use crate::app::{Shared, blocking};
@@ -34,8 +33,8 @@ use crate::core::{
     Result, Rules, Turn, choose_media,
 };
 use crate::kv::keys;
-use crate::ledger::ledgers::{Account, ledger_body};
-use crate::ledger::transfers::Transfer;
+use crate::ledger::ledgers::{account_body, ledger_body};
+use crate::ledger::transfers::transfer_body;
 use crate::listener::{Endless, Phase};
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -125,28 +124,6 @@ fn about(id: &'static str, tag: &'static str, summary: &'static str, events: &st
         .reads_header("Last-Event-ID", "Replaces `since`.", schema::text())
         .answers_also::<EventPage>(200, "The changes.", &[(EVENTS, schema::text())])
         .sends(&["X-Accel-Buffering"])
-}
-
-/// The next changes.
-#[derive(Debug, Serialize, ToSchema)]
-struct EventPage {
-    events: Vec<Event>,
-    /// The value of the parameter `since` for the next page.
-    since: String,
-    /// Whether the node already has more log entries.
-    has_more: bool,
-}
-
-/// A change.
-#[derive(Debug, Serialize, ToSchema)]
-struct Event {
-    /// The position of the change in the log, such as `4213.7`. It is not a `mod_index`.
-    id: String,
-    /// The kind of the change.
-    event: &'static str,
-    /// The object that has changed.
-    #[schema(value_type = Object)]
-    data: Box<RawValue>,
 }
 
 /// The changes that a client follows.
@@ -274,7 +251,7 @@ async fn follow(
     if batch.bytes() > SMALL_BYTES_MAX || (wants_previous && !batch.notices.is_empty()) {
         app.take_turn(call).await?;
     }
-    let events = follower.take(&batch, Event::all).await?;
+    let events = follower.take(&batch, event_bodies).await?;
     if choose_media(&call.headers, MADE)? == JSON {
         let page = EventPage {
             events,
@@ -423,7 +400,7 @@ impl Follower {
         while let Some(batch) = self.wait(due).await? {
             let last = batch.last;
             let render = move |changes: Changes<'_>| {
-                (!changes.is_empty()).then(|| event_text(&Event::all(changes), last))
+                (!changes.is_empty()).then(|| event_text(&event_bodies(changes), last))
             };
             if let Some(text) = self.take(&batch, render).await? {
                 return Ok(text);
@@ -437,9 +414,9 @@ impl Follower {
 pub type Changes<'b> = Vec<(&'b Notice, Option<KvRow>)>;
 
 /// Returns `events` as text. The event `progress` follows, which tells the client that it has all changes up to the log `index`.
-fn event_text(events: &[Event], index: u64) -> Bytes {
+fn event_text(events: &[EventBody], index: u64) -> Bytes {
     let mut text = String::new();
-    for Event { id, event, data } in events {
+    for EventBody { id, event, data } in events {
         let _ = write!(text, "id: {id}\nevent: {event}\ndata: {data}\n\n");
     }
     let _ = write!(
@@ -496,46 +473,36 @@ async fn in_turn<T: Send + 'static>(
     Ok(result)
 }
 
-impl Event {
-    fn all(changes: Changes<'_>) -> Vec<Event> {
-        let events = changes
-            .into_iter()
-            .map(|(notice, previous)| Event::new(notice, previous));
-        events.collect()
-    }
+fn event_bodies(changes: Changes<'_>) -> Vec<EventBody> {
+    let bodies = changes
+        .into_iter()
+        .map(|(notice, previous)| event_body(notice, previous));
+    bodies.collect()
+}
 
-    fn new(notice: &Notice, previous: Option<KvRow>) -> Event {
-        let data = notice.change.as_ref().filter(|_| previous.is_some());
-        let data = data.and_then(|change| key_data(change, previous).ok());
-        Event {
-            id: notice.at.to_string(),
-            event: notice.name,
-            data: data.unwrap_or_else(|| notice.data.clone()),
-        }
+fn event_body(notice: &Notice, previous: Option<KvRow>) -> EventBody {
+    let data = notice.change.as_ref().zip(previous);
+    let data = data.and_then(|(change, previous)| key_data(change, Some(previous)).ok());
+    EventBody {
+        id: notice.at.to_string(),
+        event: notice.name.into(),
+        data: data.unwrap_or_else(|| notice.data.clone()),
     }
 }
 
 /// Returns the object of the event for a change of a key.
 fn key_data(change: &KeyChange, previous: Option<KvRow>) -> serde_json::Result<Box<RawValue>> {
-    let new = change.new.clone().map(Record::from);
-    let Some(previous) = previous else {
-        return new.map_or_else(
-            || to_raw_value(&json!({ "key": change.key })),
-            |new| to_raw_value(&new),
-        );
+    let state = match &change.new {
+        Some(row) => KeyState::Written(row.clone().into()),
+        None => KeyState::Removed {
+            key: change.key.clone(),
+        },
     };
-    let mut data = new.map_or_else(|| json!({ "key": change.key }), |new| json!(new));
-    data["prev"] = json!(Record::from(previous));
-    to_raw_value(&data)
-}
-
-/// The last changes of a key.
-#[derive(Debug, Serialize, ToSchema)]
-struct KeyLog {
-    /// The newest change comes first.
-    events: Vec<Event>,
-    /// The list has all changes after this log index.
-    since: String,
+    match previous.map(Record::from) {
+        None => to_raw_value(&state),
+        // The fields of such an event are sorted by name, as those of a JSON value are.
+        Some(prev) => to_raw_value(&json!(WithPrevious { state, prev })),
+    }
 }
 
 async fn log(app: &Shared, call: &ClientRequest) -> Result {
@@ -551,7 +518,7 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
     let found =
         blocking(move || view.kv_log(&key, limit.unwrap_or(LOG_MAX / 10), bytes_max)).await?;
     let (changes, since) = found.value;
-    let event = |(at, change)| Event::new(&notice((at, StateChange::Key(change))), None);
+    let event = |(at, change)| event_body(&notice((at, StateChange::Key(change))), None);
     let log = KeyLog {
         events: changes.into_iter().map(event).collect(),
         since: since.to_string(),
@@ -588,7 +555,7 @@ async fn read_batch(view: View, is_of_keys: bool, after: u64, subjects: Subjects
 fn notice((at, happened): (Position, StateChange)) -> Notice {
     let of_transfer = |name, row: TransferRow| {
         let ledger = row.ledger.clone().unwrap_or_default();
-        (name, ledger, to_raw_value(&Transfer::from(row)))
+        (name, ledger, to_raw_value(&transfer_body(row)))
     };
     let mut change = None;
     let (name, subject, data) = match happened {
@@ -605,12 +572,12 @@ fn notice((at, happened): (Position, StateChange)) -> Notice {
         StateChange::Account(row) => (
             "account",
             row.ledger.clone(),
-            to_raw_value(&Account::from(row)),
+            to_raw_value(&account_body(row)),
         ),
         StateChange::AccountChanged(row) => (
             "account_changed",
             row.ledger.clone(),
-            to_raw_value(&Account::from(row)),
+            to_raw_value(&account_body(row)),
         ),
         StateChange::Transfer(row) => match row.step.as_ref().map(|step| step.step) {
             None | Some(Step::Transfer) => of_transfer("transfer", row),

@@ -1,0 +1,164 @@
+//! The results of a batch of transfers or transactions.
+
+use std::borrow::Cow;
+
+use serde::{Deserialize, Serialize};
+use utoipa::openapi::schema::{Object, Schema, Type};
+use utoipa::openapi::{Array, Ref, RefOr};
+use utoipa::{PartialSchema as _, ToSchema};
+
+use super::{schema, text};
+
+/// The response to a batch. `R` is a [`BatchRow`], or another type that is decoded from one.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct BatchBody<R> {
+    /// The log index of this write.
+    #[serde(default, with = "text")]
+    pub index: u64,
+    /// The number of results of each kind.
+    pub summary: Summary,
+    /// The results, in the order of the request.
+    pub results: Vec<R>,
+}
+
+impl<R: ToSchema> utoipa::PartialSchema for BatchBody<R> {
+    fn schema() -> RefOr<Schema> {
+        let mut results = Array::new(Ref::from_schema_name(R::name()));
+        let about = "The results of the transfers or transactions, in the order of the request.";
+        results.description = Some(about.to_owned());
+        schema::with_fields([("index", schema::digits())])
+            .property("summary", Ref::from_schema_name(Summary::name()))
+            .property("results", results)
+            .required("summary")
+            .required("results")
+            .into()
+    }
+}
+
+impl<R: ToSchema> ToSchema for BatchBody<R> {
+    fn name() -> Cow<'static, str> {
+        "Results".into()
+    }
+
+    fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
+        schemas.push((Summary::name().into_owned(), Summary::schema()));
+        schemas.push((R::name().into_owned(), R::schema()));
+        R::schemas(schemas);
+    }
+}
+
+/// The result of one transfer or transaction.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Fate)]
+pub struct BatchRow<'a> {
+    /// The id of the transfer or transaction.
+    #[schema(schema_with = schema::id)]
+    pub id: Cow<'a, str>,
+    #[expect(missing_docs, reason = "a comment would change the OpenAPI document")]
+    #[schema(inline)]
+    pub result: BatchFate,
+    /// The reason for the refusal, if the transfer was refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = refusals, required = false)]
+    pub code: Option<Cow<'static, str>>,
+    #[expect(missing_docs, reason = "a comment would change the OpenAPI document")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub detail: Option<String>,
+    /// The place of the posting that was refused in its transaction, from 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::small, required = false)]
+    pub posting: Option<usize>,
+    /// The log index of the existing transfer, if `result` is `exists`.
+    #[serde(
+        default,
+        with = "text::option",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schema(schema_with = schema::digits, required = false)]
+    pub created_index: Option<u64>,
+    /// The log time of the first refusal, if the transfer was refused before this request. The id stays refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::time, required = false)]
+    pub refused_at: Option<String>,
+    /// The log index of the first refusal, if the transfer was refused before this request.
+    #[serde(
+        default,
+        with = "text::option",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schema(schema_with = schema::digits, required = false)]
+    pub refused_index: Option<u64>,
+    /// The position of the transfer among the records of its log entry, from 0. Absent if the transfer was refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::small, required = false)]
+    pub seq: Option<u32>,
+}
+
+impl<'a> BatchRow<'a> {
+    /// Creates a result without the optional fields.
+    #[inline]
+    pub fn new(id: impl Into<Cow<'a, str>>, result: BatchFate) -> BatchRow<'a> {
+        BatchRow {
+            id: id.into(),
+            result,
+            code: None,
+            detail: None,
+            posting: None,
+            created_index: None,
+            refused_at: None,
+            refused_index: None,
+            seq: None,
+        }
+    }
+}
+
+fn refusals() -> Object {
+    schema::one_of(&[
+        "exists_with_different_fields",
+        "amount_must_not_be_zero",
+        "accounts_must_differ",
+        "debit_account_not_found",
+        "credit_account_not_found",
+        "ledger_mismatch",
+        "amount_overflow",
+        "exceeds_credits",
+        "exceeds_debits",
+        "account_closed",
+        "wrong_kind",
+        "exceeds_remaining",
+        "hold_ended",
+        "chain_open",
+        "chain_failed",
+    ])
+}
+
+/// The number of transfers with each result.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Summary {
+    /// Number of transfers that this batch posted.
+    #[schema(schema_with = count)]
+    pub created: u64,
+    /// Number of transfers that were posted earlier, with the same fields.
+    #[schema(schema_with = count)]
+    pub exists: u64,
+    /// Number of transfers that were refused.
+    #[schema(schema_with = count)]
+    pub refused: u64,
+}
+
+fn count() -> Object {
+    schema::object(Type::Integer).minimum(Some(0u64)).build()
+}
+
+/// The kind of result of one transfer in a batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum BatchFate {
+    /// The transfer was posted by this batch.
+    Created,
+    /// The transfer was posted earlier, with the same fields.
+    Exists,
+    /// The transfer was refused.
+    Refused,
+}
