@@ -23,7 +23,7 @@ use crate::input::json::read_object;
 use crate::kv::keys::{etag, read_condition, write_condition};
 use crate::kv::txn;
 use crate::ledger::ledgers::new_account;
-use crate::ledger::{batch, changes, ledgers, transactions, transfer_list, transfers};
+use crate::ledger::{batch, changes, draft, ledgers, transactions, transfer_list};
 use crate::service::request_id;
 use crate::service::site::check_host;
 use crate::{Limits, etcd, grpc};
@@ -52,7 +52,7 @@ fn access(bytes: &[u8]) {
 /// Reads the body of a batch of transfers.
 fn batch(bytes: &[u8]) {
     if let Ok(drafts) = batch::read(bytes, BATCH_LEN_MAX) {
-        let transfers = drafts.iter().map(transfers::Draft::command).collect();
+        let transfers = drafts.iter().map(draft::Draft::command).collect();
         check_command(Command::Transfers(transfers));
     }
 }
@@ -81,7 +81,7 @@ fn json(bytes: &[u8]) {
         ),
         b'G' => check_txn(grpc::decode("Txn", body).and_then(|txn| etcd::txn_ops(&txn))),
         b'0' => {
-            if let Ok(draft) = read_object(body, transfers::Draft::read) {
+            if let Ok(draft) = read_object(body, draft::Draft::read) {
                 check_command(Command::Transfers(vec![draft.command()]));
             }
         }
@@ -109,7 +109,7 @@ fn json(bytes: &[u8]) {
         b'4' => drop(read_object(body, read_addition)),
         b'5' => {
             if let Ok(chain) = read_object(body, transactions::read) {
-                let chain = chain.iter().map(transfers::Draft::command).collect();
+                let chain = chain.iter().map(draft::Draft::command).collect();
                 check_command(Command::Transfers(chain));
             }
             drop(batch::read_transactions(body, 8));

@@ -25,11 +25,11 @@ use crate::core::{
 use crate::idempotency::{Terms, WRITE_PARAMS, write};
 use crate::input::fields::{self, Fields};
 use crate::input::json::{Pairs, Value, read_list};
+use crate::ledger::draft::{Draft, find_units};
 use crate::ledger::references::find_earlier_transfers;
+use crate::ledger::refusals::{Earlier, REFUSED_EARLIER, TAKEN, find_earlier};
 use crate::ledger::transactions::{self, OTHER_POSTINGS};
-use crate::ledger::transfers::{
-    Draft, Earlier, REFUSED_EARLIER, TAKEN, example, find_earlier, find_units,
-};
+use crate::ledger::transfers::example;
 use crate::openapi::Operation;
 use crate::routes::Routes;
 

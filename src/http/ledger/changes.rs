@@ -23,7 +23,8 @@ use crate::input::json::read_object;
 use crate::ledger::ledgers::{ACCOUNTS, account_body};
 use crate::ledger::references::{postings, read_named};
 use crate::ledger::transactions::{TRANSACTIONS, transaction_body};
-use crate::ledger::transfers::{TRANSFERS, check_writable, transfer_body};
+use crate::ledger::transfer_row::{check_writable, transfer_body};
+use crate::ledger::transfers::TRANSFERS;
 use crate::openapi::Operation;
 use crate::routes::Routes;
 

@@ -1,14 +1,36 @@
-//! Endpoints of the ledger.
+//! Endpoints of the ledger. The types of their responses are in [`quorate_client::api`].
+//!
+//! | File | Endpoints |
+//! |---|---|
+//! | [`ledgers`] | create, list and show ledgers and accounts; the trial balance |
+//! | [`transfers`] | post and show one transfer, hold, capture, void or refund |
+//! | [`transactions`] | post and show one transaction |
+//! | [`batch`] | post many transfers or transactions |
+//! | [`changes`] | change metadata; close an account |
+//! | [`transfer_list`] | list and search transfers |
+//! | [`statement`] | the statement of an account |
+//!
+//! | File | Shared by the endpoints |
+//! |---|---|
+//! | [`draft`] | the fields of a transfer in a request |
+//! | [`transfer_row`] | a stored transfer in a response, and who may see it |
+//! | [`references`] | finds the earlier transfer that a request names |
+//! | [`refusals`] | the errors for refused transfers |
+//! | [`metadata`] | metadata in requests and responses |
+//! | [`past`] | finds the state at a past moment |
 
 pub mod batch;
 pub mod changes;
+pub mod draft;
 pub mod ledgers;
 pub mod metadata;
 pub mod past;
 pub mod references;
+pub mod refusals;
 pub mod statement;
 pub mod transactions;
 pub mod transfer_list;
+pub mod transfer_row;
 pub mod transfers;
 
 use std::fmt::Display;

@@ -11,7 +11,7 @@ use quorate_storage::state::{At, TransferRow, View};
 
 use crate::app::{Shared, blocking};
 use crate::core::{ApiError, ClientRequest, Place, Result};
-use crate::ledger::transfers::{Draft, mark_shared};
+use crate::ledger::draft::{Draft, mark_shared};
 
 /// Maximum number of names, and of postings of one name, that are read without a turn.
 const LIGHT_MAX: usize = 32;

@@ -6,11 +6,9 @@
 //! last one, so that each account has the money that it gives back.
 
 use std::borrow::Cow;
-use std::slice;
-use std::time::Instant;
 
 use quorate_client::api::schema;
-use quorate_client::api::transfers::{PostedBody, TransactionBody};
+use quorate_client::api::transfers::TransactionBody;
 use quorate_machine::entry::ENTRY_LEN_MAX;
 use quorate_machine::id::{POSTINGS_MAX, is_posting, posting};
 use quorate_machine::{Command, Rejection, Reply, TransferResult, reply};
@@ -27,43 +25,23 @@ use crate::core::{
 use crate::idempotency::{Terms, write};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
+use crate::ledger::draft::{Draft, show_as_made};
 use crate::ledger::metadata::read_metadata;
-use crate::ledger::references::{find_earlier_transfers, postings, read_earlier, several_postings};
-use crate::ledger::transfers::{
-    self, Draft, check_seen, example as transfer_example, refused, show_as_made, transfer_body,
-};
+use crate::ledger::references::{find_earlier_transfers, postings};
+use crate::ledger::refusals::refused;
+use crate::ledger::transfer_row::{check_seen, transfer_body};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
 pub const TRANSACTIONS: &str = "/v1/transactions/";
 /// Maximum number of postings whose answer needs no turn.
 const LIGHT_POSTINGS_MAX: usize = 32;
-/// Maximum number of postings for which a step does not count as a large write.
-const QUICK_STEPS_MAX: usize = 256;
 /// Description of the refusal of a transaction whose id stands for more or fewer postings.
 pub const OTHER_POSTINGS: &str =
     "the id belongs to a transaction or a transfer with other postings";
 
 pub fn routes() -> Routes {
     Routes::default()
-        .route(
-            "POST /v1/transfers",
-            Rules::write(WRITE_LEDGER, Repeat::ById).large(BodyLimit::Plain, 3),
-            create_transfer,
-            Operation::new(
-                "createTransfer",
-                "transfers",
-                "Post a transfer",
-                "Debits one account and credits another, or changes nothing. A repeated request has no second effect. If the \
-                 transfer is refused because of the ledger's state, such as insufficient funds, its id stays refused. If `of` names a \
-                 transaction with several postings, the step is taken for each of them or for none, and the answer is a transaction.",
-            )
-            .writes()
-            .takes(describe(Draft::read), transfer_example("t1"))
-            .answers::<PostedBody>(201, "The transfer was posted.")
-            .answers::<PostedBody>(200, "The transfer was posted earlier, with the same fields.")
-            .sends(&["Location"]),
-        )
         .route(
             "POST /v1/transactions",
             Rules::write(WRITE_LEDGER, Repeat::ById).large(BodyLimit::Batch, 3),
@@ -124,7 +102,7 @@ pub fn read<'a>(fields: &mut Fields<'_, 'a>) -> Vec<Draft<'a>> {
 }
 
 /// Makes `chain` the postings of the transaction `id`.
-fn link<'a>(chain: &mut [Draft<'a>], id: Cow<'a, str>, metadata: Cow<'a, str>) {
+pub fn link<'a>(chain: &mut [Draft<'a>], id: Cow<'a, str>, metadata: Cow<'a, str>) {
     let count = chain.len();
     for (number, draft) in (1..).zip(&mut *chain) {
         draft.id = posting(&id, number).into();
@@ -174,56 +152,6 @@ pub fn transaction_body(postings: Vec<TransferRow>, index: u64) -> TransactionBo
     }
 }
 
-async fn create_transfer(app: &Shared, call: &ClientRequest) -> Result {
-    call.expect_json()?;
-    let terms = call.terms("POST /v1/transfers")?;
-    let draft = read_object(&call.body, Draft::read)?;
-    let mut chain = steps(app, call, draft, terms.deadline).await?;
-    match chain.len() {
-        1 => transfers::post(app, call, &terms, chain.remove(0)).await,
-        2..=QUICK_STEPS_MAX => post(app, call, &terms, chain, "of").await,
-        _ => {
-            // Admission control has judged this write by its short body.
-            let _turn = app.turn_for_large_write(terms.deadline).await?;
-            post(app, call, &terms, chain, "of").await
-        }
-    }
-}
-
-/// Looks up the transfer that `draft` refers to, if any. If it is a transaction with several postings, returns the step for each posting.
-async fn steps<'a>(
-    app: &Shared,
-    call: &ClientRequest,
-    mut draft: Draft<'a>,
-    deadline: Instant,
-) -> Result<Vec<Draft<'a>>> {
-    let Some(of) = draft.of.clone() else {
-        return Ok(vec![draft]);
-    };
-    let found = read_earlier(app, slice::from_ref(&draft), deadline).await?;
-    let mut earlier = found.into_iter().next().unwrap_or_default();
-    let count = earlier.len();
-    if count < 2 {
-        draft.refer_to(call, earlier.pop())?;
-        return Ok(vec![draft]);
-    }
-    let mut chain = Vec::with_capacity(count);
-    for (place, posting) in earlier.into_iter().enumerate().rev() {
-        let mut step = draft.clone();
-        step.of = Some(format!("{of}/{}", place + 1).into());
-        step.metadata = Cow::default();
-        step.refer_to(call, Some(posting))?;
-        chain.push(step);
-    }
-    if !draft.takes_all() {
-        return Err(several_postings("/of", &of, count));
-    }
-    link(&mut chain, draft.id, draft.metadata);
-    // The ledger refuses a chain without an end.
-    chain[count - 1].linked = draft.linked;
-    Ok(chain)
-}
-
 async fn create(app: &Shared, call: &ClientRequest) -> Result {
     call.expect_json()?;
     let terms = call.terms("POST /v1/transactions")?;
@@ -234,7 +162,7 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
 }
 
 /// Posts the transaction that consists of `chain`. `field` is the part of the request that describes the postings.
-async fn post(
+pub async fn post(
     app: &Shared,
     call: &ClientRequest,
     terms: &Terms<'_>,

@@ -26,7 +26,8 @@ use crate::core::{
     Range, ReadTerms, Result, Rules, choose_media, list_params, rfc3339,
 };
 use crate::ledger::ledgers::{ACCOUNTS, check_ledger};
-use crate::ledger::transfers::{is_seen, position, position_text, transfer_body};
+use crate::ledger::transfer_row::{is_seen, transfer_body};
+use crate::ledger::transfers::{position, position_text};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 

@@ -34,7 +34,7 @@ use crate::core::{
 };
 use crate::kv::keys;
 use crate::ledger::ledgers::{account_body, ledger_body};
-use crate::ledger::transfers::transfer_body;
+use crate::ledger::transfer_row::transfer_body;
 use crate::listener::{Endless, Phase};
 use crate::openapi::Operation;
 use crate::routes::Routes;

@@ -1,0 +1,365 @@
+//! A transfer as a request describes it: its fields, and the command that they become.
+
+mod reasons;
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+use quorate_client::api::transfers::KINDS;
+use quorate_machine::{AccountRef, Left, NewTransfer, Position, Step, id};
+use quorate_storage::nanos;
+use quorate_storage::state::TransferRow;
+
+pub use self::reasons::find_units;
+use self::reasons::{Referred, Unit};
+use crate::core::{ApiError, ClientRequest, Code, Result};
+use crate::input::fields::Fields;
+use crate::ledger::describe_differences;
+use crate::ledger::metadata::{original_metadata, read_metadata, shown};
+use crate::ledger::transfer_row::check_writable;
+
+/// The transfer that a request body describes. Its strings borrow from the body, unless they contain escape sequences.
+#[derive(Clone, Debug)]
+pub struct Draft<'a> {
+    pub id: Cow<'a, str>,
+    debit: Cow<'a, str>,
+    credit: Cow<'a, str>,
+    amount: u128,
+    code: u32,
+    pub linked: bool,
+    pub metadata: Cow<'a, str>,
+    /// Effect of the transfer. The position of an earlier transfer is known only after [`Draft::refer_to`].
+    step: Step,
+    /// The earlier transfer that the step refers to: see [`id::names_transfer`].
+    pub of: Option<Cow<'a, str>>,
+    /// Unit of the amounts in a refusal, see [`find_units`].
+    unit: Option<Unit>,
+    /// The transfer that `of` names, after [`Draft::refer_to`].
+    referred: Option<Box<Referred>>,
+}
+
+/// Position of an earlier transfer that was not looked up yet.
+const UNKNOWN: Position = Position {
+    index: 0,
+    record: 0,
+};
+
+impl<'a> Draft<'a> {
+    /// Reads the fields of a transfer. The ledger decides later whether it accepts the transfer.
+    pub fn read(fields: &mut Fields<'_, 'a>) -> Draft<'a> {
+        Draft::read_fields(fields, true)
+    }
+
+    /// Reads a posting of a transaction. It has the fields of a transfer without `id`, `linked` and `metadata`.
+    pub fn read_posting(fields: &mut Fields<'_, 'a>) -> Draft<'a> {
+        Draft::read_fields(fields, false)
+    }
+
+    #[inline]
+    fn read_fields(fields: &mut Fields<'_, 'a>, is_transfer: bool) -> Draft<'a> {
+        let id = match is_transfer {
+            true => fields
+                .about("The id, chosen by the client. One id stands for one transfer forever.")
+                .id("id"),
+            false => Cow::default(),
+        };
+        let debit = fields
+            .about("The account that the amount leaves. Required unless there is an `of`.")
+            .optional_id("debit_account");
+        let credit = fields
+            .about("The account that the amount reaches. Required unless there is an `of`.")
+            .optional_id("credit_account");
+        let amount = fields
+            .about(
+                "The amount in minor units of the ledger's asset, at least 1: with scale 2, `1250` stands for 12.50. An \
+                 integer may be at most 2^53 - 1. Required unless there is an `of`: without it, a capture or a refund takes \
+                 all that is left.",
+            )
+            .amount("amount");
+        let mut draft = Draft {
+            id,
+            debit: debit.unwrap_or_default(),
+            credit: credit.unwrap_or_default(),
+            amount: amount.unwrap_or_default(),
+            code: fields.about("A number of your choice. The default is 0.").optional_integer("code", u32::MAX),
+            linked: is_transfer
+                && fields
+                    .about(
+                        "Links the transfer to the next one of the batch. Linked transfers are posted together or not at all.",
+                    )
+                    .flag("linked"),
+            metadata: match is_transfer {
+                true => read_metadata(fields),
+                false => Cow::default(),
+            },
+            step: Step::Transfer,
+            of: None,
+            unit: None,
+            referred: None,
+        };
+        draft.read_step(fields, amount);
+        draft
+    }
+
+    /// Reads the fields that make the transfer a hold, or a step of an earlier transfer, and checks which fields belong together.
+    fn read_step(&mut self, fields: &mut Fields<'_, 'a>, amount: Option<u128>) {
+        let given = [
+            !self.debit.is_empty(),
+            !self.credit.is_empty(),
+            amount.is_some(),
+        ];
+        // A batch has thousands of ordinary transfers.
+        if given == [true; 3] && fields.is_finished() {
+            return;
+        }
+        let kind = fields
+            .about(
+                "`hold` reserves the amount. `capture` moves held money, `void` releases it, and `refund` moves money back. Without \
+                 this field, the amount moves at once.",
+            )
+            .choice("kind", KINDS, |name| KINDS.iter().copied().find(|kind| *kind == name));
+        self.of = fields
+            .about(
+                "The earlier transfer that is captured, voided or refunded. Its accounts apply. A transaction stands for all of its \
+                 postings, and `o77/1` only for the first one.",
+            )
+            .optional_transfer("of");
+        let keep = fields
+            .about("Keep holding the rest after a capture. Otherwise, the rest is released.")
+            .flag("keep");
+        let lasts = fields
+            .about("The time after which a hold ends by itself. Without it, the hold lasts until it is captured or voided.")
+            .duration("expires_in");
+        let of = UNKNOWN;
+        self.step = match kind {
+            None => Step::Transfer,
+            Some("hold") => Step::Hold {
+                lasts_ns: lasts.map_or(0, nanos),
+            },
+            Some("capture") => Step::Capture { of, keep },
+            Some("void") => Step::Void { of },
+            Some(_) => Step::Refund { of },
+        };
+        let refers = self.step.of().is_some();
+        for (name, is_given) in ["debit_account", "credit_account", "amount"]
+            .into_iter()
+            .zip(given)
+        {
+            if !refers && !is_given {
+                fields.missing(name);
+            }
+        }
+        if refers && self.of.is_none() {
+            fields.missing("of");
+        }
+        let is_void = matches!(self.step, Step::Void { .. });
+        let extra = [
+            (
+                "debit_account",
+                refers && given[0],
+                "is the one of the earlier transfer: leave it out",
+            ),
+            (
+                "credit_account",
+                refers && given[1],
+                "is the one of the earlier transfer: leave it out",
+            ),
+            (
+                "amount",
+                refers && amount == Some(0),
+                "must be at least 1: leave it out for all that is left",
+            ),
+            (
+                "amount",
+                is_void && amount.is_some(),
+                "must be left out, because a void releases everything",
+            ),
+            (
+                "of",
+                !refers && self.of.is_some(),
+                "needs the kind capture, void or refund",
+            ),
+            (
+                "keep",
+                keep && !matches!(kind, Some("capture")),
+                "needs the kind capture",
+            ),
+            (
+                "expires_in",
+                lasts.is_some() && !matches!(kind, Some("hold")),
+                "needs the kind hold",
+            ),
+        ];
+        for (name, is_wrong, why) in extra {
+            if is_wrong {
+                fields.wrong(name, format!("{name:?} {why}"));
+            }
+        }
+    }
+
+    /// Describes the differences between this transfer and an existing one. They are in `fields`, as bits of `reply::fields`.
+    pub fn differences(&self, row: &TransferRow, fields: u16) -> String {
+        let step = row.step.as_ref();
+        let metadata = match row.lacks_metadata {
+            true => "in an archived file",
+            false => &row.metadata,
+        };
+        let exists = step.map_or_else(
+            || describe_step(Step::Transfer, None),
+            |step| describe_step(step.step, step.of.as_deref().map(id::named_transfer)),
+        );
+        let sent = describe_step(self.step, self.of.as_deref().map(id::named_transfer));
+        let all = step.is_some_and(|step| step.all);
+        let amount = |amount: u128, all: bool| match all {
+            true => "all that is left".to_owned(),
+            false => amount.to_string(),
+        };
+        describe_differences(
+            "Transfer",
+            &row.id,
+            &[
+                ("debit_account", &row.debit_account, &self.debit),
+                ("credit_account", &row.credit_account, &self.credit),
+                (
+                    "amount",
+                    &amount(row.amount, all),
+                    &amount(self.amount, self.amount == 0),
+                ),
+                ("code", &row.code, &self.code),
+                ("linked", &row.linked, &self.linked),
+                (
+                    "metadata",
+                    &original_metadata(metadata, &self.metadata, fields),
+                    &shown(&self.metadata),
+                ),
+                ("kind", &exists, &sent),
+            ],
+        )
+    }
+
+    /// Returns the transfer as a command for the state machine.
+    pub fn command(&self) -> NewTransfer<'_> {
+        NewTransfer {
+            id: &self.id,
+            debit: AccountRef::Id(&self.debit),
+            credit: AccountRef::Id(&self.credit),
+            amount: self.amount,
+            code: self.code,
+            linked: self.linked,
+            metadata: &self.metadata,
+            step: self.step,
+        }
+    }
+}
+
+/// Converts a transfer from a file. The amount in the file must be in minor units.
+impl From<quorate_interchange::Transfer> for Draft<'static> {
+    fn from(row: quorate_interchange::Transfer) -> Draft<'static> {
+        let amount = row.amount.minor(0).expect("read as minor units");
+        Draft {
+            metadata: quorate_interchange::metadata_json(&row.metadata).into(),
+            id: row.id.into(),
+            debit: row.debit_account.into(),
+            credit: row.credit_account.into(),
+            amount,
+            code: row.code,
+            linked: row.linked,
+            step: Step::Transfer,
+            of: None,
+            unit: None,
+            referred: None,
+        }
+    }
+}
+
+/// Describes for an error message what a transfer does. `of` is the earlier transfer.
+fn describe_step(step: Step, of: Option<&str>) -> String {
+    let kind = step.name().unwrap_or("transfer");
+    let of = of.map(|of| format!(" of {of}")).unwrap_or_default();
+    let more = match step {
+        Step::Hold { lasts_ns } if lasts_ns != 0 => {
+            format!(" that expires in {} ms", lasts_ns / 1_000_000)
+        }
+        Step::Capture { keep: true, .. } => " that keeps the rest".to_owned(),
+        _ => String::new(),
+    };
+    format!("{kind}{of}{more}")
+}
+
+impl Draft<'_> {
+    /// Returns true if the step can be taken for several transfers at once, because it takes all that is left of each.
+    pub fn takes_all(&self) -> bool {
+        self.amount == 0 && !matches!(self.step, Step::Capture { keep: true, .. })
+    }
+
+    /// Gives the step the position and the accounts of the `earlier` transfer, which is the one that `of` names.
+    pub fn refer_to(&mut self, call: &ClientRequest, earlier: Option<TransferRow>) -> Result<()> {
+        let id = self.of.as_deref().unwrap_or_default();
+        let earlier = earlier.ok_or_else(|| {
+            let detail = format!("Transfer {id}, which \"of\" names, does not exist: an earlier request must have posted it");
+            ApiError::new(Code::TransferNotFound, detail)
+        })?;
+        check_writable(call, &earlier)?;
+        self.referred = Some(Box::new(Referred::new(&earlier)));
+        let (debit, credit) = (earlier.debit_account, earlier.credit_account);
+        let at = earlier.position;
+        (self.debit, self.credit) = (debit.into(), credit.into());
+        match &mut self.step {
+            Step::Capture { of, .. } | Step::Void { of } => *of = at,
+            Step::Refund { of } => {
+                *of = at;
+                std::mem::swap(&mut self.debit, &mut self.credit);
+            }
+            Step::Transfer | Step::Hold { .. } => {}
+        }
+        Ok(())
+    }
+}
+
+/// Marks each step in `drafts` that follows another step for the same transfer in its chain, so that a refusal can mention this.
+pub fn mark_shared(drafts: &mut [Draft<'_>]) {
+    for chain in drafts.split_inclusive_mut(|draft| !draft.linked) {
+        let mut seen = BTreeSet::new();
+        for draft in chain {
+            if let Some(referred) = &mut draft.referred {
+                referred.is_shared = !seen.insert(draft.step.of());
+            }
+        }
+    }
+}
+
+/// Prepares `rows` for the answer to the request that created them from `drafts`. Holds and metadata may have changed since, but a request
+/// that is repeated with its idempotency key must get the first answer. If a transfer existed before the request, the answer shows its
+/// present state: the stored reply does not contain the state at that time.
+pub fn show_as_made(rows: &mut [TransferRow], drafts: &[Draft<'_>]) {
+    for (row, draft) in rows.iter_mut().zip(drafts) {
+        (row.metadata, row.lacks_metadata) = (draft.metadata.to_string(), false);
+        if let Some(left) = row.step.as_mut().and_then(|step| step.left.as_mut()) {
+            *left = Left::of(None, row.amount);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::input::json::read_object;
+
+    #[test]
+    fn a_transfer_is_read_from_its_fields() {
+        let body = br#"{"id":"t\u0031","debit_account":"a","credit_account":"b","amount":"12",
+            "code":7,"linked":true,"metadata":{"k":"v"}}"#;
+        let draft = read_object(body, Draft::read).unwrap();
+        let expected = NewTransfer {
+            id: "t1",
+            debit: AccountRef::Id("a"),
+            credit: AccountRef::Id("b"),
+            amount: 12,
+            code: 7,
+            linked: true,
+            metadata: r#"{"k":"v"}"#,
+            step: Step::Transfer,
+        };
+        assert_eq!(draft.command(), expected);
+    }
+}

@@ -1,0 +1,138 @@
+//! The errors for transfers that the ledger has refused, in this request or in an earlier one.
+
+use std::slice;
+
+use axum::http::{HeaderName, HeaderValue};
+use quorate_machine::{Rejection, TransferResult};
+use quorate_raft::Written;
+
+use crate::app::{Shared, blocking};
+use crate::core::{ApiError, ClientRequest, Problem, Result, rfc3339};
+use crate::ledger::draft::{Draft, find_units};
+use crate::ledger::transfer_row::check_seen;
+
+/// Description of a refusal if the client may not see the existing transfer.
+pub const TAKEN: &str = "the id belongs to another transfer";
+
+/// Creates the error for a transfer that the ledger refused.
+pub async fn refused(
+    app: &Shared,
+    call: &ClientRequest,
+    draft: &mut Draft<'_>,
+    rejection: Rejection,
+    written: &Written,
+) -> Result<ApiError> {
+    let result = TransferResult::Refused(rejection);
+    find_units(app, slice::from_mut(draft), &[result]).await?;
+    let detail = match rejection {
+        Rejection::ExistsWithDifferentFields { fields } => {
+            differences(app, call, draft, fields).await?
+        }
+        _ => Some(draft.refusal(&rejection)),
+    };
+    let error = ApiError::from(Problem::from(rejection).written(written));
+    let error = match detail {
+        Some(detail) => error.explained(detail),
+        None => without_fields(error),
+    };
+    let refused = vec![(draft.id.to_string(), rejection)];
+    let earlier = find_earlier(app, refused, written.index).await?.remove(0);
+    Ok(match earlier {
+        Some(earlier) => earlier.added_to(error),
+        None => error,
+    })
+}
+
+/// Describes the differences between `draft` and the existing transfer with the same id. Returns `None` if the client may not see
+/// that transfer.
+async fn differences(
+    app: &Shared,
+    call: &ClientRequest,
+    draft: &Draft<'_>,
+    fields: u16,
+) -> Result<Option<String>> {
+    let (view, id) = (app.raft.view(), draft.id.clone().into_owned());
+    let found = blocking(move || view.transfer(&id)).await?;
+    let seen = found.value.filter(|row| check_seen(call, row).is_ok());
+    Ok(seen.map(|row| draft.differences(&row, fields)))
+}
+
+/// Removes everything about an existing transfer from the error for a request with the same id, because the client may not see the
+/// transfer.
+fn without_fields(error: ApiError) -> ApiError {
+    match error {
+        ApiError::Problem(mut problem) => {
+            problem.extra.remove("fields");
+            problem.detail = TAKEN.to_owned();
+            ApiError::Problem(problem)
+        }
+        error @ ApiError::NotLeader { .. } => error,
+    }
+}
+
+/// Header with the value `true` on an answer that contains a refusal which an earlier request had already received.
+pub const REFUSED_EARLIER: HeaderName = HeaderName::from_static("quorate-refused-earlier");
+
+/// The first refusal of a transfer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Earlier {
+    /// Log time when the transfer was first refused.
+    pub at: String,
+    /// Log index of the first refusal.
+    pub index: u64,
+}
+
+impl Earlier {
+    /// Describes the first refusal with its time and its `reason`, and advises the client to use a new id.
+    pub fn describe(&self, reason: &str) -> String {
+        format!(
+            "refused earlier, on {} at log index {}, for this reason: {reason}. The id stays refused: to try again, use a new id",
+            self.at, self.index
+        )
+    }
+
+    /// Adds the time and the log index of the first refusal to the error response for a single transfer.
+    pub fn added_to(self, error: ApiError) -> ApiError {
+        let ApiError::Problem(mut problem) = error else {
+            return error;
+        };
+        problem.detail = self.describe(&problem.detail);
+        problem
+            .with("refused_at", self.at)
+            .with("refused_index", self.index.to_string())
+            .header(REFUSED_EARLIER, HeaderValue::from_static("true"))
+            .into()
+    }
+}
+
+/// Returns the first refusal of each transfer in `refused`, or `None` if the transfer had not been refused before this request.
+/// `refused` contains the ids of the transfers, and the reasons why they were refused at log index `index`.
+pub async fn find_earlier(
+    app: &Shared,
+    refused: Vec<(String, Rejection)>,
+    index: u64,
+) -> Result<Vec<Option<Earlier>>> {
+    // The replicated state does not store refusals of these kinds, so there is no first refusal to find.
+    if refused
+        .iter()
+        .all(|(_, rejection)| rejection.remembered_as().is_none())
+    {
+        return Ok(vec![None; refused.len()]);
+    }
+    let view = app.raft.view();
+    blocking(move || {
+        let first = |(id, rejection): (String, Rejection)| {
+            let Some(remembered) = rejection.remembered_as() else {
+                return Ok(None);
+            };
+            let row = view.transfer(&id)?.value;
+            let row = row.filter(|row| row.refusal == remembered && row.position.index < index);
+            Ok(row.map(|row| Earlier {
+                at: rfc3339(row.time_ns),
+                index: row.position.index,
+            }))
+        };
+        refused.into_iter().map(first).collect()
+    })
+    .await
+}
