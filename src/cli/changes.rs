@@ -3,9 +3,7 @@
 use clap::Args;
 use quorate_client::ledgers::Change;
 
-use super::Global;
 use super::arguments::check_once;
-use super::format::{ACCOUNT, Lines};
 use super::output::Result;
 
 /// Metadata to change.
@@ -17,11 +15,6 @@ pub struct Pairs {
 }
 
 impl Pairs {
-    /// Changes the object `id` in the collection `resource`, and prints the `lines` about it.
-    pub async fn set(self, global: &Global, resource: &str, id: &str, lines: Lines) -> Result {
-        send(global, &self.into_change()?, resource, id, lines).await
-    }
-
     /// Returns the change that sets and removes these pairs.
     pub fn into_change(self) -> Result<Change> {
         check_once("metadata", self.pairs.iter().map(|(name, _)| name))?;
@@ -32,21 +25,6 @@ impl Pairs {
             closed: None,
         })
     }
-}
-
-/// Closes the account `id`, or opens it again.
-pub async fn close(global: &Global, id: &str, is_closed: bool) -> Result {
-    let change = Change {
-        closed: Some(is_closed),
-        ..Change::default()
-    };
-    send(global, &change, "accounts", id, ACCOUNT).await
-}
-
-async fn send(global: &Global, change: &Change, resource: &str, id: &str, lines: Lines) -> Result {
-    let answer = global.ask(&change.ask(resource, id)).await?;
-    global.print(&answer, lines).await;
-    Ok(())
 }
 
 /// Parses a name and a value, such as `order=77`.

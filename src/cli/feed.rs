@@ -6,16 +6,18 @@ use std::io;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use bytes::Bytes;
 use clap::Args;
+use quorate_client::api::events::{FeedObject, KeyLog, KeyState};
 use quorate_client::events::{Event, Events};
-use quorate_client::kv::Record;
 use quorate_client::{Ask, Error};
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::ChildStdin;
 
 use super::Global;
-use super::format::{Format, show};
+use super::format::{Format, decode, show};
 use super::output::{Failure, Result, is_lost, note, print, remark};
 use super::program::{Occurrence, Supervisor, die_of};
 
@@ -92,23 +94,20 @@ pub async fn list(global: &Global, events: Events) -> Result {
     let mut changes = Following::new(global, events);
     while let Some(event) = changes.next().await? {
         if !event.is_progress() {
-            line(global, &json!(event));
+            line(global, &event);
         }
     }
     Ok(())
 }
 
 /// Prints one line for each change in the answer to `ask`.
-pub async fn history(global: &Global, ask: &Ask) -> Result {
+pub async fn key_log(global: &Global, ask: &Ask) -> Result {
     refuse_csv(global)?;
-    let log: Value = serde_json::from_slice(&global.ask(ask).await?.body).unwrap_or_default();
-    for event in log["events"].as_array().into_iter().flatten() {
-        line(global, event);
+    let log: KeyLog = decode(&global.ask(ask).await?)?;
+    for event in log.events {
+        line(global, &event.into());
     }
-    remark(&format!(
-        "changes after log index {}",
-        log["since"].as_str().unwrap_or_default()
-    ));
+    remark(&format!("changes after log index {}", log.since));
     Ok(())
 }
 
@@ -121,11 +120,11 @@ fn refuse_csv(global: &Global) -> Result {
     }
 }
 
-fn line(global: &Global, event: &Value) {
-    let [id, name] = ["id", "event"].map(|field| event[field].as_str().unwrap_or_default());
+fn line(global: &Global, event: &Event) {
+    let Event { id, name, data, .. } = event;
     match global.output {
-        Format::Table => print(&format!("{id}  {name}  {}\n", summary(&event["data"]))),
-        format => show(format, event),
+        Format::Table => print(&format!("{id}  {name}  {}\n", summary(data))),
+        format => show(format, &json!(event)),
     }
 }
 
@@ -166,17 +165,17 @@ async fn run_for(
     command: &str,
     supervisor: &mut Supervisor,
 ) -> io::Result<Occurrence> {
-    let record = serde_json::from_value::<Record>(event.data.clone()).ok();
-    let value = record.and_then(|record| record.bytes()).unwrap_or_default();
+    let state = KeyState::deserialize(&event.data).ok();
+    let value = match &state {
+        Some(KeyState::Written(record)) => record.bytes().unwrap_or_default(),
+        Some(KeyState::Removed { .. }) | None => Bytes::new(),
+    };
     let mut shell = Command::new("/bin/sh");
     shell
         .args(["-c", command])
         .stdin(Stdio::piped())
         .env("QUORATE_EVENT", &event.name)
-        .env(
-            "QUORATE_KEY",
-            event.data["key"].as_str().unwrap_or_default(),
-        );
+        .env("QUORATE_KEY", state.as_ref().map_or("", KeyState::key));
     let input = supervisor.start(&mut shell)?.expect("it is piped");
     // The command need not read the value. The task outlives this call, so that a signal does not cut the value short.
     tokio::spawn(async move { ChildStdin::from_std(input)?.write_all(&value).await });
@@ -185,16 +184,28 @@ async fn run_for(
 
 /// Returns the fields of an object that people look for first. They are in JSON, because keys and values can contain line ends.
 fn summary(data: &Value) -> String {
-    let names = [
-        "key",
-        "value",
-        "id",
-        "debit_account",
-        "credit_account",
-        "amount",
-    ];
-    let fields = names.iter().filter_map(|name| data.get(name));
-    fields.map(Value::to_string).collect::<Vec<_>>().join("  ")
+    let quoted = |fields: &[&str]| {
+        let fields = fields.iter().map(|field| json!(field).to_string());
+        fields.collect::<Vec<_>>().join("  ")
+    };
+    if let Ok(state) = KeyState::deserialize(data) {
+        return match state {
+            KeyState::Written(record) => quoted(&[&record.key, record.encoded()]),
+            KeyState::Removed { key } => quoted(&[&key]),
+        };
+    }
+    match FeedObject::deserialize(data) {
+        Ok(FeedObject::Transfer(transfer)) => quoted(&[
+            &transfer.id,
+            &transfer.debit_account,
+            &transfer.credit_account,
+            &transfer.amount.to_string(),
+        ]),
+        Ok(FeedObject::Account(account)) => quoted(&[&account.posted.id]),
+        Ok(FeedObject::Ledger(ledger)) => quoted(&[&ledger.id]),
+        // A newer node can have further kinds of events.
+        Err(_) => String::new(),
+    }
 }
 
 /// The events of a command. Once a node has answered, an outage of the cluster is no reason to end.

@@ -1,25 +1,22 @@
 //! Options shared by all commands that send requests to nodes, the functions that send these requests, and the session that a file
 //! keeps between commands.
 
-use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind, Read, Seek, Write};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use parking_lot::Mutex;
 use quorate_client::ask::quoted;
 use quorate_client::{Answer, Ask, Client, Error, Level, Options, Session};
 use quorate_net::tls::Connector;
 use quorate_storage::directory::found;
-use serde_json::Value;
 use tokio::runtime::Builder;
 
 use super::arguments::PIPE;
-use super::format::{Format, Lines, Unit, footer, show, text};
-use super::output::{Failure, Result, hint, note, print};
+use super::format::Format;
+use super::output::{Failure, Result, hint, note};
 use crate::config::settings::check_visible;
 
 /// The endpoint that a command uses if the user names none.
@@ -79,9 +76,6 @@ pub struct Global {
     /// nodes.
     #[arg(skip)]
     client: OnceLock<Client>,
-    /// The units that the command has read, by ledger. `None` if the read has failed, so that the command waits for it only once.
-    #[arg(skip)]
-    units: Arc<Mutex<BTreeMap<String, Option<Unit>>>>,
 }
 
 /// Read levels, with the aliases of the API.
@@ -288,85 +282,6 @@ impl Global {
             }
             note(&line.replacen("curl", &start, 1));
         }
-    }
-
-    /// Reads one record and prints it. On a terminal, also shows which node answered, and the consistency level.
-    pub async fn show(&self, ask: &Ask, lines: Lines) -> Result<Value> {
-        let answer = self.ask(ask).await?;
-        let body = self.print(&answer, lines).await;
-        footer(&answer);
-        Ok(body)
-    }
-
-    /// Sends a write and prints the answer.
-    pub async fn write(&self, ask: &Ask, lines: Lines) -> Result {
-        let answer = self.ask(ask).await?;
-        self.print(&answer, lines).await;
-        Ok(())
-    }
-
-    pub async fn print(&self, answer: &Answer, lines: Lines) -> Value {
-        let body = answer.json();
-        match self.output {
-            // The text of the answer is printed unchanged, so that the fields keep their order.
-            Format::Json | Format::Jsonl => {
-                print(&format!("{}\n", answer.text().trim_end()));
-            }
-            Format::Csv => show(self.output, &body),
-            Format::Table => {
-                let unit = self.unit(&body).await;
-                print(&text(&body, lines, unit.as_ref()));
-            }
-        }
-        body
-    }
-
-    /// Returns the unit of the amounts in `record`. A transfer does not contain its unit, so this function reads it once for each
-    /// ledger. If that fails, it returns `None`, and the amounts are shown in minor units: a transfer that was posted is a success.
-    pub async fn unit(&self, record: &Value) -> Option<Unit> {
-        let (Some(ledger), Some(_)) = (record["ledger"].as_str(), record["amount"].as_str()) else {
-            return Unit::of(record);
-        };
-        if let Some(known) = self.units.lock().get(ledger) {
-            return known.clone();
-        }
-        let unit = self.unit_of_accounts(record).await;
-        self.units.lock().insert(ledger.to_owned(), unit.clone());
-        unit
-    }
-
-    /// Reads the unit of `transfer`. A token that may see a transfer may read one of its accounts, but not always its ledger.
-    async fn unit_of_accounts(&self, transfer: &Value) -> Option<Unit> {
-        for side in ["debit_account", "credit_account"] {
-            let path = format!("/v1/accounts/{}", transfer[side].as_str()?);
-            if let Some(unit) = self.unit_at(&path).await.ok()? {
-                return Some(unit);
-            }
-        }
-        None
-    }
-
-    /// Returns the unit of `account`, and keeps it for the transfers of its ledger.
-    pub fn learn_unit(&self, account: &Value) -> Option<Unit> {
-        let (ledger, unit) = (account["ledger"].as_str()?, Unit::of(account));
-        self.units.lock().insert(ledger.to_owned(), unit.clone());
-        unit
-    }
-
-    /// Reads the unit of the ledger or account at `path`. Returns `None` if the nodes refuse the request.
-    pub async fn unit_at(&self, path: &str) -> Result<Option<Unit>> {
-        let client = self.client()?;
-        // Any node can provide the unit, because it never changes. But a follower may not know a new ledger or account yet.
-        for level in [Level::Follower, Level::Leader] {
-            let ask = Ask::read(path, level);
-            match self.patiently(&client, client.ask(&ask)).await {
-                Ok(answer) => return Ok(Unit::of(&answer.json())),
-                Err(Error::Rejection(refused)) if refused.problem.code == "forbidden" => break,
-                Err(Error::Rejection(_)) => {}
-                Err(error) => return Err(Failure::of(error, &client)),
-            }
-        }
-        Ok(None)
     }
 }
 

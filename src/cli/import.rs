@@ -24,12 +24,11 @@ use quorate_client::{Ask, Client, Level, Page};
 use quorate_interchange::journal::{DATE, is_day};
 use quorate_interchange::{Format, Options, Problem, Remedy, Transfer, Unreadable};
 use quorate_machine::{BATCH_LEN_MAX, SCALE_MAX};
-use serde_json::json;
 
 use super::Global;
 use super::arguments::read as read_file;
-use super::format::Unit;
 use super::output::{Exit, Failure, Progress, Result, note};
+use super::unit::Unit;
 pub use history::{Gap, Posted, Sources, Transactions};
 pub use journal::{ImportJournal, name_of};
 pub use post::CreateAll;
@@ -381,7 +380,7 @@ impl Accounts {
 
     /// Returns the unit of the amounts in the account `id`, if it exists.
     fn unit(&self, id: &str) -> Option<Unit> {
-        Unit::of(&json!(self.0.get(id)?))
+        self.0.get(id).map(Unit::of_account)
     }
 
     /// Checks that both accounts of `transfer` exist.

@@ -3,13 +3,14 @@
 use std::io::IsTerminal as _;
 
 use clap::{Args, Subcommand};
+use quorate_client::api::kv::{PutBody, Record, TxnBody};
 use quorate_client::kv::{Condition, Delete, Put, Tag, path};
 use quorate_client::request::{Ask, Key, Repeat};
-use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::arguments::content;
-use super::format::{Format, Length, STORED, footer, list, show};
+use super::format::{Column, Format, decode, footer, print_body, print_record, record_lines, show};
+use super::list::{Length, list};
 use super::output::{Exit, Failure, Result, print, print_bytes, remark};
 use super::{Global, feed};
 
@@ -163,6 +164,14 @@ impl Once {
     }
 }
 
+/// Columns of `quorate kv list`.
+const COLUMNS: &[Column<Record>] = &[
+    ("KEY", |row| row.key.clone()),
+    ("MOD_INDEX", |row| row.mod_index.to_string()),
+    ("WRITES", |row| row.version.to_string()),
+    ("VALUE", |row| row.encoded().to_owned()),
+];
+
 impl Kv {
     /// Runs the command.
     pub async fn run(self, global: &Global) -> Result {
@@ -193,12 +202,13 @@ impl Kv {
                     condition: when.if_match.unwrap_or_default(),
                     idempotency_key: when.once.key(),
                 };
-                global.write(&delete.ask()?, &[]).await
+                print_body(global.output, &global.ask(&delete.ask()?).await?);
+                Ok(())
             }
             Kv::Txn { json, once } => txn(global, &json, once).await,
             Kv::Log { key, limit } => {
                 let path = path(&key)?.replacen("/kv/", "/kv-history/", 1);
-                feed::history(global, &global.read(&path).param("limit", limit.as_deref())).await
+                feed::key_log(global, &global.read(&path).param("limit", limit.as_deref())).await
             }
             Kv::Watch {
                 prefix,
@@ -218,14 +228,8 @@ impl Kv {
                 amount,
                 past,
             } => {
-                let columns = [
-                    ("KEY", "/key"),
-                    ("MOD_INDEX", "/mod_index"),
-                    ("WRITES", "/version"),
-                    ("VALUE", "/value"),
-                ];
                 let ask = global.read("/v1/kv").param("prefix", prefix.as_deref());
-                list(global, &past.of(ask), &columns, amount, None).await
+                list(global, &past.of(ask), COLUMNS, amount).await
             }
         }
     }
@@ -239,25 +243,28 @@ async fn txn(global: &Global, json: &str, once: Once) -> Result {
     let answer = global
         .ask(&Ask::post("/v1/kv-txn", &body, Repeat::ByKey(once.key())))
         .await?;
-    let result: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
     show(
         if global.output == Format::Table {
             Format::Json
         } else {
             global.output
         },
-        &result,
+        &answer.json(),
     );
-    match result["succeeded"] == true {
-        true => Ok(()),
-        false => Err(Failure::new(Exit::Conflict, "a condition does not hold")),
+    if decode::<TxnBody>(&answer).is_ok_and(|body| body.succeeded) {
+        Ok(())
+    } else {
+        Err(Failure::new(Exit::Conflict, "a condition does not hold"))
     }
 }
 
 async fn get(global: &Global, ask: Ask) -> Result {
     if global.output != Format::Table {
         let ask = ask.header("accept", "application/json");
-        return global.show(&ask, &[]).await.map(drop);
+        let answer = global.ask(&ask).await?;
+        print_body(global.output, &answer);
+        footer(&answer);
+        return Ok(());
     }
     let answer = global.ask(&ask).await?;
     print_bytes(&answer.body);
@@ -287,9 +294,14 @@ async fn put(
         condition,
         idempotency_key: once.key(),
     };
-    global
-        .write(&put.ask()?.param("ttl", ttl.as_deref()), STORED)
-        .await
+    let answer = global.ask(&put.ask()?.param("ttl", ttl.as_deref())).await?;
+    print_record(global.output, &answer, |stored: &PutBody| {
+        record_lines(&[
+            ("mod_index", stored.mod_index.to_string()),
+            ("writes", stored.version.to_string()),
+        ])
+    });
+    Ok(())
 }
 
 fn matching(text: &str) -> Result<Condition, String> {

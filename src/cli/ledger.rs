@@ -1,27 +1,33 @@
 //! The commands `quorate ledger`, `quorate account`, `quorate transfer` and `quorate transaction`.
 
+mod create;
+mod layout;
+
 use clap::{Args, Subcommand};
+use quorate_client::api::transfers::{PostedBody, TransactionBody, TransferBody};
 use quorate_client::ledgers::{
-    Limits, Moment, NewAccount, NewDescribedAccount, NewLedger, NewStep, NewTransfer, Order,
-    StepKind, TransferFilter, path,
+    Change, Limits, Moment, NewAccount, NewDescribedAccount, NewLedger, NewStep, NewTransfer,
+    Order, StepKind, TransferFilter, path,
 };
 use quorate_client::request::new_key;
-use quorate_client::{Answer, Ask, Error, Level, Problem, Repeat};
+use quorate_client::{Answer, Ask, Level, Repeat};
 use quorate_machine::id;
 use serde::Serialize;
-use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::Global;
 use super::arguments::{check_once, content};
-use super::changes::{Pairs, close, pair};
+use super::changes::{Pairs, pair};
 use super::format::{
-    ACCOUNT, Csv, Format, LEDGER, Length, Lines, NEW_ACCOUNT, NEW_LEDGER, POSTED, SENT, TRANSFER,
-    footer, list, name_unit, table_of, text,
+    Column, Csv, Format, WithJson, cells_of, decode, footer, print_body, print_record, tabulate,
 };
 use super::import::{CreateAll, Import};
+use super::list::{Length, list, list_with};
 use super::output::{Failure, Result, print};
 use super::statement::Statement;
+use super::unit::{UnitCache, account_unit, ledger_unit};
+use create::create;
+use layout::{Notation, ShownTransfer};
 
 /// Create and show ledgers.
 #[derive(Debug, Subcommand)]
@@ -63,31 +69,20 @@ impl Ledger {
         match self {
             Ledger::Create { id, asset, scale } => {
                 let fields = &NewLedger { id, asset, scale };
-                create(
-                    global,
-                    ("ledger", &fields.id),
-                    fields,
-                    &fields.ask(),
-                    NEW_LEDGER,
-                )
-                .await
+                let answer = create(global, ("ledger", &fields.id), fields, &fields.ask()).await?;
+                print_record(global.output, &answer, layout::new_ledger);
             }
             Ledger::List { amount } => {
-                let columns = [
-                    ("ID", "/id"),
-                    ("ASSET", "/asset"),
-                    ("SCALE", "/scale"),
-                    ("DEBITS", "/totals/debits_posted"),
-                    ("CREDITS", "/totals/credits_posted"),
-                    ("CREATED", "/created_at"),
-                ];
-                list(global, &global.read("/v1/ledgers"), &columns, amount, None).await
+                list(global, &global.read("/v1/ledgers"), layout::LEDGERS, amount).await?;
             }
             Ledger::Show { id } => {
                 let ask = global.read(&format!("/v1/ledgers/{id}"));
-                global.show(&ask, LEDGER).await.map(drop)
+                let answer = global.ask(&ask).await?;
+                print_record(global.output, &answer, layout::ledger);
+                footer(&answer);
             }
         }
+        Ok(())
     }
 }
 
@@ -231,16 +226,12 @@ impl Account {
                     },
                     metadata: metadata.into_iter().collect(),
                 };
-                create(
-                    global,
-                    ("account", &fields.account.id),
-                    fields,
-                    &fields.ask(),
-                    NEW_ACCOUNT,
-                )
-                .await
+                let id = &fields.account.id;
+                let answer = create(global, ("account", id), fields, &fields.ask()).await?;
+                print_record(global.output, &answer, layout::new_account);
+                Ok(())
             }
-            Account::Set { id, pairs } => pairs.set(global, "accounts", &id, ACCOUNT).await,
+            Account::Set { id, pairs } => change_account(global, &id, &pairs.into_change()?).await,
             Account::Close { id } => close(global, &id, true).await,
             Account::Reopen { id } => close(global, &id, false).await,
             Account::Batch(all) => all.run(global).await,
@@ -254,27 +245,34 @@ impl Account {
                 check_once("metadata", metadata.iter().map(|(name, _)| name))?;
                 let ask = accounts(global, ledger.as_deref(), prefix.as_deref());
                 let ask = ask.metadata(&metadata.into_iter().collect());
-                list(global, &past.of(ask), ACCOUNT_COLUMNS, amount, None).await
+                list(global, &past.of(ask), layout::ACCOUNTS, amount).await
             }
             Account::Show { id, past } => {
                 let ask = global.read(&format!("/v1/accounts/{id}"));
-                global.show(&past.of(ask), ACCOUNT).await.map(drop)
+                let answer = global.ask(&past.of(ask)).await?;
+                print_record(global.output, &answer, layout::account);
+                footer(&answer);
+                Ok(())
             }
             Account::Statement { id, statement } => statement.run(global, &id).await,
         }
     }
 }
 
-/// Columns of the table that `quorate account list` prints.
-const ACCOUNT_COLUMNS: &[(&str, &str)] = &[
-    ("ID", "/id"),
-    ("LEDGER", "/ledger"),
-    ("CODE", "/code"),
-    ("BALANCE", "/balance/display"),
-    ("ASSET", "/balance/asset"),
-    ("DEBITS", "/balance/debits_posted"),
-    ("CREDITS", "/balance/credits_posted"),
-];
+/// Closes the account `id`, or opens it again.
+async fn close(global: &Global, id: &str, is_closed: bool) -> Result {
+    let change = Change {
+        closed: Some(is_closed),
+        ..Change::default()
+    };
+    change_account(global, id, &change).await
+}
+
+async fn change_account(global: &Global, id: &str, change: &Change) -> Result {
+    let answer = global.ask(&change.ask("accounts", id)).await?;
+    print_record(global.output, &answer, layout::account);
+    Ok(())
+}
 
 pub fn accounts(global: &Global, ledger: Option<&str>, prefix: Option<&str>) -> Ask {
     global
@@ -372,48 +370,27 @@ impl Transaction {
     }
 }
 
-/// Columns of the table of postings.
-const POSTING_COLUMNS: &[(&str, &str)] = &[
-    ("ID", "/id"),
-    ("KIND", "/kind"),
-    ("DEBIT", "/debit_account"),
-    ("CREDIT", "/credit_account"),
-    ("AMOUNT", "/amount"),
-    ("LEDGER", "/ledger"),
-    ("STATUS", "/status"),
-    ("REFUSAL", "/refusal"),
-];
-
 /// Prints a transaction, with its postings as a table. As CSV, each posting is a row.
 async fn print_transaction(global: &Global, answer: &Answer) {
-    match global.output {
-        Format::Json | Format::Jsonl => {
-            global.print(answer, &[]).await;
-            return;
+    match (global.output, decode::<TransactionBody>(answer)) {
+        (Format::Table, Ok(transaction)) => {
+            let lines = layout::transaction(&transaction);
+            let (mut units, mut postings) = (UnitCache::default(), Vec::new());
+            for body in transaction.postings {
+                let unit = units.of(global, &body).await;
+                let notation = unit.map_or(Notation::MinorUnits, Notation::Number);
+                postings.push(ShownTransfer { body, notation });
+            }
+            let table = tabulate(layout::POSTINGS, &postings);
+            print(&format!("{lines}\n{table}"));
         }
-        Format::Csv => {
-            let names: Vec<&str> = POSTING_COLUMNS.iter().map(|(_, at)| &at[1..]).collect();
-            let transaction = answer.json();
-            let rows = transaction["postings"].as_array();
-            print(&Csv::of(&names).rows(rows.map_or(&[], Vec::as_slice)));
-            return;
+        (Format::Csv, Ok(transaction)) => {
+            let mut csv = Csv::default();
+            let line = |posting| csv.row(&cells_of(layout::POSTINGS_CSV, posting));
+            print(&transaction.postings.iter().map(line).collect::<String>());
         }
-        Format::Table => {}
+        (format, _) => print_body(format, answer),
     }
-    let mut transaction = answer.json();
-    let mut postings = transaction["postings"].take();
-    for posting in postings.as_array_mut().into_iter().flatten() {
-        match global.unit(posting).await {
-            Some(unit) => unit.convert(posting),
-            None => name_unit(posting, None),
-        }
-    }
-    let rows = postings.as_array().map_or(&[][..], Vec::as_slice);
-    let (lines, table) = (
-        text(&transaction, POSTED, None),
-        table_of(POSTING_COLUMNS, rows),
-    );
-    print(&format!("{lines}\n{table}"));
 }
 
 /// Post and show transfers.
@@ -573,18 +550,16 @@ pub struct Part {
 
 impl Part {
     /// Returns the amount in minor units. `of` is the earlier transfer.
-    async fn minor(self, global: &Global, of: &str) -> Result<Option<u128>> {
+    async fn minor(self, global: &Global, units: &mut UnitCache, of: &str) -> Result<Option<u128>> {
         Ok(match self.amount {
             None => None,
-            Some(Amount::Minor(units)) => Some(units),
+            Some(Amount::Minor(minor)) => Some(minor),
             Some(decimal) => {
                 let earlier = Ask::read(transfer_path(of), Level::Leader);
                 let earlier = global.ask(&earlier).await;
-                let earlier = earlier
-                    .map_err(|why| why.within("nothing was posted"))?
-                    .json();
-                let account = earlier["debit_account"].as_str().unwrap_or_default();
-                Some(decimal.minor(global, account).await?)
+                let earlier = earlier.map_err(|why| why.within("nothing was posted"))?;
+                let earlier: TransferBody = decode(&earlier)?;
+                Some(decimal.minor(global, units, &earlier.debit_account).await?)
             }
         })
     }
@@ -592,7 +567,12 @@ impl Part {
 
 impl Earlier {
     /// Executes a step that refers to this transfer.
-    async fn run(self, global: &Global, kind: impl FnOnce(String) -> StepKind) -> Result {
+    async fn run(
+        self,
+        global: &Global,
+        units: &mut UnitCache,
+        kind: impl FnOnce(String) -> StepKind,
+    ) -> Result {
         check_once("metadata", self.metadata.iter().map(|(name, _)| name))?;
         let step = NewStep {
             id: self.id.unwrap_or_else(new_key),
@@ -600,13 +580,74 @@ impl Earlier {
             code: self.code,
             metadata: self.metadata.into_iter().collect(),
         };
-        take(global, &step).await
+        post(global, units, &step.id, &step, &step.ask()).await
     }
 }
 
-/// Executes a step.
-async fn take(global: &Global, step: &NewStep) -> Result {
-    create(global, ("transfer", &step.id), step, &step.ask(), SENT).await
+/// Sends `ask`, which posts the transfer `id` with these `fields`, and prints the response.
+async fn post(
+    global: &Global,
+    units: &mut UnitCache,
+    id: &str,
+    fields: &impl Serialize,
+    ask: &Ask,
+) -> Result {
+    let answer = create(global, ("transfer", id), fields, ask).await?;
+    if let Ok(PostedBody::Transaction(_)) = decode(&answer) {
+        print_transaction(global, &answer).await;
+    } else {
+        print_transfer(global, units, &answer, layout::new_transfer).await;
+    }
+    Ok(())
+}
+
+/// Prints a transfer as [`print_record`] does. Only a table needs the request for the unit.
+async fn print_transfer(
+    global: &Global,
+    units: &mut UnitCache,
+    answer: &Answer,
+    text: fn(&ShownTransfer) -> String,
+) {
+    if global.output == Format::Table
+        && let Ok(body) = decode(answer)
+    {
+        let unit = units.of(global, &body).await;
+        let notation = unit.map_or(Notation::MinorUnits, Notation::WithAsset);
+        print(&text(&ShownTransfer { body, notation }));
+    } else {
+        print_body(global.output, answer);
+    }
+}
+
+/// Prints the transfers that `ask` requests with `filter`.
+async fn list_transfers(
+    global: &Global,
+    ask: &Ask,
+    filter: &TransferFilter,
+    columns: &[Column<ShownTransfer>],
+    length: Length,
+) -> Result {
+    let is_table = global.output == Format::Table;
+    let common = match (&filter.account, &filter.ledger) {
+        (Some(id), _) if is_table => account_unit(global, id).await?,
+        (_, Some(id)) if is_table => ledger_unit(global, id).await?,
+        _ => None,
+    };
+    let mut units = UnitCache::default();
+    let with_unit = async |WithJson { value: body, json }| {
+        let notation = if let Some(unit) = &common {
+            Notation::Number(unit.clone())
+        } else if is_table && let Some(unit) = units.of(global, &body).await {
+            // The transfers can belong to several ledgers.
+            Notation::WithAsset(unit)
+        } else {
+            Notation::MinorUnits
+        };
+        let value = ShownTransfer { body, notation };
+        Some(WithJson { value, json })
+    };
+    list_with(global, ask, columns, WithJson::cells, length, with_unit).await?;
+    Ok(())
 }
 
 /// The amount of a transfer, as the user wrote it.
@@ -620,18 +661,17 @@ pub enum Amount {
 
 impl Amount {
     /// Returns the amount in minor units of the ledger of `account`.
-    async fn minor(self, global: &Global, account: &str) -> Result<u128> {
+    async fn minor(self, global: &Global, units: &mut UnitCache, account: &str) -> Result<u128> {
         let text = match self {
-            Amount::Minor(units) => return Ok(units),
+            Amount::Minor(minor) => return Ok(minor),
             Amount::Decimal(text) => text,
         };
         let account = Ask::read(format!("/v1/accounts/{account}"), Level::Leader);
         let account = global.ask(&account).await;
         let account = account.map_err(|why| why.within("nothing was posted"))?;
-        let unit = global
-            .learn_unit(&account.json())
-            .ok_or_else(|| Failure::refused("the answer is not an account"))?;
-        unit.minor(&text).map_err(Failure::usage)
+        let account =
+            decode(&account).map_err(|_| Failure::refused("the answer is not an account"))?;
+        units.learn(&account).minor(&text).map_err(Failure::usage)
     }
 }
 
@@ -649,44 +689,17 @@ fn amount(text: &str) -> Result<Amount, String> {
     })
 }
 
-/// Columns of the table that `quorate transfer list` prints.
-const TRANSFER_COLUMNS: &[(&str, &str)] = &[
-    ("ID", "/id"),
-    ("DEBIT", "/debit_account"),
-    ("CREDIT", "/credit_account"),
-    ("AMOUNT", "/amount"),
-    ("CODE", "/code"),
-    ("CREATED", "/created_at"),
-];
-
-/// Columns of the table that `quorate transfer list --held` prints.
-const HOLD_COLUMNS: &[(&str, &str)] = &[
-    ("ID", "/id"),
-    ("DEBIT", "/debit_account"),
-    ("CREDIT", "/credit_account"),
-    ("HELD", "/remaining"),
-    ("OF", "/amount"),
-    ("EXPIRES", "/expires_at"),
-    ("CREATED", "/created_at"),
-];
-
 impl Transfer {
     /// Runs the command.
     pub async fn run(self, global: &Global) -> Result {
+        let units = &mut UnitCache::default();
         match self {
             Transfer::Send(send) => {
-                let fields = &send.into_transfer(global).await?;
-                create(
-                    global,
-                    ("transfer", &fields.id),
-                    fields,
-                    &fields.ask(),
-                    SENT,
-                )
-                .await
+                let fields = &send.into_transfer(global, units).await?;
+                post(global, units, &fields.id, fields, &fields.ask()).await
             }
             Transfer::Hold(Hold { send, expires_in }) => {
-                let transfer = send.into_transfer(global).await?;
+                let transfer = send.into_transfer(global, units).await?;
                 let step = NewStep {
                     id: transfer.id,
                     kind: StepKind::Hold {
@@ -698,20 +711,25 @@ impl Transfer {
                     code: transfer.code,
                     metadata: transfer.metadata,
                 };
-                take(global, &step).await
+                post(global, units, &step.id, &step, &step.ask()).await
             }
             Transfer::Capture { of, part, keep } => {
-                let amount = part.minor(global, &of.of).await?;
-                of.run(global, |of| StepKind::Capture { of, amount, keep })
+                let amount = part.minor(global, units, &of.of).await?;
+                of.run(global, units, |of| StepKind::Capture { of, amount, keep })
                     .await
             }
-            Transfer::Void { of } => of.run(global, |of| StepKind::Void { of }).await,
+            Transfer::Void { of } => of.run(global, units, |of| StepKind::Void { of }).await,
             Transfer::Refund { of, part } => {
-                let amount = part.minor(global, &of.of).await?;
-                of.run(global, |of| StepKind::Refund { of, amount }).await
+                let amount = part.minor(global, units, &of.of).await?;
+                of.run(global, units, |of| StepKind::Refund { of, amount })
+                    .await
             }
             Transfer::Batch(import) => import.run(global).await,
-            Transfer::Set { id, pairs } => pairs.set(global, "transfers", &id, TRANSFER).await,
+            Transfer::Set { id, pairs } => {
+                let ask = pairs.into_change()?.ask("transfers", &id);
+                print_transfer(global, units, &global.ask(&ask).await?, layout::transfer).await;
+                Ok(())
+            }
             Transfer::List {
                 account,
                 ledger,
@@ -739,27 +757,28 @@ impl Transfer {
                     .of(global.read("/v1/transfers"))
                     .param("sort", Some(order.name()))
                     .param("status", held.then_some("held"));
-                let account = filter.account.map(|id| format!("/v1/accounts/{id}"));
-                let ledger = filter.ledger.map(|id| format!("/v1/ledgers/{id}"));
-                let unit = match (global.output, account.or(ledger)) {
-                    (Format::Table, Some(path)) => global.unit_at(&path).await?,
-                    _ => None,
+                let columns = if held {
+                    layout::HOLDS
+                } else {
+                    layout::TRANSFERS
                 };
-                let columns = if held { HOLD_COLUMNS } else { TRANSFER_COLUMNS };
-                list(global, &ask, columns, length, unit.as_ref()).await
+                list_transfers(global, &ask, &filter, columns, length).await
             }
             Transfer::Show { id } => {
                 let ask = global.read(&transfer_path(&id));
-                global.show(&ask, TRANSFER).await.map(drop)
+                let answer = global.ask(&ask).await?;
+                print_transfer(global, units, &answer, layout::transfer).await;
+                footer(&answer);
+                Ok(())
             }
         }
     }
 }
 
 impl Send {
-    async fn into_transfer(self, global: &Global) -> Result<NewTransfer> {
+    async fn into_transfer(self, global: &Global, units: &mut UnitCache) -> Result<NewTransfer> {
         check_once("metadata", self.metadata.iter().map(|(name, _)| name))?;
-        let amount = self.amount.minor(global, &self.debit).await?;
+        let amount = self.amount.minor(global, units, &self.debit).await?;
         Ok(NewTransfer {
             id: self.id.unwrap_or_else(new_key),
             debit_account: self.debit,
@@ -772,85 +791,8 @@ impl Send {
     }
 }
 
-/// Error code of the API for an id that already belongs to an object with other values.
-const TAKEN: &str = "exists_with_different_fields";
-
-/// Creates a ledger, an account or a transfer. `kind` is its kind, such as `account`. Sends `ask` and prints the answer.
-async fn create(
-    global: &Global,
-    (kind, id): (&str, &str),
-    fields: &impl Serialize,
-    ask: &Ask,
-    lines: Lines,
-) -> Result {
-    let client = global.client()?;
-    let mut error = match global.try_ask(&client, ask).await {
-        // The step of a whole transaction is a transaction too.
-        Ok(answer) if answer.json()["postings"].is_array() => {
-            print_transaction(global, &answer).await;
-            return Ok(());
-        }
-        Ok(answer) => {
-            global.print(&answer, lines).await;
-            return Ok(());
-        }
-        Err(error) => error,
-    };
-    let differences = match &error {
-        Error::Rejection(rejection) if rejection.problem.code == TAKEN => {
-            let existing = client
-                .ask(&Ask::read(format!("/v1/{kind}s/{id}"), Level::Leader))
-                .await;
-            let mut existing = existing.map(|answer| answer.json()).unwrap_or_default();
-            let mut sent = serde_json::to_value(fields).expect("our own types are JSON");
-            if let Some(unit) = global.unit(&existing).await {
-                unit.convert(&mut existing);
-                unit.convert(&mut sent);
-            }
-            differences(&rejection.problem, &sent, &existing)
-        }
-        _ => String::new(),
-    };
-    let repeat =
-        format!("to learn the result, repeat the command with the id {id}: it is executed once");
-    let mut remedy = None;
-    if let Error::Unknown(unknown) = &mut error {
-        // The message must not name the idempotency key, because these commands have no option for it. To repeat
-        // the command, the user needs only the id.
-        unknown.idempotency_key = None;
-        remedy = Some(&*repeat);
-    }
-    Err(match differences.is_empty() {
-        true => Failure::of(error, &client)
-            .within(&format!("{kind} {id}"))
-            .with_remedy(remedy),
-        false => Failure::of(error, &client).saying(format!(
-            "{kind} {id} already exists with different values: {differences}"
-        )),
-    })
-}
-
-/// Describes the fields that differ according to `problem`, each with its existing value and the value that was sent.
-fn differences(problem: &Problem, sent: &Value, existing: &Value) -> String {
-    let names = problem.extra.get("fields").and_then(Value::as_array);
-    let names = names.into_iter().flatten().filter_map(Value::as_str);
-    let text = |value: &Value| match value {
-        Value::String(text) => text.clone(),
-        Value::Null => "empty".to_owned(),
-        other => other.to_string(),
-    };
-    let differing = names.filter(|name| !existing[*name].is_null());
-    let pairs = differing.map(|name| {
-        let (is, not) = (text(&existing[name]), text(&sent[name]));
-        format!("{name} is {is}, not {not}")
-    });
-    pairs.collect::<Vec<_>>().join("; ")
-}
-
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]
@@ -869,24 +811,5 @@ mod tests {
         ] {
             assert!(amount(bad).unwrap_err().contains("1250 for 12.50"), "{bad}");
         }
-    }
-
-    #[test]
-    fn both_values_of_each_different_field_are_named() {
-        let problem = |fields: Value| Problem {
-            extra: json!({ "fields": fields }).as_object().unwrap().clone(),
-            ..Problem::default()
-        };
-        let (sent, existing) = (
-            json!({ "amount": "5", "code": 0, "debit_account": "a" }),
-            json!({ "amount": "2500", "code": 7, "debit_account": "a" }),
-        );
-        let both = problem(json!(["amount", "code"]));
-        assert_eq!(
-            differences(&both, &sent, &existing),
-            "amount is 2500, not 5; code is 7, not 0"
-        );
-        // The existing object could not be read.
-        assert_eq!(differences(&both, &sent, &Value::Null), "");
     }
 }

@@ -18,6 +18,7 @@ mod import;
 mod journal;
 mod kv;
 mod ledger;
+mod list;
 mod lock;
 mod output;
 mod program;
@@ -25,6 +26,7 @@ mod serve;
 mod statement;
 mod status;
 mod trial_balance;
+mod unit;
 mod window;
 
 use std::io::IsTerminal;

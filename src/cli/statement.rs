@@ -3,11 +3,13 @@
 use clap::{Args, ValueEnum};
 use quorate_client::ledgers::StatementLine;
 use quorate_interchange::journal::{DATE, is_day, short_id};
-use serde_json::Value;
+use serde_json::json;
 
 use super::Global;
-use super::format::{Csv, Length, list_with, signed};
+use super::format::{Cells, Column, WithJson, optional, seconds};
+use super::list::{Length, list_with};
 use super::output::{Failure, Result, note};
+use super::unit::{scale_of, signed};
 
 /// The period and the order of a statement.
 #[derive(Debug, Args)]
@@ -35,34 +37,39 @@ enum By {
 }
 
 /// Columns of the table.
-const COLUMNS: [(&str, &str); 9] = [
-    ("TYPE", "/type"),
-    ("TIME", "/time"),
-    ("ID", "/id"),
-    ("OTHER ACCOUNT", "/other_account"),
-    ("DEBIT", "/debit"),
-    ("CREDIT", "/credit"),
-    ("BALANCE", "/balance"),
-    ("ASSET", "/asset"),
-    ("FINAL", "/final"),
+const COLUMNS: [Column<StatementLine>; 9] = [
+    ("TYPE", |line| line.kind.clone()),
+    ("TIME", |line| optional(line.time.as_deref().map(seconds))),
+    ("ID", |line| optional(line.id.as_ref())),
+    ("OTHER ACCOUNT", |line| {
+        optional(line.other_account.as_ref())
+    }),
+    ("DEBIT", |line| optional(line.debit.as_ref())),
+    ("CREDIT", |line| optional(line.credit.as_ref())),
+    ("BALANCE", |line| line.balance.clone()),
+    ("ASSET", |line| line.asset.clone()),
+    ("FINAL", |line| optional(line.is_final)),
 ];
+
+/// Returns the same cells as the CSV of a node has.
+fn cells(line: &WithJson<StatementLine>) -> Cells {
+    let names = StatementLine::NAMES.map(str::to_owned);
+    names.into_iter().zip(line.value.cells()).collect()
+}
 
 impl Statement {
     /// Prints the statement of the account `id`.
     pub async fn run(self, global: &Global, id: &str) -> Result {
         let ask = global.read(&format!("/v1/accounts/{id}/statement"));
-        let (csv, mut columns) = (Csv::of(&StatementLine::NAMES), COLUMNS);
         if self.by.is_none() {
             let ask = ask.param("from", self.from.as_deref());
             let ask = ask.param("to", self.to.as_deref());
             let mut is_imported = false;
-            let look = |line: Value| {
-                is_imported |= line["asset"]
-                    .as_str()
-                    .is_some_and(|asset| short_id(id, asset) != id);
+            let look = async |line: WithJson<StatementLine>| {
+                is_imported |= short_id(id, &line.value.asset) != id;
                 Some(line)
             };
-            list_with(global, &ask, &columns, csv, self.length, None, look).await?;
+            list_with(global, &ask, &COLUMNS, cells, self.length, look).await?;
             if is_imported && (self.from.is_some() || self.to.is_some()) {
                 note(
                     "the period selects transfers by their time of posting: --by date uses the dates of an imported journal",
@@ -70,7 +77,8 @@ impl Statement {
             }
             return Ok(());
         }
-        columns[1] = ("DATE", "/date");
+        let mut columns = COLUMNS;
+        columns[1] = ("DATE", |line| optional(line.date.as_ref()));
         let mut sorter = ByDate {
             from: day("--from", self.from)?,
             to: day("--to", self.to)?,
@@ -81,12 +89,15 @@ impl Statement {
         }
         // A transfer of any time can have a date in the period, so the request has no limits.
         let mut fits = true;
-        let add = |line| {
-            let lines = fits.then(|| sorter.add(line)).flatten();
+        let add = async |line: WithJson<StatementLine>| {
+            let lines = fits.then(|| sorter.add(line.value)).flatten();
             fits = lines.is_some();
-            lines.unwrap_or_default()
+            lines
+                .into_iter()
+                .flatten()
+                .map(WithJson::<StatementLine>::from)
         };
-        list_with(global, &ask, &columns, csv, Length::ALL, None, add).await?;
+        list_with(global, &ask, &columns, cells, Length::ALL, add).await?;
         match fits {
             true => Ok(()),
             false => Err(Failure::refused(
@@ -111,45 +122,41 @@ fn day(option: &str, text: Option<String>) -> Result<Option<String>> {
 struct ByDate {
     from: Option<String>,
     to: Option<String>,
-    opening: Value,
+    opening: Option<StatementLine>,
     /// Balance in the last line that was read, in minor units.
     booked: i128,
     /// Sum of the transfers before `from`.
     earlier: i128,
     /// The transfers of the period, each with its change of the balance.
-    transfers: Vec<(Value, i128)>,
+    transfers: Vec<(StatementLine, i128)>,
 }
 
 impl ByDate {
     /// Takes the next line. Returns all new lines after the closing line, and none before it. Returns `None` if a sum is too large.
-    fn add(&mut self, mut line: Value) -> Option<Vec<Value>> {
-        let balance = line["balance"].as_str()?;
-        let places = balance
-            .split_once('.')
-            .map_or(0, |(_, places)| places.len());
+    fn add(&mut self, mut line: StatementLine) -> Option<Vec<StatementLine>> {
         // The difference has the right sign also for accounts whose balance is debits minus credits.
-        let booked: i128 = balance.replace('.', "").parse().ok()?;
+        let booked: i128 = line.balance.replace('.', "").parse().ok()?;
         let change = booked.checked_sub(self.booked)?;
         self.booked = booked;
-        match line["type"].as_str()? {
-            "opening" => self.opening = line,
-            "closing" => return self.finish(line, places.try_into().ok()?),
+        match line.kind.as_str() {
+            "opening" => self.opening = Some(line),
+            "closing" => return self.finish(line),
             _ => {
                 // The column `date` is empty for days before 1970, which old books have.
-                let given = line["metadata"].get(DATE);
-                let date = given.and_then(Value::as_str).filter(|text| is_day(text));
+                let given = line.metadata.as_ref().and_then(|pairs| pairs.get(DATE));
+                let date = given.filter(|text| is_day(text));
                 if let (None, Some(other)) = (date, given) {
-                    let id = line["id"].as_str()?;
+                    let (id, other) = (line.id.as_ref()?, json!(other));
                     note(&format!(
                         "{id} counts on the day of posting, because its date {other} is not YYYY-MM-DD"
                     ));
                 }
-                let date = date.or(line["time"].as_str())?;
+                let date = date.or(line.time.as_ref())?;
                 let date = date.split('T').next()?.to_owned();
                 if self.from.as_ref().is_some_and(|from| date < *from) {
                     self.earlier = self.earlier.checked_add(change)?;
                 } else if self.to.as_ref().is_none_or(|to| date < *to) {
-                    line["date"] = date.into();
+                    line.date = Some(date);
                     self.transfers.push((line, change));
                 }
             }
@@ -157,14 +164,14 @@ impl ByDate {
         Some(Vec::new())
     }
 
-    fn finish(&mut self, mut closing: Value, scale: u8) -> Option<Vec<Value>> {
+    fn finish(&mut self, mut closing: StatementLine) -> Option<Vec<StatementLine>> {
         let (mut opening, mut transfers) =
-            (self.opening.take(), std::mem::take(&mut self.transfers));
-        (opening["date"], closing["date"]) = (self.from.take().into(), self.to.take().into());
+            (self.opening.take()?, std::mem::take(&mut self.transfers));
+        (opening.date, closing.date) = (self.from.take(), self.to.take());
         // A later transfer can have any date.
-        closing["final"] = false.into();
+        closing.is_final = Some(false);
         // The transfers of a day stay in the order of their times.
-        transfers.sort_by(|(a, _), (b, _)| a["date"].as_str().cmp(&b["date"].as_str()));
+        transfers.sort_by(|(a, _), (b, _)| a.date.cmp(&b.date));
         let mut balance = self.earlier;
         let lines = [(opening, 0)]
             .into_iter()
@@ -172,7 +179,7 @@ impl ByDate {
             .chain([(closing, 0)]);
         let lines = lines.map(|(mut line, change)| {
             balance = balance.checked_add(change)?;
-            line["balance"] = signed(balance, scale).into();
+            line.balance = signed(balance, scale_of(&line.balance));
             Some(line)
         });
         lines.collect()

@@ -1,14 +1,16 @@
 //! The command `quorate trial-balance`.
 
 use clap::Args;
-use quorate_client::ledgers::Moment;
+use quorate_client::ledgers::{self, Moment, PastAccount};
 use quorate_interchange::journal::short_id;
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::Global;
-use super::format::{Csv, Length, TRIAL_BALANCE, Unit, list_with};
+use super::format::{Column, WithJson, cells_of, decode, footer, print_record, record_lines};
 use super::ledger::{accounts, checked_id};
+use super::list::{Length, list_with};
 use super::output::{Failure, Result, is_lost, note};
+use super::unit::Unit;
 
 /// Show the sums over all accounts of a ledger, and whether they balance.
 #[derive(Debug, Args)]
@@ -32,7 +34,10 @@ impl TrialBalance {
             Some(moment) => self.of_past(global, moment).await?,
             None => {
                 let ask = global.read(&format!("/v1/ledgers/{ledger}/trial-balance"));
-                global.show(&ask, TRIAL_BALANCE).await?["balanced"] == true
+                let answer = global.ask(&ask).await?;
+                print_record(global.output, &answer, describe);
+                footer(&answer);
+                decode::<ledgers::TrialBalance>(&answer)?.balanced
             }
         };
         match is_balanced {
@@ -46,37 +51,30 @@ impl TrialBalance {
     /// Prints all accounts at a past moment, and adds them up. Returns whether the debits equal the credits.
     async fn of_past(&self, global: &Global, moment: &Moment) -> Result<bool> {
         let ledger = global.read(&format!("/v1/ledgers/{}", self.ledger));
-        let unit = Unit::of(&global.ask(&ledger).await?.json());
-        let unit = unit.ok_or_else(|| Failure::refused("the answer is not a ledger"))?;
-        let (mut count, mut sums, mut is_final) = (0, [0_u128; 2], true);
-        let mut is_imported = false;
-        let add = |mut row: Value| {
-            if let (Some(id), Some(asset)) = (row["id"].as_str(), row["balance"]["asset"].as_str())
-            {
-                is_imported |= short_id(id, asset) != id;
-            }
+        let ledger = decode(&global.ask(&ledger).await?);
+        let ledger = ledger.map_err(|_| Failure::refused("the answer is not a ledger"))?;
+        let unit = Unit::of_ledger(&ledger);
+        let (mut count, mut debits, mut credits) = (0, 0_u128, 0_u128);
+        let (mut is_final, mut is_imported) = (true, false);
+        let add = async |row: WithJson<PastAccount>| {
+            let ledgers::Account { id, balance, .. } = row.value.account;
             count += 1;
-            is_final &= row["final"] == true;
-            for (sum, name) in sums.iter_mut().zip(["debits_posted", "credits_posted"]) {
-                let amount = row["balance"][name]
-                    .as_str()
-                    .and_then(|text| text.parse().ok());
-                // Each sum of a ledger is below 2^128. Without one of its amounts, the ledger does not balance.
-                *sum = sum.saturating_add(amount.unwrap_or_default());
-            }
-            unit.convert(&mut row);
-            Some(json!({
-                "account": row["id"],
-                "debits": row["balance"]["debits_posted"],
-                "credits": row["balance"]["credits_posted"],
-                "balance": row["balance"]["display"],
-                "asset": row["balance"]["asset"],
+            is_final &= row.value.is_final;
+            is_imported |= short_id(&id, &balance.asset) != id;
+            // Each sum of a ledger is below 2^128.
+            debits = debits.saturating_add(balance.sums.debits_posted);
+            credits = credits.saturating_add(balance.sums.credits_posted);
+            Some(WithJson::from(PastRow {
+                account: id,
+                debits: unit.number(balance.sums.debits_posted),
+                credits: unit.number(balance.sums.credits_posted),
+                balance: balance.display,
+                asset: balance.asset,
             }))
         };
         let ask = moment.of(accounts(global, Some(&self.ledger), None));
-        let columns = Csv::of(&["account", "debits", "credits", "balance", "asset"]);
-        let index = list_with(global, &ask, PAST_COLUMNS, columns, Length::ALL, None, add).await?;
-        let [debits, credits] = sums;
+        let cells = |row: &WithJson<PastRow>| cells_of(PAST_COLUMNS, &row.value);
+        let index = list_with(global, &ask, PAST_COLUMNS, cells, Length::ALL, add).await?;
         // A reader that closes the output early, such as `head`, does not get all accounts.
         if is_lost() {
             return Ok(true);
@@ -104,11 +102,38 @@ impl TrialBalance {
     }
 }
 
-/// Columns of the table that `quorate trial-balance --at` prints.
-const PAST_COLUMNS: &[(&str, &str)] = &[
-    ("ACCOUNT", "/account"),
-    ("DEBITS", "/debits"),
-    ("CREDITS", "/credits"),
-    ("BALANCE", "/balance"),
-    ("ASSET", "/asset"),
+fn describe(trial: &ledgers::TrialBalance) -> String {
+    let unit = Unit {
+        scale: trial.scale,
+        asset: trial.asset.clone(),
+    };
+    let (totals, summed) = (trial.totals, trial.summed);
+    record_lines(&[
+        ("ledger", trial.ledger.clone()),
+        ("balanced", trial.balanced.to_string()),
+        ("accounts", trial.accounts.to_string()),
+        ("debits", unit.text(totals.debits_posted)),
+        ("credits", unit.text(totals.credits_posted)),
+        ("debits of all accounts", unit.text(summed.debits_posted)),
+        ("credits of all accounts", unit.text(summed.credits_posted)),
+    ])
+}
+
+/// An account at a past moment. The amounts are decimal numbers in all formats.
+#[derive(Serialize)]
+struct PastRow {
+    account: String,
+    debits: String,
+    credits: String,
+    balance: String,
+    asset: String,
+}
+
+/// Columns that `quorate trial-balance --at` prints.
+const PAST_COLUMNS: &[Column<PastRow>] = &[
+    ("ACCOUNT", |row| row.account.clone()),
+    ("DEBITS", |row| row.debits.clone()),
+    ("CREDITS", |row| row.credits.clone()),
+    ("BALANCE", |row| row.balance.clone()),
+    ("ASSET", |row| row.asset.clone()),
 ];

@@ -14,6 +14,7 @@ use super::answer::{Error, parsed};
 use super::pool::Content;
 use super::request::{Ask, LEVEL};
 use super::session::{SESSION_HEADER, Session};
+use crate::api::events::EventBody;
 
 /// A node sends an event at least every five seconds. After this time without data, the client asks another one.
 const SILENCE_MAX: Duration = Duration::from_secs(12);
@@ -30,6 +31,16 @@ pub struct Event {
     pub name: String,
     /// The object that has changed.
     pub data: Value,
+}
+
+impl From<EventBody> for Event {
+    fn from(body: EventBody) -> Event {
+        Event {
+            id: body.id,
+            name: body.event.into_owned(),
+            data: serde_json::from_str(body.data.get()).unwrap_or_default(),
+        }
+    }
 }
 
 impl Event {

@@ -2,11 +2,12 @@
 //!
 //! This process cannot read the database. It therefore describes its feed as a [`Source`], and PostgreSQL compares that with the copy.
 
+use quorate_client::api::events::{EventBody, EventPage, FeedObject};
 use quorate_client::events::Event;
 use quorate_client::ledgers::Range;
 use quorate_client::session::Session;
 use quorate_client::{Ask, Client, Error};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 /// Makes psql stop at the first error, because a later transaction would store its position and so hide the gap.
@@ -54,22 +55,30 @@ enum LastChange {
     Unknown,
 }
 
-#[derive(Debug, Deserialize, Serialize)]
+/// The parts of an event that `check.sql` compares.
+#[derive(Debug, Serialize)]
 struct Change {
     id: String,
     event: String,
     data: Created,
 }
 
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Debug, Serialize)]
 struct Created {
     created_at: String,
 }
 
-#[derive(Debug, Deserialize)]
-struct ChangePage {
-    events: Vec<Change>,
-    since: String,
+impl Change {
+    fn of(event: EventBody) -> Option<Change> {
+        let object: FeedObject = serde_json::from_str(event.data.get()).ok()?;
+        Some(Change {
+            id: event.id,
+            event: event.event.into_owned(),
+            data: Created {
+                created_at: object.created_at().to_owned(),
+            },
+        })
+    }
 }
 
 impl Source {
@@ -144,6 +153,7 @@ async fn last_change(
     mut end: u64,
 ) -> Result<LastChange, Error> {
     let feed = Ask::read("/v1/feed", client.options().level).param("ledger", ledger);
+    let unreadable = || Error::Protocol("it is not a page of the feed".to_owned());
     let (mut width, mut pages) = (1_u64, 0);
     while end > 0 {
         let start = end.saturating_sub(width);
@@ -162,16 +172,14 @@ async fn last_change(
                 }
                 answer => answer?,
             };
-            let unreadable = || Error::Protocol("it is not a page of the feed".to_owned());
-            let page: ChangePage =
-                serde_json::from_slice(&answer.body).map_err(|_| unreadable())?;
+            let page: EventPage = serde_json::from_slice(&answer.body).map_err(|_| unreadable())?;
             at = log_index(&page.since).ok_or_else(unreadable)?;
             let is_early_enough =
-                |change: &Change| log_index(&change.id).is_some_and(|index| index <= end);
+                |event: &EventBody| log_index(&event.id).is_some_and(|index| index <= end);
             last = page.events.into_iter().rfind(is_early_enough).or(last);
         }
-        if let Some(change) = last {
-            return Ok(LastChange::Found(change));
+        if let Some(event) = last {
+            return Ok(LastChange::Found(Change::of(event).ok_or_else(unreadable)?));
         }
         (end, width) = (start, width * WIDENING);
     }

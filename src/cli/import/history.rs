@@ -10,6 +10,7 @@ use quorate_client::ledgers::{Account, Transfer, path};
 use quorate_client::{Ask, Client, Error, Level, Page};
 use quorate_interchange::Amount;
 use quorate_interchange::journal::{DATE, PREFIX, add_pair, date};
+use serde::Deserialize;
 
 use super::whole::GROUP_LEN_MAX;
 use crate::cli::Global;
@@ -59,6 +60,7 @@ impl Sources {
 }
 
 /// The span of log time that contains all transfers whose period files are missing.
+#[derive(Deserialize)]
 pub struct Gap {
     /// The first time, in the format of RFC 3339.
     pub from: String,
@@ -71,11 +73,7 @@ impl Gap {
         let (Error::Rejection(rejection), Some("history_archived")) = (error, error.code()) else {
             return None;
         };
-        let time = |name: &str| Some(rejection.problem.extra.get(name)?.as_str()?.to_owned());
-        Some(Gap {
-            from: time("from")?,
-            to: time("to")?,
-        })
+        Gap::deserialize(&rejection.problem.extra).ok()
     }
 }
 

@@ -9,29 +9,30 @@ use std::slice;
 
 use clap::{Args, ValueEnum};
 use quorate_client::ledgers::{
-    DescribedAccount, Ledger, Limits, NewAccount, NewDescribedAccount, NewLedger, NewTransaction,
-    NewTransfer, Posting,
+    Account, Balance, DescribedAccount, Ledger, Limits, NewAccount, NewDescribedAccount, NewLedger,
+    NewTransaction, NewTransfer, Posting, Sums,
 };
 use quorate_client::{Ask, Client};
 use quorate_interchange::Transfer;
 use quorate_interchange::journal::{
-    self, CONVERSION, DATE, ID, Journal, NAME, OPENING, Unit, changes, field, full_name, short_id,
+    self, CONVERSION, DATE, DESCRIPTION, ID, Journal, NAME, OPENING, Unit, changes, field,
+    full_name, short_id,
 };
 use quorate_machine::{BATCH_LEN_MAX, id};
 use quorate_server::decimal;
-use serde_json::{Value, json};
 
 use super::edits::{Edits, Versions};
 use super::history::{REVERSED, Sources, Transactions};
 use super::known::Known;
-use super::post::{self, Results, create_account};
+use super::post::{self, Results, RowResult, create_account};
 use super::selection::Selection;
 use super::units::Units;
 use super::whole::{each, find, list};
 use super::{Accounts, File, LISTED_MAX, Source, message, preview, sent};
 use crate::cli::Global;
-use crate::cli::format::{Csv, signed, table_of};
+use crate::cli::format::{Column, Csv, optional, tabulate};
 use crate::cli::output::{Exit, Failure, Result, note, print};
+use crate::cli::unit::signed;
 
 /// Post the transactions of a journal.
 #[derive(Debug, Args)]
@@ -224,7 +225,7 @@ impl ImportJournal {
         for chains in [&reversed, &plan.new] {
             if results.is_good() {
                 let asks = chains.iter().map(|chain| ask_for(chain));
-                let tell = |row: &Value, csv: &mut Csv| {
+                let tell = |row: &RowResult, csv: &mut Csv| {
                     print(&post::lines(global.output, csv, slice::from_ref(row)));
                 };
                 results
@@ -462,19 +463,33 @@ fn with_missing(
                 let unit = units.values().find(|unit| unit.ledger == ledger);
                 let unit = unit.expect("the ledger belongs to a commodity of the file");
                 let limits = Limits::default();
-                let empty = json!({
-                    "id": id, "ledger": ledger, "code": 0, "normal_side": "credit", "limits": limits,
-                    "balance": { "debits_posted": "0", "credits_posted": "0", "balance": "0",
-                                 "display": decimal(0, unit.scale), "asset": unit.asset },
-                    "created_at": "", "created_index": "0",
-                });
+                let empty = Account {
+                    id: id.clone(),
+                    ledger: ledger.clone(),
+                    code: 0,
+                    normal_side: "credit".to_owned(),
+                    limits,
+                    balance: Balance {
+                        sums: Sums::default(),
+                        balance: "0".to_owned(),
+                        display: decimal(0, unit.scale),
+                        asset: unit.asset.clone(),
+                    },
+                    created_at: String::new(),
+                    created_index: 0,
+                };
                 let name = names.get(id).map(|name| (NAME.to_owned(), name.clone()));
                 let id = id.clone();
                 new.push(NewDescribedAccount {
-                    account: NewAccount { id, ledger, code: 0, limits },
+                    account: NewAccount {
+                        id,
+                        ledger,
+                        code: 0,
+                        limits,
+                    },
                     metadata: name.into_iter().collect(),
                 });
-                serde_json::from_value(empty).expect("all fields of an account")
+                empty
             });
             accounts.0.insert(id.clone(), account);
         }
@@ -513,6 +528,15 @@ fn reversal(chain: &[Transfer], line: usize) -> Vec<Transfer> {
     reversed
 }
 
+/// Both versions of an edited transaction, and the first account whose amount differs.
+struct EditRow<'a> {
+    new: &'a [Transfer],
+    old: &'a [Transfer],
+    account: Option<&'a str>,
+    amount: Option<String>,
+    old_amount: Option<String>,
+}
+
 /// The difference between a journal and the ledger.
 struct Plan {
     /// The transactions to post, by date.
@@ -532,23 +556,31 @@ impl Plan {
             let (now, before) = (amounts(new, scales), amounts(old, scales));
             let mut accounts = now.keys().chain(before.keys()).copied();
             let account = accounts.find(|id| now.get(*id) != before.get(*id));
-            let [amount, old_amount] = [&now, &before].map(|amounts| amounts.get(account?));
-            json!({ "line": new[0].line, "new": new[0].metadata, "old": old[0].metadata, "id": old[0].id,
-                    "account": account, "amount": amount, "old_amount": old_amount })
+            let [amount, old_amount] =
+                [&now, &before].map(|amounts| amounts.get(account?).cloned());
+            EditRow {
+                new,
+                old,
+                account,
+                amount,
+                old_amount,
+            }
         });
         let rows: Vec<_> = rows.take(LISTED_MAX).collect();
-        let columns = [
-            ("LINE", "/line"),
-            ("DATE", "/new/date"),
-            ("DESCRIPTION", "/new/description"),
-            ("OLD DATE", "/old/date"),
-            ("OLD DESCRIPTION", "/old/description"),
-            ("ACCOUNT", "/account"),
-            ("AMOUNT", "/amount"),
-            ("OLD AMOUNT", "/old_amount"),
-            ("OLD ID", "/id"),
+        let columns: &[Column<EditRow<'_>>] = &[
+            ("LINE", |row| row.new[0].line.to_string()),
+            ("DATE", |row| field(row.new, DATE).to_owned()),
+            ("DESCRIPTION", |row| field(row.new, DESCRIPTION).to_owned()),
+            ("OLD DATE", |row| field(row.old, DATE).to_owned()),
+            ("OLD DESCRIPTION", |row| {
+                field(row.old, DESCRIPTION).to_owned()
+            }),
+            ("ACCOUNT", |row| optional(row.account)),
+            ("AMOUNT", |row| optional(row.amount.as_ref())),
+            ("OLD AMOUNT", |row| optional(row.old_amount.as_ref())),
+            ("OLD ID", |row| row.old[0].id.clone()),
         ];
-        let (count, table) = (self.edited.len(), table_of(&columns, &rows));
+        let (count, table) = (self.edited.len(), tabulate(columns, &rows));
         format!("{count} transactions look like edited versions of posted ones\n{table}")
     }
 

@@ -8,20 +8,27 @@ use std::slice;
 
 use clap::Args;
 use futures_util::{StreamExt as _, stream};
+use quorate_client::answer::{Created, Existence};
+use quorate_client::api::batch::{BatchBody, BatchRow};
 use quorate_client::ledgers::{
     Batch, BatchFate, Limits, NewAccount, NewDescribedAccount, NewTransfer,
 };
 use quorate_client::{Ask, Client, Error, Repeat};
-use serde::{Deserialize as _, Serialize};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::Source;
 use crate::cli::Global;
-use crate::cli::format::{Csv, Format, fields, table_of};
+use crate::cli::format::{
+    Column, Csv, Format, WithJson, cells_of, decode, fields, optional, show, tabulate,
+};
 use crate::cli::output::{Exit, Failure, Progress, Result, print};
 
 /// Maximum size of a batch as JSON, in bytes. It is below the limit that a node has by default, which is 8 MiB.
 const BATCH_BYTES_MAX: usize = 7 << 20;
+
+/// The result of a transfer, a transaction or an account of a file.
+pub type RowResult = WithJson<BatchRow<'static>>;
 
 /// Sends transfers in batches, and collects their results.
 pub struct Post<'a> {
@@ -33,7 +40,7 @@ pub struct Post<'a> {
     /// The result of each transfer, once it is known.
     fates: Vec<Option<BatchFate>>,
     /// The results of refused transfers, by their index in `transfers`.
-    refused: BTreeMap<usize, Value>,
+    refused: BTreeMap<usize, RowResult>,
     csv: Csv,
 }
 
@@ -90,7 +97,7 @@ impl<'a> Post<'a> {
             let earlier = self
                 .refused
                 .iter()
-                .filter(|(_, row)| row["refused_at"].is_string());
+                .filter(|(_, row)| row.value.refused_at.is_some());
             let earlier: Vec<usize> = earlier.map(|(place, _)| *place).collect();
             if earlier.is_empty() {
                 return Ok(());
@@ -128,8 +135,8 @@ impl<'a> Post<'a> {
 
     async fn send(&mut self, transfers: Vec<NewTransfer>, places: &[usize]) -> Result {
         let ask = Batch::new(transfers).ask()?;
-        let mut body = self.global.ask_of(self.client, &ask).await?.json();
-        let Value::Array(results) = body["results"].take() else {
+        let answer = self.global.ask_of(self.client, &ask).await?;
+        let Ok(BatchBody::<RowResult> { results, .. }) = decode(&answer) else {
             return Err(Failure::new(
                 Exit::Unknown,
                 "the answer to a batch has no results",
@@ -138,9 +145,8 @@ impl<'a> Post<'a> {
         self.batches += 1;
         print(&lines(self.global.output, &mut self.csv, &results));
         for (place, row) in places.iter().zip(results) {
-            let fate = BatchFate::deserialize(&row["result"]).ok();
-            self.fates[*place] = fate;
-            if fate == Some(BatchFate::Refused) {
+            self.fates[*place] = Some(row.value.result);
+            if row.value.result == BatchFate::Refused {
                 self.refused.insert(*place, row);
             }
         }
@@ -168,7 +174,7 @@ impl<'a> Post<'a> {
         if self
             .refused
             .values()
-            .any(|row| row["refused_at"].is_string())
+            .any(|row| row.value.refused_at.is_some())
         {
             message += ". Some were refused earlier, and their ids stay refused: --retry-refused sends them again under new ids";
         }
@@ -176,7 +182,7 @@ impl<'a> Post<'a> {
     }
 
     fn show(&self) {
-        let refused: Vec<&Value> = self.refused.values().collect();
+        let refused: Vec<_> = self.refused.values().collect();
         let count = |wanted| {
             self.fates
                 .iter()
@@ -190,14 +196,14 @@ impl<'a> Post<'a> {
 }
 
 /// Prints `summary` and the refused rows, unless the format has a line for each row.
-fn summarize(format: Format, summary: &Value, refused: &[&Value]) {
+fn summarize(format: Format, summary: &Value, refused: &[&RowResult]) {
     match format {
-        Format::Json => print(&format!(
-            "{}\n",
-            json!({ "summary": summary, "refused": refused })
-        )),
+        Format::Json => {
+            let refused: Vec<_> = refused.iter().map(|row| &row.json).collect();
+            show(format, &json!({ "summary": summary, "refused": refused }));
+        }
         Format::Table => {
-            print(&refusals(refused.iter().copied().cloned()));
+            print(&refusals(refused));
             print(&fields(summary));
         }
         Format::Jsonl | Format::Csv => {}
@@ -205,28 +211,41 @@ fn summarize(format: Format, summary: &Value, refused: &[&Value]) {
 }
 
 /// Returns a table of the refused transfers in `rows`, or an empty string if there are none.
-pub fn refusals(rows: impl Iterator<Item = Value>) -> String {
-    let rows: Vec<Value> = rows.collect();
-    let columns = [("REFUSED", "/id"), ("CODE", "/code"), ("DETAIL", "/detail")];
-    match rows.is_empty() {
-        true => String::new(),
-        false => table_of(&columns, &rows),
+pub fn refusals(rows: &[&RowResult]) -> String {
+    let columns: &[Column<&RowResult>] = &[
+        ("REFUSED", |row| row.value.id.to_string()),
+        ("CODE", |row| optional(row.value.code.as_ref())),
+        ("DETAIL", |row| optional(row.value.detail.as_ref())),
+    ];
+    if rows.is_empty() {
+        String::new()
+    } else {
+        tabulate(columns, rows)
     }
 }
 
 /// Returns `results` as JSON Lines or CSV, with one line for each result. For other formats, returns an empty string.
-pub fn lines(format: Format, csv: &mut Csv, results: &[Value]) -> String {
+pub fn lines(format: Format, csv: &mut Csv, results: &[RowResult]) -> String {
     match format {
-        Format::Jsonl => results.iter().map(|row| format!("{row}\n")).collect(),
-        Format::Csv => csv.rows(&results.iter().map(with_every_field).collect::<Vec<_>>()),
+        Format::Jsonl => results
+            .iter()
+            .map(|row| format!("{}\n", row.json))
+            .collect(),
+        Format::Csv => results
+            .iter()
+            .map(|row| csv.row(&cells_of(CSV_COLUMNS, &row.value)))
+            .collect(),
         Format::Table | Format::Json => String::new(),
     }
 }
 
-/// Adds the missing optional fields to a result, so that the columns of a CSV file do not depend on the first result.
-fn with_every_field(row: &Value) -> Value {
-    json!({ "id": row["id"], "result": row["result"], "code": row["code"], "detail": row["detail"] })
-}
+/// Columns of the results as CSV. They must not depend on the fields that the first result has.
+const CSV_COLUMNS: &[Column<BatchRow<'static>>] = &[
+    ("code", |row| optional(row.code.as_ref())),
+    ("detail", |row| optional(row.detail.as_ref())),
+    ("id", |row| row.id.to_string()),
+    ("result", |row| optional(json!(row.result).as_str())),
+];
 
 /// Returns the indexes of all transfers that are linked with the transfer at `place`, including that transfer.
 fn chain(transfers: &[NewTransfer], place: usize) -> Range<usize> {
@@ -328,7 +347,7 @@ pub fn create_account(account: &impl Serialize) -> Ask {
 pub struct Results {
     created: usize,
     exist: usize,
-    refused: Vec<Value>,
+    refused: Vec<RowResult>,
     failure: Option<Error>,
     csv: Csv,
 }
@@ -349,7 +368,7 @@ impl Results {
         label: &'static str,
         at_once: usize,
         asks: impl ExactSizeIterator<Item = (String, Ask)>,
-        tell: impl Fn(&Value, &mut Csv),
+        tell: impl Fn(&RowResult, &mut Csv),
     ) {
         let (mut progress, mut done) = (Progress::new(label, asks.len() as u64), 0);
         let is_stopped = Cell::new(false);
@@ -360,7 +379,7 @@ impl Results {
             .buffered(at_once);
         while let Some(result) = results.next().await {
             let row = match result {
-                Ok(row) => row,
+                Ok(row) => RowResult::from(row),
                 Err(error) => {
                     is_stopped.set(true);
                     // If the outcome of any request is unknown, the command must report that.
@@ -371,10 +390,10 @@ impl Results {
                 }
             };
             tell(&row, &mut self.csv);
-            match row["result"].as_str() {
-                Some("created") => self.created += 1,
-                Some("exists") => self.exist += 1,
-                _ => self.refused.push(row),
+            match row.value.result {
+                BatchFate::Created => self.created += 1,
+                BatchFate::Exists => self.exist += 1,
+                BatchFate::Refused => self.refused.push(row),
             }
             done += 1;
             progress.at(done);
@@ -394,7 +413,7 @@ impl Results {
         }
         let count = self.refused.len();
         let summary = json!({ "created": self.created, "exists": self.exist, "refused": count });
-        let refused: Vec<&Value> = self.refused.iter().collect();
+        let refused: Vec<_> = self.refused.iter().collect();
         summarize(global.output, &summary, &refused);
         match self.failure {
             Some(error) => Err(Failure::of(error, client).after_a_part()),
@@ -408,14 +427,22 @@ impl Results {
 }
 
 /// Creates the object `id`. Returns the result in the same form as that of a transfer in a batch. A refusal is a result, not an error.
-async fn create(client: &Client, id: String, ask: Ask) -> Result<Value, Error> {
+async fn create(client: &Client, id: String, ask: Ask) -> Result<BatchRow<'static>, Error> {
     match client.ask(&ask).await {
-        Ok(answer) => Ok(json!({ "id": id, "result": answer.json()["result"] })),
+        Ok(answer) => {
+            let result = match decode::<Created<()>>(&answer).map(|created| created.existence) {
+                Ok(Existence::Created) => BatchFate::Created,
+                Ok(Existence::Existed) => BatchFate::Exists,
+                Err(_) => BatchFate::Refused,
+            };
+            Ok(BatchRow::new(id, result))
+        }
         Err(Error::Rejection(rejection)) if matches!(rejection.problem.status, 409 | 422) => {
-            let problem = &rejection.problem;
-            Ok(
-                json!({ "id": id, "result": "refused", "code": problem.code, "detail": problem.detail }),
-            )
+            Ok(BatchRow {
+                code: Some(rejection.problem.code.into()),
+                detail: Some(rejection.problem.detail),
+                ..BatchRow::new(id, BatchFate::Refused)
+            })
         }
         Err(error) => Err(error),
     }

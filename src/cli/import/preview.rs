@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_client::api::batch::{BatchFate, BatchRow};
+use quorate_client::api::text;
 use quorate_client::ledgers::{Account, NewTransfer, Transfer};
 use quorate_interchange::metadata_json;
 use quorate_machine::id::{self, AccountNumber};
@@ -10,12 +12,14 @@ use quorate_machine::{
     AccountRecord, AccountRef, Balance, Command, Fault, LedgerRecord, Limits, Memory, Record,
     Rejection, Reply, Step, Store as _, TransferRecord, TransferResult, entry, refusal,
 };
+use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::post::{lines, refusals};
+use super::post::{RowResult, lines, refusals};
 use super::{Accounts, File};
-use crate::cli::format::{Csv, Format, Unit, fields, table_of};
+use crate::cli::format::{Column, Csv, Format, fields, tabulate};
 use crate::cli::output::{Exit, Failure, Result, note, print};
+use crate::cli::unit::Unit;
 
 /// Posts `transfers` to an in-memory copy of the accounts, and prints the effects. `ends` contains the end of each
 /// batch, as an index into `transfers`. `known` contains those of them that already exist, by their ids.
@@ -31,7 +35,7 @@ pub fn run(
 ) -> Result {
     let impossible = |fault: Fault| Failure::refused(format!("no dry run is possible: {fault}"));
     let mut books = Books::new(accounts, known.values()).map_err(impossible)?;
-    let mut results: Vec<Value> = Vec::with_capacity(transfers.len());
+    let mut results: Vec<LineResult> = Vec::with_capacity(transfers.len());
     // For each debited account, the number of new transfers and the sum of their amounts.
     let mut moved: BTreeMap<&str, (u64, u128)> = BTreeMap::new();
     let mut start = 0;
@@ -41,41 +45,47 @@ pub fn run(
         for ((transfer, result), row) in batch.iter().zip(posted).zip(&file.rows[start..end]) {
             // A transaction has one result, with the reason why one of its postings is refused.
             let is_posting = id::is_posting(&transfer.id);
-            let mut told = json!({ "id": transfer.id, "line": row.line });
-            told["result"] = match result {
+            let mut told = BatchRow::new(transfer.id.clone(), BatchFate::Created);
+            match result {
                 TransferResult::Created(_) => {
                     let (count, amount) = moved.entry(&transfer.debit_account).or_default();
                     *count += 1;
                     *amount = amount.saturating_add(transfer.amount);
-                    "created".into()
                 }
-                TransferResult::Exists(_) => "exists".into(),
+                TransferResult::Exists(_) => told.result = BatchFate::Exists,
                 TransferResult::Refused(rejection) => {
                     let known = known.get(&transfer.id);
-                    told["code"] = rejection.code().into();
-                    told["detail"] = detail(transfer, &rejection, known, accounts).into();
-                    "refused".into()
+                    told.code = Some(rejection.code().into());
+                    told.detail = Some(detail(transfer, &rejection, known, accounts));
+                    told.result = BatchFate::Refused;
                 }
-            };
+            }
             match results.last_mut() {
                 Some(first) if is_posting => {
-                    if told["code"]
-                        .as_str()
-                        .is_some_and(|code| code != "chain_failed")
-                    {
-                        (first["code"], first["detail"]) =
-                            (told["code"].take(), told["detail"].take());
+                    let is_cause = |code| code != Rejection::ChainFailed.code();
+                    if told.code.as_deref().is_some_and(is_cause) {
+                        (first.row.code, first.row.detail) = (told.code, told.detail);
                     }
                 }
-                _ => results.push(told),
+                _ => results.push(LineResult {
+                    row: told,
+                    line: row.line,
+                }),
             }
         }
         start = end;
     }
-    let count = |wanted: &str| results.iter().filter(|row| row["result"] == wanted).count();
-    let refused = count("refused");
-    let exist = exist + count("exists");
-    let summary = json!({ "created": count("created"), "exists": exist, "refused": refused });
+    let results: Vec<_> = results.into_iter().map(LineResult::with_json).collect();
+    let count = |wanted| {
+        results
+            .iter()
+            .filter(|row| row.value.result == wanted)
+            .count()
+    };
+    let refused = count(BatchFate::Refused);
+    let exist = exist + count(BatchFate::Exists);
+    let summary =
+        json!({ "created": count(BatchFate::Created), "exists": exist, "refused": refused });
     print_effects(format, &results, &summary, accounts, &mut books, &moved);
     note("this is a dry run: nothing was posted");
     match refused {
@@ -87,9 +97,26 @@ pub fn run(
     }
 }
 
+/// The result that the row in this line of the file would get.
+#[derive(Serialize)]
+struct LineResult {
+    #[serde(flatten)]
+    row: BatchRow<'static>,
+    line: usize,
+}
+
+impl LineResult {
+    fn with_json(self) -> RowResult {
+        RowResult {
+            json: json!(self),
+            value: self.row,
+        }
+    }
+}
+
 fn print_effects(
     format: Format,
-    results: &[Value],
+    results: &[RowResult],
     summary: &Value,
     accounts: &Accounts,
     books: &mut Books,
@@ -98,73 +125,101 @@ fn print_effects(
     if matches!(format, Format::Jsonl | Format::Csv) {
         return print(&lines(format, &mut Csv::default(), results));
     }
-    let refused = || results.iter().filter(|row| row["result"] == "refused");
-    let mut touched: Vec<Value> = accounts.all().map(|a| account(a, books)).collect();
-    let mut ledgers = ledgers(accounts, moved);
+    let is_refused = |row: &&RowResult| row.value.result == BatchFate::Refused;
+    let refused: Vec<_> = results.iter().filter(is_refused).collect();
+    let touched: Vec<_> = accounts.all().map(|a| account(a, books)).collect();
+    let ledgers = ledgers(accounts, moved);
     if format == Format::Json {
-        let refused: Vec<&Value> = refused().collect();
+        let refused: Vec<_> = refused.iter().map(|row| &row.json).collect();
         let effects = json!({ "dry_run": true, "summary": summary, "refused": refused,
                               "accounts": touched, "ledgers": ledgers });
         return print(&format!("{effects}\n"));
     }
-    let units = accounts
-        .all()
-        .filter_map(|a| Some((&*a.ledger, accounts.unit(&a.id)?)));
-    let units: BTreeMap<&str, Unit> = units.collect();
-    for row in touched.iter_mut().chain(&mut ledgers) {
-        if let Some(unit) = row["ledger"].as_str().and_then(|id| units.get(id)) {
-            unit.convert(row);
-        }
-    }
     let mut parts = vec![
-        refusals(refused().cloned()),
-        table_of(ACCOUNT_COLUMNS, &touched),
-        table_of(LEDGER_COLUMNS, &ledgers),
+        refusals(&refused),
+        tabulate(ACCOUNT_COLUMNS, &touched),
+        tabulate(LEDGER_COLUMNS, &ledgers),
         fields(summary),
     ];
     parts.retain(|part| !part.is_empty());
     print(&parts.join("\n"));
 }
 
-const ACCOUNT_COLUMNS: &[(&str, &str)] = &[
-    ("ACCOUNT", "/id"),
-    ("LEDGER", "/ledger"),
-    ("NEW DEBITS", "/new_debits"),
-    ("NEW CREDITS", "/new_credits"),
-    ("DEBITS", "/debits_posted"),
-    ("CREDITS", "/credits_posted"),
-];
-
-const LEDGER_COLUMNS: &[(&str, &str)] = &[
-    ("LEDGER", "/ledger"),
-    ("ASSET", "/asset"),
-    ("TRANSFERS", "/transfers"),
-    ("AMOUNT", "/amount"),
-];
-
-/// Returns the debits and credits that an account would have after the file is posted, and the part that the file would
-/// add.
-fn account(account: &Account, books: &mut Books) -> Value {
-    let (before, after) = (account.balance.sums, books.balance(&account.id));
-    json!({
-        "id": account.id, "ledger": account.ledger,
-        "new_debits": after.debits.saturating_sub(before.debits_posted).to_string(),
-        "new_credits": after.credits.saturating_sub(before.credits_posted).to_string(),
-        "debits_posted": after.debits.to_string(), "credits_posted": after.credits.to_string(),
-    })
+/// The sums that an account would have after the file is posted, and the part that the file adds.
+#[derive(Serialize)]
+struct AccountEffect {
+    id: String,
+    ledger: String,
+    #[serde(with = "text")]
+    new_debits: u128,
+    #[serde(with = "text")]
+    new_credits: u128,
+    #[serde(with = "text")]
+    debits_posted: u128,
+    #[serde(with = "text")]
+    credits_posted: u128,
+    #[serde(skip)]
+    unit: Unit,
 }
 
-/// Returns the number of new transfers and the sum of their amounts for each ledger.
-fn ledgers(accounts: &Accounts, moved: &BTreeMap<&str, (u64, u128)>) -> Vec<Value> {
-    let mut sums: BTreeMap<&str, (&str, u64, u128)> = BTreeMap::new();
+const ACCOUNT_COLUMNS: &[Column<AccountEffect>] = &[
+    ("ACCOUNT", |row| row.id.clone()),
+    ("LEDGER", |row| row.ledger.clone()),
+    ("NEW DEBITS", |row| row.unit.number(row.new_debits)),
+    ("NEW CREDITS", |row| row.unit.number(row.new_credits)),
+    ("DEBITS", |row| row.unit.number(row.debits_posted)),
+    ("CREDITS", |row| row.unit.number(row.credits_posted)),
+];
+
+fn account(account: &Account, books: &mut Books) -> AccountEffect {
+    let (before, after) = (account.balance.sums, books.balance(&account.id));
+    AccountEffect {
+        id: account.id.clone(),
+        ledger: account.ledger.clone(),
+        new_debits: after.debits.saturating_sub(before.debits_posted),
+        new_credits: after.credits.saturating_sub(before.credits_posted),
+        debits_posted: after.debits,
+        credits_posted: after.credits,
+        unit: Unit::of_account(account),
+    }
+}
+
+/// The number of new transfers in a ledger, and the sum of their amounts.
+#[derive(Serialize)]
+struct LedgerEffect {
+    ledger: String,
+    asset: String,
+    transfers: u64,
+    #[serde(with = "text")]
+    amount: u128,
+    #[serde(skip)]
+    unit: Unit,
+}
+
+const LEDGER_COLUMNS: &[Column<LedgerEffect>] = &[
+    ("LEDGER", |row| row.ledger.clone()),
+    ("ASSET", |row| row.asset.clone()),
+    ("TRANSFERS", |row| row.transfers.to_string()),
+    ("AMOUNT", |row| row.unit.number(row.amount)),
+];
+
+fn ledgers(accounts: &Accounts, moved: &BTreeMap<&str, (u64, u128)>) -> Vec<LedgerEffect> {
+    let mut effects = BTreeMap::new();
     for account in accounts.all() {
         let (count, amount) = moved.get(&*account.id).copied().unwrap_or_default();
-        let asset = account.balance.asset.as_str();
-        let sum = sums.entry(&account.ledger).or_insert((asset, 0, 0));
-        *sum = (asset, sum.1 + count, sum.2.saturating_add(amount));
+        let effect = effects
+            .entry(&account.ledger)
+            .or_insert_with(|| LedgerEffect {
+                ledger: account.ledger.clone(),
+                asset: account.balance.asset.clone(),
+                transfers: 0,
+                amount: 0,
+                unit: Unit::of_account(account),
+            });
+        effect.transfers += count;
+        effect.amount = effect.amount.saturating_add(amount);
     }
-    let row = |(ledger, (asset, count, amount)): (&str, (&str, u64, u128))| json!({ "ledger": ledger, "asset": asset, "transfers": count, "amount": amount.to_string() });
-    sums.into_iter().map(row).collect()
+    effects.into_values().collect()
 }
 
 fn detail(

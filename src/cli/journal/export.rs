@@ -11,6 +11,7 @@ use super::writer::{Form, Writer};
 use crate::cli::Global;
 use crate::cli::import::{Gap, Posted, Selection, Sources, Transactions, each, whole_list};
 use crate::cli::output::{Failure, Result, at, note, print};
+use crate::cli::unit::Unit;
 
 /// The first day that ledger accepts.
 const FIRST_DAY: &str = "1400-01-01";
@@ -40,7 +41,9 @@ impl Export {
     pub async fn run(self, global: &Global) -> Result {
         let (client, selection) = (global.client()?, &self.selection);
         let (ledgers, _) = whole_list::<Ledger>(global, &client, "/v1/ledgers").await?;
-        selection.check(|id| ledgers.iter().any(|ledger| ledger.id == id))?;
+        let scales = ledgers.iter().map(|ledger| (&*ledger.id, ledger.scale));
+        let scales: BTreeMap<_, _> = scales.collect();
+        selection.check(|id| scales.contains_key(id))?;
         let mut writer = Writer::new(self.form);
         let (mut sources, mut openings) = (Sources::default(), Openings::default());
         let add = |described: DescribedAccount| {
@@ -49,7 +52,10 @@ impl Export {
                 return;
             }
             sources.add(account);
-            writer.add(&described);
+            let scale = scales.get(&*account.ledger).copied();
+            // The ledger can be newer than the list of ledgers.
+            let scale = scale.unwrap_or_else(|| Unit::of_account(account).scale);
+            writer.add(&described, scale);
             let sums = account.balance.sums;
             if sums != Sums::default() {
                 let of_ledger = openings.0.entry(account.ledger.clone()).or_default();

@@ -11,9 +11,9 @@ use quorate_interchange::journal::{
 };
 
 use super::names::{self, Names};
-use crate::cli::format::signed;
 use crate::cli::import::name_of;
 use crate::cli::output::{Failure, Result, note};
+use crate::cli::unit::signed;
 
 /// Number of digits with which beancount calculates.
 const BEANCOUNT_DIGITS: u32 = 28;
@@ -63,16 +63,12 @@ impl Writer {
     }
 
     /// Adds an account. [`Writer::name_accounts`] must follow the last one.
-    pub fn add(&mut self, described: &DescribedAccount) {
+    pub fn add(&mut self, described: &DescribedAccount, scale: u8) {
         let (id, balance) = (&described.account.id, &described.account.balance);
-        let places = balance
-            .display
-            .split_once('.')
-            .map_or(0, |(_, places)| places.len());
         let account = Account {
             name: name_of(described),
             commodity: balance.asset.clone(),
-            scale: u8::try_from(places).unwrap_or_default(),
+            scale,
             keeps_id: false,
             has_debit_balance: described.account.normal_side == "debit",
         };

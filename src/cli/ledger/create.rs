@@ -1,0 +1,111 @@
+//! Sends the request that creates an object, and explains why its id is taken.
+
+use quorate_client::{Answer, Ask, Error, Level, Problem};
+use quorate_machine::reply::fields;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::cli::Global;
+use crate::cli::format::decode;
+use crate::cli::output::{Failure, Result};
+use crate::cli::unit::{Unit, UnitCache};
+
+/// Error code of the API for an id that already belongs to an object with other values.
+const TAKEN: &str = "exists_with_different_fields";
+
+/// Creates a ledger, an account or a transfer. `kind` is its kind, such as `account`.
+pub async fn create(
+    global: &Global,
+    (kind, id): (&str, &str),
+    fields: &impl Serialize,
+    ask: &Ask,
+) -> Result<Answer> {
+    let client = global.client()?;
+    let mut error = match global.try_ask(&client, ask).await {
+        Ok(answer) => return Ok(answer),
+        Err(error) => error,
+    };
+    let differences = match &error {
+        Error::Rejection(rejection) if rejection.problem.code == TAKEN => {
+            let existing = client
+                .ask(&Ask::read(format!("/v1/{kind}s/{id}"), Level::Leader))
+                .await;
+            let unit = match existing.as_ref().map(decode) {
+                Ok(Ok(transfer)) => UnitCache::default().of(global, &transfer).await,
+                _ => None,
+            };
+            let existing = existing.map(|answer| answer.json()).unwrap_or_default();
+            differences(&rejection.problem, &json!(fields), &existing, unit.as_ref())
+        }
+        _ => String::new(),
+    };
+    let repeat =
+        format!("to learn the result, repeat the command with the id {id}: it is executed once");
+    let mut remedy = None;
+    if let Error::Unknown(unknown) = &mut error {
+        // The message must not name the idempotency key, because these commands have no option for it. To repeat
+        // the command, the user needs only the id.
+        unknown.idempotency_key = None;
+        remedy = Some(&*repeat);
+    }
+    Err(match differences.is_empty() {
+        true => Failure::of(error, &client)
+            .within(&format!("{kind} {id}"))
+            .with_remedy(remedy),
+        false => Failure::of(error, &client).saying(format!(
+            "{kind} {id} already exists with different values: {differences}"
+        )),
+    })
+}
+
+/// The further member of a problem with the code [`TAKEN`].
+#[derive(Default, Deserialize)]
+struct Differing {
+    fields: Vec<String>,
+}
+
+/// Describes the fields that differ according to `problem`, each with its existing value and the
+/// value that was sent. The node chooses the names, so both objects are JSON values.
+fn differences(problem: &Problem, sent: &Value, existing: &Value, unit: Option<&Unit>) -> String {
+    let names = Differing::deserialize(&problem.extra)
+        .unwrap_or_default()
+        .fields;
+    let differing = names.iter().filter(|name| !existing[name].is_null());
+    let pairs = differing.map(|name| {
+        let is_amount = fields::names(fields::AMOUNT).any(|amount| amount == name);
+        let [is, not] = [existing, sent].map(|object| match &object[name] {
+            Value::String(text) => match (unit, text.parse()) {
+                (Some(unit), Ok(minor)) if is_amount => unit.number(minor),
+                _ => text.clone(),
+            },
+            Value::Null => "empty".to_owned(),
+            other => other.to_string(),
+        });
+        format!("{name} is {is}, not {not}")
+    });
+    pairs.collect::<Vec<_>>().join("; ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_values_of_each_different_field_are_named() {
+        let problem = |fields: Value| Problem {
+            extra: json!({ "fields": fields }).as_object().unwrap().clone(),
+            ..Problem::default()
+        };
+        let (sent, existing) = (
+            json!({ "amount": "5", "code": 0, "debit_account": "a" }),
+            json!({ "amount": "2500", "code": 7, "debit_account": "a" }),
+        );
+        let both = problem(json!(["amount", "code"]));
+        assert_eq!(
+            differences(&both, &sent, &existing, None),
+            "amount is 2500, not 5; code is 7, not 0"
+        );
+        // The existing object could not be read.
+        assert_eq!(differences(&both, &sent, &Value::Null, None), "");
+    }
+}

@@ -1,0 +1,271 @@
+//! The lines and columns in which people see ledgers, accounts, transfers and transactions.
+
+use std::collections::BTreeMap;
+
+use quorate_client::answer::{Created, Existence};
+use quorate_client::api::ledgers::{Account, AccountBody, Ledger, Limits};
+use quorate_client::api::transfers::{TransactionBody, TransferBody};
+use quorate_server::decimal;
+
+use crate::cli::format::{Column, nonzero, optional, record_lines, seconds};
+use crate::cli::unit::Unit;
+
+/// Columns of `quorate ledger list`.
+pub const LEDGERS: &[Column<Ledger>] = &[
+    ("ID", |row| row.id.clone()),
+    ("ASSET", |row| row.asset.clone()),
+    ("SCALE", |row| row.scale.to_string()),
+    ("DEBITS", |row| decimal(row.totals.debits_posted, row.scale)),
+    ("CREDITS", |row| {
+        decimal(row.totals.credits_posted, row.scale)
+    }),
+    ("CREATED", |row| seconds(&row.created_at)),
+];
+
+/// Describes a ledger.
+pub fn ledger(ledger: &Ledger) -> String {
+    let unit = Unit::of_ledger(ledger);
+    record_lines(&[
+        ("ledger", ledger.id.clone()),
+        ("asset", ledger.asset.clone()),
+        ("scale", nonzero(ledger.scale)),
+        ("debits", unit.text(ledger.totals.debits_posted)),
+        ("credits", unit.text(ledger.totals.credits_posted)),
+        ("created", seconds(&ledger.created_at)),
+    ])
+}
+
+/// Describes a ledger that the command has created.
+pub fn new_ledger(created: &Created<Ledger>) -> String {
+    record_lines(&[
+        ("ledger", created.row.id.clone()),
+        ("result", result(created.existence)),
+        ("asset", created.row.asset.clone()),
+        ("scale", nonzero(created.row.scale)),
+    ])
+}
+
+/// Columns of `quorate account list`.
+pub const ACCOUNTS: &[Column<Account>] = &[
+    ("ID", |row| row.id.clone()),
+    ("LEDGER", |row| row.ledger.clone()),
+    ("CODE", |row| row.code.to_string()),
+    ("BALANCE", |row| row.balance.display.clone()),
+    ("ASSET", |row| row.balance.asset.clone()),
+    ("DEBITS", |row| {
+        Unit::of_account(row).number(row.balance.sums.debits_posted)
+    }),
+    ("CREDITS", |row| {
+        Unit::of_account(row).number(row.balance.sums.credits_posted)
+    }),
+];
+
+/// Describes an account.
+pub fn account(body: &AccountBody) -> String {
+    let (account, balance) = (&body.posted, &body.posted.balance);
+    let unit = Unit::of_account(account);
+    let mut lines = vec![
+        ("account", account.id.clone()),
+        ("ledger", account.ledger.clone()),
+        ("balance", format!("{} {}", balance.display, balance.asset)),
+        ("debits", unit.text(balance.sums.debits_posted)),
+        ("credits", unit.text(balance.sums.credits_posted)),
+    ];
+    let held = body.debits_pending.unwrap_or(0);
+    let awaited = body.credits_pending.unwrap_or(0);
+    // Most accounts have no holds.
+    if held > 0 || awaited > 0 {
+        lines.extend([
+            ("held", unit.text(held)),
+            ("awaited", unit.text(awaited)),
+            ("available", optional(available(body, &unit))),
+        ]);
+    }
+    lines.extend([
+        ("limit", limits(account.limits)),
+        ("code", nonzero(account.code)),
+        ("metadata", pairs(&body.metadata)),
+        ("closed", optional(body.closed.then_some(true))),
+        ("created", seconds(&account.created_at)),
+        ("final", optional(body.is_final)),
+    ]);
+    record_lines(&lines)
+}
+
+/// Formats the available money. With its sign, it does not fit into an integer type.
+fn available(account: &AccountBody, unit: &Unit) -> Option<String> {
+    let minor = account.available.as_deref()?;
+    let (sign, digits) = minor.split_at(usize::from(minor.starts_with('-')));
+    Some(format!("{sign}{}", unit.text(digits.parse().ok()?)))
+}
+
+/// Describes an account that the command has created.
+pub fn new_account(created: &Created<AccountBody>) -> String {
+    let account = &created.row.posted;
+    record_lines(&[
+        ("account", account.id.clone()),
+        ("result", result(created.existence)),
+        ("ledger", account.ledger.clone()),
+        ("limit", limits(account.limits)),
+        ("code", nonzero(account.code)),
+        ("metadata", pairs(&created.row.metadata)),
+    ])
+}
+
+/// The form of the amounts of a transfer.
+#[derive(Debug)]
+pub enum Notation {
+    /// `12.50`, where the reader knows the asset.
+    Number(Unit),
+    /// `12.50 USD`.
+    WithAsset(Unit),
+    /// `1250 minor units`, if the unit is unknown.
+    MinorUnits,
+}
+
+/// A transfer, and the form of its amounts.
+#[derive(Debug)]
+pub struct ShownTransfer {
+    pub body: TransferBody,
+    pub notation: Notation,
+}
+
+impl ShownTransfer {
+    fn text(&self, minor: u128) -> String {
+        match &self.notation {
+            Notation::Number(unit) => unit.number(minor),
+            Notation::WithAsset(unit) => unit.text(minor),
+            Notation::MinorUnits => format!("{minor} minor units"),
+        }
+    }
+
+    fn amount(&self) -> String {
+        self.text(self.body.amount)
+    }
+
+    fn remaining(&self) -> String {
+        optional(self.body.remaining.map(|minor| self.text(minor)))
+    }
+
+    fn expires(&self) -> String {
+        optional(self.body.expires_at.as_deref().map(seconds))
+    }
+}
+
+/// Columns of `quorate transfer list`.
+pub const TRANSFERS: &[Column<ShownTransfer>] = &[
+    ("ID", |row| row.body.id.clone()),
+    ("DEBIT", |row| row.body.debit_account.clone()),
+    ("CREDIT", |row| row.body.credit_account.clone()),
+    ("AMOUNT", ShownTransfer::amount),
+    ("CODE", |row| row.body.code.to_string()),
+    ("CREATED", |row| seconds(&row.body.created_at)),
+];
+
+/// Columns of `quorate transfer list --held`.
+pub const HOLDS: &[Column<ShownTransfer>] = &[
+    ("ID", |row| row.body.id.clone()),
+    ("DEBIT", |row| row.body.debit_account.clone()),
+    ("CREDIT", |row| row.body.credit_account.clone()),
+    ("HELD", ShownTransfer::remaining),
+    ("OF", ShownTransfer::amount),
+    ("EXPIRES", ShownTransfer::expires),
+    ("CREATED", |row| seconds(&row.body.created_at)),
+];
+
+/// Describes a transfer.
+pub fn transfer(shown: &ShownTransfer) -> String {
+    let body = &shown.body;
+    record_lines(&[
+        ("transfer", body.id.clone()),
+        ("status", body.status.to_string()),
+        ("refusal", optional(body.refusal.as_ref())),
+        ("kind", optional(body.kind.as_ref())),
+        ("of", optional(body.of.as_ref())),
+        ("amount", shown.amount()),
+        ("held", shown.remaining()),
+        ("expires", shown.expires()),
+        ("debit", body.debit_account.clone()),
+        ("credit", body.credit_account.clone()),
+        ("ledger", optional(body.ledger.as_ref())),
+        ("code", nonzero(body.code)),
+        ("metadata", optional(body.metadata.as_ref().map(pairs))),
+        ("created", seconds(&body.created_at)),
+        ("index", body.created_index.to_string()),
+    ])
+}
+
+/// Describes a transfer that the command has posted.
+pub fn new_transfer(shown: &ShownTransfer) -> String {
+    let body = &shown.body;
+    record_lines(&[
+        ("transfer", body.id.clone()),
+        ("result", optional(body.result.map(result))),
+        ("kind", optional(body.kind.as_ref())),
+        ("of", optional(body.of.as_ref())),
+        ("amount", shown.amount()),
+        ("debit", body.debit_account.clone()),
+        ("credit", body.credit_account.clone()),
+    ])
+}
+
+/// Describes a transaction without its postings.
+pub fn transaction(body: &TransactionBody) -> String {
+    record_lines(&[
+        ("transaction", body.id.clone()),
+        ("result", optional(body.result.map(result))),
+        ("status", body.status.to_string()),
+        ("metadata", optional(body.metadata.as_ref().map(pairs))),
+        ("created", seconds(&body.created_at)),
+    ])
+}
+
+/// Columns of the postings of a transaction.
+pub const POSTINGS: &[Column<ShownTransfer>] = &[
+    ("ID", |row| row.body.id.clone()),
+    ("KIND", |row| optional(row.body.kind.as_ref())),
+    ("DEBIT", |row| row.body.debit_account.clone()),
+    ("CREDIT", |row| row.body.credit_account.clone()),
+    ("AMOUNT", ShownTransfer::amount),
+    ("LEDGER", |row| optional(row.body.ledger.as_ref())),
+    ("STATUS", |row| row.body.status.to_string()),
+    ("REFUSAL", |row| optional(row.body.refusal.as_ref())),
+];
+
+/// Columns of the postings as CSV, which has the names and the amounts of the API.
+pub const POSTINGS_CSV: &[Column<TransferBody>] = &[
+    ("id", |row| row.id.clone()),
+    ("kind", |row| optional(row.kind.as_ref())),
+    ("debit_account", |row| row.debit_account.clone()),
+    ("credit_account", |row| row.credit_account.clone()),
+    ("amount", |row| row.amount.to_string()),
+    ("ledger", |row| optional(row.ledger.as_ref())),
+    ("status", |row| row.status.to_string()),
+    ("refusal", |row| optional(row.refusal.as_ref())),
+];
+
+fn result(existence: Existence) -> String {
+    match existence {
+        Existence::Created => "created".to_owned(),
+        Existence::Existed => "exists".to_owned(),
+    }
+}
+
+/// Returns the limits that apply, separated by commas.
+fn limits(limits: Limits) -> String {
+    let mut names = Vec::new();
+    if limits.credits_must_not_exceed_debits {
+        names.push("credits must not exceed debits");
+    }
+    if limits.debits_must_not_exceed_credits {
+        names.push("debits must not exceed credits");
+    }
+    names.join(", ")
+}
+
+fn pairs(metadata: &BTreeMap<String, String>) -> String {
+    let pairs = metadata
+        .iter()
+        .map(|(name, value)| format!("{name}={value}"));
+    pairs.collect::<Vec<_>>().join(" ")
+}

@@ -1,0 +1,164 @@
+//! Prints lists of any length, one page at a time.
+
+use std::io::IsTerminal as _;
+
+use clap::Args;
+use quorate_client::answer::SearchPage;
+use quorate_client::{Answer, Ask};
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::Value;
+
+use super::Global;
+use super::format::{Cells, Column, Csv, Format, Table, WithJson, decode, footer};
+use super::output::{Failure, Result, is_lost, note, print, remark};
+
+/// Maximum number of rows that one request asks for.
+const PAGE_MAX: u64 = 1000;
+/// Maximum number of rows on a terminal if the user does not set a limit.
+const TERMINAL_MAX: u64 = 100;
+
+/// The length of a list.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct Length {
+    /// Maximum number of rows [default: 100 on a terminal, all in a file or pipe].
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+    limit: Option<u64>,
+    /// Print all rows.
+    #[arg(long, conflicts_with = "limit")]
+    all: bool,
+}
+
+impl Length {
+    /// All rows.
+    pub const ALL: Length = Length {
+        limit: None,
+        all: true,
+    };
+
+    /// Returns the maximum number of rows. A file must not end early without notice, so only a terminal has a default
+    /// limit.
+    fn rows_max(self, is_terminal: bool) -> u64 {
+        match self.limit {
+            Some(limit) => limit,
+            None if is_terminal && !self.all => TERMINAL_MAX,
+            None => u64::MAX,
+        }
+    }
+}
+
+/// Prints the list that `ask` requests. A table has `columns`; the other formats have all fields.
+pub async fn list<T: DeserializeOwned>(
+    global: &Global,
+    ask: &Ask,
+    columns: &[Column<T>],
+    length: Length,
+) -> Result {
+    let unchanged = async |row| Some(row);
+    list_with(global, ask, columns, WithJson::cells, length, unchanged).await?;
+    Ok(())
+}
+
+/// Prints a list as [`list`] does, but replaces each row by the rows that `change` returns, and
+/// prints their `cells` as CSV. Returns the log index of the last page.
+pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R>>>(
+    global: &Global,
+    ask: &Ask,
+    columns: &[Column<R>],
+    cells: fn(&WithJson<R>) -> Cells,
+    length: Length,
+    mut change: impl AsyncFnMut(WithJson<T>) -> I,
+) -> Result<u64> {
+    let mut left = length.rows_max(std::io::stdout().is_terminal());
+    let (mut table, mut csv) = (Table::default(), Csv::default());
+    let (mut separator, mut cursor) = ("{\"data\":[", None);
+    loop {
+        let limit = left.min(PAGE_MAX).to_string();
+        let asked = ask
+            .clone()
+            .param("limit", Some(&limit))
+            .param("cursor", cursor.as_deref());
+        let answer = global.ask(&asked).await?;
+        let SearchPage {
+            page,
+            complete_from,
+        } = decode(&answer).map_err(|_| {
+            Failure::refused("the answer is not a list: is the node of another version?")
+        })?;
+        let mut rows = Vec::new();
+        for row in page.data {
+            rows.extend(change(row).await);
+        }
+        cursor = page.next_cursor;
+        // The headings of a table wait for the first rows, which decide the widths of the columns.
+        if rows.is_empty() && cursor.is_some() {
+            continue;
+        }
+        left = left.saturating_sub(rows.len() as u64);
+        print(&match global.output {
+            Format::Jsonl => rows.iter().map(|row| format!("{}\n", row.json)).collect(),
+            Format::Csv => rows.iter().map(|row| csv.row(&cells(row))).collect(),
+            Format::Json => {
+                let mut text = String::new();
+                for row in &rows {
+                    text += &format!("{separator}{}", row.json);
+                    separator = ",";
+                }
+                text
+            }
+            Format::Table => {
+                let rows: Vec<_> = rows.into_iter().map(|row| row.value).collect();
+                table.part(columns, &rows)
+            }
+        });
+        let index = answer.index().unwrap_or(0);
+        if is_lost() {
+            return Ok(index);
+        }
+        if cursor.is_some() && left > 0 {
+            continue;
+        }
+        if global.output == Format::Json {
+            // An empty list has no row before its end.
+            let begin = if separator == "," { "" } else { separator };
+            let rest = without_rows(&answer)?.to_string();
+            print(&format!("{begin}],{}\n", rest.trim_start_matches('{')));
+        }
+        if cursor.is_some() {
+            remark("there are more rows: use --limit N or --all");
+        }
+        if let Some(time) = complete_from {
+            note(&format!(
+                "older transfers than {time} are missing: only a list of an account finds them by metadata"
+            ));
+        }
+        footer(&answer);
+        return Ok(index);
+    }
+}
+
+/// Returns the fields of a page other than its rows, also those that this version does not know.
+fn without_rows(answer: &Answer) -> Result<Value> {
+    #[derive(Deserialize)]
+    struct Parts {
+        #[serde(rename = "data")]
+        _rows: IgnoredAny,
+        #[serde(flatten)]
+        rest: Value,
+    }
+    Ok(decode::<Parts>(answer)?.rest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_terminal_has_a_limit_of_its_own() {
+        let rows_max = |limit, all, is_terminal| Length { limit, all }.rows_max(is_terminal);
+        assert_eq!(rows_max(None, false, true), 100);
+        assert_eq!(rows_max(None, false, false), u64::MAX);
+        assert_eq!(rows_max(None, true, true), u64::MAX);
+        assert_eq!([true, false].map(|t| rows_max(Some(7), false, t)), [7, 7]);
+    }
+}

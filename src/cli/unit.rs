@@ -1,0 +1,167 @@
+//! The units in which amounts are shown, and the requests that find them.
+
+use std::collections::BTreeMap;
+
+use quorate_client::api::transfers::TransferBody;
+use quorate_client::ledgers::{Account, Ledger};
+use quorate_client::{Ask, Error, Level};
+use quorate_server::decimal;
+use serde::de::DeserializeOwned;
+
+use super::Global;
+use super::format::decode;
+use super::output::{Failure, Result};
+
+/// The unit of the amounts in a ledger: its asset, and the number of decimal places.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unit {
+    pub scale: u8,
+    pub asset: String,
+}
+
+impl Unit {
+    /// Returns the unit of `ledger`.
+    pub fn of_ledger(ledger: &Ledger) -> Unit {
+        Unit {
+            scale: ledger.scale,
+            asset: ledger.asset.clone(),
+        }
+    }
+
+    /// Returns the unit of `account`.
+    pub fn of_account(account: &Account) -> Unit {
+        Unit {
+            scale: scale_of(&account.balance.display),
+            asset: account.balance.asset.clone(),
+        }
+    }
+
+    /// Formats an amount in minor units as a decimal number, such as `12.50`.
+    pub fn number(&self, minor: u128) -> String {
+        decimal(minor, self.scale)
+    }
+
+    /// Formats an amount in minor units as a decimal number with its asset, such as `12.50 USD`.
+    pub fn text(&self, minor: u128) -> String {
+        format!("{} {}", self.number(minor), self.asset)
+    }
+
+    /// Converts an amount such as `12.50` to minor units.
+    pub fn minor(&self, amount: &str) -> Result<u128, String> {
+        let (whole, places) = amount.split_once('.').unwrap_or((amount, ""));
+        let scale = usize::from(self.scale);
+        // More decimal places may be meant as thousands: 12.500 is twelve and a half thousand in many countries.
+        if places.len() > scale {
+            return Err(format!(
+                "{amount} has {} decimal places, but {} has {scale}",
+                places.len(),
+                self.asset
+            ));
+        }
+        format!("{whole}{places:0<scale$}")
+            .parse()
+            .map_err(|_| format!("{amount} is above 2^128 - 1 minor units"))
+    }
+}
+
+/// Returns the scale of a balance such as `12.50`. Accounts and statements have no field for the
+/// scale, and a token that may read them may not always read their ledger.
+pub fn scale_of(balance: &str) -> u8 {
+    let (_, places) = balance.split_once('.').unwrap_or_default();
+    u8::try_from(places.len()).unwrap_or_default()
+}
+
+/// Formats a change in minor units as a decimal number, such as `-12.50`.
+pub fn signed(change: i128, scale: u8) -> String {
+    let sign = if change < 0 { "-" } else { "" };
+    format!("{sign}{}", decimal(change.unsigned_abs(), scale))
+}
+
+/// The units that a command has read, by ledger. A transfer does not contain its unit. An entry is
+/// `None` if the read has failed, so that the command waits for it only once.
+#[derive(Debug, Default)]
+pub struct UnitCache(BTreeMap<String, Option<Unit>>);
+
+impl UnitCache {
+    /// Returns the unit of `account`, and keeps it for the transfers of its ledger.
+    pub fn learn(&mut self, account: &Account) -> Unit {
+        let unit = Unit::of_account(account);
+        self.0.insert(account.ledger.clone(), Some(unit.clone()));
+        unit
+    }
+
+    /// Returns the unit of `transfer`. A failed read is no error, because a transfer that was posted
+    /// is a success.
+    pub async fn of(&mut self, global: &Global, transfer: &TransferBody) -> Option<Unit> {
+        let ledger = transfer.ledger.as_ref()?;
+        if let Some(known) = self.0.get(ledger) {
+            return known.clone();
+        }
+        let unit = transfer_unit(global, transfer).await;
+        self.0.insert(ledger.clone(), unit.clone());
+        unit
+    }
+}
+
+/// Reads the unit of `transfer`. A token that may see a transfer may read one of its accounts.
+async fn transfer_unit(global: &Global, transfer: &TransferBody) -> Option<Unit> {
+    for id in [&transfer.debit_account, &transfer.credit_account] {
+        if let Some(unit) = account_unit(global, id).await.ok()? {
+            return Some(unit);
+        }
+    }
+    None
+}
+
+/// Reads the unit of the account `id`. Returns `None` if the nodes refuse the request.
+pub async fn account_unit(global: &Global, id: &str) -> Result<Option<Unit>> {
+    read(global, &format!("/v1/accounts/{id}"), Unit::of_account).await
+}
+
+/// Reads the unit of the ledger `id`. Returns `None` if the nodes refuse the request.
+pub async fn ledger_unit(global: &Global, id: &str) -> Result<Option<Unit>> {
+    read(global, &format!("/v1/ledgers/{id}"), Unit::of_ledger).await
+}
+
+async fn read<T: DeserializeOwned>(
+    global: &Global,
+    path: &str,
+    unit: fn(&T) -> Unit,
+) -> Result<Option<Unit>> {
+    let client = global.client()?;
+    // Any node can provide the unit, because it never changes. But a follower may not know a new
+    // ledger or account yet.
+    for level in [Level::Follower, Level::Leader] {
+        let ask = Ask::read(path, level);
+        match global.patiently(&client, client.ask(&ask)).await {
+            Ok(answer) => return Ok(decode(&answer).as_ref().ok().map(unit)),
+            Err(Error::Rejection(refused)) if refused.problem.code == "forbidden" => break,
+            Err(Error::Rejection(_)) => {}
+            Err(error) => return Err(Failure::of(error, &client)),
+        }
+    }
+    Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_decimal_amount_becomes_minor_units() {
+        let unit = |scale| Unit {
+            scale,
+            asset: "USD".to_owned(),
+        };
+        assert_eq!(unit(2).minor("12.50"), Ok(1250));
+        assert_eq!(unit(2).minor("0.5"), Ok(50));
+        assert_eq!(unit(3).minor("1.000"), Ok(1000));
+        for (scale, amount, says) in [
+            (2, "12.500", "12.500 has 3 decimal places, but USD has 2"),
+            (0, "5.0", "5.0 has 1 decimal places, but USD has 0"),
+            (38, "9.0", "9.0 is above 2^128 - 1 minor units"),
+        ] {
+            assert_eq!(unit(scale).minor(amount).unwrap_err(), says);
+        }
+    }
+}
