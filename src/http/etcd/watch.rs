@@ -15,7 +15,7 @@ use crate::access::{Access, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::{Answer, ClientRequest, JSON, Result};
 use crate::streams::Holder;
-use crate::watch::events::{Changes, Follower, Topic, end_of, endless};
+use crate::watch::events::{Changes, Subscriber, Topic, end_of, endless};
 use crate::watch::hub::Batch;
 
 /// Number of quiet intervals after which a client gets a notice of progress without having asked. An idle connection would be closed.
@@ -23,7 +23,7 @@ const QUIET_MAX: u32 = 6;
 
 /// A watch.
 struct Watch {
-    follower: Follower,
+    subscriber: Subscriber,
     form: Form,
     /// The client has all changes up to this revision.
     revision: u64,
@@ -97,7 +97,7 @@ pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
     })
     .await?;
     let watch = Watch {
-        follower: Follower {
+        subscriber: Subscriber {
             app: app.clone(),
             topic: Topic::Keys(range),
             at: end_of(after),
@@ -136,7 +136,7 @@ pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
 
 impl Watch {
     fn line(&self, revision: u64, message: Value) -> Bytes {
-        self.form.line(&self.follower.app, revision, message)
+        self.form.line(&self.subscriber.app, revision, message)
     }
 
     fn cancelled(&self, compacted: u64) -> Bytes {
@@ -152,8 +152,8 @@ impl Watch {
     /// Waits for the next message. Returns `None` if the watch must end.
     async fn next(&mut self) -> Option<Bytes> {
         for _ in 0..if self.wants_progress { 1 } else { QUIET_MAX } {
-            let due = Follower::due();
-            while let Some(batch) = self.follower.wait(due).await.ok()? {
+            let due = Subscriber::due();
+            while let Some(batch) = self.subscriber.wait(due).await.ok()? {
                 if let Some(line) = self.take(&batch).await.ok()? {
                     return Some(line);
                 }
@@ -165,7 +165,7 @@ impl Watch {
 
     /// Moves on to the revision of the node if no change before it is missing, because a revision can have no event. Returns the counter.
     async fn follow_counter(&mut self) -> Option<Counter> {
-        let view = self.follower.app.raft.view();
+        let view = self.subscriber.app.raft.view();
         let At { index, value } = blocking(move || view.counter()).await.ok()?;
         let counter = value?;
         // On a busy node, the watch may have reached only the state of the last call.
@@ -174,7 +174,7 @@ impl Watch {
             value: counter.revision,
         });
         for noted in earlier.iter().chain(&self.noted) {
-            if noted.index <= self.follower.at.index {
+            if noted.index <= self.subscriber.at.index {
                 self.revision = self.revision.max(noted.value);
             }
         }
@@ -189,21 +189,18 @@ impl Watch {
 
     /// Returns the message with the wanted events of `batch`, if there are any.
     async fn take(&mut self, batch: &Arc<Batch>) -> Result<Option<Bytes>> {
-        let last = batch
-            .notices
-            .last()
-            .and_then(|notice| notice.change.as_ref());
+        let last = batch.events.last().and_then(|event| event.change.as_ref());
         let revision = self.revision.max(last.map_or(0, |change| change.revision));
-        let (app, form) = (self.follower.app.clone(), self.form);
+        let (app, form) = (self.subscriber.app.clone(), self.form);
         let render = move |changes: Changes<'_>| {
             let events = changes
                 .into_iter()
-                .filter_map(|(notice, previous)| form.event(notice.change.as_ref()?, previous));
+                .filter_map(|(event, previous)| form.event(event.change.as_ref()?, previous));
             let events: Vec<Value> = events.collect();
             (!events.is_empty())
                 .then(|| form.line(&app, revision, object([("events", events.into())])))
         };
-        let line = self.follower.take(batch, render).await?;
+        let line = self.subscriber.take(batch, render).await?;
         self.revision = revision;
         Ok(line)
     }

@@ -39,7 +39,7 @@ use crate::listener::{Endless, Phase};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 use crate::streams::{Holder, Lot};
-use crate::watch::hub::{Batch, Interest, Notice, Subjects};
+use crate::watch::hub::{Batch, Event, Interest, Subjects};
 
 const EVENTS: &str = "text/event-stream";
 const MADE: &[&str] = &[JSON, EVENTS];
@@ -239,7 +239,7 @@ async fn follow(
             )
         }
     };
-    let mut follower = Follower {
+    let mut subscriber = Subscriber {
         app: app.clone(),
         topic,
         at,
@@ -247,11 +247,11 @@ async fn follow(
         needs_leader: terms.level != ReadLevel::Follower,
     };
     // The first changes are read before the answer begins, so that a client that is too late gets an error response.
-    let batch = follower.read().await?;
-    if batch.bytes() > SMALL_BYTES_MAX || (wants_previous && !batch.notices.is_empty()) {
+    let batch = subscriber.read().await?;
+    if batch.bytes() > SMALL_BYTES_MAX || (wants_previous && !batch.events.is_empty()) {
         app.take_turn(call).await?;
     }
-    let events = follower.take(&batch, event_bodies).await?;
+    let events = subscriber.take(&batch, event_bodies).await?;
     if choose_media(&call.headers, MADE)? == JSON {
         let page = EventPage {
             events,
@@ -261,8 +261,8 @@ async fn follow(
         return Ok(Answer::json(&page).read(index, &permit));
     }
     let first = event_text(&events, batch.last);
-    let rest = stream::unfold(follower, |mut follower| async move {
-        Some((follower.next().await.ok()?, follower))
+    let rest = stream::unfold(subscriber, |mut subscriber| async move {
+        Some((subscriber.next().await.ok()?, subscriber))
     });
     let lot = app
         .watches
@@ -291,7 +291,7 @@ pub fn endless(
 }
 
 /// A client that follows changes.
-pub struct Follower {
+pub struct Subscriber {
     pub app: Shared,
     pub topic: Topic,
     /// The client has all changes up to this position.
@@ -302,7 +302,7 @@ pub struct Follower {
     pub needs_leader: bool,
 }
 
-impl Follower {
+impl Subscriber {
     /// Returns the next changes that this node has applied, which may be none.
     async fn read(&self) -> Result<Arc<Batch>> {
         let after = match self.at.record {
@@ -316,7 +316,7 @@ impl Follower {
                 last: after,
                 has_more: false,
                 subjects: None,
-                notices: Vec::new(),
+                events: Vec::new(),
             }));
         }
         let is_of_keys = matches!(self.topic, Topic::Keys(_));
@@ -364,25 +364,25 @@ impl Follower {
         render: impl FnOnce(Changes<'_>) -> T + Send + 'static,
     ) -> Result<T> {
         let is_wanted = |place: &usize| {
-            let notice = &batch.notices[*place];
+            let event = &batch.events[*place];
             let is_of_topic = match &self.topic {
-                Topic::Keys(range) => range.contains(&notice.subject),
-                Topic::Ledger(id) => id.as_deref().is_none_or(|id| id == notice.subject),
+                Topic::Keys(range) => range.contains(&event.subject),
+                Topic::Ledger(id) => id.as_deref().is_none_or(|id| id == event.subject),
             };
-            is_of_topic && notice.at > self.at
+            is_of_topic && event.at > self.at
         };
-        let places: Vec<usize> = (0..batch.notices.len()).filter(is_wanted).collect();
-        let wanted = places.iter().map(|place| &batch.notices[*place]);
-        let bytes: usize = wanted.clone().map(|notice| notice.data.get().len()).sum();
+        let places: Vec<usize> = (0..batch.events.len()).filter(is_wanted).collect();
+        let wanted = places.iter().map(|place| &batch.events[*place]);
+        let bytes: usize = wanted.clone().map(|event| event.data.get().len()).sum();
         let wants_previous = self.wants_previous;
         self.at = end_of(batch.last);
         if places.is_empty() || (bytes <= SMALL_BYTES_MAX && !wants_previous) {
-            return Ok(render(wanted.map(|notice| (notice, None)).collect()));
+            return Ok(render(wanted.map(|event| (event, None)).collect()));
         }
         let (view, batch) = (self.app.raft.view(), batch.clone());
         let work = move || {
             let mut changes =
-                Vec::from_iter(places.iter().map(|place| (&batch.notices[*place], None)));
+                Vec::from_iter(places.iter().map(|place| (&batch.events[*place], None)));
             let previous_bytes = if wants_previous {
                 add_previous(&view, &mut changes)?
             } else {
@@ -396,7 +396,7 @@ impl Follower {
 
     /// Waits for the next events.
     async fn next(&mut self) -> Result<Bytes> {
-        let due = Follower::due();
+        let due = Subscriber::due();
         while let Some(batch) = self.wait(due).await? {
             let last = batch.last;
             let render = move |changes: Changes<'_>| {
@@ -411,7 +411,7 @@ impl Follower {
 }
 
 /// Changes for a client. Each comes with the previous state of its key, if the client wants that and this node still has it.
-pub type Changes<'b> = Vec<(&'b Notice, Option<KvRow>)>;
+pub type Changes<'b> = Vec<(&'b Event, Option<KvRow>)>;
 
 /// Returns `events` as text. The event `progress` follows, which tells the client that it has all changes up to the log `index`.
 fn event_text(events: &[EventBody], index: u64) -> Bytes {
@@ -429,9 +429,9 @@ fn event_text(events: &[EventBody], index: u64) -> Bytes {
 /// Reads the keys as they were before these `changes`, up to [`PREVIOUS_BYTES_MAX`]. Returns their memory, in bytes.
 fn add_previous(view: &View, changes: &mut Changes<'_>) -> Result<usize, Fault> {
     let (mut value_bytes, mut other_bytes) = (0, 0);
-    for (notice, previous) in changes {
+    for (event, previous) in changes {
         if value_bytes < PREVIOUS_BYTES_MAX
-            && let Some(change) = &notice.change
+            && let Some(change) = &event.change
             && let Ok(Some(row)) = view.previous(change, 0)?
         {
             value_bytes += row.value.len();
@@ -476,17 +476,17 @@ async fn in_turn<T: Send + 'static>(
 fn event_bodies(changes: Changes<'_>) -> Vec<EventBody> {
     let bodies = changes
         .into_iter()
-        .map(|(notice, previous)| event_body(notice, previous));
+        .map(|(event, previous)| event_body(event, previous));
     bodies.collect()
 }
 
-fn event_body(notice: &Notice, previous: Option<KvRow>) -> EventBody {
-    let data = notice.change.as_ref().zip(previous);
+fn event_body(event: &Event, previous: Option<KvRow>) -> EventBody {
+    let data = event.change.as_ref().zip(previous);
     let data = data.and_then(|(change, previous)| key_data(change, Some(previous)).ok());
     EventBody {
-        id: notice.at.to_string(),
-        event: notice.name.into(),
-        data: data.unwrap_or_else(|| notice.data.clone()),
+        id: event.at.to_string(),
+        event: event.name.into(),
+        data: data.unwrap_or_else(|| event.data.clone()),
     }
 }
 
@@ -518,7 +518,7 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
     let found =
         blocking(move || view.kv_log(&key, limit.unwrap_or(LOG_MAX / 10), bytes_max)).await?;
     let (changes, since) = found.value;
-    let event = |(at, change)| event_body(&notice((at, StateChange::Key(change))), None);
+    let event = |(at, change)| event_body(&event_of((at, StateChange::Key(change))), None);
     let log = KeyLog {
         events: changes.into_iter().map(event).collect(),
         since: since.to_string(),
@@ -540,7 +540,7 @@ async fn read_batch(view: View, is_of_keys: bool, after: u64, subjects: Subjects
                 last: found.index,
                 has_more: found.index < applied,
                 subjects,
-                notices: found.value.into_iter().map(notice).collect(),
+                events: found.value.into_iter().map(event_of).collect(),
             }),
             None => Err(view.history()?.floor),
         })
@@ -552,13 +552,13 @@ async fn read_batch(view: View, is_of_keys: bool, after: u64, subjects: Subjects
     })
 }
 
-fn notice((at, happened): (Position, StateChange)) -> Notice {
+fn event_of((at, state_change): (Position, StateChange)) -> Event {
     let of_transfer = |name, row: TransferRow| {
         let ledger = row.ledger.clone().unwrap_or_default();
         (name, ledger, to_raw_value(&transfer_body(row)))
     };
     let mut change = None;
-    let (name, subject, data) = match happened {
+    let (name, subject, data) = match state_change {
         StateChange::Key(of_key) => {
             let name = if of_key.new.is_some() {
                 "put"
@@ -589,7 +589,7 @@ fn notice((at, happened): (Position, StateChange)) -> Notice {
         StateChange::TransferChanged(row) => of_transfer("transfer_changed", row),
         StateChange::Expired(row) => of_transfer("expired", row),
     };
-    Notice {
+    Event {
         at,
         name,
         subject,

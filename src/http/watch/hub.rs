@@ -18,14 +18,14 @@ use crate::core::Result;
 
 /// Minimum time between two reads of new changes. Each batch wakes all clients, so their work does not grow with the number of entries.
 const PAUSE: Duration = Duration::from_millis(10);
-/// Maximum number of batches that a shelf keeps.
+/// Maximum number of batches that a cache keeps.
 const KEPT_MAX: usize = 64;
 /// Maximum size of the events in these batches, in bytes.
 const KEPT_BYTES_MAX: usize = 8 << 20;
 
 /// A change as clients get it.
 #[derive(Debug)]
-pub struct Notice {
+pub struct Event {
     /// Position of its record in the journal.
     pub at: Position,
     /// Kind of the change, such as `put`.
@@ -51,19 +51,19 @@ pub struct Batch {
     /// Set if the node had applied later entries when it read these.
     pub has_more: bool,
     pub subjects: Subjects,
-    pub notices: Vec<Notice>,
+    pub events: Vec<Event>,
 }
 
 impl Batch {
     /// Returns the memory of the changes, in bytes.
     pub fn bytes(&self) -> usize {
-        let size = |notice: &Notice| {
-            size_of::<Notice>()
-                + notice.subject.len()
-                + notice.data.get().len()
-                + notice.change.as_deref().map_or(0, KeyChange::bytes)
+        let size = |event: &Event| {
+            size_of::<Event>()
+                + event.subject.len()
+                + event.data.get().len()
+                + event.change.as_deref().map_or(0, KeyChange::bytes)
         };
-        self.notices.iter().map(size).sum()
+        self.events.iter().map(size).sum()
     }
 
     fn covers(&self, wanted: Option<&str>) -> bool {
@@ -77,9 +77,9 @@ impl Batch {
 #[derive(Debug, Default)]
 pub struct Hub {
     /// The newest changes.
-    new: Arc<Shelf>,
+    new: Arc<BatchCache>,
     /// Older changes. Clients that catch up thus neither displace the batches of the others nor delay their reads.
-    old: Arc<Shelf>,
+    old: Arc<BatchCache>,
     /// What the clients want. The newest changes are read once for all of them.
     interests: Mutex<BTreeSet<Interest>>,
 }
@@ -91,7 +91,7 @@ type ReadKey = (u64, Option<String>);
 type Read = watch::Sender<Option<Result<Arc<Batch>>>>;
 
 #[derive(Debug, Default)]
-struct Shelf {
+struct BatchCache {
     /// Batches with their sizes, in the order in which they were read.
     kept: Mutex<VecDeque<(Arc<Batch>, usize)>>,
     /// The reads that have not ended.
@@ -166,10 +166,10 @@ impl Hub {
     }
 }
 
-impl Shelf {
+impl BatchCache {
     /// Returns the result of the read with this `key`, and begins it if necessary.
     async fn join<F>(
-        self: &Arc<Shelf>,
+        self: &Arc<BatchCache>,
         key: ReadKey,
         wanted: Option<&str>,
         read: impl FnOnce() -> F,
@@ -192,7 +192,7 @@ impl Shelf {
 
     /// Serves the clients that wait for the read with this `key`. The first of them has asked for `wanted`.
     async fn read(
-        self: Arc<Shelf>,
+        self: Arc<BatchCache>,
         key: ReadKey,
         wanted: Option<String>,
         read: impl Future<Output = Result<Batch>>,
@@ -274,7 +274,7 @@ mod tests {
                     last: after + 5,
                     has_more: true,
                     subjects,
-                    notices: Vec::new(),
+                    events: Vec::new(),
                 })
             }
         };
