@@ -5,12 +5,12 @@
 //! file refers to. Only then does it send anything.
 
 mod edits;
-mod history;
 mod journal;
 mod known;
 mod post;
 mod preview;
 mod selection;
+mod transactions;
 mod units;
 mod whole;
 
@@ -29,10 +29,10 @@ use super::Global;
 use super::arguments::read as read_file;
 use super::output::{Exit, Failure, Progress, Result, note};
 use super::unit::Unit;
-pub use history::{Gap, Posted, Sources, Transactions};
 pub use journal::{ImportJournal, name_of};
 pub use post::CreateAll;
 pub use selection::Selection;
+pub use transactions::{Gap, Posted, Sources, Transactions};
 use whole::{AT_ONCE, GROUP_LEN_MAX, find};
 pub use whole::{each, list as whole_list};
 

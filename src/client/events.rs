@@ -120,7 +120,7 @@ pub struct Events {
     /// The address of the node that sends the events, and its answer.
     stream: Option<(String, Incoming)>,
     parser: Parser,
-    /// Names the history that `since` belongs to. Another call can take the client into that of a restored cluster.
+    /// Names the lineage that `since` belongs to. Another call can take the client into that of a restored cluster.
     session: Option<Session>,
 }
 
@@ -153,7 +153,7 @@ impl Client {
 }
 
 impl Events {
-    /// Accepts only the history of `session`. By default, the first answer decides.
+    /// Accepts only the lineage of `session`. By default, the first answer decides.
     pub fn within(mut self, session: Session) -> Events {
         self.session = Some(session);
         self

@@ -191,7 +191,8 @@ impl Lock {
         format!("{}{:x}", self.prefix, self.lease)
     }
 
-    /// Returns a number that is higher for each later holder. A store that refuses lower numbers is safe from a holder that was frozen.
+    /// Returns the fencing token, which grows with each holder. A store that refuses lower tokens is
+    /// safe from a holder that was frozen.
     pub fn revision(&self) -> u64 {
         self.revision
     }

@@ -201,21 +201,21 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         }
     })
     .await?;
-    let answer = found.value.ok_or_else(|| {
+    let stored = found.value.ok_or_else(|| {
         ApiError::absent(Code::IdempotencyKeyNotFound, &key, found.index, &permit)
     })?;
-    let held = held(key, &answer);
+    let held = held(key, &stored);
     Ok(Answer::at(found.index, held).read(found.index, &permit))
 }
 
-fn held(key: String, answer: &ReplyRow) -> Held {
+fn held(key: String, stored: &ReplyRow) -> Held {
     Held {
         key,
-        written_index: Text(answer.index),
-        written_at: rfc3339(answer.time_ns),
-        held_until: rfc3339(answer.time_ns.saturating_add(RETENTION_NS)),
-        fingerprint: hex::encode(answer.fingerprint),
-        result: result(&answer.reply),
+        written_index: Text(stored.index),
+        written_at: rfc3339(stored.time_ns),
+        held_until: rfc3339(stored.time_ns.saturating_add(RETENTION_NS)),
+        fingerprint: hex::encode(stored.fingerprint),
+        result: result(&stored.reply),
     }
 }
 

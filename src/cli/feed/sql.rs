@@ -30,7 +30,7 @@ pub fn schema() -> String {
     format!("begin;\n{SCHEMA}commit;\n")
 }
 
-/// The history and the filter that the positions of a feed belong to.
+/// The lineage and the filter that the positions of a feed belong to.
 #[derive(Debug, Serialize)]
 pub struct Source {
     #[serde(skip)]
@@ -42,7 +42,7 @@ pub struct Source {
     since: Option<u64>,
     /// A log index at which the cluster had two ledgers. It reveals the filter of a copy that has only a position.
     second_ledger_index: Option<u64>,
-    /// It reveals the history of such a copy, because no two histories have a change with the same position and time.
+    /// It reveals the lineage of such a copy, because no two lineages have a change with the same position and time.
     last_change: LastChange,
 }
 

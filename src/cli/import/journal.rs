@@ -22,10 +22,10 @@ use quorate_machine::{BATCH_LEN_MAX, id};
 use quorate_server::decimal;
 
 use super::edits::{Edits, Versions};
-use super::history::{REVERSED, Sources, Transactions};
 use super::known::Known;
 use super::post::{self, Results, RowResult, create_account};
 use super::selection::Selection;
+use super::transactions::{REVERSED, Sources, Transactions};
 use super::units::Units;
 use super::whole::{each, find, list};
 use super::{Accounts, File, LISTED_MAX, Source, message, preview, sent};
@@ -279,8 +279,8 @@ impl ImportJournal {
         let mut edited = Vec::new();
         if known.has_others() {
             edits.look_for(&new);
-            let mut history = Transactions::open(global, client, &sources).await?;
-            while let Some(posted) = history.next().await? {
+            let mut lists = Transactions::open(global, client, &sources).await?;
+            while let Some(posted) = lists.next().await? {
                 if posted.index() <= index && known.is_other(&posted) {
                     edits.compare(posted.chain());
                 }

@@ -8,7 +8,7 @@ use quorate_interchange::journal::{self, ID, PREFIX, field};
 use quorate_machine::id;
 
 use super::edits::Versions;
-use super::history::{Gap, Posted, REVERSED, Sources, Transactions, transaction_of};
+use super::transactions::{Gap, Posted, REVERSED, Sources, Transactions, transaction_of};
 use super::whole::find;
 use crate::cli::Global;
 use crate::cli::output::Result;
@@ -26,7 +26,7 @@ pub struct Known {
     matched: HashSet<String>,
     /// Number of all imported transactions that could be read.
     imported: usize,
-    /// The part of the history in which only ids can be found.
+    /// The span of log time in which only ids can be found.
     pub gap: Option<Gap>,
 }
 
@@ -37,7 +37,7 @@ fn named_id(chain: &[Transfer]) -> Option<&str> {
 }
 
 impl Known {
-    /// Looks for `transactions` in the history of `sources` up to the log index `index`.
+    /// Looks for `transactions` in the transfer lists of `sources` up to the log index `index`.
     pub async fn read(
         global: &Global,
         client: &Client,
@@ -51,8 +51,8 @@ impl Known {
             .filter_map(|chain| named_id(chain))
             .collect();
         let mut known = Known::default();
-        let mut history = Transactions::open(global, client, sources).await?;
-        while let Some(posted) = history.next().await? {
+        let mut lists = Transactions::open(global, client, sources).await?;
+        while let Some(posted) = lists.next().await? {
             let id = posted.reverses().unwrap_or(posted.id());
             let hash = id.split_once('.').map_or(id, |(hash, _)| hash);
             known.imported += usize::from(id.starts_with(PREFIX) && !posted.is_cancelled);
@@ -68,7 +68,7 @@ impl Known {
                 known.named.insert(id.to_owned(), posted.chain());
             }
         }
-        known.gap = history.gap;
+        known.gap = lists.gap;
         if known.gap.is_some() {
             known
                 .ask_by_id(global, client, transactions, &named)

@@ -79,7 +79,7 @@ impl<'a> Post<'a> {
                     "transfers {} to {end}, after {start} that are done",
                     start + 1
                 );
-                return Err(self.cut_off(failure.within(&which)));
+                return Err(self.stop_early(failure.within(&which)));
             }
             start = end;
             progress.at(start as u64);
@@ -126,7 +126,7 @@ impl<'a> Post<'a> {
                 }
                 let sent = self.send(again[start..end].to_vec(), places).await;
                 sent.map_err(|failure| {
-                    self.cut_off(failure.within("sending refused transfers again"))
+                    self.stop_early(failure.within("sending refused transfers again"))
                 })?;
                 start = end;
             }
@@ -155,7 +155,7 @@ impl<'a> Post<'a> {
 
     /// Prints the results of the batches that were sent before the failed one. Returns the failure, with the exit code
     /// for a partly completed command.
-    fn cut_off(&self, failure: Failure) -> Failure {
+    fn stop_early(&self, failure: Failure) -> Failure {
         if self.batches == 0 {
             return failure;
         }
@@ -466,7 +466,7 @@ mod tests {
     }
 
     #[test]
-    fn batches_are_full_but_no_chain_is_cut() {
+    fn batches_are_full_but_no_chain_is_split() {
         let of = |linked: &[bool], max| ends(&transfers(linked), max);
         assert_eq!(of(&[], 2).unwrap(), [0; 0]);
         assert_eq!(of(&[false; 5], 2).unwrap(), [2, 4, 5]);

@@ -52,7 +52,7 @@ pub async fn each<T: DeserializeOwned>(
 
 /// Reads the objects with these `ids` from `/v1/KIND/`. Objects that do not exist are left out of the result.
 ///
-/// The consistency level is `leader`, because another node may not know a new object yet.
+/// The read level is `leader`, because another node may not know a new object yet.
 pub async fn find<'a, T: DeserializeOwned>(
     global: &Global,
     client: &Client,

@@ -71,8 +71,8 @@ impl Export {
         let index = each(global, &client, "/v1/accounts", add).await?;
         writer.name_accounts();
         let (mut spool, temporary) = (Spool::default(), std::env::temp_dir());
-        let mut history = Transactions::open(global, &client, &sources).await?;
-        while let Some(mut posted) = history.next().await? {
+        let mut transactions = Transactions::open(global, &client, &sources).await?;
+        while let Some(mut posted) = transactions.next().await? {
             if posted.is_cancelled {
                 continue;
             }
@@ -93,7 +93,7 @@ impl Export {
             let entry = writer.entry(&chain[0].id, &chain[0].metadata, &changes)?;
             spool.add(&date, entry).map_err(at(&temporary))?;
         }
-        if let Some(date) = self.opening_date(history.gap.as_ref(), &spool)? {
+        if let Some(date) = self.opening_date(transactions.gap.as_ref(), &spool)? {
             for (ledger, accounts) in openings.0.iter().rev() {
                 let balances = balances(ledger, accounts)?;
                 if !balances.is_empty() {
@@ -103,7 +103,7 @@ impl Export {
             }
         }
         print("; Exported from Quorate. Prices and balance assertions are not kept.\n");
-        if let Some(gap) = &history.gap {
+        if let Some(gap) = &transactions.gap {
             let warning = format!(
                 "warning: {gap}. The opening balances include these transfers, whatever their dates are"
             );

@@ -357,7 +357,7 @@ async fn grant(app: &Shared, call: &ClientRequest) -> Result {
 }
 
 async fn renew(app: &Shared, call: &ClientRequest) -> Result {
-    // A stored answer would confirm a renewal that has not happened, so an idempotency key has no effect.
+    // A stored reply would confirm a renewal that has not happened, so an idempotency key has no effect.
     let terms = Terms::plain(call.only_deadline()?);
     change(app, call, &terms, KeyCommand::Renew(lease_id(call)?)).await
 }

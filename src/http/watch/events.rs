@@ -49,7 +49,7 @@ const PROGRESS: Duration = Duration::from_secs(5);
 const PREVIOUS_BYTES_MAX: usize = 16 << 20;
 /// Maximum size of rendered events that the limit on watches already allows for, in bytes.
 const UNCOUNTED_BYTES_MAX: usize = 4 << 10;
-/// Maximum number of changes in the history of a key.
+/// Maximum number of changes of one key in a response.
 const LOG_MAX: usize = 1000;
 /// Header that makes nginx pass each event on at once.
 const BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
@@ -188,7 +188,7 @@ fn read_since(call: &ClientRequest, params: &mut Params<'_>, topic: &Topic) -> S
         (None, Some(text)) => (text, Place::parameter("since")),
         (None, None) => return Since::Now,
     };
-    // The closed part of the journal has no times for changes of keys, so a gap could go unnoticed.
+    // The archived part of the journal has no times for changes of keys, so a gap could go unnoticed.
     let time = parse_time(&text).filter(|_| matches!(topic, Topic::Ledger(_)));
     let since = parse_id(&text).map(Since::After).or(time.map(Since::Time));
     since.unwrap_or_else(|| {
@@ -342,7 +342,7 @@ impl Subscriber {
         if Instant::now() < due && self.app.raft.wait_applied(self.at.index + 1, due).await {
             return self.read().await.map(Some);
         }
-        // On a node that is cut off, silence would look as if nothing had changed.
+        // On a partitioned node, silence would look as if nothing had changed.
         let deadline = Instant::now() + self.app.silence_max;
         let terms = quorate_raft::ReadTerms {
             level: ReadLevel::Follower,

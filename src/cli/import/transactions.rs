@@ -194,7 +194,7 @@ impl<'a> Transactions<'a> {
             target,
             ..List::default()
         };
-        let mut history = Transactions {
+        let mut transactions = Transactions {
             global,
             client,
             lists: sources.targets().into_iter().map(list).collect(),
@@ -202,10 +202,10 @@ impl<'a> Transactions<'a> {
             reversed: HashMap::new(),
             gap: None,
         };
-        for number in 0..history.lists.len() {
-            history.advance(number).await?;
+        for number in 0..transactions.lists.len() {
+            transactions.advance(number).await?;
         }
-        Ok(history)
+        Ok(transactions)
     }
 
     /// Returns the next older transaction.
