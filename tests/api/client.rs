@@ -1,5 +1,6 @@
 //! The client library keeps the interface of its first release: programs written for that release still compile. Its types
-//! also accept the answers of older and newer nodes.
+//! also accept the answers of older and newer nodes. The last tests call the methods that no command
+//! uses.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -15,6 +16,9 @@ use quorate_client::{
     members, save, transfers,
 };
 use serde_json::{Map, Value, json};
+
+use crate::nodes::{Nodes, run};
+use crate::window;
 
 /// Compiles only if each type has exactly these public fields. A further field would break programs that build a value.
 macro_rules! fields {
@@ -241,4 +245,130 @@ fn answers_of_older_and_newer_nodes_are_read() {
     let created: answer::Created<ledgers::Ledger> = serde_json::from_value(ledger).unwrap();
     assert_eq!(created.existence, answer::Existence::Existed);
     assert_eq!(created.row.totals.debits_posted, 5);
+}
+
+fn client_of(nodes: &Nodes) -> Client {
+    let options = Options {
+        timeout: Duration::from_secs(30),
+        ..Options::default()
+    };
+    Client::new(&nodes.addresses, options).unwrap()
+}
+
+fn new_account(id: &str) -> ledgers::NewAccount {
+    ledgers::NewAccount {
+        id: id.to_owned(),
+        ledger: "usd".to_owned(),
+        code: 7,
+        limits: ledgers::Limits::default(),
+    }
+}
+
+/// Moves 5 minor units from the account `a` to `b`.
+async fn pay(client: &Client, id: &str) -> ledgers::Transfer {
+    let new = serde_json::from_value(window::transfer(id)).unwrap();
+    client.transfer(&new).await.unwrap().value.row
+}
+
+#[test]
+fn a_described_account_has_its_metadata_and_says_whether_it_is_closed() {
+    run(async {
+        let archive = tempfile::tempdir().unwrap();
+        let nodes = window::cluster(1, &archive).await;
+        // A new cluster accepts metadata, like a retention, once it has reached its cluster version.
+        window::set_age(&nodes, "forever").await;
+        let client = client_of(&nodes);
+        assert!(client.described_account("c").await.unwrap().is_none());
+        let mut new = ledgers::NewDescribedAccount {
+            account: new_account("c"),
+            metadata: [("customer".to_owned(), "9".to_owned())].into(),
+        };
+        for is_new in [true, false] {
+            let written = client.create_described_account(&new).await.unwrap();
+            assert_eq!(written.is_new(), is_new);
+            let row = written.value.row;
+            assert_eq!((row.account.code, row.closed), (7, false));
+            assert_eq!(row.metadata, new.metadata);
+        }
+        let close = ledgers::Change {
+            closed: Some(true),
+            ..ledgers::Change::default()
+        };
+        client.change_account("c", &close).await.unwrap();
+        let read = client.described_account("c").await.unwrap().unwrap().value;
+        assert_eq!((&read.metadata, read.closed), (&new.metadata, true));
+        new.metadata.insert("customer".to_owned(), "10".to_owned());
+        let refused = client.create_described_account(&new).await.unwrap_err();
+        assert_eq!(refused.code(), Some("exists_with_different_fields"));
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn accounts_are_read_as_they_were_at_a_past_moment() {
+    run(async {
+        let archive = tempfile::tempdir().unwrap();
+        let nodes = window::cluster(1, &archive).await;
+        let client = client_of(&nodes);
+        let first = pay(&client, "t1").await;
+        pay(&client, "t2").await;
+        client.create_account(&new_account("c")).await.unwrap();
+        let past = ledgers::Moment::After(first.created_index);
+        let future = ledgers::Moment::from("2500-01-01");
+        for (moment, wanted) in [(&past, ("0.05", true)), (&future, ("0.10", false))] {
+            let read = client.account_at("b", moment).await.unwrap().unwrap().value;
+            assert_eq!((&*read.account.balance.display, read.is_final), wanted);
+        }
+        assert!(client.account_at("c", &past).await.unwrap().is_none());
+
+        let list = async |prefix: Option<&str>, limit| {
+            let filter = ledgers::AccountFilter {
+                ledger: None,
+                prefix: prefix.map(str::to_owned),
+            };
+            let range = ledgers::Range {
+                limit,
+                cursor: None,
+            };
+            let page = client.accounts_at(&filter, &past, &range).await.unwrap();
+            assert_eq!(page.index, first.created_index);
+            let rows = page.value.data.into_iter();
+            Vec::from_iter(rows.map(|row| row.account.balance.display))
+        };
+        assert_eq!(list(None, None).await, ["-0.05", "0.05"]);
+        assert_eq!(list(None, Some(1)).await, ["-0.05"]);
+        assert_eq!(list(Some("b"), None).await, ["0.05"]);
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn only_a_posted_transfer_without_its_period_file_counts_as_archived() {
+    run(async {
+        let archive = tempfile::tempdir().unwrap();
+        let nodes = window::cluster(1, &archive).await;
+        window::set_age(&nodes, "1s").await;
+        let client = client_of(&nodes);
+        let read = async |id| client.transfer_by_id(id).await.unwrap().unwrap().value;
+        let written = nodes
+            .post(1, "/v1/transfers", &window::transfer("old"))
+            .await;
+        window::wait_closed(&nodes, 1, &written).await;
+        assert!(!read("old").await.is_archived());
+
+        let (path, _) = window::file_of(&nodes, "old").await;
+        std::fs::remove_file(path).unwrap();
+        nodes
+            .wait_for(|| async { read("old").await.is_archived() })
+            .await;
+        let stub = read("old").await;
+        assert_eq!((stub.amount, stub.metadata.len()), (5, 0));
+
+        // A refused transfer has no sums either.
+        let mut refused = window::transfer("refused");
+        refused["debit_account"] = json!("nobody");
+        assert_eq!(nodes.post(1, "/v1/transfers", &refused).await.status, 422);
+        assert!(!read("refused").await.is_archived());
+        nodes.end().await;
+    });
 }
