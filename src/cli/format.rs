@@ -6,7 +6,7 @@ use std::num::NonZeroU64;
 use clap::ValueEnum;
 use quorate_client::{Answer, Error};
 use quorate_interchange::record;
-use quorate_server::decimal;
+use quorate_machine::decimal;
 use quorate_storage::state::LedgerSummary;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -191,8 +191,8 @@ fn in_major_units(row: Value) -> Value {
     };
     json!({
         "id": id, "asset": asset, "scale": scale, "accounts": accounts,
-        "debits_posted": decimal(debits_posted, scale),
-        "credits_posted": decimal(credits_posted, scale),
+        "debits_posted": decimal::format(debits_posted, scale),
+        "credits_posted": decimal::format(credits_posted, scale),
     })
 }
 

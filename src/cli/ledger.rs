@@ -11,7 +11,7 @@ use quorate_client::ledgers::{
 };
 use quorate_client::request::new_key;
 use quorate_client::{Answer, Ask, Level, Repeat};
-use quorate_machine::id;
+use quorate_machine::{decimal, id};
 use serde::Serialize;
 use serde_json::value::RawValue;
 
@@ -676,12 +676,11 @@ impl Amount {
 }
 
 fn amount(text: &str) -> Result<Amount, String> {
-    let parsed = match text.split_once('.') {
-        Some((whole, places)) if id::is_digits(whole) && id::is_digits(places) => {
-            Some(Amount::Decimal(text.to_owned()))
-        }
-        Some(_) => None,
-        None => text.parse().ok().map(Amount::Minor),
+    let parsed = if text.contains('.') {
+        let is_valid = decimal::split(text).is_ok();
+        is_valid.then(|| Amount::Decimal(text.to_owned()))
+    } else {
+        text.parse().ok().map(Amount::Minor)
     };
     parsed.ok_or_else(|| {
         "the amount must be a number such as 12.50, or a whole number of minor units, such as 1250 for 12.50 at scale 2"

@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use quorate_client::Error;
 use quorate_client::lock::blocked_by;
-use quorate_server::parse_duration;
+use quorate_machine::units::parse_duration;
 use rustix::process::Signal;
 use tokio::time::timeout;
 
@@ -75,7 +75,7 @@ struct Times {
 }
 
 fn duration(text: &str) -> Result<Duration, String> {
-    parse_duration(text).ok_or_else(|| format!("{text:?} is not a duration such as 15s or 2m"))
+    parse_duration(text).map_err(|_| format!("{text:?} is not a duration such as 15s or 2m"))
 }
 
 impl Lock {

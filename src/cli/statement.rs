@@ -3,13 +3,14 @@
 use clap::{Args, ValueEnum};
 use quorate_client::ledgers::StatementLine;
 use quorate_interchange::journal::{DATE, is_day, short_id};
+use quorate_machine::decimal;
 use serde_json::json;
 
 use super::Global;
 use super::format::{Cells, Column, WithJson, optional, seconds};
 use super::list::{Length, list_with};
 use super::output::{Failure, Result, note};
-use super::unit::{scale_of, signed};
+use super::unit::scale_of;
 
 /// The period and the order of a statement.
 #[derive(Debug, Args)]
@@ -135,7 +136,7 @@ impl ByDate {
     /// Takes the next line. Returns all new lines after the closing line, and none before it. Returns `None` if a sum is too large.
     fn add(&mut self, mut line: StatementLine) -> Option<Vec<StatementLine>> {
         // The difference has the right sign also for accounts whose balance is debits minus credits.
-        let booked: i128 = line.balance.replace('.', "").parse().ok()?;
+        let booked = decimal::parse_signed(&line.balance, scale_of(&line.balance)).ok()?;
         let change = booked.checked_sub(self.booked)?;
         self.booked = booked;
         match line.kind.as_str() {
@@ -179,7 +180,7 @@ impl ByDate {
             .chain([(closing, 0)]);
         let lines = lines.map(|(mut line, change)| {
             balance = balance.checked_add(change)?;
-            line.balance = signed(balance, scale_of(&line.balance));
+            line.balance = decimal::format_signed(balance, scale_of(&line.balance));
             Some(line)
         });
         lines.collect()

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_client::api::transfers::TransferBody;
 use quorate_client::ledgers::{Account, Ledger};
 use quorate_client::{Ask, Error, Level};
-use quorate_server::decimal;
+use quorate_machine::decimal::{self, DecimalError};
 use serde::de::DeserializeOwned;
 
 use super::Global;
@@ -38,7 +38,7 @@ impl Unit {
 
     /// Formats an amount in minor units as a decimal number, such as `12.50`.
     pub fn number(&self, minor: u128) -> String {
-        decimal(minor, self.scale)
+        decimal::format(minor, self.scale)
     }
 
     /// Formats an amount in minor units as a decimal number with its asset, such as `12.50 USD`.
@@ -48,33 +48,22 @@ impl Unit {
 
     /// Converts an amount such as `12.50` to minor units.
     pub fn minor(&self, amount: &str) -> Result<u128, String> {
-        let (whole, places) = amount.split_once('.').unwrap_or((amount, ""));
-        let scale = usize::from(self.scale);
-        // More decimal places may be meant as thousands: 12.500 is twelve and a half thousand in many countries.
-        if places.len() > scale {
-            return Err(format!(
-                "{amount} has {} decimal places, but {} has {scale}",
-                places.len(),
-                self.asset
-            ));
-        }
-        format!("{whole}{places:0<scale$}")
-            .parse()
-            .map_err(|_| format!("{amount} is above 2^128 - 1 minor units"))
+        let Unit { scale, asset } = self;
+        decimal::parse(amount, *scale).map_err(|why| match why {
+            DecimalError::TooManyPlaces => {
+                let places = decimal::places(amount);
+                format!("{amount} has {places} decimal places, but {asset} has {scale}")
+            }
+            DecimalError::TooLarge => format!("{amount} is above 2^128 - 1 minor units"),
+            DecimalError::Malformed => format!("{amount} is not a decimal number"),
+        })
     }
 }
 
 /// Returns the scale of a balance such as `12.50`. Accounts and statements have no field for the
 /// scale, and a token that may read them may not always read their ledger.
 pub fn scale_of(balance: &str) -> u8 {
-    let (_, places) = balance.split_once('.').unwrap_or_default();
-    u8::try_from(places.len()).unwrap_or_default()
-}
-
-/// Formats a change in minor units as a decimal number, such as `-12.50`.
-pub fn signed(change: i128, scale: u8) -> String {
-    let sign = if change < 0 { "-" } else { "" };
-    format!("{sign}{}", decimal(change.unsigned_abs(), scale))
+    u8::try_from(decimal::places(balance)).unwrap_or_default()
 }
 
 /// The units that a command has read, by ledger. A transfer does not contain its unit. An entry is

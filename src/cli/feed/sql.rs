@@ -7,6 +7,7 @@ use quorate_client::events::Event;
 use quorate_client::ledgers::Range;
 use quorate_client::session::Session;
 use quorate_client::{Ask, Client, Error};
+use quorate_machine::position::parse_event_id;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -143,7 +144,7 @@ impl Source {
 
 /// Returns the log index in the id of an event.
 fn log_index(id: &str) -> Option<u64> {
-    id.split('.').next()?.parse().ok()
+    Some(parse_event_id(id).ok()?.index)
 }
 
 /// Searches backwards for the last change up to the log index `end`. The feed itself can only be read forwards.

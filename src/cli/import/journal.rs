@@ -18,8 +18,7 @@ use quorate_interchange::journal::{
     self, CONVERSION, DATE, DESCRIPTION, ID, Journal, NAME, OPENING, Unit, changes, field,
     full_name, short_id,
 };
-use quorate_machine::{BATCH_LEN_MAX, id};
-use quorate_server::decimal;
+use quorate_machine::{BATCH_LEN_MAX, decimal, id};
 
 use super::edits::{Edits, Versions};
 use super::known::Known;
@@ -32,7 +31,6 @@ use super::{Accounts, File, LISTED_MAX, Source, message, preview, sent};
 use crate::cli::Global;
 use crate::cli::format::{Column, Csv, optional, tabulate};
 use crate::cli::output::{Exit, Failure, Result, note, print};
-use crate::cli::unit::signed;
 
 /// Post the transactions of a journal.
 #[derive(Debug, Args)]
@@ -172,7 +170,7 @@ impl ImportJournal {
             scale,
         } in new_ledgers.values()
         {
-            let minor = decimal(1, *scale);
+            let minor = decimal::format(1, *scale);
             note(&format!(
                 "new ledger {ledger} with scale {scale}: its minor unit is {minor} {asset} (see --scale)"
             ));
@@ -406,7 +404,7 @@ fn amounts<'a>(chain: &'a [Transfer], scales: &Scales<'_>) -> BTreeMap<&'a str, 
     }
     let changes = changes(chain).into_iter();
     changes
-        .map(|(id, change)| (id, signed(change, of_accounts[id])))
+        .map(|(id, change)| (id, decimal::format_signed(change, of_accounts[id])))
         .collect()
 }
 
@@ -472,7 +470,7 @@ fn with_missing(
                     balance: Balance {
                         sums: Sums::default(),
                         balance: "0".to_owned(),
-                        display: decimal(0, unit.scale),
+                        display: decimal::format(0, unit.scale),
                         asset: unit.asset.clone(),
                     },
                     created_at: String::new(),

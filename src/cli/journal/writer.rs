@@ -9,11 +9,11 @@ use quorate_interchange::journal::{
     CODE, COMMENT, DATE, DESCRIPTION, Head, ID, OPENING, PREFIX, account_id, add_pair, short_id,
     tags,
 };
+use quorate_machine::decimal;
 
 use super::names::{self, Names};
 use crate::cli::import::name_of;
 use crate::cli::output::{Failure, Result, note};
-use crate::cli::unit::signed;
 
 /// Number of digits with which beancount calculates.
 const BEANCOUNT_DIGITS: u32 = 28;
@@ -212,7 +212,7 @@ impl Writer {
                 let why = format!("an amount in {transaction} is too large for a journal");
                 return Err(Failure::refused(why));
             }
-            let amount = signed(
+            let amount = decimal::format_signed(
                 if self.form.debits_positive {
                     -change
                 } else {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_client::answer::{Created, Existence};
 use quorate_client::api::ledgers::{Account, AccountBody, Ledger, Limits};
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
-use quorate_server::decimal;
+use quorate_machine::decimal;
 
 use crate::cli::format::{Column, nonzero, optional, record_lines, seconds};
 use crate::cli::unit::Unit;
@@ -15,9 +15,11 @@ pub const LEDGERS: &[Column<Ledger>] = &[
     ("ID", |row| row.id.clone()),
     ("ASSET", |row| row.asset.clone()),
     ("SCALE", |row| row.scale.to_string()),
-    ("DEBITS", |row| decimal(row.totals.debits_posted, row.scale)),
+    ("DEBITS", |row| {
+        decimal::format(row.totals.debits_posted, row.scale)
+    }),
     ("CREDITS", |row| {
-        decimal(row.totals.credits_posted, row.scale)
+        decimal::format(row.totals.credits_posted, row.scale)
     }),
     ("CREATED", |row| seconds(&row.created_at)),
 ];

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use quorate_machine::position::end_of;
 use quorate_machine::{Counter, KEY_LEN_MAX, KvRow};
 use quorate_storage::state::{At, KeyChange, When};
 use serde_json::{Value, json};
@@ -15,7 +16,7 @@ use crate::access::{Access, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::{Answer, ClientRequest, JSON, Result};
 use crate::streams::Holder;
-use crate::watch::events::{Changes, Subscriber, Topic, end_of, endless};
+use crate::watch::events::{Changes, Subscriber, Topic, endless};
 use crate::watch::hub::Batch;
 
 /// Number of quiet intervals after which a client gets a notice of progress without having asked. An idle connection would be closed.

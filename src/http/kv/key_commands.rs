@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use quorate_machine::{Command, Done, Effort, KeyCommand, KeyRequest, Rejection, Reply};
+use quorate_machine::{Command, Done, Effort, KeyCommand, KeyRequest, Rejection, Reply, since};
 use quorate_raft::{WriteError, Written};
 
 use crate::app::{Shared, blocking};
@@ -23,7 +23,7 @@ pub async fn execute(
     let sender = leases::sender(app, call, &command, terms.deadline).await?;
     let with_effort = |effort| {
         let (sender, command) = (sender.clone(), command.clone());
-        if app.raft.level() >= 4 {
+        if app.raft.level() >= since::KEYS_FROM {
             Command::KeysFrom(KeyRequest {
                 sender,
                 effort,

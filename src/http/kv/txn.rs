@@ -9,6 +9,7 @@ use quorate_client::api::answer::Indexed;
 use quorate_client::api::kv::{LeaseBody, OpResult, Record, TxnBody};
 use quorate_client::api::schema;
 use quorate_machine::id::is_digits;
+use quorate_machine::units::parse_duration;
 use quorate_machine::{
     Attach, Compare, Done, KEY_LEN_MAX, KeyCommand, KeyRange, ModIndex, OPS_MAX, Op, Relation,
     Reply, TTL_MAX, Target,
@@ -27,7 +28,6 @@ use crate::input::json::read_object;
 use crate::kv::key_commands::execute;
 use crate::kv::leases::{Keys, find_lease};
 use crate::openapi::Operation;
-use crate::parse_duration;
 use crate::routes::Routes;
 
 const LEASES: &str = "/v1/leases/";
@@ -117,7 +117,7 @@ pub fn lease_schema() -> Object {
 pub fn parse_ttl(text: &str) -> Option<u64> {
     let is_valid =
         |ttl: &Duration| ttl.subsec_nanos() == 0 && (1..=TTL_MAX).contains(&ttl.as_secs());
-    Some(parse_duration(text).filter(is_valid)?.as_secs())
+    Some(parse_duration(text).ok().filter(is_valid)?.as_secs())
 }
 
 pub fn parse_lease(text: &str) -> Option<u64> {

@@ -6,8 +6,8 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use quorate_client::api::transfers::KINDS;
+use quorate_machine::units::nanos;
 use quorate_machine::{AccountRef, Left, NewTransfer, Position, Step, id};
-use quorate_storage::nanos;
 use quorate_storage::state::TransferRow;
 
 pub use self::reasons::find_units;

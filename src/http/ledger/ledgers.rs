@@ -11,7 +11,7 @@ use quorate_machine::metadata::pairs;
 use quorate_machine::mutants::Mutant;
 use quorate_machine::{
     ASSET_LEN_MAX, Balance, Command, Fault, Limits, NewAccount, NewLedger, Rejection, Reply,
-    SCALE_MAX, id, mutants,
+    SCALE_MAX, decimal, id, mutants,
 };
 use quorate_storage::state::{AccountRow, At, LedgerRow, View};
 use serde_json::json;
@@ -20,7 +20,7 @@ use crate::access::{Access, Need, READ_ALL_LEDGERS, READ_LEDGER, Scope, WRITE_LE
 use crate::app::{Shared, blocking};
 use crate::core::{
     Answer, ApiError, ClientRequest, Code, METADATA, Params, Permitted, READ_PARAMS, Range, Repeat,
-    Result, Rules, display, list_params, rfc3339,
+    Result, Rules, list_params, rfc3339,
 };
 use crate::idempotency::write;
 use crate::input::fields::{Fields, describe};
@@ -305,9 +305,9 @@ fn past_account(view: &View, row: AccountRow, past: Past) -> Result<Option<Accou
 }
 
 /// Returns `balance` on the normal side of the account `row`, as a decimal number.
-pub fn decimal(row: &AccountRow, balance: Balance) -> String {
+pub fn balance_text(row: &AccountRow, balance: Balance) -> String {
     let (sign, size) = signed(normal_side(row.limits), balance);
-    format!("{sign}{}", display(size, row.scale))
+    format!("{sign}{}", decimal::format(size, row.scale))
 }
 
 /// Returns an account as responses show it.
@@ -327,7 +327,7 @@ pub fn account_body(row: AccountRow) -> AccountBody {
         },
     };
     let (free_sign, free) = signed(side, counted);
-    let display = decimal(&row, row.balance);
+    let display = balance_text(&row, row.balance);
     let posted = ledgers::Account {
         id: row.id,
         ledger: row.ledger,

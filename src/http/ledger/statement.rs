@@ -5,16 +5,14 @@ use quorate_client::api::answer::Page;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::StatementLine;
 use quorate_interchange::record;
-use quorate_machine::{Balance, Fault, Position};
+use quorate_machine::{Balance, Fault, Position, decimal};
 use quorate_storage::state::{AccountRow, Order, TransferRow};
 
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::time::is_date;
-use crate::core::{
-    Answer, ApiError, ClientRequest, Code, JSON, Params, Result, Rules, display, rfc3339,
-};
-use crate::ledger::ledgers::{ACCOUNTS, decimal};
+use crate::core::{Answer, ApiError, ClientRequest, Code, JSON, Params, Result, Rules, rfc3339};
+use crate::ledger::ledgers::{ACCOUNTS, balance_text};
 use crate::ledger::metadata::metadata_pairs;
 use crate::ledger::past::{self, Moment};
 use crate::ledger::transfer_list::{
@@ -161,7 +159,7 @@ fn line(account: &AccountRow, kind: &str, time_ns: Option<u64>, balance: Balance
         other_account: None,
         debit: None,
         credit: None,
-        balance: decimal(account, balance),
+        balance: balance_text(account, balance),
         asset: account.asset.clone(),
         metadata: None,
         is_final: None,
@@ -170,7 +168,7 @@ fn line(account: &AccountRow, kind: &str, time_ns: Option<u64>, balance: Balance
 
 fn transfer(account: &AccountRow, row: TransferRow) -> StatementLine {
     let balance = *row.balance_of(&account.id);
-    let amount = Some(display(row.amount, account.scale));
+    let amount = Some(decimal::format(row.amount, account.scale));
     let (other, debit, credit) = match row.debit_account == account.id {
         true => (row.credit_account, amount, None),
         false => (row.debit_account, None, amount),

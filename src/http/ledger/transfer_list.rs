@@ -16,7 +16,7 @@ use quorate_client::api::answer::SearchPage;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::TransferBody;
 use quorate_interchange::record;
-use quorate_machine::{Balance, Fault, Position, metadata};
+use quorate_machine::{Balance, Fault, FaultKind, Position, metadata, position};
 use quorate_storage::state::{At, Order, Part, Query, TransferRow, View};
 
 use crate::access::{Access, Caller, READ_LEDGER, Scope};
@@ -27,7 +27,6 @@ use crate::core::{
 };
 use crate::ledger::ledgers::{ACCOUNTS, check_ledger};
 use crate::ledger::transfer_row::{is_seen, transfer_body};
-use crate::ledger::transfers::{position, position_text};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -268,12 +267,12 @@ fn with_start(answer: Answer, complete_from: Option<String>) -> Answer {
 /// Parses a cursor. Returns the log index that all pages show, and the position where the previous page ended.
 pub fn parse_cursor(text: &str) -> Option<(u64, Position)> {
     let (pin, after) = text.split_once(':')?;
-    Some((pin.parse().ok()?, position(after)?))
+    Some((pin.parse().ok()?, position::parse(after).ok()?))
 }
 
 /// Formats the output of [`parse_cursor`].
 pub fn cursor(pin: u64, after: Position) -> String {
-    format!("{pin}:{}", position_text(after))
+    format!("{pin}:{after}")
 }
 
 /// Reads the filters of the list. `account` returns the account whose transfers are listed.
@@ -674,7 +673,7 @@ impl Scan {
         let reached = |balance: &Balance| total(balance) >= wanted;
         let entry = match self.view.entry_reaching(&self.filter.account, reached) {
             // The search has met a missing file, which this list may not need.
-            Err(fault) if fault.archived.is_some() => return Ok(true),
+            Err(fault) if matches!(fault.kind(), FaultKind::Archived(_)) => return Ok(true),
             entry => entry?,
         };
         let next = entry.and_then(|index| beside(order, index));
@@ -857,4 +856,20 @@ fn row_text(row: TransferRow, media: &str) -> String {
         "posted".to_owned(),
     ];
     record(cells.iter().map(String::as_str))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_position_survives_a_cursor() {
+        let at = Position {
+            index: u64::MAX,
+            record: 7,
+        };
+        assert_eq!(parse_cursor(&cursor(3, at)), Some((3, at)));
+        assert_eq!(parse_cursor("3:7"), None);
+        assert_eq!(parse_cursor("3:a.b"), None);
+    }
 }

@@ -185,33 +185,3 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     transfer.index = Some(row.index);
     Ok(Answer::json(&transfer).read(row.index, &permit))
 }
-
-/// Formats the position of a transfer for a cursor.
-pub fn position_text(position: Position) -> String {
-    format!("{}.{}", position.index, position.record)
-}
-
-/// Parses the output of [`position_text`].
-pub fn position(text: &str) -> Option<Position> {
-    let (index, record) = text.split_once('.')?;
-    Some(Position {
-        index: index.parse().ok()?,
-        record: record.parse().ok()?,
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_position_survives_a_cursor() {
-        let at = Position {
-            index: u64::MAX,
-            record: 7,
-        };
-        assert_eq!(position(&position_text(at)), Some(at));
-        assert_eq!(position("7"), None);
-        assert_eq!(position("a.b"), None);
-    }
-}

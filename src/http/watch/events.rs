@@ -16,7 +16,7 @@ use futures_util::{Stream, StreamExt, stream};
 use quorate_client::api::events::{EventBody, EventPage, KeyLog, KeyState, WithPrevious};
 use quorate_client::api::kv::Record;
 use quorate_client::api::schema;
-use quorate_machine::id::is_digits;
+use quorate_machine::position::{end_of, parse_event_id};
 use quorate_machine::{Fault, KeyRange, KvRow, Position, Step};
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{KeyChange, StateChange, TransferRow, View};
@@ -163,23 +163,6 @@ enum Since {
     Time(u64),
 }
 
-/// Returns the position after all records of the entry at `index`.
-pub fn end_of(index: u64) -> Position {
-    Position {
-        index,
-        record: u32::MAX,
-    }
-}
-
-fn parse_id(text: &str) -> Option<Position> {
-    let (index, record) = match text.split_once('.') {
-        Some((index, record)) => (index, record.parse().ok().filter(|_| is_digits(record))?),
-        None => (text, u32::MAX),
-    };
-    let index = index.parse().ok().filter(|_| is_digits(index))?;
-    Some(Position { index, record })
-}
-
 fn read_since(call: &ClientRequest, params: &mut Params<'_>, topic: &Topic) -> Since {
     // A browser resumes with the same URL, so the header has precedence.
     let header = call.header("last-event-id", &mut params.problems);
@@ -190,7 +173,10 @@ fn read_since(call: &ClientRequest, params: &mut Params<'_>, topic: &Topic) -> S
     };
     // The archived part of the journal has no times for changes of keys, so a gap could go unnoticed.
     let time = parse_time(&text).filter(|_| matches!(topic, Topic::Ledger(_)));
-    let since = parse_id(&text).map(Since::After).or(time.map(Since::Time));
+    let since = parse_event_id(&text)
+        .ok()
+        .map(Since::After)
+        .or(time.map(Since::Time));
     since.unwrap_or_else(|| {
         let detail =
             format!("{text:?} is neither the id of an event, such as 4213.7, nor a log index");

@@ -2,12 +2,12 @@
 //! texts describe the moment of the refusal and not the present state.
 
 use quorate_machine::reply::fields;
-use quorate_machine::{Balance, Ending, Exceeded, Rejection, Step, TransferResult};
+use quorate_machine::{Balance, Ending, Exceeded, Rejection, Step, TransferResult, decimal};
 use quorate_storage::state::{AccountRow, TransferRow};
 
 use super::Draft;
 use crate::app::{Shared, blocking};
-use crate::core::{Result, describe_refusal, display};
+use crate::core::{Result, describe_refusal};
 
 /// Maximum number of later transfers that one request reads of each side, to find the amounts of its refused refunds.
 const LATER_MAX: usize = 1000;
@@ -128,7 +128,7 @@ impl Draft<'_> {
             ..
         } = self;
         let shown = |amount: u128| match unit {
-            Some(Unit { asset, scale }) => format!("{} {asset}", display(amount, *scale)),
+            Some(Unit { asset, scale }) => format!("{} {asset}", decimal::format(amount, *scale)),
             None => amount.to_string(),
         };
         let referred = self.referred.as_deref();
