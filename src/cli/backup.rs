@@ -12,18 +12,20 @@ use quorate_client::Client;
 use quorate_client::cluster::NewMember;
 use quorate_client::request::Ask;
 use quorate_client::save::{Download, backup_ask};
-use quorate_server::rfc3339_now;
+use quorate_machine::text::Text;
 use quorate_storage::backup::{self, BackupManifest, Summary};
 use quorate_storage::directory::{holder, keep_private, sync};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::json;
 use tempfile::{NamedTempFile, TempPath};
 use tokio::sync::mpsc;
 
 use super::arguments::{PIPE, new_path, temporary_dir};
+use super::audit::{OfflineChange, audited};
 use super::cluster::MemberParser;
 use super::format::{Format, show, tell, text_of};
 use super::global::asking;
-use super::output::{Exit, Failure, Progress, Result, at, audited, note};
+use super::output::{Exit, Failure, Progress, Result, at, note};
 use super::{Global, arguments};
 use crate::node::{Restored, restore};
 
@@ -141,20 +143,25 @@ impl Restore {
             manifest,
             summary,
         } = &restored;
-        audited(
-            &self.data_dir,
-            &json!({
-                "at": rfc3339_now(), "node": node, "command": "quorate restore", "cluster": cluster_id, "epoch": epoch,
-                "backup_of": manifest.cluster, "last_index": manifest.index().to_string(),
-            }),
-        );
+        let change = OfflineChange::Restore {
+            cluster: cluster_id,
+            epoch: *epoch,
+            backup_of: &manifest.cluster,
+            last_index: Text(manifest.index()),
+        };
+        audited(&self.data_dir, *node, change);
         let text = format!(
             "node {node} is the only member of the new cluster {cluster_id}, epoch {epoch}, with the data of cluster {} as of log index {}\n",
             manifest.cluster,
             manifest.index()
         );
-        let json = json!({ "node": node, "cluster_id": cluster_id, "epoch": epoch, "backup": told(manifest, summary) });
-        tell(global.output, &text, &json);
+        let report = RestoreReport {
+            node: *node,
+            cluster_id,
+            epoch: *epoch,
+            backup: BackupReport::new(manifest, summary),
+        };
+        tell(global.output, &text, &json!(report));
         if global.output == Format::Table {
             note("start the node, then add others with `quorate node add`");
         }
@@ -165,7 +172,8 @@ impl Restore {
 fn inspect(global: &Global, path: &Path) -> Result {
     let input = open(path)?;
     let (manifest, summary) = backup::head(input).map_err(at(path))?;
-    show(global.output, &told(&manifest, &summary));
+    let report = BackupReport::new(&manifest, &summary);
+    show(global.output, &json!(report));
     Ok(())
 }
 
@@ -177,10 +185,12 @@ fn verify(global: &Global, path: &Path, scratch: Option<&Path>) -> Result {
     let (manifest, summary) = backup::unpack(input, &root).map_err(at(path))?;
     let problems = backup::check(&root, &manifest, &summary)
         .map_err(|error| Failure::refused(error.to_string()))?;
-    let mut verified = told(&manifest, &summary);
-    verified["ok"] = problems.is_empty().into();
-    verified["problems"] = json!(problems);
-    show(global.output, &verified);
+    let report = VerifiedBackup {
+        backup: BackupReport::new(&manifest, &summary),
+        ok: problems.is_empty(),
+        problems: &problems,
+    };
+    show(global.output, &json!(report));
     match problems.is_empty() {
         true => Ok(()),
         false => Err(Failure::refused(problems.join("\n  "))),
@@ -198,14 +208,50 @@ fn open(path: &Path) -> Result<BufReader<File>> {
     Ok(BufReader::with_capacity(READ_LEN, file))
 }
 
-fn told(manifest: &BackupManifest, summary: &Summary) -> Value {
-    json!({
-        "cluster_id": manifest.cluster, "epoch": manifest.epoch,
-        "index": manifest.index().to_string(),
-        "term": manifest.applied.log_id.map(|id| id.term.to_string()),
-        "digest": hex::encode(manifest.applied.digest), "files": manifest.files.len(),
-        "bytes": manifest.bytes().to_string(), "summary": summary,
-    })
+/// The description of a backup in the output of commands.
+#[derive(Serialize)]
+struct BackupReport<'a> {
+    cluster_id: &'a str,
+    epoch: u64,
+    index: Text<u64>,
+    term: Option<Text<u64>>,
+    digest: String,
+    files: usize,
+    bytes: Text<u64>,
+    summary: &'a Summary,
+}
+
+impl<'a> BackupReport<'a> {
+    fn new(manifest: &'a BackupManifest, summary: &'a Summary) -> BackupReport<'a> {
+        BackupReport {
+            cluster_id: &manifest.cluster,
+            epoch: manifest.epoch,
+            index: Text(manifest.index()),
+            term: manifest.applied.log_id.map(|id| Text(id.term)),
+            digest: hex::encode(manifest.applied.digest),
+            files: manifest.files.len(),
+            bytes: Text(manifest.bytes()),
+            summary,
+        }
+    }
+}
+
+/// The output of `quorate backup verify`.
+#[derive(Serialize)]
+struct VerifiedBackup<'a> {
+    #[serde(flatten)]
+    backup: BackupReport<'a>,
+    ok: bool,
+    problems: &'a [String],
+}
+
+/// The output of `quorate restore`.
+#[derive(Serialize)]
+struct RestoreReport<'a> {
+    node: u64,
+    cluster_id: &'a str,
+    epoch: u64,
+    backup: BackupReport<'a>,
 }
 
 /// Default time limit until a node begins to send the backup, and for each pause during the download. The limit is
@@ -243,7 +289,8 @@ async fn save(global: &Global, ask: &Ask, file: &Path, force: bool) -> Result {
         _ => at(file)(error),
     })?;
     let shown = described(&file.display().to_string(), &manifest);
-    tell(global.output, &shown, &told(&manifest, &summary));
+    let report = BackupReport::new(&manifest, &summary);
+    tell(global.output, &shown, &json!(report));
     Ok(())
 }
 
@@ -261,7 +308,7 @@ async fn send_on(global: &Global, ask: &Ask) -> Result {
     let (manifest, summary) = receive(global, ask, name, out.into()).await?;
     let text = match global.output {
         Format::Table => described("backup", &manifest),
-        other => text_of(other, &told(&manifest, &summary)),
+        other => text_of(other, &json!(BackupReport::new(&manifest, &summary))),
     };
     note(text.trim_end());
     Ok(())

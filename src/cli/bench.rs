@@ -18,7 +18,8 @@ use quorate_client::ledgers::NewLedger;
 use quorate_client::request::new_key;
 use quorate_client::{Ask, Client, Error, Problem, Rejection, Unavailable, Unknown, authority};
 use quorate_storage::nanos;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::json;
 use tokio::task::JoinSet;
 
 use super::Global;
@@ -101,7 +102,7 @@ impl Bench {
             true => Format::Json,
             false => global.output,
         };
-        show(format, &report.json());
+        show(format, &json!(report.figures()));
         match report.tally.failure() {
             Some(error) => Err(Failure::from(error).within("no request succeeded")),
             None => Ok(()),
@@ -261,8 +262,7 @@ impl Plan {
 /// Returns `host:port` of the leader's client listener.
 async fn leader(global: &Global, client: &Client) -> Result<String> {
     let view = wait_leader(global, client).await?;
-    let url = view.json["leader"]["client_url"].as_str();
-    authority(url.unwrap_or_default()).map_err(Failure::refused)
+    authority(view.leader_url().unwrap_or_default()).map_err(Failure::refused)
 }
 
 fn run_clients(plan: &Arc<Plan>, endpoints: &[Endpoint], clients: Vec<u64>) -> Result<Tally> {
@@ -373,19 +373,19 @@ async fn attempt(
         200 | 201 => Ok(()),
         status => {
             let problem: Problem = serde_json::from_slice(open.body(&answer)).unwrap_or_default();
-            Err(match (&*problem.outcome, problem.retryable) {
-                ("not_applied", true) => unavailable(problem.to_string(), Some(problem)),
-                ("not_applied", false) => Error::Rejection(Box::new(Rejection {
+            Err(if !problem.is_not_applied() {
+                let code = match &*problem.code {
+                    "" => "some refused",
+                    code => code,
+                };
+                doubtful(request, format!("{status} {code}"))
+            } else if problem.retryable {
+                unavailable(problem.to_string(), Some(problem))
+            } else {
+                Error::Rejection(Box::new(Rejection {
                     problem,
                     attempts: 1,
-                })),
-                _ => {
-                    let code = match &*problem.code {
-                        "" => "some refused",
-                        code => code,
-                    };
-                    doubtful(request, format!("{status} {code}"))
-                }
+                }))
             })
         }
     };
@@ -571,37 +571,69 @@ impl Report {
         self.tally.latencies.len() as f64 / self.elapsed.as_secs_f64()
     }
 
-    fn micros(&self, quantile: f64) -> f64 {
-        self.tally.latencies.value_at_quantile(quantile) as f64 / 1000.0
+    fn figures(&self) -> Figures<'_> {
+        let (latencies, failures) = (&self.tally.latencies, &self.tally.failures);
+        Figures {
+            workload: self.workload,
+            clients: self.clients,
+            seconds: self.elapsed.as_secs_f64(),
+            ops: latencies.len(),
+            ops_per_s: self.per_second(),
+            items_per_s: self.per_second() * self.items as f64,
+            latency_us: Latencies {
+                mean: latencies.mean() / 1000.0,
+                p50: micros(latencies, 0.5),
+                p90: micros(latencies, 0.9),
+                p99: micros(latencies, 0.99),
+                p99_9: micros(latencies, 0.999),
+                max: latencies.max() as f64 / 1000.0,
+            },
+            rate: self.rate,
+            skipped: self.tally.skipped,
+            errors: &self.tally.errors,
+            refused_latency_us: RefusedLatencies {
+                p50: micros(failures, 0.5),
+                p99: micros(failures, 0.99),
+            },
+        }
     }
+}
 
-    /// Returns the report as JSON.
-    fn json(&self) -> Value {
-        let latencies = &self.tally.latencies;
-        json!({
-            "workload": self.workload,
-            "clients": self.clients,
-            "seconds": self.elapsed.as_secs_f64(),
-            "ops": latencies.len(),
-            "ops_per_s": self.per_second(),
-            "items_per_s": self.per_second() * self.items as f64,
-            "latency_us": {
-                "mean": latencies.mean() / 1000.0,
-                "p50": self.micros(0.5),
-                "p90": self.micros(0.9),
-                "p99": self.micros(0.99),
-                "p99.9": self.micros(0.999),
-                "max": latencies.max() as f64 / 1000.0,
-            },
-            "rate": self.rate,
-            "skipped": self.tally.skipped,
-            "errors": self.tally.errors,
-            "refused_latency_us": {
-                "p50": self.tally.failures.value_at_quantile(0.5) as f64 / 1000.0,
-                "p99": self.tally.failures.value_at_quantile(0.99) as f64 / 1000.0,
-            },
-        })
-    }
+fn micros(latencies: &Histogram<u64>, quantile: f64) -> f64 {
+    latencies.value_at_quantile(quantile) as f64 / 1000.0
+}
+
+/// The output of the command.
+#[derive(Serialize)]
+struct Figures<'a> {
+    workload: Workload,
+    clients: u64,
+    seconds: f64,
+    ops: u64,
+    ops_per_s: f64,
+    items_per_s: f64,
+    latency_us: Latencies,
+    rate: Option<u64>,
+    skipped: u64,
+    errors: &'a BTreeMap<String, u64>,
+    refused_latency_us: RefusedLatencies,
+}
+
+#[derive(Serialize)]
+struct Latencies {
+    mean: f64,
+    p50: f64,
+    p90: f64,
+    p99: f64,
+    #[serde(rename = "p99.9")]
+    p99_9: f64,
+    max: f64,
+}
+
+#[derive(Serialize)]
+struct RefusedLatencies {
+    p50: f64,
+    p99: f64,
 }
 
 #[cfg(test)]
@@ -643,7 +675,7 @@ mod tests {
             elapsed,
             tally: all,
         };
-        let json = report.json();
+        let json = json!(report.figures());
         assert_eq!(json["ops"], 200);
         assert_eq!(json["items_per_s"], 1000.0);
         assert_eq!(json["errors"]["503 no_leader"], 2);

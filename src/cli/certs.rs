@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use quorate_net::tls::issue::Authority;
+use serde::Serialize;
 use serde_json::json;
 
 use super::arguments::{check_once, new_path};
@@ -57,6 +58,27 @@ fn is_too_long_for_apple(days: u32) -> bool {
     days >= APPLE_DAYS_MAX
 }
 
+/// The output of the command.
+#[derive(Serialize)]
+struct CertsReport<'a> {
+    ca: PathBuf,
+    nodes: Vec<NodeFiles>,
+    users: Vec<UserFile<'a>>,
+}
+
+#[derive(Serialize)]
+struct NodeFiles {
+    id: u64,
+    cert: PathBuf,
+    key: PathBuf,
+}
+
+#[derive(Serialize)]
+struct UserFile<'a> {
+    name: &'a str,
+    cert: PathBuf,
+}
+
 impl Certs {
     /// Creates the files and prints their names.
     pub fn run(&self, global: &Global) -> Result {
@@ -73,13 +95,17 @@ impl Certs {
         for (id, hosts) in &self.nodes {
             let issued = authority.issue(*id, hosts, self.days);
             let issued = issued.map_err(|why| failed(why, done))?;
-            nodes.push(json!({"id": id, "cert": issued.cert, "key": issued.key}));
+            nodes.push(NodeFiles {
+                id: *id,
+                cert: issued.cert,
+                key: issued.key,
+            });
             done = true;
         }
         for name in &self.users {
             let cert = authority.issue_user(name, self.days);
             let cert = cert.map_err(|why| failed(why, done))?;
-            users.push(json!({"name": name, "cert": cert}));
+            users.push(UserFile { name, cert });
             done = true;
         }
         if !self.nodes.is_empty() && is_too_long_for_apple(self.days) {
@@ -87,10 +113,7 @@ impl Certs {
                 "Apple's systems will refuse these nodes, because their certificates are valid for more than {APPLE_DAYS_MAX} days"
             ));
         }
-        show(
-            global.output,
-            &json!({"ca": ca, "nodes": nodes, "users": users}),
-        );
+        show(global.output, &json!(CertsReport { ca, nodes, users }));
         Ok(())
     }
 }

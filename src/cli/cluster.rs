@@ -10,20 +10,26 @@ use std::time::Duration;
 use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use clap::{Arg, Args, Command, Subcommand};
+use quorate_client::api::status::{Effect, FormationBody, MemberRole, MembersChangedBody};
+use quorate_client::api::tokens::{self, NewToken, Tokens};
 use quorate_client::cluster::{
-    NewMember, Terms, add_ask, add_replica_ask, demote_ask, init_ask, move_ask, move_member_ask,
-    promote_ask, remove_ask, replace_ask, upgrade_ask,
+    self, Formed, NewMember, Terms, add_ask, add_replica_ask, demote_ask, init_ask, move_ask,
+    move_member_ask, promote_ask, remove_ask, replace_ask, upgrade_ask,
 };
 use quorate_client::request::Repeat;
 use quorate_client::{Answer, Ask, Client, Error, Level, authority, refuse_password};
-use quorate_server::rfc3339_now;
+use quorate_machine::text::Text;
 use quorate_storage::directory::keep_private;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::json;
 
 use super::Global;
 use super::arguments::check_once;
-use super::format::{Csv, Format, show, table_of};
-use super::output::{Failure, Result, audited, note, print};
+use super::audit::{OfflineChange, audited};
+use super::format::{
+    Column, Csv, Format, decode, optional, print_body, print_record, seconds, show, tabulate,
+};
+use super::output::{Failure, Result, note, print};
 use super::status::{View, best_view, wait_leader};
 
 /// Form a cluster of running nodes.
@@ -99,20 +105,24 @@ impl Init {
         options.attempt = options.timeout;
         let client = global.connect(&endpoints, options)?;
         let answer = global.ask_of(&client, &init_ask(&self.members)).await?;
-        let body = answer.json();
-        let needs_token = body["requires_tokens"] == true;
+        let Ok(body) = decode::<FormationBody>(&answer) else {
+            // The cluster is formed, so the command must not fail.
+            print_body(global.output, &answer);
+            return Ok(());
+        };
+        let needs_token = body.requires_tokens;
         if global.output != Format::Table {
-            global.print(&answer, &[]).await;
+            print_body(global.output, &answer);
             if needs_token {
                 note("the nodes require tokens: create the first one with `quorate token create`");
             }
             return Ok(());
         }
-        let done = match body["result"] == "formed" {
-            true => "is formed",
-            false => "was formed earlier",
+        let done = match body.result {
+            Formed::Now => "is formed",
+            Formed::Before => "was formed earlier",
         };
-        let id = body["cluster_id"].as_str().unwrap_or("?");
+        let id = body.cluster.cluster_id.as_deref().unwrap_or("?");
         let count = self.members.len();
         match needs_token {
             // Only the token is printed on standard output, so that it can be stored in a file.
@@ -150,7 +160,7 @@ impl Leader {
     pub async fn run(self, global: &Global) -> Result {
         match self {
             Leader::Show => show_leader(global).await,
-            Leader::Transfer { to } => global.write(&move_ask(to), &[]).await,
+            Leader::Transfer { to } => write(global, &move_ask(to)).await,
         }
     }
 }
@@ -171,14 +181,30 @@ impl Upgrade {
     /// Runs the command.
     pub async fn run(self, global: &Global) -> Result {
         let Upgrade::Finish = self;
-        global.write(&upgrade_ask(), &[]).await
+        write(global, &upgrade_ask()).await
     }
 }
 
+/// Sends a write, and prints all fields of the response.
+async fn write(global: &Global, ask: &Ask) -> Result {
+    print_body(global.output, &global.ask(ask).await?);
+    Ok(())
+}
+
+/// The output of `quorate leader show`.
+#[derive(Serialize)]
+struct LeaderReport {
+    leader: Option<cluster::Leader>,
+    term: Text<u64>,
+}
+
 async fn show_leader(global: &Global) -> Result {
-    let view = wait_leader(global, &global.client()?).await?.json;
-    let shown = json!({ "leader": view["leader"], "term": view["term"] });
-    show(global.output, &shown);
+    let view = wait_leader(global, &global.client()?).await?.cluster;
+    let report = LeaderReport {
+        leader: view.leader,
+        term: Text(view.term),
+    };
+    show(global.output, &json!(report));
     Ok(())
 }
 
@@ -318,8 +344,8 @@ impl Node {
             Node::Add { member, .. } => {
                 let answer = global.ask_of(&client, &add_ask(&member)).await?;
                 // A node that was added earlier may have a vote by now.
-                let added = added(member.id, &answer.json());
-                show_change(global, &answer, &added).await;
+                let added = added(member.id, &answer);
+                show_change(global, &answer, &added);
                 return Ok(());
             }
             Node::Move { members, .. } => {
@@ -366,11 +392,10 @@ async fn relocate(dir: &Path, members: &[NewMember]) -> Result {
     keep_private(dir);
     let node = crate::node::relocate(dir, members).await?;
     let ids: Vec<String> = members.iter().map(|member| member.id.to_string()).collect();
-    let act = json!({
-        "at": rfc3339_now(), "node": node, "command": "quorate node move --data-dir",
-        "members": members.iter().map(|member| format!("{}={},{}", member.id, member.peer_addr, member.client_url)).collect::<Vec<_>>(),
-    });
-    audited(dir, &act);
+    let addresses =
+        |member: &NewMember| format!("{}={},{}", member.id, member.peer_addr, member.client_url);
+    let members = members.iter().map(addresses).collect();
+    audited(dir, node, OfflineChange::Move { members });
     print(&format!(
         "node {node} knows the new addresses of {}\n",
         ids.join(", ")
@@ -379,13 +404,13 @@ async fn relocate(dir: &Path, members: &[NewMember]) -> Result {
     Ok(())
 }
 
-fn added(id: u64, view: &Value) -> String {
-    let mut members = view["members"].as_array().into_iter().flatten();
-    let role = members.find(|member| member["id"] == id);
-    let place = match role.and_then(|member| member["role"].as_str()) {
-        Some("voter") => "member with a vote",
-        Some("replica") => "permanent replica",
-        _ => "member without a vote",
+fn added(id: u64, answer: &Answer) -> String {
+    let members = decode(answer).map(|body: MembersChangedBody| body.cluster.members);
+    let member = members.iter().flatten().find(|member| member.id == id);
+    let place = match member.map(MemberRole::of) {
+        Some(MemberRole::Voter) => "member with a vote",
+        Some(MemberRole::Replica) => "permanent replica",
+        Some(MemberRole::Learner | MemberRole::Other) | None => "member without a vote",
     };
     format!("node {id} is a {place}")
 }
@@ -397,7 +422,7 @@ fn removed(id: u64) -> String {
 async fn list(global: &Global, client: &Client) -> Result {
     let view = best_view(global, client).await?;
     view.print(global);
-    if let Some(next) = view.json["next_node_id"].as_u64()
+    if let Some(next) = view.cluster.next_node_id
         && global.output == Format::Table
     {
         note(&format!("a new node needs an id of at least {next}"));
@@ -409,34 +434,58 @@ async fn list(global: &Global, client: &Client) -> Result {
 /// still lose.
 async fn change(global: &Global, client: &Client, ask: &Ask, done: &str) -> Result {
     let answer = global.ask_of(client, ask).await?;
-    show_change(global, &answer, done).await;
+    show_change(global, &answer, done);
     Ok(())
 }
 
 /// Prints `done`, which describes the member change in `answer`.
-async fn show_change(global: &Global, answer: &Answer, done: &str) {
-    if global.output != Format::Table {
-        global.print(answer, &[]).await;
-        return;
+fn show_change(global: &Global, answer: &Answer, done: &str) {
+    print_record(global.output, answer, |body: &MembersChangedBody| {
+        if body.result == Effect::Unchanged {
+            format!("{done} (as before)\n")
+        } else {
+            format!("{done}\n")
+        }
+    });
+    if global.output == Format::Table
+        && let Ok(view) = View::of(answer)
+    {
+        note(&view.tolerance());
     }
-    let view = View::new(answer.json(), answer.asked.clone());
-    let already = match view.json["result"] == "unchanged" {
-        true => " (as before)",
-        false => "",
-    };
-    print(&format!("{done}{already}\n"));
-    note(&view.tolerance());
 }
 
 /// Name of the first token of a cluster.
 const FIRST: &str = "admin";
 
-const COLUMNS: [(&str, &str); 4] = [
-    ("NAME", "/name"),
-    ("SCOPES", "/scopes"),
-    ("CREATED", "/created_at"),
-    ("EXPIRES", "/expires_at"),
+const TOKEN_COLUMNS: &[Column<tokens::Token>] = &[
+    ("NAME", |token| token.name.clone()),
+    ("SCOPES", |token| token.scopes.join(" ")),
+    ("CREATED", |token| seconds(&token.created_at)),
+    ("EXPIRES", |token| {
+        optional(token.expires_at.as_deref().map(seconds))
+    }),
 ];
+
+/// A token in a CSV file. The columns must not depend on the first token, so the scopes share one,
+/// and `expires_at` is never left out.
+#[derive(Serialize)]
+struct TokenRow {
+    name: String,
+    scopes: String,
+    created_at: String,
+    expires_at: Option<String>,
+}
+
+impl From<tokens::Token> for TokenRow {
+    fn from(token: tokens::Token) -> TokenRow {
+        TokenRow {
+            name: token.name,
+            scopes: token.scopes.join(" "),
+            created_at: token.created_at,
+            expires_at: token.expires_at,
+        }
+    }
+}
 
 /// Create, list, rotate and revoke the tokens of clients.
 #[derive(Debug, Subcommand)]
@@ -511,7 +560,7 @@ impl Token {
             }
             Token::Revoke { name } => {
                 let ask = Ask::delete(format!("/v1/tokens/{name}"), Repeat::Never);
-                global.write(&ask, &[]).await
+                write(global, &ask).await
             }
         }
     }
@@ -525,15 +574,13 @@ fn create_ask(name: &str, scopes: &[String], valid_for: Option<&str>) -> Ask {
 /// Sends a request whose answer contains a secret. As a table, prints only the secret, so that the output can be stored in a file.
 async fn print_secret(global: &Global, ask: &Ask) -> Result {
     let answer = global.ask(ask).await?;
-    match global.output {
-        Format::Table => {
-            let secret = answer.json()["secret"].as_str().map(str::to_owned);
-            print(&format!("{}\n", secret.unwrap_or_default()));
-        }
-        _ => drop(global.print(&answer, &[]).await),
-    }
+    print_record(global.output, &answer, secret_line);
     warn_if_public();
     Ok(())
+}
+
+fn secret_line(token: &NewToken) -> String {
+    format!("{}\n", token.secret)
 }
 
 /// Warns if standard output, which contains a secret, is a file that every user of the machine can read. The shell has created the
@@ -550,21 +597,15 @@ fn warn_if_public() {
 
 async fn list_tokens(global: &Global) -> Result {
     let answer = global.ask(&Ask::read("/v1/tokens", Level::Leader)).await?;
-    let mut body = answer.json();
-    let tokens = body["tokens"].as_array_mut().map(std::mem::take);
-    let mut tokens = tokens.unwrap_or_default();
-    for token in &mut tokens {
-        let scopes = token["scopes"].as_array().into_iter().flatten();
-        let scopes: Vec<_> = scopes.filter_map(Value::as_str).collect();
-        token["scopes"] = scopes.join(" ").into();
-        // A token that never expires lacks this field. The columns of a CSV file must not depend on the first token.
-        let expires_at = token["expires_at"].take();
-        token["expires_at"] = expires_at;
-    }
+    let tokens = || decode(&answer).map(|body: Tokens| body.tokens);
     match global.output {
-        Format::Json | Format::Jsonl => drop(global.print(&answer, &[]).await),
-        Format::Csv => print(&Csv::default().rows(&tokens)),
-        Format::Table => print(&table_of(&COLUMNS, &tokens)),
+        Format::Json | Format::Jsonl => print_body(global.output, &answer),
+        Format::Csv => {
+            let rows = tokens()?.into_iter().map(TokenRow::from);
+            let rows: Vec<_> = rows.map(|row| json!(row)).collect();
+            print(&Csv::default().rows(&rows));
+        }
+        Format::Table => print(&tabulate(TOKEN_COLUMNS, &tokens()?)),
     }
     Ok(())
 }
@@ -575,10 +616,8 @@ async fn create_first(global: &Global, client: &Client) -> Result {
     let ask = create_ask(FIRST, &["admin".to_owned()], None);
     match global.try_ask(client, &ask).await {
         Ok(answer) => {
-            let body = answer.json();
-            let secret = body["secret"].as_str().unwrap_or_default();
             note("the first token, which permits everything and cannot be shown again:");
-            print(&format!("{secret}\n"));
+            print_record(Format::Table, &answer, secret_line);
             warn_if_public();
             Ok(())
         }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use quorate_machine::Memory;
-use quorate_server::rfc3339_now;
+use quorate_machine::text::Text;
 use quorate_storage::audit::AuditReport;
 use quorate_storage::directory::keep_private;
 use quorate_storage::export::{ExportPages, Exported, Line, Replica};
@@ -16,13 +16,15 @@ use quorate_storage::log::Report;
 use quorate_storage::snapshot::SnapshotReport;
 use quorate_storage::state::{Scratch, State, VerifyReport};
 use quorate_storage::{LogId, audit, export, log, snapshot};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::json;
 
 use super::Global;
 use super::arguments::temporary_dir;
+use super::audit::{OfflineChange, audited};
 use super::format::{show, tell};
 use super::global::asking;
-use super::output::{Exit, Failure, Result, audited, note};
+use super::output::{Exit, Failure, Result, note};
 use crate::node::{Remains, on_signals, raise_open_files, remains};
 
 /// Check the data directory of a stopped node: every record of its log, its state (by deriving it again from the period files and the journal), its
@@ -72,7 +74,7 @@ impl Verify {
         let states = findings.state.iter().filter(|_| self.complete);
         let missing = states.flat_map(|state| &state.missing);
         problems.extend(missing.map(|file| format!("period file {file} is missing")));
-        show(global.output, &findings.json(&problems));
+        show(global.output, &json!(findings.report(&problems)));
         match problems.is_empty() {
             true => Ok(()),
             false => Err(Failure::refused(problems.join("\n  "))),
@@ -124,44 +126,108 @@ impl Findings {
         found
     }
 
-    fn json(&self, problems: &[String]) -> Value {
-        let log = self.log.as_ref().ok().map(|log| {
-            json!({
-                "entries": log.entries.to_string(), "first": log.first.to_string(),
-                "segments": log.segments, "bytes": log.segment_bytes.to_string(),
-                "clean": log.is_clean, "torn_bytes": log.torn_bytes.to_string(),
-            })
+    fn report<'a>(&'a self, problems: &'a [String]) -> DirectoryReport<'a> {
+        let log = self.log.as_ref().ok().map(|log| LogSection {
+            entries: Text(log.entries),
+            first: Text(log.first),
+            segments: log.segments,
+            bytes: Text(log.segment_bytes),
+            clean: log.is_clean,
+            torn_bytes: Text(log.torn_bytes),
         });
-        let state = self.state.as_ref().ok().map(|state| {
-            json!({
-                "applied_index": state.applied.map(|at| at.index.to_string()),
-                "digest": hex::encode(state.digest), "entries": state.entries.to_string(),
-                "records": state.records.to_string(), "transfers": state.transfers.to_string(),
-                "accounts": state.accounts.to_string(), "ledgers": state.ledgers.to_string(),
-                "keys": state.keys.to_string(), "seals": state.seals.to_string(),
-                "closed_index": state.floor.to_string(), "periods": state.periods.to_string(), "not_checked": state.missing,
-                "problem_count": state.problem_count.to_string(),
-            })
+        let state = self.state.as_ref().ok().map(|state| StateSection {
+            applied_index: state.applied.map(|at| Text(at.index)),
+            digest: hex::encode(state.digest),
+            entries: Text(state.entries),
+            records: Text(state.records),
+            transfers: Text(state.transfers),
+            accounts: Text(state.accounts),
+            ledgers: Text(state.ledgers),
+            keys: Text(state.keys),
+            seals: Text(state.seals),
+            periods: Text(state.periods),
+            problem_count: Text(state.problem_count),
+            closed_index: Text(state.floor),
+            not_checked: &state.missing,
         });
-        let snapshots = self.snapshots.as_ref().ok().map(|found| {
-            json!({
-                "count": found.count, "bytes": found.bytes.to_string(),
-                "last_index": found.last.map(|at| at.index.to_string()),
-            })
+        let snapshots = self.snapshots.as_ref().ok().map(|found| SnapshotSection {
+            count: found.count,
+            bytes: Text(found.bytes),
+            last_index: found.last.map(|at| Text(at.index)),
         });
-        let audit = self.audit.as_ref().ok();
-        let mut told = json!({
-            "ok": problems.is_empty(), "node": self.identity.node_id,
-            "cluster_id": self.identity.cluster_id, "log": log, "state": state, "snapshots": snapshots,
-            "audit": audit.map(|audit| json!({ "lines": audit.lines.to_string() })),
-            "problems": problems,
+        let audit = self.audit.as_ref().ok().map(|audit| AuditSection {
+            lines: Text(audit.lines),
         });
-        if let Some(recovered) = &self.identity.recovered {
-            told["recovered_from"] = json!(recovered.from);
-            told["recovered_at"] = json!(recovered.at.index.to_string());
+        let recovered = self.identity.recovered.as_ref();
+        DirectoryReport {
+            ok: problems.is_empty(),
+            node: self.identity.node_id,
+            cluster_id: self.identity.cluster_id.as_deref(),
+            log,
+            state,
+            snapshots,
+            audit,
+            problems,
+            recovered_from: recovered.map(|recovered| recovered.from.as_str()),
+            recovered_at: recovered.map(|recovered| Text(recovered.at.index)),
         }
-        told
     }
+}
+
+/// The output of `quorate verify`. A part that cannot be opened has no section.
+#[derive(Serialize)]
+struct DirectoryReport<'a> {
+    ok: bool,
+    node: u64,
+    cluster_id: Option<&'a str>,
+    log: Option<LogSection>,
+    state: Option<StateSection<'a>>,
+    snapshots: Option<SnapshotSection>,
+    audit: Option<AuditSection>,
+    problems: &'a [String],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    recovered_from: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    recovered_at: Option<Text<u64>>,
+}
+
+#[derive(Serialize)]
+struct LogSection {
+    entries: Text<u64>,
+    first: Text<u64>,
+    segments: u64,
+    bytes: Text<u64>,
+    clean: bool,
+    torn_bytes: Text<u64>,
+}
+
+#[derive(Serialize)]
+struct StateSection<'a> {
+    applied_index: Option<Text<u64>>,
+    digest: String,
+    entries: Text<u64>,
+    records: Text<u64>,
+    transfers: Text<u64>,
+    accounts: Text<u64>,
+    ledgers: Text<u64>,
+    keys: Text<u64>,
+    seals: Text<u64>,
+    periods: Text<u64>,
+    problem_count: Text<u64>,
+    closed_index: Text<u64>,
+    not_checked: &'a [String],
+}
+
+#[derive(Serialize)]
+struct SnapshotSection {
+    count: u64,
+    bytes: Text<u64>,
+    last_index: Option<Text<u64>>,
+}
+
+#[derive(Serialize)]
+struct AuditSection {
+    lines: Text<u64>,
 }
 
 /// Describes the log entries that are missing between the state and the log, if there are any. If the state came from a
@@ -238,7 +304,7 @@ impl Recover {
         }
         match &self.confirm {
             None => {
-                tell(global.output, &text(remains), &json(remains));
+                tell(global.output, &text(remains), &json!(preview(remains)));
                 Err(Failure::new(
                     Exit::Usage,
                     format!("nothing was changed: to make the new cluster, add --confirm {old}"),
@@ -249,11 +315,12 @@ impl Recover {
             ))),
             Some(_) => {
                 let made = remains.force_new_cluster().await?;
-                let act = json!({
-                    "at": rfc3339_now(), "node": node, "command": "quorate recover --force-new-cluster", "cluster": made,
-                    "given_up": old, "last_index": remains.last.index.to_string(),
-                });
-                audited(&self.dir, &act);
+                let change = OfflineChange::Recover {
+                    cluster: &made,
+                    given_up: old,
+                    last_index: Text(remains.last.index),
+                };
+                audited(&self.dir, node, change);
                 done(remains, &made, global);
                 note("start the node, then add others with `quorate node add`");
                 Ok(())
@@ -262,16 +329,23 @@ impl Recover {
     }
 }
 
+/// The output of `quorate recover` with `--confirm`.
+#[derive(Serialize)]
+struct RecoveryReport<'a> {
+    node: u64,
+    cluster_id: &'a str,
+}
+
 /// Prints the id of the node and `made`, the id of its new cluster.
 fn done(remains: &Remains, made: &str, global: &Global) {
     let node = remains.node;
     let text =
         format!("node {node} is the only member of the new cluster {made}, with all of its data\n");
-    tell(
-        global.output,
-        &text,
-        &json!({ "node": node, "cluster_id": made }),
-    );
+    let report = RecoveryReport {
+        node,
+        cluster_id: made,
+    };
+    tell(global.output, &text, &json!(report));
 }
 
 fn text(remains: &Remains) -> String {
@@ -304,15 +378,26 @@ fn text(remains: &Remains) -> String {
     text
 }
 
-fn json(remains: &Remains) -> Value {
-    json!({
-        "node": remains.node,
-        "cluster_id": remains.cluster_id,
-        "last_term": remains.last.term.to_string(),
-        "last_index": remains.last.index.to_string(),
-        "committed_index": remains.committed.to_string(),
-        "left_behind": remains.others.keys().collect::<Vec<_>>(),
-    })
+/// The output of `quorate recover` without `--confirm`.
+#[derive(Serialize)]
+struct RecoveryPreview<'a> {
+    node: u64,
+    cluster_id: &'a str,
+    last_term: Text<u64>,
+    last_index: Text<u64>,
+    committed_index: Text<u64>,
+    left_behind: Vec<u64>,
+}
+
+fn preview(remains: &Remains) -> RecoveryPreview<'_> {
+    RecoveryPreview {
+        node: remains.node,
+        cluster_id: &remains.cluster_id,
+        last_term: Text(remains.last.term),
+        last_index: Text(remains.last.index),
+        committed_index: Text(remains.committed),
+        left_behind: remains.others.keys().copied().collect(),
+    }
 }
 
 /// Export the applied log.

@@ -4,6 +4,7 @@
 //! [`output::EXIT_CODES`] explains the exit codes.
 
 mod arguments;
+mod audit;
 mod backup;
 mod bench;
 mod certs;

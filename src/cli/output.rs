@@ -7,9 +7,9 @@ use std::process::ExitCode;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
+use quorate_client::api::problem::RepeatedRefusal;
 use quorate_client::{Client, Contact, Error, Problem, url};
-use quorate_storage::audit::Audit;
-use serde_json::Value;
+use serde::Deserialize as _;
 
 /// The exit code of a command, for scripts. [`EXIT_CODES`] explains all exit codes to users.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,17 +63,6 @@ Exit codes of `quorate serve`:
   134 the node ended itself, for example because its disk failed or its state is damaged;
       start it again
   137 killed, or ended by a second signal";
-
-/// Records a change to the data directory of a stopped node in the audit file of that directory. The change remains
-/// valid even if the audit file cannot be written.
-pub fn audited(dir: &Path, act: &Value) {
-    if let Err(error) = Audit::of(dir).add(&act.to_string()) {
-        note(&format!(
-            "done, but the audit file in {} could not be written: {error}",
-            dir.display()
-        ));
-    }
-}
 
 /// The result of a command, or of a part of it.
 pub type Result<T = (), E = Failure> = std::result::Result<T, E>;
@@ -168,8 +157,8 @@ impl From<Error> for Failure {
         match error {
             Error::Rejection(rejection) => {
                 // If the transfer was already refused by an earlier request, the message of the node contains a remedy.
-                let is_repeated = rejection.problem.extra.contains_key("refused_at");
-                let remedy = remedy.filter(|_| !is_repeated);
+                let is_repeated = RepeatedRefusal::deserialize(&rejection.problem.extra).is_ok();
+                let remedy = if is_repeated { None } else { remedy };
                 Failure::new(exit(&rejection.problem), message).with_remedy(remedy)
             }
             Error::Unavailable(_) => Failure::new(Exit::Unavailable, message).with_remedy(remedy),

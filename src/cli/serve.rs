@@ -4,10 +4,12 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::{Arg, ArgMatches, Args, Command, CommandFactory, Error, FromArgMatches, Subcommand};
+use quorate_machine::text::Text;
 use quorate_net::laboratory::Laboratory;
 use quorate_storage::directory::keep_private;
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::json;
 
 use super::Global;
 use super::arguments::PIPE;
@@ -118,7 +120,7 @@ impl Config {
         match self {
             Config::Show(flags) => {
                 let given = flags.given();
-                tell(global.output, &rows(&given), &json_rows(&given));
+                tell(global.output, &rows(&given), &json!(report(&given)));
                 given.check().map(drop).map_err(Failure::usage)
             }
             Config::Check { file } => {
@@ -174,20 +176,39 @@ fn rows(given: &Given) -> String {
     )
 }
 
-fn json_rows(given: &Given) -> Value {
+/// The output of `quorate config show` for programs.
+#[derive(Serialize)]
+struct ConfigReport {
+    settings: Vec<SettingRow>,
+    memory_budget_bytes: Text<u64>,
+}
+
+#[derive(Serialize)]
+struct SettingRow {
+    name: &'static str,
+    value: Option<String>,
+    unit: &'static str,
+    from: String,
+    default: Option<String>,
+    bounds: Option<String>,
+}
+
+fn report(given: &Given) -> ConfigReport {
     let row = |(place, value, origin): (Place, Option<String>, &Origin)| {
         let setting = &SETTINGS[place];
-        json!({
-            "name": setting.name,
-            "value": value,
-            "unit": setting.kind.unit(),
-            "from": origin.to_string(),
-            "default": setting.default(),
-            "bounds": setting.kind.bounds(),
-        })
+        SettingRow {
+            name: setting.name,
+            value,
+            unit: setting.kind.unit(),
+            from: origin.to_string(),
+            default: setting.default(),
+            bounds: setting.kind.bounds(),
+        }
     };
-    let rows: Vec<_> = given.rows().into_iter().map(row).collect();
-    json!({ "settings": rows, "memory_budget_bytes": given.memory_budget_bytes().to_string() })
+    ConfigReport {
+        settings: given.rows().into_iter().map(row).collect(),
+        memory_budget_bytes: Text(given.memory_budget_bytes()),
+    }
 }
 
 fn explain(name: &str) -> Result {
@@ -349,7 +370,7 @@ mod tests {
         assert_eq!(shown.lines().count(), SETTINGS.len() + 2);
         let last = "memory: about 1856 MiB, which is state_cache_bytes, accounts_cache_bytes, seal_journal_bytes, log_cache_bytes and 256 MiB";
         assert_eq!(shown.lines().last(), Some(last));
-        let json = json_rows(&given);
+        let json = json!(report(&given));
         assert_eq!(json["memory_budget_bytes"], (1856_u64 << 20).to_string());
         assert_eq!(json["settings"].as_array().unwrap().len(), SETTINGS.len());
     }

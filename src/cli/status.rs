@@ -8,11 +8,15 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use quorate_client::cluster::view_ask;
-use quorate_client::{Ask, Client, Error, Options, SendError, Unavailable, authority, url};
-use serde_json::Value;
+use quorate_client::api::replication::{MemberLag, ReplicationBody};
+use quorate_client::api::status::{ClusterBody, IncomingSnapshot, MemberRole, NodeRole};
+use quorate_client::cluster::{Leader, Member, view_ask};
+use quorate_client::{Answer, Ask, Client, Error, Options, SendError, Unavailable, authority, url};
+use quorate_machine::units;
+use serde::{Deserialize as _, Serialize};
+use serde_json::{Value, json};
 
-use super::format::{Csv, Format, table, table_of};
+use super::format::{Column, Csv, Format, decode, optional, show, table, tabulate};
 use super::output::{Exit, Failure, Result, note, print};
 use super::{Global, output};
 
@@ -76,10 +80,11 @@ async fn ages(view: &View, client: &Client) -> BTreeMap<u64, u64> {
     let Ok(answer) = client.ask_one(&view.address, &ask).await else {
         return BTreeMap::new();
     };
-    let replication = answer.json();
-    let members = replication["members"].as_array().into_iter().flatten();
+    let members = decode(&answer).map(|body: ReplicationBody| body.members);
     members
-        .filter_map(|member| Some((member["id"].as_u64()?, member["staleness_ms"].as_u64()?)))
+        .unwrap_or_default()
+        .iter()
+        .filter_map(|member| Some((member.id, member.staleness_ms?)))
         .collect()
 }
 
@@ -112,11 +117,8 @@ pub async fn wait_leader(global: &Global, client: &Client) -> Result<View> {
 async fn leader_view(global: &Global, client: &Client) -> Result<View> {
     let (views, errors) = ask_all(global, client).await;
     let rank = |view: &View| {
-        let epoch = view.json["epoch"].as_u64().unwrap_or(0);
-        let term = view.json["term"]
-            .as_str()
-            .and_then(|term| term.parse().ok());
-        (epoch, view.leads(), term.unwrap_or(0_u64))
+        let epoch = view.cluster.epoch.unwrap_or(0);
+        (epoch, view.leads(), view.cluster.term)
     };
     let best = (0..views.len()).max_by_key(|place| rank(&views[*place]));
     let Some(best) = best else {
@@ -126,19 +128,22 @@ async fn leader_view(global: &Global, client: &Client) -> Result<View> {
     };
     let mut views = views;
     let mut view = views.swap_remove(best);
-    let id = view.json["cluster_id"].clone();
+    let id = view.cluster.cluster_id.clone();
     view.strangers = views
         .iter()
-        .filter_map(|other| other.stranger(&id))
+        .filter_map(|other| other.stranger(id.as_deref()))
         .collect();
-    let leader = view.json["leader"]["client_url"].as_str().map(authority);
+    let leader = view.leader_url().map(authority);
     if !view.leads()
         && let Some(Ok(leader)) = leader
         && let Ok(led) = view_of(global, client, leader).await
         && led.leads()
-        && led.json["cluster_id"] == id
+        && led.cluster.cluster_id == id
     {
-        (view.json, view.address) = (led.json, led.address);
+        view = View {
+            strangers: view.strangers,
+            ..led
+        };
     }
     Ok(view)
 }
@@ -187,7 +192,7 @@ async fn view_of(global: &Global, client: &Client, address: String) -> Result<Vi
     let ask = view_ask();
     global.explain(&address, &ask);
     let answer = client.ask_once(&address, &ask).await?;
-    Ok(View::new(answer.json(), address))
+    View::of(&answer)
 }
 
 /// Finds the members that do not answer this command, and records them in `view`.
@@ -199,14 +204,14 @@ async fn find_silent(view: &mut View, client: &Client) {
     view.answers = ask_members(view, client).await;
     let is_refusing = |id: &u64| matches!(view.answers[id], Err(SendError::NotSent(_)));
     let heard = view.members().iter().filter(|member| view.is_heard(member));
-    let heard = heard.filter_map(|member| member["id"].as_u64());
+    let heard = heard.map(|member| member.id);
     let mut suspects: BTreeSet<u64> = heard
         .filter(|id| view.answers.contains_key(id) && is_refusing(id))
         .collect();
     let asked = Instant::now();
     while !suspects.is_empty() {
-        let silence = view.silence_max_ms() / 4;
-        let age = quorate_storage::millis(asked.elapsed());
+        let silence = view.cluster.silence_max_ms / 4;
+        let age = units::millis(asked.elapsed());
         let ack = |id: &u64| view.last_ack_ms(*id).unwrap_or(u64::MAX);
         let (silent, others): (BTreeSet<u64>, BTreeSet<u64>) =
             suspects.iter().partition(|id| ack(id) > silence);
@@ -217,13 +222,12 @@ async fn find_silent(view: &mut View, client: &Client) {
             break;
         }
         tokio::time::sleep(PAUSE).await;
-        let new = match client.ask_one(&view.address, &view_ask()).await {
-            Ok(answer) if answer.status == 200 => answer.json(),
-            _ => break,
+        let answer = client.ask_one(&view.address, &view_ask()).await;
+        let Some(new) = answer.ok().and_then(|answer| View::of(&answer).ok()) else {
+            break;
         };
-        let place = |json: &Value| (json["role"].clone(), json["leader"]["id"].clone());
-        let is_same = place(&new) == place(&view.json);
-        view.json = new;
+        let is_same = new.cluster.role == view.cluster.role && new.leader_id() == view.leader_id();
+        (view.cluster, view.json) = (new.cluster, new.json);
         if !is_same {
             // The cluster has another leader now. The user can repeat the command.
             break;
@@ -232,9 +236,9 @@ async fn find_silent(view: &mut View, client: &Client) {
     view.forget_dead_leader();
 }
 
-/// Asks the members for their state, except for the node that reported `view`. Returns the answers, and why the others do not
+/// Asks the members for their state, except for the node that reported `view`. Returns their warnings, and why the others do not
 /// answer.
-async fn ask_members(view: &View, client: &Client) -> BTreeMap<u64, Result<Value, SendError>> {
+async fn ask_members(view: &View, client: &Client) -> BTreeMap<u64, Result<Warnings, SendError>> {
     let options = client.options();
     let timeout = match view.leads() {
         true => GRACE.min(options.timeout),
@@ -242,33 +246,54 @@ async fn ask_members(view: &View, client: &Client) -> BTreeMap<u64, Result<Value
     };
     let client = &client.with(Options { timeout, ..options });
     let others = view.members().iter();
-    let others = others.filter(|member| member["id"] != view.json["node"]);
+    let others = others.filter(|member| member.id != view.cluster.node);
     let asked: FuturesUnordered<_> = others
         .filter_map(|member| {
-            let address = authority(member["client_url"].as_str()?).ok()?;
-            let id = member["id"].as_u64()?;
+            let address = authority(&member.client_url).ok()?;
             Some(async move {
                 let answer = client.ask_one(&address, &view_ask()).await;
-                (id, answer.map(|answer| answer.json()))
+                (member.id, answer.map(|answer| warnings_in(&answer)))
             })
         })
         .collect();
     asked.collect().await
 }
 
-/// Default for `silence_max_ms`, which old nodes do not report. It is twice 2 s, the default `election_max` of the
-/// first release.
-const SILENCE_MAX_MS: u64 = 4000;
+/// The warnings of one node.
+type Warnings = Vec<String>;
+
+/// Returns the warnings of the node that sent `answer`. A refusal has none.
+fn warnings_in(answer: &Answer) -> Warnings {
+    decode(answer).map_or_else(|_| Vec::new(), |body: ClusterBody| body.warnings)
+}
+
+/// The JSON of a view, with another value for its leader.
+#[derive(Serialize)]
+struct WithLeader<'a> {
+    #[serde(flatten)]
+    view: &'a Value,
+    leader: Option<Leader>,
+}
+
+/// The numbers of voters that decide whether a cluster accepts writes.
+struct Voters {
+    /// Voters from which the node has heard recently.
+    heard: u64,
+    all: u64,
+    quorum: u64,
+}
 
 /// The cluster as one node sees it.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct View {
-    /// The node's answer, which contains its view of the cluster.
-    pub json: Value,
+    /// The node's response.
+    pub cluster: ClusterBody,
+    /// The same response with exactly the fields of the node's version, for JSON and CSV output.
+    json: Value,
     /// `host:port` of the node.
     address: String,
-    /// For each other member, its own view of the cluster, or why it did not answer this command.
-    answers: BTreeMap<u64, Result<Value, SendError>>,
+    /// For each other member, its warnings, or why it did not answer this command.
+    answers: BTreeMap<u64, Result<Warnings, SendError>>,
     /// Members that refuse connections and from which the node has not heard recently.
     refusing: BTreeSet<u64>,
     /// For each member, the proven maximum age of its data in milliseconds. A member is absent if the leader does not
@@ -279,18 +304,36 @@ pub struct View {
 }
 
 impl View {
-    /// Creates the view from `json`, the answer of the node at `address`.
-    pub fn new(json: Value, address: String) -> View {
-        View {
+    /// Decodes a response that contains the view of a node.
+    pub fn of(answer: &Answer) -> Result<View, Error> {
+        View::new(answer.json(), answer.asked.clone())
+            .map_err(|why| Error::Protocol(why.to_string()))
+    }
+
+    fn new(json: Value, address: String) -> serde_json::Result<View> {
+        Ok(View {
+            cluster: ClusterBody::deserialize(&json)?,
             json,
             address,
-            ..View::default()
-        }
+            answers: BTreeMap::new(),
+            refusing: BTreeSet::new(),
+            ages: BTreeMap::new(),
+            strangers: Vec::new(),
+        })
+    }
+
+    fn leader_id(&self) -> Option<u64> {
+        self.cluster.leader.as_ref().map(|leader| leader.id)
+    }
+
+    /// Returns the client URL of the leader, if the node knows one.
+    pub fn leader_url(&self) -> Option<&str> {
+        Some(&self.cluster.leader.as_ref()?.client_url)
     }
 
     /// Returns true if the node that reported this view is the leader.
     fn leads(&self) -> bool {
-        self.json["role"] == "leader"
+        self.cluster.role == NodeRole::Leader
     }
 
     /// Returns true if the node belongs to a cluster.
@@ -300,46 +343,43 @@ impl View {
 
     /// Returns true if the node leads or heard from the leader recently.
     fn has_leader(&self) -> bool {
-        let Some(leader) = self.json["leader"]["id"].as_u64() else {
+        let Some(leader) = self.leader_id() else {
             return self.leads();
         };
-        let contact = self.json["last_contact_ms"].as_u64();
-        let is_heard = contact.is_some_and(|age| age <= self.silence_max_ms() / 4);
+        let contact = self.cluster.last_contact_ms;
+        let is_heard = contact.is_some_and(|age| age <= self.cluster.silence_max_ms / 4);
         self.leads() || (is_heard && !self.refusing.contains(&leader))
     }
 
     /// Removes the leader from the view unless it is known to run. A node names its last leader until it learns of a new one.
     fn forget_dead_leader(&mut self) {
         if !self.has_leader() {
-            self.json["leader"] = Value::Null;
+            self.cluster.leader = None;
+            self.json = json!(WithLeader {
+                view: &self.json,
+                leader: None
+            });
         }
     }
 
-    fn members(&self) -> &[Value] {
-        self.json["members"].as_array().map_or(&[], Vec::as_slice)
-    }
-
-    /// Returns how long a member can be silent before it counts as unreachable, in milliseconds.
-    fn silence_max_ms(&self) -> u64 {
-        self.json["silence_max_ms"]
-            .as_u64()
-            .unwrap_or(SILENCE_MAX_MS)
+    fn members(&self) -> &[Member] {
+        &self.cluster.members
     }
 
     /// Returns the time in milliseconds since the node last heard from member `id`. A node that does not lead hears only from
     /// the leader.
     fn last_ack_ms(&self, id: u64) -> Option<u64> {
-        if !self.leads() && self.json["leader"]["id"] == id {
-            return self.json["last_contact_ms"].as_u64();
+        if !self.leads() && self.leader_id() == Some(id) {
+            return self.cluster.last_contact_ms;
         }
-        let member = self.members().iter().find(|member| member["id"] == id)?;
-        member["last_ack_ms"].as_u64()
+        let member = self.members().iter().find(|member| member.id == id)?;
+        member.last_ack_ms
     }
 
     /// Describes the node if it belongs to a cluster other than `id`.
-    fn stranger(&self, id: &Value) -> Option<String> {
-        let own = self.json["cluster_id"].as_str()?;
-        (*id != *own).then(|| {
+    fn stranger(&self, id: Option<&str>) -> Option<String> {
+        let own = self.cluster.cluster_id.as_deref()?;
+        (id != Some(own)).then(|| {
             format!(
                 "{} belongs to another cluster, {own}: remove it from the endpoints",
                 url(&self.address)
@@ -351,23 +391,27 @@ impl View {
     pub fn print(&self, global: &Global) {
         match global.output {
             Format::Json | Format::Jsonl => print(&format!("{}\n", self.json)),
-            Format::Csv => print(&Csv::default().rows(self.members())),
+            Format::Csv => {
+                let body = ClusterBody::<Value>::deserialize(&self.json);
+                let body = body.expect("the view was decoded from this JSON");
+                print(&Csv::default().rows(&body.members));
+            }
             Format::Table => print(&self.render()),
         }
     }
 
     /// Returns the reasons why the cluster is degraded.
     fn problems(&self) -> Vec<String> {
-        let view = &self.json;
+        let view = &self.cluster;
         let mut found = self.strangers.clone();
         if !self.is_formed() {
             found.push("no cluster is formed, `quorate init` forms one".to_owned());
             return found;
         }
-        if let Some(fault) = view["fault"].as_str() {
-            found.push(format!("n{} failed: {fault}", view["node"]));
+        if let Some(fault) = &view.fault {
+            found.push(format!("n{} failed: {fault}", view.node));
         }
-        if let Some(why) = view["removed"].as_str() {
+        if let Some(why) = &view.removed {
             found.push(why.to_owned());
         }
         if !self.leads() {
@@ -376,20 +420,22 @@ impl View {
             found.extend(silent.map(|(id, _)| self.unreachable(*id)));
             return found;
         }
-        let (heard, _, quorum) = self.voters();
-        let quorum_ack = view["quorum_ack_ms"].as_u64();
-        if heard < quorum || quorum_ack.is_some_and(|age| age > self.silence_max_ms()) {
+        let Voters { heard, quorum, .. } = self.voters();
+        let quorum_ack = view.quorum_ack_ms;
+        if heard < quorum || quorum_ack.is_some_and(|age| age > self.cluster.silence_max_ms) {
             found.push("no majority answers the leader, so writes are refused".to_owned());
         }
-        if let Some(why) = view["writes_refused"].as_str() {
+        if let Some(why) = &view.writes_refused {
             found.push(format!("writes are refused: {why}"));
         }
         let silent = self
             .members()
             .iter()
             // A replica takes no part in writes, so the cluster does not depend on it.
-            .filter(|member| !self.is_heard(member) && member["role"] != "replica");
-        found.extend(silent.map(|member| self.unreachable(member["id"].as_u64().unwrap_or(0))));
+            .filter(|member| {
+                !self.is_heard(member) && MemberRole::of(member) != MemberRole::Replica
+            });
+        found.extend(silent.map(|member| self.unreachable(member.id)));
         found
     }
 
@@ -406,57 +452,58 @@ impl View {
 
     /// Returns the warnings of all nodes that answered, such as about certificates that expire soon.
     fn warnings(&self) -> Vec<String> {
-        let own = self.json["node"].as_u64().map(|id| (id, &self.json));
+        let own = (self.cluster.node, &self.cluster.warnings);
         let others = self.answers.iter();
         let others = others.filter_map(|(id, answer)| Some((*id, answer.as_ref().ok()?)));
-        let of_node = |(id, view): (u64, &Value)| -> Vec<String> {
-            let warnings = view["warnings"].as_array().into_iter().flatten();
-            let texts = warnings.filter_map(Value::as_str);
-            texts.map(|text| format!("n{id}: {text}")).collect()
-        };
-        own.into_iter().chain(others).flat_map(of_node).collect()
+        let nodes = std::iter::once(own).chain(others);
+        nodes
+            .flat_map(|(id, texts)| texts.iter().map(move |text| format!("n{id}: {text}")))
+            .collect()
     }
 
     /// Returns true if the node that reported this view heard from `member` recently, or is itself this member.
-    fn is_heard(&self, member: &Value) -> bool {
-        let is_recent = |id: u64| {
-            let ack = self.last_ack_ms(id);
-            ack.is_some_and(|age| age <= self.silence_max_ms()) && !self.refusing.contains(&id)
-        };
-        member["id"] == self.json["node"] || member["id"].as_u64().is_some_and(is_recent)
+    fn is_heard(&self, member: &Member) -> bool {
+        let ack = self.last_ack_ms(member.id);
+        let is_recent = ack.is_some_and(|age| age <= self.cluster.silence_max_ms);
+        member.id == self.cluster.node || (is_recent && !self.refusing.contains(&member.id))
     }
 
-    /// Returns the number of voters that answer, the number of all voters, and the number of voters in a majority.
-    fn voters(&self) -> (usize, usize, usize) {
-        let voters = self.members().iter();
-        let voters = voters.filter(|member| member["role"] == "voter");
-        let (heard, silent): (Vec<_>, Vec<_>) = voters.partition(|member| self.is_heard(member));
-        let quorum = self.json["quorum"].as_u64().unwrap_or(0);
-        let quorum = usize::try_from(quorum).unwrap_or(usize::MAX);
-        (heard.len(), heard.len() + silent.len(), quorum)
+    fn voters(&self) -> Voters {
+        let members = self.members().iter();
+        let voters = members.filter(|member| MemberRole::of(member) == MemberRole::Voter);
+        let heard = voters.clone().filter(|member| self.is_heard(member));
+        Voters {
+            heard: heard.count() as u64,
+            all: voters.count() as u64,
+            quorum: self.cluster.quorum,
+        }
     }
 
     /// Describes how many voters the cluster can lose.
     pub fn tolerance(&self) -> String {
-        let (heard, count, quorum) = self.voters();
+        let Voters { heard, all, quorum } = self.voters();
         match heard.checked_sub(quorum) {
-            Some(spare) => format!("can lose {spare} more of {count}"),
-            None => format!("no majority: {heard} of {count} answer, {quorum} are needed"),
+            Some(spare) => format!("can lose {spare} more of {all}"),
+            None => format!("no majority: {heard} of {all} answer, {quorum} are needed"),
         }
     }
 
     /// Returns the text for the column `STATE`, which describes the current activity of a member.
-    fn state(&self, member: &Value) -> String {
-        let own = member["id"] == self.json["node"];
-        let snapshot = match own {
-            true => incoming(&self.json["receiving_snapshot"]),
-            false => member["snapshot_percent"].as_u64(),
+    fn state(&self, member: &Member) -> String {
+        let own = member.id == self.cluster.node;
+        let snapshot = if own {
+            self.cluster
+                .receiving_snapshot
+                .as_ref()
+                .map(percent_received)
+        } else {
+            member.snapshot_percent
         };
         let word = match (self.leads(), own) {
             (true, false) if !self.is_heard(member) => "unreachable",
             _ if let Some(percent) = snapshot => return format!("snapshot {percent}%"),
             (_, true) => "-",
-            (false, _) => match member["id"].as_u64().and_then(|id| self.answers.get(&id)) {
+            (false, _) => match self.answers.get(&member.id) {
                 None => "?",
                 Some(Ok(_)) => "answers",
                 Some(Err(_)) => "unreachable",
@@ -468,25 +515,25 @@ impl View {
 
     /// Formats the view as human-readable text.
     fn render(&self) -> String {
-        let view = &self.json;
-        let leader = match &view["leader"]["id"] {
-            Value::Null => "none".to_owned(),
-            id => format!("n{id}"),
+        let view = &self.cluster;
+        let leader = match self.leader_id() {
+            Some(id) => format!("n{id}"),
+            None => "none".to_owned(),
         };
         let mut out = format!(
             "cluster {}   term {}   leader {leader}   as seen by n{}",
-            text(&view["cluster_id"]),
-            text(&view["term"]),
-            view["node"]
+            or_dash(view.cluster_id.as_ref()),
+            view.term,
+            view.node
         );
         // Only recovered and restored clusters have an epoch above 1.
-        if let Some(epoch) = view["epoch"].as_u64().filter(|epoch| *epoch > 1) {
+        if let Some(epoch) = view.epoch.filter(|epoch| *epoch > 1) {
             let _ = write!(out, "   epoch {epoch}");
         }
         if self.leads() {
             let _ = write!(out, "   {}", self.tolerance());
         }
-        if view["changing"] == true {
+        if view.changing {
             out.push_str("   the voters are changing");
         }
         out.push('\n');
@@ -503,46 +550,43 @@ impl View {
         )
     }
 
-    fn row(&self, member: &Value) -> Vec<String> {
-        let role = match member["id"] == self.json["leader"]["id"] {
-            true => "leader".to_owned(),
-            false => text(&member["role"]),
+    fn row(&self, member: &Member) -> Vec<String> {
+        let role = if self.leader_id() == Some(member.id) {
+            NodeRole::Leader.to_string()
+        } else {
+            member.role.clone()
         };
         // A leader does not acknowledge its own messages.
-        let ack = member["last_ack_ms"].as_u64();
-        let ack = ack.filter(|_| member["id"] != self.json["node"]);
-        let age = member["id"].as_u64().and_then(|id| self.ages.get(&id));
+        let ack = if member.id == self.cluster.node {
+            None
+        } else {
+            member.last_ack_ms
+        };
+        let age = self.ages.get(&member.id);
         vec![
-            format!("n{}", member["id"]),
+            format!("n{}", member.id),
             role,
             self.state(member),
-            text(&member["matched_index"]),
-            text(&member["lag_entries"]),
-            millis(age.copied(), "-"),
-            millis(ack, "-"),
-            text(&member["client_url"]),
+            or_dash(member.matched_index),
+            or_dash(member.lag_entries),
+            millis(age.copied()),
+            millis(ack),
+            member.client_url.clone(),
         ]
     }
 }
 
-fn text(value: &Value) -> String {
-    match value {
-        Value::Null => "-".to_owned(),
-        Value::String(text) => text.clone(),
-        other => other.to_string(),
-    }
+/// Returns `value` as text, or `-` if it is not known.
+fn or_dash(value: Option<impl ToString>) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
-/// Returns a time in milliseconds as text, or `absent` if it is not known.
-fn millis(time: Option<u64>, absent: &str) -> String {
-    time.map_or(absent.to_owned(), |ms| format!("{ms}ms"))
+fn millis(time: Option<u64>) -> String {
+    or_dash(time.map(|ms| format!("{ms}ms")))
 }
 
-/// Returns the percentage of a snapshot that a node has received.
-fn incoming(snapshot: &Value) -> Option<u64> {
-    let bytes = |name: &str| snapshot[name].as_str()?.parse::<u64>().ok();
-    let (done, total) = (bytes("done_bytes")?, bytes("total_bytes")?);
-    Some(done.saturating_mul(100) / total.max(1))
+fn percent_received(snapshot: &IncomingSnapshot) -> u64 {
+    snapshot.done_bytes.saturating_mul(100) / snapshot.total_bytes.max(1)
 }
 
 /// Pause between two tables of `--watch`.
@@ -573,14 +617,16 @@ impl Lag {
                 Ok(answer) => answer,
                 Err(error) => return Err(explained(global, &client, error).await),
             };
-            let replication = answer.json();
-            let members = replication["members"]
-                .as_array()
-                .map_or(&[][..], Vec::as_slice);
             match global.output {
-                Format::Json | Format::Jsonl => print(&format!("{replication}\n")),
-                Format::Csv => print(&csv.rows(members)),
-                Format::Table => print(&table_of(LAG_COLUMNS, members)),
+                Format::Json | Format::Jsonl => show(global.output, &answer.json()),
+                Format::Csv => {
+                    let body: ReplicationBody<Value> = decode(&answer)?;
+                    print(&csv.rows(&body.members));
+                }
+                Format::Table => {
+                    let body: ReplicationBody = decode(&answer)?;
+                    print(&tabulate(LAG_COLUMNS, &body.members));
+                }
             }
             if !self.watch {
                 return Ok(());
@@ -591,15 +637,15 @@ impl Lag {
 }
 
 /// Columns of the table that `quorate lag` prints.
-const LAG_COLUMNS: &[(&str, &str)] = &[
-    ("NODE", "/id"),
-    ("STATE", "/state"),
-    ("ENTRIES", "/lag_entries"),
-    ("BYTES", "/lag_bytes"),
-    ("AGE MS", "/staleness_ms"),
-    ("ROUND TRIP US", "/round_trip_us"),
-    ("LAST ACK MS", "/last_ack_ms"),
-    ("SNAPSHOT %", "/snapshot_percent"),
+const LAG_COLUMNS: &[Column<MemberLag>] = &[
+    ("NODE", |member| member.id.to_string()),
+    ("STATE", |member| member.state.to_string()),
+    ("ENTRIES", |member| member.lag_entries.to_string()),
+    ("BYTES", |member| member.lag_bytes.to_string()),
+    ("AGE MS", |member| optional(member.staleness_ms)),
+    ("ROUND TRIP US", |member| optional(member.round_trip_us)),
+    ("LAST ACK MS", |member| optional(member.last_ack_ms)),
+    ("SNAPSHOT %", |member| optional(member.snapshot_percent)),
 ];
 
 #[cfg(test)]

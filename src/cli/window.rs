@@ -1,23 +1,47 @@
 //! The commands for the old part of the journal: `quorate history` and `quorate period`.
 
 use clap::Subcommand;
+use quorate_client::api::retention::{PeriodFile, PeriodsBody, RetentionBody};
 use quorate_client::request::{Ask, Repeat};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::Global;
-use super::format::{Csv, Format, Lines, show, table_of};
+use super::format::{
+    Column, Csv, Format, decode, footer, nonzero, optional, print_record, record_lines, seconds,
+    show, tabulate,
+};
 use super::output::{Result, print};
 
 const PATH: &str = "/v1/history";
 
-const LINES: Lines = &[
-    ("age", "/age"),
-    ("entries", "/entries"),
-    ("bytes", "/bytes"),
-    ("closed up to index", "/closed_index"),
-    ("closed up to time", "/closed_at"),
-    ("journal bytes", "/journal_bytes"),
+const PERIOD_COLUMNS: &[Column<PeriodFile>] = &[
+    ("FILE", |period| period.file.clone()),
+    ("TRANSFERS", |period| period.transfers.to_string()),
+    ("BYTES", |period| period.bytes.to_string()),
+    ("HASH", |period| period.hash.clone()),
+    ("FOUND AT", |period| optional(period.path.as_ref())),
 ];
+
+/// The body of a request that sets the retention.
+#[derive(Serialize)]
+struct NewRetention {
+    age: String,
+    entries: u64,
+    bytes: String,
+}
+
+fn retention_text(retention: &RetentionBody) -> String {
+    let archived_at = retention.closed_at.as_deref().map(seconds);
+    record_lines(&[
+        ("age", retention.age.clone()),
+        ("entries", nonzero(retention.entries)),
+        ("bytes", retention.bytes.clone()),
+        ("closed up to index", retention.closed_index.to_string()),
+        ("closed up to time", optional(archived_at)),
+        ("journal bytes", retention.journal_bytes.to_string()),
+    ])
+}
 
 /// Show or set how long the journal keeps old values of keys, and transfers before they move to period files.
 #[derive(Debug, Subcommand)]
@@ -59,21 +83,22 @@ impl History {
             bytes,
         } = self
         else {
-            return global.show(&global.read(PATH), LINES).await.map(drop);
+            let answer = global.ask(&global.read(PATH)).await?;
+            print_record(global.output, &answer, retention_text);
+            footer(&answer);
+            return Ok(());
         };
         // A read at another level could bring back an old limit.
-        let before = global.ask(&Ask::get(PATH)).await?.json();
-        let limit =
-            |name: &str, given: Option<Value>| given.unwrap_or_else(|| before[name].clone());
-        let window = json!({
-            "age": limit("age", age.map(Value::from)),
-            "entries": limit("entries", entries.map(Value::from)),
-            "bytes": limit("bytes", bytes.map(Value::from)),
-        });
-        let ask = Ask::put(PATH, window.to_string().into(), Repeat::Never);
-        global
-            .write(&ask.header("content-type", "application/json"), LINES)
-            .await
+        let before: RetentionBody = decode(&global.ask(&Ask::get(PATH)).await?)?;
+        let limits = NewRetention {
+            age: age.unwrap_or(before.age),
+            entries: entries.map_or(before.entries, u64::from),
+            bytes: bytes.unwrap_or(before.bytes),
+        };
+        let ask = Ask::put(PATH, json!(limits).to_string().into(), Repeat::Never)
+            .header("content-type", "application/json");
+        print_record(global.output, &global.ask(&ask).await?, retention_text);
+        Ok(())
     }
 }
 
@@ -89,20 +114,16 @@ impl Period {
     /// Runs the command.
     pub async fn run(self, global: &Global) -> Result {
         let Period::List = self;
-        let listed = global.ask(&Ask::get("/v1/periods")).await?.json();
-        let periods = &listed["periods"];
-        let columns = [
-            ("FILE", "/file"),
-            ("TRANSFERS", "/transfers"),
-            ("BYTES", "/bytes"),
-            ("HASH", "/hash"),
-            ("FOUND AT", "/path"),
-        ];
-        match (global.output, periods.as_array()) {
-            (Format::Table, Some(rows)) => print(&table_of(&columns, rows)),
-            (Format::Csv, Some(rows)) => print(&Csv::default().rows(rows)),
-            (Format::Jsonl, Some(rows)) => rows.iter().for_each(|row| show(Format::Jsonl, row)),
-            (format, _) => show(format, periods),
+        let answer = global.ask(&Ask::get("/v1/periods")).await?;
+        let rows = || decode(&answer).map(|body: PeriodsBody<Value>| body.periods);
+        match global.output {
+            Format::Table => {
+                let body: PeriodsBody = decode(&answer)?;
+                print(&tabulate(PERIOD_COLUMNS, &body.periods));
+            }
+            Format::Csv => print(&Csv::default().rows(&rows()?)),
+            Format::Jsonl => rows()?.iter().for_each(|row| show(Format::Jsonl, row)),
+            Format::Json => show(Format::Json, &Value::Array(rows()?)),
         }
         Ok(())
     }

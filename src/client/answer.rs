@@ -12,6 +12,7 @@ use serde_json::{Map, Value};
 
 use super::pool::Content;
 pub use crate::api::answer::{Created, Existence, Page, SearchPage};
+use crate::api::problem::{InvalidPart, Outcome, ProblemBody};
 use crate::api::text;
 
 /// Returns the value of the header `name`, or `None` if it is absent or invalid.
@@ -149,6 +150,7 @@ pub enum Error {
 
 /// An error that a node reported, in the format of RFC 9457.
 #[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "ProblemBody<'_, ProblemExtra>")]
 pub struct Problem {
     /// HTTP status.
     pub status: u16,
@@ -157,28 +159,56 @@ pub struct Problem {
     /// status with which another program answered, such as `http_413`.
     pub code: String,
     /// Human-readable description of the error.
-    #[serde(default)]
     pub detail: String,
     /// Outcome of the request: `not_applied` or `unknown`.
     pub outcome: String,
     /// Set if a retry of the request may succeed.
-    #[serde(default)]
     pub retryable: bool,
     /// Id of the request. If the node logs requests, its log output contains the same id.
-    #[serde(default)]
     pub request_id: String,
     /// All errors found in the request.
-    #[serde(default)]
     pub errors: Vec<Value>,
     /// Log index of the state that refused the request. Absent if a node refused the request without reading the state.
-    #[serde(default, with = "text::option")]
     pub index: Option<u64>,
     /// The API path where the client can look up the result of the request.
-    #[serde(default)]
     pub check: Option<String>,
     /// Further JSON members of this problem, such as `fields` or `current`.
-    #[serde(flatten)]
     pub extra: Map<String, Value>,
+}
+
+/// The fields of a [`Problem`] that only some errors have.
+#[derive(Deserialize)]
+struct ProblemExtra {
+    #[serde(default, with = "text::option")]
+    index: Option<u64>,
+    check: Option<String>,
+    #[serde(flatten)]
+    others: Map<String, Value>,
+}
+
+impl From<ProblemBody<'_, ProblemExtra>> for Problem {
+    fn from(body: ProblemBody<'_, ProblemExtra>) -> Problem {
+        Problem {
+            status: body.status,
+            code: body.code.into_owned(),
+            detail: body.detail.into_owned(),
+            outcome: body.outcome.into_owned(),
+            retryable: body.retryable,
+            request_id: body.request_id.into_owned(),
+            errors: body.errors,
+            index: body.extra.index,
+            check: body.extra.check,
+            extra: body.extra.others,
+        }
+    }
+}
+
+impl Problem {
+    /// Returns true if the request has certainly changed nothing.
+    #[doc(hidden)]
+    pub fn is_not_applied(&self) -> bool {
+        self.outcome == Outcome::NotApplied.name()
+    }
 }
 
 impl fmt::Display for Problem {
@@ -202,12 +232,13 @@ impl fmt::Display for Problem {
 /// Describes one error in a request. The description begins with the location of the error, such as `/amount`, unless
 /// it already contains that location.
 fn invalid(wrong: &Value) -> String {
-    let place = ["pointer", "parameter", "header"].map(|kind| wrong[kind].as_str());
-    let place = place.into_iter().flatten().next().unwrap_or_default();
-    let detail = wrong["detail"].as_str().unwrap_or_default();
-    match detail.contains(place.trim_start_matches('/')) {
-        true => detail.to_owned(),
-        false => format!("{place}: {detail}"),
+    let part = InvalidPart::of(wrong);
+    let place = part.pointer.or(part.parameter).or(part.header);
+    let (place, detail) = (place.unwrap_or_default(), part.detail);
+    if detail.contains(place.trim_start_matches('/')) {
+        detail.to_owned()
+    } else {
+        format!("{place}: {detail}")
     }
 }
 
@@ -277,6 +308,18 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_problem_keeps_its_other_fields_as_extra() {
+        let body = json!({
+            "status": 412, "code": "precondition_failed", "outcome": "not_applied", "index": "7",
+            "errors": [{ "line": 3 }], "current": null,
+        });
+        let problem = Problem::deserialize(body).unwrap();
+        assert!(problem.is_not_applied());
+        assert_eq!((problem.index, problem.errors.len()), (Some(7), 1));
+        assert_eq!(json!(problem.extra), json!({ "current": null }));
+    }
 
     #[test]
     fn a_problem_names_each_place_once() {

@@ -8,6 +8,7 @@ use hyper::{Response, StatusCode};
 use super::answer::{Error, Problem, Rejection, Unavailable, Unknown, parsed};
 use super::pool::{Content, Lost, SendError, url};
 use super::request::{Ask, Key, Repeat};
+use crate::api::problem::{InvalidPart, Outcome};
 
 /// Name of a header that every answer of a node contains. An answer without this header comes from another program.
 pub const OF_A_NODE: &str = "quorate-served-by";
@@ -88,10 +89,12 @@ pub fn judge(ask: &Ask, address: &str, sent: Result<Response<Content>, Lost>) ->
             false => doubtful(ask, stranger(address, status), None, rest),
         };
     };
-    match (&*problem.outcome, is_passing(&problem)) {
-        ("not_applied", true) => not_now(problem.to_string(), Some(problem), rest),
-        ("not_applied", false) => Attempt::Refused(problem),
-        _ => doubtful(ask, problem.to_string(), problem.check, rest),
+    if !problem.is_not_applied() {
+        doubtful(ask, problem.to_string(), problem.check, rest)
+    } else if is_passing(&problem) {
+        not_now(problem.to_string(), Some(problem), rest)
+    } else {
+        Attempt::Refused(problem)
     }
 }
 
@@ -128,8 +131,8 @@ fn stranger(address: &str, status: StatusCode) -> String {
 pub fn refuses_deadline(response: &Response<Content>) -> bool {
     response.status() == StatusCode::BAD_REQUEST
         && problem(response).is_some_and(|problem| {
-            let mut places = problem.errors.iter().map(|error| &error["header"]);
-            places.any(|place| place == "Quorate-Timeout")
+            let mut parts = problem.errors.iter().map(InvalidPart::of);
+            parts.any(|part| part.header == Some("Quorate-Timeout"))
         })
 }
 
@@ -157,7 +160,7 @@ fn refused(status: StatusCode, code: String, why: String) -> Attempt {
         status: status.as_u16(),
         code,
         detail: why.clone(),
-        outcome: "not_applied".to_owned(),
+        outcome: Outcome::NotApplied.name().to_owned(),
         ..Problem::default()
     };
     not_now(why, Some(problem), None)

@@ -8,7 +8,7 @@ use super::Client;
 use super::answer::{Error, Read, Written};
 use super::request::{Ask, Repeat};
 pub use crate::api::cluster::{Formed, Leader, Member};
-use crate::api::text;
+use crate::api::status::{ClusterBody, FormationBody, MembersChangedBody, MovedBody};
 
 /// A node that is to become a member of a new or an existing cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -51,30 +51,39 @@ pub fn upgrade_ask() -> Ask {
 
 /// The result of a transfer of leadership.
 #[derive(Clone, Debug, Deserialize)]
+#[serde(from = "MovedBody")]
 pub struct Moved {
     /// `moved` if the leadership was transferred, or `unchanged` if the node was already the leader.
     pub result: String,
     /// Id of the leader.
     pub leader: u64,
     /// Term of the leader.
-    #[serde(with = "text")]
     pub term: u64,
+}
+
+impl From<MovedBody> for Moved {
+    fn from(body: MovedBody) -> Moved {
+        Moved {
+            result: body.result.to_string(),
+            leader: body.leader,
+            term: body.term,
+        }
+    }
 }
 
 /// A cluster as one node sees it.
 #[derive(Clone, Debug, Deserialize)]
+#[serde(from = "ClusterBody")]
 pub struct View {
     /// Id of the cluster. Absent before the cluster is formed.
     pub cluster_id: Option<String>,
     /// Epoch of the cluster. It is 1 for a newly formed cluster, and each recovery or restore increases it by 1.
-    #[serde(default)]
     pub epoch: Option<u64>,
     /// Id of the node that reported this state.
     pub node: u64,
     /// Role of the node: `leader`, `follower`, `candidate`, `learner` or `stopped`.
     pub role: String,
     /// Current term of the node.
-    #[serde(with = "text")]
     pub term: u64,
     /// The leader, if the node knows it.
     pub leader: Option<Leader>,
@@ -83,19 +92,14 @@ pub struct View {
     /// Number of voters in a majority.
     pub quorum: u64,
     /// Set while a change of the voters is in progress.
-    #[serde(default)]
     pub changing: bool,
     /// The smallest id that a new node may have. Absent before the cluster is formed.
-    #[serde(default)]
     pub next_node_id: Option<u64>,
     /// Index of the last entry in the node's log.
-    #[serde(default, with = "text::option")]
     pub last_log_index: Option<u64>,
     /// Index of the last entry that the node knows to be committed.
-    #[serde(default, with = "text::option")]
     pub commit_index: Option<u64>,
     /// Index of the last entry that the node has applied.
-    #[serde(default, with = "text::option")]
     pub applied_index: Option<u64>,
     /// Milliseconds since a majority last confirmed that this node leads. Absent if it does not lead.
     pub quorum_ack_ms: Option<u64>,
@@ -104,20 +108,53 @@ pub struct View {
     /// Set once the node has applied every entry that was committed before it started.
     pub recovered: bool,
     /// The reason why the leader refuses writes, if it does.
-    #[serde(default)]
     pub writes_refused: Option<String>,
     /// The fault that stopped consensus on the node, if there was one.
     pub fault: Option<String>,
 }
 
+impl From<ClusterBody> for View {
+    fn from(body: ClusterBody) -> View {
+        View {
+            cluster_id: body.cluster_id,
+            epoch: body.epoch,
+            node: body.node,
+            role: body.role.to_string(),
+            term: body.term,
+            leader: body.leader,
+            members: body.members,
+            quorum: body.quorum,
+            changing: body.changing,
+            next_node_id: body.next_node_id,
+            last_log_index: body.last_log_index,
+            commit_index: body.commit_index,
+            applied_index: body.applied_index,
+            quorum_ack_ms: body.quorum_ack_ms,
+            last_contact_ms: body.last_contact_ms,
+            recovered: body.recovered,
+            writes_refused: body.writes_refused,
+            fault: body.fault,
+        }
+    }
+}
+
 /// The result of forming a cluster.
 #[derive(Clone, Debug, Deserialize)]
+#[serde(from = "FormationBody")]
 pub struct Formation {
     /// Tells whether this request formed the cluster.
     pub result: Formed,
     /// The cluster as the node that answered sees it.
-    #[serde(flatten)]
     pub view: View,
+}
+
+impl From<FormationBody> for Formation {
+    fn from(body: FormationBody) -> Formation {
+        Formation {
+            result: body.result,
+            view: body.cluster.into(),
+        }
+    }
 }
 
 impl Client {
@@ -219,15 +256,24 @@ pub struct Terms {
 
 /// The result of a membership change.
 #[derive(Clone, Debug, Deserialize)]
+#[serde(from = "MembersChangedBody")]
 pub struct MembersChanged {
     /// `changed`, or `unchanged` if the membership was already as requested.
     pub result: String,
     /// Index of the log entry with the change. Absent if nothing had to be changed.
-    #[serde(default, with = "text::option")]
     pub membership_index: Option<u64>,
     /// The cluster as its leader sees it.
-    #[serde(flatten)]
     pub view: View,
+}
+
+impl From<MembersChangedBody> for MembersChanged {
+    fn from(body: MembersChangedBody) -> MembersChanged {
+        MembersChanged {
+            result: body.result.to_string(),
+            membership_index: body.membership_index,
+            view: body.cluster.into(),
+        }
+    }
 }
 
 impl Client {

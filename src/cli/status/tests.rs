@@ -1,18 +1,16 @@
-use serde_json::json;
-
 use super::*;
 
 fn view(third_ack_ms: Option<u64>) -> View {
     let member = |id: u64, ack: Option<u64>| {
         json!({ "id": id, "role": "voter", "client_url": "http://x:1", "matched_index": "7",
-                    "lag_entries": "0", "last_ack_ms": ack })
+                    "peer_addr": "x:2", "lag_entries": "0", "last_ack_ms": ack })
     };
     let json = json!({
         "cluster_id": "c", "node": 1, "role": "leader", "term": "3", "quorum": 2, "silence_max_ms": 1200,
-        "leader": { "id": 1, "client_url": "http://x:1" }, "quorum_ack_ms": 3, "fault": null,
+        "leader": { "id": 1, "client_url": "http://x:1" }, "quorum_ack_ms": 3, "fault": null, "recovered": true,
         "members": [member(1, Some(99_999)), member(2, Some(10)), member(3, third_ack_ms)],
     });
-    View::new(json, "x:1".to_owned())
+    View::new(json, "x:1".to_owned()).unwrap()
 }
 
 #[test]
@@ -26,14 +24,15 @@ fn a_silent_member_degrades_a_cluster() {
         assert!(shown.contains("unreachable"), "{shown}");
     }
     let mut old = view(Some(4000));
-    old.json["silence_max_ms"] = Value::Null;
+    old.json.as_object_mut().unwrap().remove("silence_max_ms");
+    let old = View::new(old.json, old.address).unwrap();
     assert!(old.problems().is_empty());
 }
 
 #[test]
 fn a_missing_replica_is_shown_and_does_not_degrade_a_cluster() {
     let mut view = view(None);
-    view.json["members"][2]["role"] = json!("replica");
+    view.cluster.members[2].role = "replica".to_owned();
     view.ages.insert(2, 41);
     assert!(view.problems().is_empty());
     let shown = view.render();
@@ -44,21 +43,22 @@ fn a_missing_replica_is_shown_and_does_not_degrade_a_cluster() {
 #[test]
 fn a_cluster_that_takes_no_writes_is_degraded() {
     let mut view = view(Some(20));
-    view.json["writes_refused"] = "the disk of node 1 is full".into();
+    view.cluster.writes_refused = Some("the disk of node 1 is full".into());
     assert_eq!(
         view.problems(),
         ["writes are refused: the disk of node 1 is full"]
     );
-    view.json["writes_refused"] = Value::Null;
+    view.cluster.writes_refused = None;
     assert!(view.problems().is_empty());
 }
 
 #[test]
 fn a_view_without_a_leader_is_degraded() {
     let mut follower = view(Some(1));
-    follower.json["role"] = "follower".into();
+    follower.cluster.role = NodeRole::Follower;
     assert_eq!(follower.problems(), ["no leader answers"]);
-    let empty = View::new(json!({ "members": [] }), "x:1".to_owned());
+    let mut empty = follower;
+    empty.cluster.members.clear();
     assert_eq!(empty.problems().len(), 1);
 }
 
@@ -66,11 +66,11 @@ fn a_view_without_a_leader_is_degraded() {
 fn a_member_without_contact_is_shown_with_the_reason() {
     let mut view = view(None);
     let gone = SendError::NotSent("connection refused".to_owned());
-    view.answers = [(2, Ok(json!({}))), (3, Err(gone))].into();
+    view.answers = [(2, Ok(Vec::new())), (3, Err(gone))].into();
     assert_eq!(view.problems(), ["n3 is unreachable: connection refused"]);
-    view.answers.insert(3, Ok(json!({})));
+    view.answers.insert(3, Ok(Vec::new()));
     assert!(view.problems()[0].contains("for the leader"), "{view:?}");
-    view.json["role"] = "follower".into();
+    view.cluster.role = NodeRole::Follower;
     let shown = view.render();
     assert!(
         shown.contains("answers") && !shown.contains("unreachable"),
@@ -82,9 +82,21 @@ fn a_member_without_contact_is_shown_with_the_reason() {
 fn only_a_fresh_message_proves_that_there_is_a_leader() {
     let mut follower = view(Some(1));
     assert!(follower.has_leader());
-    follower.json["role"] = "follower".into();
-    follower.json["last_contact_ms"] = 250.into();
+    follower.cluster.role = NodeRole::Follower;
+    follower.cluster.last_contact_ms = Some(250);
     assert!(follower.has_leader());
-    follower.json["last_contact_ms"] = 301.into();
+    follower.cluster.last_contact_ms = Some(301);
     assert!(!follower.has_leader());
+}
+
+#[test]
+fn a_dead_leader_is_the_only_change_to_the_json_of_a_node() {
+    let mut follower = view(None);
+    follower.cluster.role = NodeRole::Follower;
+    follower.json["of_a_later_version"] = 1.into();
+    let mut expected = follower.json.clone();
+    expected["leader"] = Value::Null;
+    follower.forget_dead_leader();
+    assert_eq!(follower.json, expected);
+    assert!(follower.render().contains("leader none"));
 }

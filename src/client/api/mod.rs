@@ -1,10 +1,14 @@
 //! The JSON of the HTTP API: the types that a node serializes and a client deserializes, and their schemas in the OpenAPI
 //! document.
 //!
-//! [`crate`] exports these types to other programs, so they are part of the public interface of this crate. A new field
-//! would break programs that create values of such a type. If a node sends more fields than the client's type has, the node
-//! therefore uses a separate type in [`quorate_server`]. The client ignores unknown fields. `serde(default)` marks fields that older
-//! nodes do not send.
+//! The documented types are part of the public interface of this crate. They get no new fields,
+//! because programs may create values of them. A hidden type whose name ends in `Body` has all
+//! fields of a response. The node, the client and the command line share it, and it can change with
+//! each version. A parameter `R` is the type of its rows, so that a reader can keep their JSON.
+//!
+//! The client ignores unknown fields. `serde(default)` marks fields that may be absent, because
+//! older nodes do not send them. The comments of a type with a schema are part of the OpenAPI
+//! document.
 
 pub mod answer;
 pub mod batch;
@@ -12,7 +16,16 @@ pub mod cluster;
 pub mod events;
 pub mod kv;
 pub mod ledgers;
+#[doc(hidden)]
+pub mod problem;
+#[doc(hidden)]
+pub mod replication;
+#[doc(hidden)]
+pub mod retention;
+#[doc(hidden)]
 pub mod schema;
+#[doc(hidden)]
+pub mod status;
 pub mod tokens;
 pub mod transfers;
 

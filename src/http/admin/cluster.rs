@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
-use quorate_client::api::cluster::{Formed, Joining, Leader};
-use quorate_client::api::text::Text;
+use quorate_client::api::cluster::{Formed, Leader};
+use quorate_client::api::status::{
+    ClusterBody, Effect, FormationBody, IncomingSnapshot, MembersChangedBody, MovedBody, NodeRole,
+};
 use quorate_client::api::{cluster, schema};
 use quorate_client::{authority, refuse_password};
 use quorate_net::tls::NodeTls;
 use quorate_raft::{
-    Changed, Initialized, Member, MemberChange, MemberStatus, Progress, Status, Transferred,
+    Changed, Initialized, Member, MemberChange, MemberStatus, Progress, Role, Status, Transferred,
 };
 use quorate_storage::millis;
 use serde::Serialize;
@@ -44,7 +46,7 @@ pub fn routes() -> Routes {
                 "Get this node's view of the cluster",
                 "Also works if the node belongs to no cluster. Fields that only the leader knows are null on other nodes.",
             )
-            .answers::<Cluster>(200, "This node's view of the cluster.")
+            .answers::<ClusterBody>(200, "This node's view of the cluster.")
             .sends(&["Quorate-Index"]),
         )
         .route(
@@ -59,8 +61,8 @@ pub fn routes() -> Routes {
             )
             .waits()
             .takes(describe(read_members), example)
-            .answers::<Formation>(201, "The cluster was formed.")
-            .answers::<Formation>(200, "The cluster was formed earlier, with the same members.")
+            .answers::<FormationBody>(201, "The cluster was formed.")
+            .answers::<FormationBody>(200, "The cluster was formed earlier, with the same members.")
             .sends(&["Quorate-Index"]),
         )
         .route(
@@ -77,7 +79,7 @@ pub fn routes() -> Routes {
             )
             .waits()
             .takes(describe(heir), json!({ "to": 2 }))
-            .answers::<Moved>(200, "The current leader."),
+            .answers::<MovedBody>(200, "The current leader."),
         )
         .route(
             "POST /v1/cluster/upgrade",
@@ -111,83 +113,12 @@ async fn upgrade(app: &Shared, call: &ClientRequest) -> Result {
     Ok(Answer::json(&Upgraded { level }))
 }
 
-fn roles() -> Object {
-    schema::one_of(&["leader", "follower", "candidate", "learner", "stopped"])
-}
-
 fn peer_addr() -> Object {
     schema::pattern("^[^:/ ]+:[0-9]{1,5}$")
 }
 
 fn client_url() -> Object {
     schema::pattern("^https?://[A-Za-z0-9.-]+:[0-9]{1,5}$")
-}
-
-/// This node's view of the cluster.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct Cluster {
-    /// The id of the cluster. Null if there is no cluster yet.
-    cluster_id: Option<String>,
-    /// The epoch of the cluster. It starts at 1 and increases with each recovery or restore. Null if there is no cluster yet.
-    epoch: Option<u64>,
-    /// The id of this node.
-    node: u64,
-    /// The role of this node.
-    #[schema(schema_with = roles)]
-    role: &'static str,
-    #[schema(schema_with = schema::digits)]
-    term: Text<u64>,
-    leader: Option<Leader>,
-    members: Vec<cluster::Member>,
-    /// The number of voters that form a majority.
-    quorum: usize,
-    /// Whether the set of voters is changing. During the change, decisions need a majority of the old set and of the new set.
-    changing: bool,
-    /// The smallest id allowed for a new node. Ids are never reused. Null if there is no cluster yet.
-    next_node_id: Option<u64>,
-    #[schema(schema_with = schema::maybe_digits)]
-    last_log_index: Option<Text<u64>>,
-    #[schema(schema_with = schema::maybe_digits)]
-    commit_index: Option<Text<u64>>,
-    #[schema(schema_with = schema::maybe_digits)]
-    applied_index: Option<Text<u64>>,
-    /// On the leader: milliseconds since the last acknowledgement by a majority.
-    quorum_ack_ms: Option<u64>,
-    /// Milliseconds since the last contact with a leader; 0 on the leader.
-    last_contact_ms: Option<u64>,
-    /// Milliseconds without an answer after which a member counts as unreachable.
-    silence_max_ms: u64,
-    /// Whether this node has applied all entries that were committed before its start.
-    recovered: bool,
-    /// The snapshot that this node is receiving; null if there is none.
-    receiving_snapshot: Option<Incoming>,
-    /// On the leader: the reason why it refuses all writes, or all that add data. A disk is full, or the nodes' states differ.
-    writes_refused: Option<String>,
-    /// How this node forms or joins a cluster by itself; null if it does not, or already belongs to one.
-    joining: Option<Joining>,
-    /// The reason why this node is no longer a member and stops; otherwise null.
-    removed: Option<String>,
-    /// The reason why this node cannot continue; otherwise null.
-    fault: Option<String>,
-    /// Problems that will stop this node unless an operator solves them, such as a certificate that expires soon. On the leader,
-    /// also the reason why the cluster does not accept all requests of the new version after an upgrade.
-    warnings: Vec<String>,
-    /// The applied index of this node.
-    #[schema(schema_with = schema::digits)]
-    index: Text<u64>,
-}
-
-/// A snapshot that this node is receiving because its log is too far behind.
-#[derive(Debug, Serialize, ToSchema)]
-struct Incoming {
-    /// The id of the leader that sends the snapshot.
-    from: u64,
-    /// The number of bytes that this node already has.
-    #[schema(schema_with = schema::digits)]
-    done_bytes: Text<u64>,
-    /// The size of the whole snapshot in bytes.
-    #[schema(schema_with = schema::digits)]
-    total_bytes: Text<u64>,
 }
 
 /// Returns the percentage of a snapshot that has already been transferred. An empty snapshot is treated as one byte long, to
@@ -215,47 +146,56 @@ fn view(member: MemberStatus, last: Option<u64>) -> cluster::Member {
     }
 }
 
-impl Cluster {
-    pub fn new(status: Status, index: u64, silence_max: Duration) -> Cluster {
-        let voters = status.members.iter().filter(|member| member.voter).count();
-        let last = status.last_log_index;
-        Cluster {
-            cluster_id: status.cluster_id,
-            epoch: Some(status.epoch).filter(|epoch| *epoch > 0),
-            node: status.node,
-            role: status.role.name(),
-            term: Text(status.term),
-            leader: status.leader.map(|(id, member)| Leader {
-                id,
-                client_url: member.client_url,
-            }),
-            quorum: if voters == 0 { 0 } else { voters / 2 + 1 },
-            changing: status.changing,
-            next_node_id: Some(status.next_id).filter(|id| *id > 0),
-            members: status
-                .members
-                .into_iter()
-                .map(|member| view(member, last))
-                .collect(),
-            last_log_index: last.map(Text),
-            commit_index: status.committed_index.map(Text),
-            applied_index: status.applied_index.map(Text),
-            quorum_ack_ms: status.quorum_ack_age.map(millis),
-            last_contact_ms: status.last_contact.map(millis),
-            silence_max_ms: millis(silence_max),
-            recovered: status.recovered,
-            receiving_snapshot: status.receiving.map(|progress| Incoming {
-                from: progress.peer,
-                done_bytes: Text(progress.done),
-                total_bytes: Text(progress.total),
-            }),
-            writes_refused: status.writes_refused,
-            joining: None,
-            removed: status.removed,
-            fault: status.fault,
-            warnings: status.upgrade.into_iter().collect(),
-            index: Text(index),
-        }
+/// Converts the status of this node to the type that the API returns.
+fn cluster_body(status: Status, index: u64, silence_max: Duration) -> ClusterBody {
+    let voters = status.members.iter().filter(|member| member.voter).count();
+    let last = status.last_log_index;
+    ClusterBody {
+        cluster_id: status.cluster_id,
+        epoch: Some(status.epoch).filter(|epoch| *epoch > 0),
+        node: status.node,
+        role: match status.role {
+            Role::Leader => NodeRole::Leader,
+            Role::Follower => NodeRole::Follower,
+            Role::Candidate => NodeRole::Candidate,
+            Role::Learner => NodeRole::Learner,
+            Role::Stopped => NodeRole::Stopped,
+        },
+        term: status.term,
+        leader: status.leader.map(|(id, member)| Leader {
+            id,
+            client_url: member.client_url,
+        }),
+        quorum: if voters == 0 {
+            0
+        } else {
+            voters as u64 / 2 + 1
+        },
+        changing: status.changing,
+        next_node_id: Some(status.next_id).filter(|id| *id > 0),
+        members: status
+            .members
+            .into_iter()
+            .map(|member| view(member, last))
+            .collect(),
+        last_log_index: last,
+        commit_index: status.committed_index,
+        applied_index: status.applied_index,
+        quorum_ack_ms: status.quorum_ack_age.map(millis),
+        last_contact_ms: status.last_contact.map(millis),
+        silence_max_ms: millis(silence_max),
+        recovered: status.recovered,
+        receiving_snapshot: status.receiving.map(|progress| IncomingSnapshot {
+            from: progress.peer,
+            done_bytes: progress.done,
+            total_bytes: progress.total,
+        }),
+        writes_refused: status.writes_refused,
+        joining: None,
+        removed: status.removed,
+        fault: status.fault,
+        warnings: status.upgrade.into_iter().collect(),
+        index,
     }
 }
 
@@ -264,9 +204,9 @@ impl Cluster {
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
     let index = app.raft.view().index();
-    let mut cluster = Cluster {
+    let mut cluster = ClusterBody {
         joining: app.joining(),
-        ..Cluster::new(app.raft.status(), index, app.silence_max)
+        ..cluster_body(app.raft.status(), index, app.silence_max)
     };
     let expiring = app.tls.iter().filter_map(NodeTls::warning);
     cluster.warnings.extend(expiring);
@@ -295,23 +235,12 @@ async fn init(app: &Shared, call: &ClientRequest) -> Result {
         Initialized::Formed => (StatusCode::CREATED, Formed::Now),
         Initialized::Already => (StatusCode::OK, Formed::Before),
     };
-    let body = Formation {
+    let body = FormationBody {
         result,
         requires_tokens: app.access.requires_tokens,
-        cluster: Cluster::new(app.raft.status(), index, app.silence_max),
+        cluster: cluster_body(app.raft.status(), index, app.silence_max),
     };
     Ok(Answer::json(&body).status(status).index(index))
-}
-
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = Formed)]
-struct Formation {
-    #[schema(inline)]
-    result: Formed,
-    /// True if requests to this node need a token.
-    requires_tokens: bool,
-    #[serde(flatten)]
-    cluster: Cluster,
 }
 
 /// Reads the members of a new cluster.
@@ -368,7 +297,7 @@ fn member_routes() -> Routes {
     let about = |id, summary, description| {
         Operation::new(id, "cluster", summary, description)
             .waits()
-            .answers::<MembersChanged>(
+            .answers::<MembersChangedBody>(
                 200,
                 "The change is in effect at the log index of the answer.",
             )
@@ -431,7 +360,7 @@ fn member_routes() -> Routes {
                  delays a write.",
             )
             .takes(describe(read_addition), joins)
-            .answers::<MembersChanged>(201, "The node was added."),
+            .answers::<MembersChangedBody>(201, "The node was added."),
         )
         .route(
             "PUT /v1/cluster/members/{id}",
@@ -460,23 +389,6 @@ fn member_routes() -> Routes {
                 schema::flag(),
             ),
         )
-}
-
-/// The result of a membership change, with this node's current view of the cluster.
-#[derive(Debug, Serialize, ToSchema)]
-struct MembersChanged {
-    /// `changed` by this request, or `unchanged` if the change was already in effect.
-    #[schema(schema_with = changed_or_not)]
-    result: &'static str,
-    /// Log index of the change; null if nothing was changed.
-    #[schema(schema_with = schema::maybe_digits)]
-    membership_index: Option<Text<u64>>,
-    #[serde(flatten)]
-    cluster: Cluster,
-}
-
-fn changed_or_not() -> Object {
-    schema::one_of(&["changed", "unchanged"])
 }
 
 /// Reads the id and the addresses of a new member.
@@ -602,34 +514,16 @@ async fn change_members(app: &Shared, change: MemberChange, deadline: Instant) -
     let changed = changing.await.expect("changing members does not panic")?;
     let index = app.raft.view().index();
     let (result, at, status) = match changed {
-        Changed::Now(at) if is_addition => ("changed", Some(at), StatusCode::CREATED),
-        Changed::Now(at) => ("changed", Some(at), StatusCode::OK),
-        Changed::Before => ("unchanged", None, StatusCode::OK),
+        Changed::Now(at) if is_addition => (Effect::Changed, Some(at), StatusCode::CREATED),
+        Changed::Now(at) => (Effect::Changed, Some(at), StatusCode::OK),
+        Changed::Before => (Effect::Unchanged, None, StatusCode::OK),
     };
-    let body = MembersChanged {
+    let body = MembersChangedBody {
         result,
-        membership_index: at.map(Text),
-        cluster: Cluster::new(app.raft.status(), index, app.silence_max),
+        membership_index: at,
+        cluster: cluster_body(app.raft.status(), index, app.silence_max),
     };
     Ok(Answer::json(&body).status(status).index(index))
-}
-
-/// The result of a leadership transfer.
-#[derive(Debug, Serialize, ToSchema)]
-struct Moved {
-    /// `moved` if the leader changed, or `unchanged` if the named node was already the leader.
-    #[schema(schema_with = moved_or_not)]
-    result: &'static str,
-    /// The id of the current leader.
-    leader: u64,
-    #[schema(schema_with = schema::digits)]
-    term: Text<u64>,
-    /// Milliseconds from the request to this answer.
-    took_ms: u64,
-}
-
-fn moved_or_not() -> Object {
-    schema::one_of(&["moved", "unchanged"])
 }
 
 fn heir(fields: &mut Fields<'_, '_>) -> Option<u64> {
@@ -649,10 +543,14 @@ async fn transfer_leader(app: &Shared, call: &ClientRequest) -> Result {
         term,
         moved,
     } = moving.await.expect("a transfer does not panic")?;
-    Ok(Answer::json(&Moved {
-        result: if moved { "moved" } else { "unchanged" },
+    Ok(Answer::json(&MovedBody {
+        result: if moved {
+            Effect::Moved
+        } else {
+            Effect::Unchanged
+        },
         leader,
-        term: Text(term),
+        term,
         took_ms: millis(call.received.elapsed()),
     }))
 }

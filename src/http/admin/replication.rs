@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use quorate_client::api::replication::{MemberLag, ReplicationBody, ReplicationState};
 use quorate_client::api::schema;
 use quorate_client::api::text::Text;
 use quorate_raft::{Agreement, Consistency, MemberStatus, NodeDigest, Role, Status};
@@ -20,15 +21,6 @@ use crate::routes::Routes;
 /// Maximum number of log entries that a member with the state `replicating` may lack. Under load, a few entries are always in
 /// transit.
 const IN_FLIGHT_MAX: u64 = 64;
-
-/// Values of the field `state`.
-const STATES: [&str; 5] = [
-    "leader",
-    "replicating",
-    "catching_up",
-    "snapshot",
-    "unreachable",
-];
 
 pub fn routes() -> Routes {
     let about = |id, summary, description| {
@@ -59,60 +51,8 @@ pub fn routes() -> Routes {
                 "Any node answers, because only the leader knows the other members, and other nodes forward the request to it.",
             )
             .waits()
-            .answers::<Replication>(200, "The replication to each member."),
+            .answers::<ReplicationBody>(200, "The replication to each member."),
         )
-}
-
-/// Replication as the leader sees it.
-#[derive(Debug, Serialize, ToSchema)]
-struct Replication {
-    /// The id of the leader.
-    leader: u64,
-    /// The last log index of the leader.
-    #[schema(schema_with = schema::digits)]
-    last_log_index: Text<u64>,
-    /// The last log index that a majority has on disk.
-    #[schema(schema_with = schema::digits)]
-    commit_index: Text<u64>,
-    members: Vec<Replica>,
-    /// The last log index that the leader has applied.
-    #[schema(schema_with = schema::digits)]
-    index: Text<u64>,
-}
-
-/// Replication to one member.
-#[derive(Debug, Serialize, ToSchema)]
-struct Replica {
-    id: u64,
-    /// `leader`, `replicating`, `catching_up` (more entries are missing than are normally on their way), `snapshot` (the member
-    /// receives a snapshot), or `unreachable`.
-    #[schema(schema_with = states)]
-    state: &'static str,
-    /// The last log index on the member's disk.
-    #[schema(schema_with = schema::maybe_digits)]
-    matched_index: Option<Text<u64>>,
-    /// The last log index that the member has applied, as it reported.
-    #[schema(schema_with = schema::maybe_digits)]
-    applied_index: Option<Text<u64>>,
-    /// The number of log entries that the member lacks on its disk.
-    #[schema(schema_with = schema::digits)]
-    lag_entries: Text<u64>,
-    /// The size of these entries in bytes.
-    #[schema(schema_with = schema::digits)]
-    lag_bytes: Text<u64>,
-    /// The proven maximum age of the member's data in milliseconds. It grows between the reports of the member. Null if nothing is
-    /// proven.
-    staleness_ms: Option<u64>,
-    /// The round-trip time of the last heartbeat in microseconds.
-    round_trip_us: Option<u64>,
-    /// Milliseconds since the member last acknowledged a message.
-    last_ack_ms: Option<u64>,
-    /// The percentage of a snapshot that the member already has; null if it receives none.
-    snapshot_percent: Option<u64>,
-}
-
-fn states() -> Object {
-    schema::one_of(&STATES)
 }
 
 async fn show_replication(app: &Shared, call: &ClientRequest) -> Result {
@@ -129,14 +69,14 @@ async fn show_replication(app: &Shared, call: &ClientRequest) -> Result {
         let index = raft.view().index();
         let members = status.members.iter().map(|member| {
             let bytes = raft.log_bytes_after(member.matched);
-            replica(&status, member, bytes, silence_max)
+            member_lag(&status, member, bytes, silence_max)
         });
-        let replication = Replication {
+        let replication = ReplicationBody {
             leader: status.node,
-            last_log_index: Text(status.last_log_index.unwrap_or(0)),
-            commit_index: Text(status.committed_index.unwrap_or(0)),
+            last_log_index: status.last_log_index.unwrap_or(0),
+            commit_index: status.committed_index.unwrap_or(0),
             members: members.collect(),
-            index: Text(index),
+            index,
         };
         Ok(Answer::json(&replication).index(index))
     })
@@ -144,28 +84,33 @@ async fn show_replication(app: &Shared, call: &ClientRequest) -> Result {
 }
 
 /// Describes the replication to `member`. `bytes` is the total size of the log entries that this member lacks.
-fn replica(status: &Status, member: &MemberStatus, bytes: u64, silence_max: Duration) -> Replica {
+fn member_lag(
+    status: &Status,
+    member: &MemberStatus,
+    bytes: u64,
+    silence_max: Duration,
+) -> MemberLag {
     let last = status.last_log_index.unwrap_or(0);
     let lag = last.saturating_sub(member.matched.unwrap_or(0));
     let is_leader = member.id == status.node;
     let state = match status.replication_to(member, silence_max) {
-        _ if is_leader => "leader",
-        Some(state @ ("unreachable" | "snapshot")) => state,
-        _ if lag > IN_FLIGHT_MAX => "catching_up",
-        _ => "replicating",
+        _ if is_leader => ReplicationState::Leader,
+        Some("unreachable") => ReplicationState::Unreachable,
+        Some("snapshot") => ReplicationState::Snapshot,
+        _ if lag > IN_FLIGHT_MAX => ReplicationState::CatchingUp,
+        _ => ReplicationState::Replicating,
     };
-    Replica {
+    MemberLag {
         id: member.id,
         state,
-        matched_index: member.matched.map(Text),
+        matched_index: member.matched,
         applied_index: if is_leader {
             status.applied_index
         } else {
             member.applied
-        }
-        .map(Text),
-        lag_entries: Text(lag),
-        lag_bytes: Text(if lag == 0 { 0 } else { bytes }),
+        },
+        lag_entries: lag,
+        lag_bytes: if lag == 0 { 0 } else { bytes },
         staleness_ms: if is_leader {
             Some(0)
         } else {

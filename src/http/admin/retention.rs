@@ -1,5 +1,5 @@
-//! The window of the journal, and the period files with the ledger records that have left it. Each node has its own copies of the files,
-//! so requests for them are never forwarded.
+//! The endpoints for the retention of the journal and for period files. Each node has its own
+//! copies of the files, so requests for them are never forwarded.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -8,14 +8,11 @@ use axum::body::Body;
 use axum::http::header;
 use bytes::Bytes;
 use futures_util::stream;
+use quorate_client::api::retention::{PeriodFile, PeriodsBody, RetentionBody, ages, sizes};
 use quorate_client::api::schema;
-use quorate_client::api::text::Text;
 use quorate_machine::{Command, Fault, Window};
 use quorate_storage::state::{Period, Retention};
-use serde::Serialize;
 use serde_json::json;
-use utoipa::ToSchema;
-use utoipa::openapi::Object;
 
 use crate::access::{BACKUP, CHANGE_CLUSTER, READ_CLUSTER};
 use crate::app::{Shared, blocking};
@@ -60,7 +57,7 @@ pub fn routes() -> Routes {
                  records move to period files.",
             )
             .reads()
-            .answers::<History>(200, "The window, and how far the node that answers has closed the journal."),
+            .answers::<RetentionBody>(200, "The window, and how far the node that answers has closed the journal."),
         )
         .route(
             "PUT /v1/history",
@@ -74,7 +71,7 @@ pub fn routes() -> Routes {
             )
             .waits()
             .takes(describe(read), json!({ "age": "24h", "entries": 1_000_000, "bytes": "1GiB" }))
-            .answers::<History>(200, "The new window."),
+            .answers::<RetentionBody>(200, "The new window."),
         )
         .route(
             "GET /v1/periods",
@@ -85,7 +82,7 @@ pub fn routes() -> Routes {
                 "List the period files of this node",
                 "Lists every period that this node has closed, the oldest first, with the place of its file.",
             )
-            .answers::<Periods>(200, "The periods."),
+            .answers::<PeriodsBody>(200, "The periods."),
         )
         .route(
             "GET /v1/periods/{number}",
@@ -102,60 +99,24 @@ pub fn routes() -> Routes {
         )
 }
 
-/// The window of the journal.
-#[derive(Debug, Serialize, ToSchema)]
-struct History {
-    /// The maximum age of an entry. With `forever`, nothing is closed, whatever the other limits are.
-    #[schema(schema_with = ages)]
-    age: String,
-    /// The maximum number of later log entries.
-    #[schema(schema_with = schema::small)]
-    entries: u64,
-    /// The maximum size of the later part of the journal.
-    #[schema(schema_with = sizes)]
-    bytes: String,
-    /// The log index of the last closed entry, or 0.
-    #[schema(schema_with = schema::digits)]
-    closed_index: Text<u64>,
-    /// The log time of this entry. Null if nothing is closed.
-    #[schema(required = true)]
-    closed_at: Option<String>,
-    /// The approximate size of the journal in bytes, including the newest part, which is still in memory.
-    #[schema(schema_with = schema::digits)]
-    journal_bytes: Text<u64>,
-    /// The log index of this write, or the applied index of this read.
-    #[schema(schema_with = schema::digits)]
-    index: Text<u64>,
-}
-
-impl From<Retention> for History {
-    fn from(history: Retention) -> History {
-        let Window {
-            age_ns,
-            entries,
-            bytes,
-        } = history.window;
-        History {
-            age: match age_ns {
-                Window::FOREVER => FOREVER.to_owned(),
-                _ => with_unit(age_ns, AGES),
-            },
-            entries,
-            bytes: with_unit(bytes, SIZES),
-            closed_index: Text(history.floor),
-            closed_at: (history.floor > 0).then(|| rfc3339(history.floor_ns)),
-            journal_bytes: Text(history.journal_bytes),
-            index: Text(history.index),
-        }
+fn retention_body(retention: Retention) -> RetentionBody {
+    let Window {
+        age_ns,
+        entries,
+        bytes,
+    } = retention.window;
+    RetentionBody {
+        age: match age_ns {
+            Window::FOREVER => FOREVER.to_owned(),
+            _ => with_unit(age_ns, AGES),
+        },
+        entries,
+        bytes: with_unit(bytes, SIZES),
+        closed_index: retention.floor,
+        closed_at: (retention.floor > 0).then(|| rfc3339(retention.floor_ns)),
+        journal_bytes: retention.journal_bytes,
+        index: retention.index,
     }
-}
-
-fn ages() -> Object {
-    schema::pattern("^(forever|[1-9][0-9]{0,5}(s|m|h)|[1-9][0-9]{0,3}d)$")
-}
-
-fn sizes() -> Object {
-    schema::pattern("^[1-9][0-9]{0,5}(KiB|MiB|GiB|TiB)$")
 }
 
 /// Parses a number of at most six digits with one of `units`.
@@ -206,8 +167,8 @@ fn read(fields: &mut Fields<'_, '_>) -> Window {
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let permit = app.permit(call.only_read_terms()?).await?;
     let view = app.raft.view();
-    let history = blocking(move || view.history()).await?;
-    Ok(Answer::json(&History::from(history)).read(history.index, &permit))
+    let retention = blocking(move || view.history()).await?;
+    Ok(Answer::json(&retention_body(retention)).read(retention.index, &permit))
 }
 
 async fn set(app: &Shared, call: &ClientRequest) -> Result {
@@ -215,46 +176,13 @@ async fn set(app: &Shared, call: &ClientRequest) -> Result {
     let window = read_object(&call.body, read)?;
     let written = app.raft.write(&Command::Window(window), deadline).await?;
     let (view, index) = (app.raft.view(), written.index);
-    let history = blocking(move || view.history()).await?;
-    let history = Retention {
+    let retention = blocking(move || view.history()).await?;
+    let retention = Retention {
         window,
         index,
-        ..history
+        ..retention
     };
-    Ok(Answer::json(&History::from(history)))
-}
-
-/// The periods that a node has closed.
-#[derive(Debug, Serialize, ToSchema)]
-struct Periods {
-    periods: Vec<PeriodFile>,
-}
-
-/// The ledger records of a closed part of the journal.
-#[derive(Debug, Serialize, ToSchema)]
-struct PeriodFile {
-    /// The number of the period, from 1.
-    #[schema(schema_with = schema::small)]
-    number: u32,
-    /// The path below the folder for periods.
-    file: String,
-    /// The BLAKE3 hash of the file.
-    hash: String,
-    /// The size of the file in bytes.
-    #[schema(schema_with = schema::digits)]
-    bytes: Text<u64>,
-    /// The number of transfers, posted or refused.
-    #[schema(schema_with = schema::digits)]
-    transfers: Text<u64>,
-    /// The log time of the first record.
-    #[schema(schema_with = schema::time)]
-    from: String,
-    /// The first log time after the last record.
-    #[schema(schema_with = schema::time)]
-    to: String,
-    /// The place where this node has found the file. Null if it is missing.
-    #[schema(required = true)]
-    path: Option<String>,
+    Ok(Answer::json(&retention_body(retention)))
 }
 
 async fn list(app: &Shared, call: &ClientRequest) -> Result {
@@ -265,8 +193,8 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
             number: period.number,
             file: period.name(),
             hash: hex::encode(period.hash),
-            bytes: Text(period.bytes),
-            transfers: Text(period.transfers),
+            bytes: period.bytes,
+            transfers: period.transfers,
             from: rfc3339(period.times_ns[0]),
             to: rfc3339(period.times_ns[1] + 1),
             path: view
@@ -276,7 +204,7 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
         Ok(view.periods().into_iter().map(described).collect())
     });
     let periods = periods.await?;
-    Ok(Answer::json(&Periods { periods }))
+    Ok(Answer::json(&PeriodsBody { periods }))
 }
 
 async fn send(app: &Shared, call: &ClientRequest) -> Result {

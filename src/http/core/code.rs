@@ -1,26 +1,8 @@
 //! The table of error codes. Each row contains the name, HTTP status, retryability, title, cause and remedy of a code.
 
 use axum::http::StatusCode;
+pub use quorate_client::api::problem::Outcome;
 use quorate_machine::Rejection;
-
-/// Tells whether the requested change may have been made, although the request failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Outcome {
-    /// The change was not made and never will be, unless the client requests it again.
-    NotApplied,
-    /// The change may have been made, may still be made later, or may never be made.
-    Unknown,
-}
-
-impl Outcome {
-    /// Returns the name of the outcome in JSON.
-    pub fn name(self) -> &'static str {
-        match self {
-            Outcome::NotApplied => "not_applied",
-            Outcome::Unknown => "unknown",
-        }
-    }
-}
 
 /// A row of the table of error codes.
 pub struct Row {

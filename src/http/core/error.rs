@@ -8,12 +8,14 @@ pub use crate::core::code::{Code, Outcome};
 
 use axum::http::{HeaderName, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
+use quorate_client::api::problem::{InvalidPart, ProblemBody};
 use quorate_machine::reply::fields;
 use quorate_machine::{
     Archived, Exceeded, Fault, Rejection, Reply, TXN_BYTES_MAX, TXN_KEYS_MAX, TXN_WORK_MAX,
     TransferResult, idempotency,
 };
 use quorate_raft::{Member, MemberError, ReadError, WriteError, Written};
+use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use crate::core::answer::{Answer, Permitted, read_headers};
@@ -37,6 +39,17 @@ pub struct Problem {
     pub errors: Vec<ValidationErrors>,
     /// Additional headers of this error, such as `Allow`.
     pub headers: Vec<(HeaderName, HeaderValue)>,
+}
+
+/// The fields of an error response beside those of [`ProblemBody`].
+#[derive(Serialize)]
+struct ProblemContext<'a> {
+    r#type: String,
+    title: &'a str,
+    instance: &'a str,
+    raft: &'a Value,
+    #[serde(flatten)]
+    extra: &'a Map<String, Value>,
 }
 
 impl Problem {
@@ -109,23 +122,24 @@ impl Problem {
         } else {
             self.outcome
         };
-        let mut body = json!({
-            "type": format!("/errors/{}", code.name()),
-            "title": code.title(),
-            "status": code.status().as_u16(),
-            "code": code.name(),
-            "detail": self.detail,
-            "instance": call.uri.path(),
-            "outcome": outcome.name(),
-            "retryable": code.retryable() && (outcome == Outcome::NotApplied || call.is_retry_safe()),
-            "request_id": call.request_id,
-            "raft": raft,
-        });
-        let members = body.as_object_mut().expect("made as an object above");
-        members.extend(self.extra.clone());
-        if !self.errors.is_empty() {
-            body["errors"] = self.errors.iter().map(ValidationErrors::json).collect();
-        }
+        let body = ProblemBody {
+            status: code.status().as_u16(),
+            code: code.name().into(),
+            detail: self.detail.as_str().into(),
+            outcome: outcome.name().into(),
+            retryable: code.retryable() && (outcome == Outcome::NotApplied || call.is_retry_safe()),
+            request_id: call.request_id.as_str().into(),
+            extra: ProblemContext {
+                r#type: format!("/errors/{}", code.name()),
+                title: code.title(),
+                instance: call.uri.path(),
+                raft,
+                extra: &self.extra,
+            },
+            errors: self.errors.iter().map(ValidationErrors::json).collect(),
+        };
+        // A JSON value sorts the fields, and has each name only once.
+        let body = json!(body);
         let mut response = (code.status(), format!("{body}\n")).into_response();
         let headers = response.headers_mut();
         headers.insert(
@@ -508,17 +522,19 @@ pub struct ValidationErrors {
 impl ValidationErrors {
     /// Returns the error as an element of the JSON array `errors`.
     pub fn json(&self) -> Value {
-        let (kind, place) = match &self.place {
-            Place::Pointer(pointer) => ("pointer", json!(pointer)),
-            Place::Line(line) => ("line", json!(line)),
-            Place::Parameter(name) => ("parameter", json!(name)),
-            Place::Header(name) => ("header", json!(name)),
+        let mut part = InvalidPart {
+            code: self.code.name(),
+            detail: &self.detail,
+            allowed: self.allowed.into(),
+            ..InvalidPart::default()
         };
-        let mut value = json!({ kind: place, "code": self.code.name(), "detail": self.detail });
-        if !self.allowed.is_empty() {
-            value["allowed"] = self.allowed.into();
+        match &self.place {
+            Place::Pointer(pointer) => part.pointer = Some(pointer),
+            Place::Line(line) => part.line = Some(*line),
+            Place::Parameter(name) => part.parameter = Some(name),
+            Place::Header(name) => part.header = Some(name),
         }
-        value
+        json!(part)
     }
 }
 

@@ -1,0 +1,234 @@
+//! A node's view of its cluster, and the responses to changes of the cluster.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use utoipa::openapi::Object;
+
+use super::cluster::{Formed, Joining, Leader, Member};
+use super::{schema, text};
+
+/// This node's view of the cluster.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Cluster, bound = "")]
+pub struct ClusterBody<R = Member> {
+    /// The id of the cluster. Null if there is no cluster yet.
+    pub cluster_id: Option<String>,
+    /// The epoch of the cluster. It starts at 1 and increases with each recovery or restore. Null if there is no cluster yet.
+    pub epoch: Option<u64>,
+    /// The id of this node.
+    pub node: u64,
+    /// The role of this node.
+    #[schema(schema_with = roles)]
+    pub role: NodeRole,
+    #[schema(schema_with = schema::digits)]
+    #[serde(with = "text")]
+    pub term: u64,
+    pub leader: Option<Leader>,
+    #[schema(value_type = Vec<Member>)]
+    pub members: Vec<R>,
+    /// The number of voters that form a majority.
+    pub quorum: u64,
+    /// Whether the set of voters is changing. During the change, decisions need a majority of the old set and of the new set.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub changing: bool,
+    /// The smallest id allowed for a new node. Ids are never reused. Null if there is no cluster yet.
+    pub next_node_id: Option<u64>,
+    #[schema(schema_with = schema::maybe_digits)]
+    #[serde(default, with = "text::option")]
+    pub last_log_index: Option<u64>,
+    #[schema(schema_with = schema::maybe_digits)]
+    #[serde(default, with = "text::option")]
+    pub commit_index: Option<u64>,
+    #[schema(schema_with = schema::maybe_digits)]
+    #[serde(default, with = "text::option")]
+    pub applied_index: Option<u64>,
+    /// On the leader: milliseconds since the last acknowledgement by a majority.
+    pub quorum_ack_ms: Option<u64>,
+    /// Milliseconds since the last contact with a leader; 0 on the leader.
+    pub last_contact_ms: Option<u64>,
+    /// Milliseconds without an answer after which a member counts as unreachable.
+    #[serde(default = "first_silence_max_ms")]
+    #[schema(required = true)]
+    pub silence_max_ms: u64,
+    /// Whether this node has applied all entries that were committed before its start.
+    pub recovered: bool,
+    /// The snapshot that this node is receiving; null if there is none.
+    pub receiving_snapshot: Option<IncomingSnapshot>,
+    /// On the leader: the reason why it refuses all writes, or all that add data. A disk is full, or the nodes' states differ.
+    pub writes_refused: Option<String>,
+    /// How this node forms or joins a cluster by itself; null if it does not, or already belongs to one.
+    pub joining: Option<Joining>,
+    /// The reason why this node is no longer a member and stops; otherwise null.
+    pub removed: Option<String>,
+    /// The reason why this node cannot continue; otherwise null.
+    pub fault: Option<String>,
+    /// Problems that will stop this node unless an operator solves them, such as a certificate that expires soon. On the leader,
+    /// also the reason why the cluster does not accept all requests of the new version after an upgrade.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub warnings: Vec<String>,
+    /// The applied index of this node.
+    #[schema(schema_with = schema::digits, required = true)]
+    #[serde(default, with = "text")]
+    pub index: u64,
+}
+
+/// Nodes of the first release do not report `silence_max_ms`. It is twice their default
+/// `election_max`.
+fn first_silence_max_ms() -> u64 {
+    4000
+}
+
+/// The role of a node in consensus.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum NodeRole {
+    Leader,
+    Follower,
+    Candidate,
+    Learner,
+    Stopped,
+    /// A value of another version.
+    #[serde(untagged)]
+    Other(String),
+}
+
+impl fmt::Display for NodeRole {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+fn roles() -> Object {
+    schema::one_of(&["leader", "follower", "candidate", "learner", "stopped"])
+}
+
+/// The role that the membership gives a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemberRole {
+    Voter,
+    Learner,
+    /// A permanent learner.
+    Replica,
+    /// A value of another version.
+    Other,
+}
+
+impl MemberRole {
+    /// Returns the role of `member`, whose released field is a string.
+    pub fn of(member: &Member) -> MemberRole {
+        match member.role.as_str() {
+            "voter" => MemberRole::Voter,
+            "learner" => MemberRole::Learner,
+            "replica" => MemberRole::Replica,
+            _ => MemberRole::Other,
+        }
+    }
+}
+
+/// A snapshot that this node is receiving because its log is too far behind.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Incoming)]
+pub struct IncomingSnapshot {
+    /// The id of the leader that sends the snapshot.
+    pub from: u64,
+    /// The number of bytes that this node already has.
+    #[schema(schema_with = schema::digits)]
+    #[serde(with = "text")]
+    pub done_bytes: u64,
+    /// The size of the whole snapshot in bytes.
+    #[schema(schema_with = schema::digits)]
+    #[serde(with = "text")]
+    pub total_bytes: u64,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Formed)]
+pub struct FormationBody {
+    #[schema(inline)]
+    pub result: Formed,
+    /// True if requests to this node need a token.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub requires_tokens: bool,
+    #[serde(flatten)]
+    pub cluster: ClusterBody,
+}
+
+/// Tells whether a request has changed the members or moved the leadership.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Effect {
+    Changed,
+    Moved,
+    Unchanged,
+    /// A value of another version.
+    #[serde(untagged)]
+    Other(String),
+}
+
+impl fmt::Display for Effect {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+/// The result of a membership change, with this node's current view of the cluster.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = MembersChanged)]
+pub struct MembersChangedBody {
+    /// `changed` by this request, or `unchanged` if the change was already in effect.
+    #[schema(schema_with = changed_or_not)]
+    pub result: Effect,
+    /// Log index of the change; null if nothing was changed.
+    #[schema(schema_with = schema::maybe_digits)]
+    #[serde(default, with = "text::option")]
+    pub membership_index: Option<u64>,
+    #[serde(flatten)]
+    pub cluster: ClusterBody,
+}
+
+fn changed_or_not() -> Object {
+    schema::one_of(&["changed", "unchanged"])
+}
+
+/// The result of a leadership transfer.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Moved)]
+pub struct MovedBody {
+    /// `moved` if the leader changed, or `unchanged` if the named node was already the leader.
+    #[schema(schema_with = moved_or_not)]
+    pub result: Effect,
+    /// The id of the current leader.
+    pub leader: u64,
+    #[schema(schema_with = schema::digits)]
+    #[serde(with = "text")]
+    pub term: u64,
+    /// Milliseconds from the request to this answer.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub took_ms: u64,
+}
+
+fn moved_or_not() -> Object {
+    schema::one_of(&["moved", "unchanged"])
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_role_keeps_its_name_even_if_it_is_unknown() {
+        let unknown = NodeRole::Other("observer".to_owned());
+        for (name, role) in [("leader", NodeRole::Leader), ("observer", unknown)] {
+            assert_eq!(NodeRole::deserialize(json!(name)).unwrap(), role);
+            assert_eq!(role.to_string(), name);
+        }
+    }
+}
