@@ -17,7 +17,7 @@ use hdrhistogram::Histogram;
 use quorate_client::ledgers::NewLedger;
 use quorate_client::request::new_key;
 use quorate_client::{Ask, Client, Error, Problem, Rejection, Unavailable, Unknown, authority};
-use quorate_storage::nanos;
+use quorate_machine::units::{nanos, parse_duration};
 use serde::Serialize;
 use serde_json::json;
 use tokio::task::JoinSet;
@@ -83,8 +83,7 @@ pub struct Bench {
 }
 
 fn age(text: &str) -> Result<Duration, String> {
-    quorate_server::parse_duration(text)
-        .ok_or_else(|| format!("{text:?} is not a duration such as 100ms or 1s"))
+    parse_duration(text).map_err(|_| format!("{text:?} is not a duration such as 100ms or 1s"))
 }
 
 impl Bench {

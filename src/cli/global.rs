@@ -10,6 +10,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use quorate_client::ask::quoted;
 use quorate_client::{Answer, Ask, Client, Error, Level, Options, Session};
+use quorate_machine::units::parse_duration;
 use quorate_net::tls::Connector;
 use quorate_storage::directory::found;
 use tokio::runtime::Builder;
@@ -123,7 +124,8 @@ fn set(path: Option<&PathBuf>) -> Option<&Path> {
 }
 
 fn duration(text: &str) -> Result<Duration, String> {
-    quorate_server::parse_duration(text)
+    parse_duration(text)
+        .ok()
         .filter(|duration| !duration.is_zero())
         .ok_or_else(|| format!("{text:?} is not a duration such as 500ms, 5s or 1m"))
 }

@@ -10,11 +10,11 @@ use quorate_client::api::status::{
 };
 use quorate_client::api::{cluster, schema};
 use quorate_client::{authority, refuse_password};
+use quorate_machine::units::millis;
 use quorate_net::tls::NodeTls;
 use quorate_raft::{
     Changed, Initialized, Member, MemberChange, MemberStatus, Progress, Role, Status, Transferred,
 };
-use quorate_storage::millis;
 use serde::Serialize;
 use serde_json::json;
 use utoipa::ToSchema;

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use quorate_client::api::retention::{PeriodFile, PeriodsBody, RetentionBody, ages, sizes};
 use quorate_client::api::schema;
+use quorate_machine::units::{self, Units};
 use quorate_machine::{Command, Fault, Window};
 use quorate_storage::state::{Period, Retention};
 use serde_json::json;
@@ -27,8 +28,7 @@ const PIECE_LEN: u64 = 256 << 10;
 /// The age that keeps the whole journal.
 const FOREVER: &str = "forever";
 
-/// Units of a limit with their factors, the largest first.
-type Units = &'static [(&'static str, u64)];
+/// Units of the age, in nanoseconds.
 const AGES: Units = &[
     ("h", 3_600_000_000_000),
     ("m", 60_000_000_000),
@@ -108,10 +108,10 @@ fn retention_body(retention: Retention) -> RetentionBody {
     RetentionBody {
         age: match age_ns {
             Window::FOREVER => FOREVER.to_owned(),
-            _ => with_unit(age_ns, AGES),
+            _ => units::format(age_ns, AGES),
         },
         entries,
-        bytes: with_unit(bytes, SIZES),
+        bytes: units::format(bytes, SIZES),
         closed_index: retention.floor,
         closed_at: (retention.floor > 0).then(|| rfc3339(retention.floor_ns)),
         journal_bytes: retention.journal_bytes,
@@ -121,10 +121,11 @@ fn retention_body(retention: Retention) -> RetentionBody {
 
 /// Parses a number of at most six digits with one of `units`.
 fn parse(text: &str, units: Units) -> Option<u64> {
-    let (digits, unit) = text.split_at(text.bytes().take_while(u8::is_ascii_digit).count());
-    let (_, factor) = units.iter().find(|(name, _)| *name == unit)?;
-    let number: u64 = digits.parse().ok()?;
-    (digits.len() <= 6 && !digits.starts_with('0')).then(|| number * factor)
+    let (digits, _) = units::split(text);
+    if digits.len() > 6 || digits.starts_with('0') {
+        return None;
+    }
+    units::parse(text, units).ok()
 }
 
 /// Parses an age, and returns it in nanoseconds.
@@ -135,15 +136,6 @@ fn age(text: &str) -> Option<u64> {
         Some(digits) if digits.len() <= 4 => parse(text, DAYS),
         _ => parse(text, AGES),
     }
-}
-
-/// Returns `number` in the largest unit that needs no fraction.
-fn with_unit(number: u64, units: Units) -> String {
-    let fits = units
-        .iter()
-        .find(|(_, factor)| number.is_multiple_of(*factor));
-    let (name, factor) = fits.unwrap_or(&units[units.len() - 1]);
-    format!("{}{name}", number / factor)
 }
 
 fn read(fields: &mut Fields<'_, '_>) -> Window {

@@ -10,9 +10,10 @@ use axum::http::StatusCode;
 use quorate_client::api::answer::Indexed;
 use quorate_client::api::schema;
 use quorate_client::api::tokens::{NewToken, Token, Tokens};
+use quorate_machine::units::nanos;
 use quorate_machine::{ACCESS_KEY, Command, Expect, KvPut, Rejection, Reply, VALUE_LEN_MAX};
 use quorate_raft::ReadLevel;
-use quorate_storage::{nanos, now_ns};
+use quorate_storage::now_ns;
 use serde_json::json;
 
 use crate::access;

@@ -11,8 +11,8 @@ use axum::response::{IntoResponse, Response};
 use quorate_client::api::problem::{InvalidPart, ProblemBody};
 use quorate_machine::reply::fields;
 use quorate_machine::{
-    Archived, Exceeded, Fault, Rejection, Reply, TXN_BYTES_MAX, TXN_KEYS_MAX, TXN_WORK_MAX,
-    TransferResult, idempotency,
+    Archived, Exceeded, Fault, FaultKind, Rejection, Reply, TXN_BYTES_MAX, TXN_KEYS_MAX,
+    TXN_WORK_MAX, TransferResult, idempotency,
 };
 use quorate_raft::{Member, MemberError, ReadError, WriteError, Written};
 use serde::Serialize;
@@ -338,11 +338,11 @@ impl From<MemberError> for ApiError {
 
 impl From<Fault> for ApiError {
     fn from(fault: Fault) -> ApiError {
-        if let Some(Archived {
+        if let FaultKind::Archived(Archived {
             file,
             hash,
             times_ns: [first_ns, last_ns],
-        }) = fault.archived.as_deref()
+        }) = fault.kind()
         {
             let (from, to) = (rfc3339(*first_ns), rfc3339(last_ns + 1));
             let detail = format!(
