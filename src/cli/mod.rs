@@ -21,6 +21,7 @@ mod kv;
 mod ledger;
 mod list;
 mod lock;
+mod logging;
 mod output;
 mod program;
 mod serve;
@@ -30,7 +31,6 @@ mod trial_balance;
 mod unit;
 mod window;
 
-use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -38,7 +38,6 @@ use clap::{Args, CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
 use quorate_machine::mutants;
 use tokio::signal::unix::SignalKind;
-use tracing_subscriber::EnvFilter;
 
 use crate::config::LogFormat;
 use crate::node::on_signals;
@@ -183,7 +182,7 @@ pub fn main() -> ExitCode {
         Command::Serve(serve) => serve.log_format(),
         _ => LogFormat::Text,
     };
-    if let Err(error) = start(level, format) {
+    if let Err(error) = logging::start(level, format) {
         output::complain(&format!("--log {level:?}: {error}"));
         return ExitCode::from(2);
     }
@@ -254,39 +253,6 @@ fn end_by_signals() -> Result {
     // Shells show the same exit code for a process that the signal has killed.
     let end = |signal: SignalKind| std::process::exit(128 + signal.as_raw_value());
     Ok(on_signals(end)?)
-}
-
-/// Starts the log output. `level` is a filter that selects the lines to write, such as `info`.
-///
-/// # Errors
-/// If `level` is not a valid filter. The error message contains the reason.
-fn start(level: &str, format: LogFormat) -> Result<(), String> {
-    let filter = EnvFilter::try_new(filter(level)).map_err(|error| error.to_string())?;
-    let log = tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(std::io::stderr);
-    match format {
-        LogFormat::Text => log
-            .compact()
-            .with_ansi(std::io::stderr().is_terminal())
-            .init(),
-        LogFormat::Json => log
-            .json()
-            .flatten_event(true)
-            .with_current_span(false)
-            .with_span_list(false)
-            .init(),
-    }
-    Ok(())
-}
-
-/// Extends the filter `level` so that it suppresses all log lines of openraft. A filter that names openraft is returned
-/// unchanged. Openraft repeats its warnings with each heartbeat, and this program reports the same problems itself.
-fn filter(level: &str) -> String {
-    match level.contains("openraft") {
-        true => level.to_owned(),
-        false => format!("{level},openraft=off"),
-    }
 }
 
 /// Print the help of a command.

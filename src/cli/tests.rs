@@ -62,12 +62,3 @@ fn the_users_words_for_levels_work() {
     }
     assert!(Cli::try_parse_from(["quorate", "-c", "weak", "status"]).is_err());
 }
-
-#[test]
-fn openraft_is_heard_only_if_it_is_named() {
-    for level in ["info", "quorate=debug", "warn,quorate::http=trace"] {
-        let filter = EnvFilter::try_new(filter(level)).unwrap().to_string();
-        assert!(filter.contains("openraft=off"), "{filter}");
-    }
-    assert_eq!(filter("info,openraft=debug"), "info,openraft=debug");
-}
