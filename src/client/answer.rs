@@ -16,6 +16,7 @@ use crate::api::problem::{InvalidPart, Outcome, ProblemBody};
 use crate::api::text;
 
 /// Returns the value of the header `name`, or `None` if it is absent or invalid.
+#[doc(hidden)]
 pub fn parsed<T: FromStr>(headers: &HeaderMap, name: impl AsHeaderName) -> Option<T> {
     headers.get(name)?.to_str().ok()?.parse().ok()
 }

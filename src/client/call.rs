@@ -108,6 +108,7 @@ impl Client {
 
     /// Sends the request once to the node at `address` (`host:port`), even if that node failed before. Unlike
     /// [`Client::ask_one`], it returns the same errors as [`Client::ask`].
+    #[doc(hidden)]
     pub async fn ask_once(&self, address: &str, ask: &Ask) -> Result<Answer, Error> {
         let until = Instant::now() + self.options.timeout.min(self.options.attempt);
         let attempt = judge(ask, address, self.send(address, ask, until, false).await?);

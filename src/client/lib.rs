@@ -1,7 +1,33 @@
-//! The client of the HTTP API, for programs, the command line and nodes that forward requests.
+//! The Rust client of Quorate, a replicated ledger and key-value store. It runs on Tokio and uses
+//! only the HTTP API, so it contains neither the server nor its storage.
 //!
-//! The client uses only the HTTP API of the server. It shares no code with the server except the types in [`crate::api`] and
-//! the limits in [`quorate_machine`]. Nodes also use [`Pool`], to forward requests to the leader.
+//! ```no_run
+//! use quorate_client::ledgers::NewLedger;
+//! use quorate_client::{Client, Options};
+//!
+//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+//! let client = Client::new(&["http://127.0.0.1:7001"], Options::default())?;
+//! let usd = NewLedger {
+//!     id: "usd".to_owned(),
+//!     asset: "USD".to_owned(),
+//!     scale: 2,
+//! };
+//! client.create_ledger(&usd).await?;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! [`Client`] has the methods. Their arguments and results are in these modules:
+//!
+//! | module | content |
+//! |---|---|
+//! | [`ledgers`] | ledgers, accounts, transfers, holds and transactions |
+//! | [`kv`], [`lock`] | keys; locks |
+//! | [`events`] | watches of keys, and the feed of the ledger |
+//! | [`cluster`], [`save`] | members and leadership; backups |
+//!
+//! Endpoints with `https` need [`Client::encrypted`] and a [`Connector`]. The types of other crates
+//! that occur in signatures are re-exported here.
 //!
 //! # Guarantees
 //! - **No write is executed twice.** The client repeats reads, single transfers (the state remembers their ids), and
@@ -17,14 +43,19 @@
 //!   the cluster was restored, the next call fails with the code `history_changed`, and a new [`session`] begins.
 //! - **One timeout** covers all attempts of a call. Each request tells the node how much time is left.
 //!
-//! The client has no queue and stores nothing on disk. Only a [`lock`] sends requests in the background.
-//! A program that must know the
-//! outcome after its own crash stores the id or the key before it sends the request.
+//! The client has no queue and stores nothing on disk. Only a [`lock`] sends requests in the
+//! background. A program that must know the outcome after its own crash stores the id or the key
+//! before it sends the request.
 //!
 //! # The path of a call
 //! Each method for a resource ([`ledgers`], [`transfers`], [`kv`], [`cluster`], [`members`]) builds an [`Ask`] and
 //! decodes the [`Answer`]. In between, `call` makes the attempts. In each attempt, `balancer` chooses the node, [`Pool`] sends the
 //! request, and `attempt` classifies the result. It also combines the results of all attempts.
+//!
+//! The client shares with the server the types in [`api`], the limits and parsers of
+//! `quorate-machine`, and the connections of `quorate-net`. Nodes use [`Pool`] to forward requests
+//! to the leader. Items that are hidden from this documentation serve the node and the command
+//! line, and can change with each version.
 
 pub mod answer;
 pub mod api;
@@ -48,6 +79,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use answer::{Answer, Error, Page, Problem, Read, Rejection, Unavailable, Unknown, Written};
+#[doc(hidden)]
 pub use pool::open;
 pub use pool::{Content, Pool, SendError, authority, refuse_password, url};
 /// The name of [`request`] in the first release. Programs may still use it.
@@ -57,9 +89,14 @@ pub use session::Session;
 pub use {answer as error, cluster as members, ledgers as transfers};
 
 use balancer::Balancer;
+#[doc(hidden)]
 pub use balancer::Contact;
 
-use quorate_net::tls::Connector;
+pub use bytes::Bytes;
+pub use quorate_machine::{KvRow, ModIndex};
+pub use quorate_net::tls::Connector;
+pub use quorate_net::tls::names::Expiry;
+pub use {http_body_util, hyper, serde_json};
 
 /// The consistency level of a read, which determines how current its data must be.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -238,11 +275,13 @@ impl Client {
     }
 
     /// Returns the connector for encrypted connections, if this client has one.
+    #[doc(hidden)]
     pub fn connector(&self) -> Option<&Connector> {
         self.pool.connector()
     }
 
     /// Returns the kind of program that has answered this client so far, if any.
+    #[doc(hidden)]
     pub fn contact(&self) -> Contact {
         self.whom.contact()
     }

@@ -116,6 +116,7 @@ impl Pool {
 
     /// Creates a pool for the requests that a node sends to other nodes. They can contain the tokens of clients, so the pool refuses
     /// addresses without encryption if `needs_encryption` is set. The connections go through `laboratory`, if it is set.
+    #[doc(hidden)]
     pub fn between_nodes(
         connector: Option<Connector>,
         needs_encryption: bool,

@@ -262,6 +262,7 @@ impl Ask {
 }
 
 /// Quotes a text for use in a shell command.
+#[doc(hidden)]
 pub fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }

@@ -37,6 +37,7 @@ impl Client {
     }
 
     /// Sends a request for a backup.
+    #[doc(hidden)]
     pub async fn download(&self, ask: &Ask) -> Result<Download, Error> {
         let (response, asked, _) = self.call(ask, true).await?;
         let index = parsed(response.headers(), "quorate-index");

@@ -112,6 +112,7 @@ impl<T: ToSchema> ToSchema for SearchPage<T> {
 
 /// A JSON body with the additional field `index`: the log index of the state that the body shows.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct Indexed<T> {
     /// The other fields.
     #[serde(flatten)]
@@ -176,6 +177,7 @@ impl<T: ToSchema> ToSchema for Created<T> {
 }
 
 /// Returns the schema of the field `result` in the answer to a request that creates an object.
+#[doc(hidden)]
 pub fn created_or_exists() -> Object {
     schema::one_of(&["created", "exists"])
 }

@@ -29,4 +29,5 @@ pub mod status;
 pub mod tokens;
 pub mod transfers;
 
+#[doc(hidden)]
 pub use quorate_machine::text;
