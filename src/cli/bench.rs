@@ -1,6 +1,6 @@
 //! The command `quorate bench`, which generates load and measures throughput and latency percentiles.
 //!
-//! By default, a client waits for the answer to a request before it sends the next one. A slow server therefore receives fewer
+//! By default, a client waits for the response to a request before it sends the next one. A slow server therefore receives fewer
 //! requests. The percentiles are valid for this number of clients, not for a fixed request rate. The option `--rate` sets a
 //! fixed rate.
 
@@ -133,7 +133,7 @@ impl Bench {
         let mut endpoints = Vec::new();
         asking(async {
             let client = global.client()?;
-            // The answers to an ordinary request say why no node can be reached.
+            // The responses to an ordinary request say why no node can be reached.
             global.ask_of(&client, &Ask::get("/livez")).await?;
             let addresses = match self.leader_only {
                 true => vec![leader(global, &client).await?],
@@ -335,7 +335,7 @@ impl Pace {
     }
 
     /// Waits until the next request is due, and returns the time when it was due. If several requests became due
-    /// while the client waited for an answer, only the last of them is sent.
+    /// while the client waited for a response, only the last of them is sent.
     async fn wait(&mut self) -> Instant {
         let now = Instant::now();
         while self.next + self.interval <= now {
@@ -361,17 +361,17 @@ async fn attempt(
         *wire = Some(connected.map_err(failed)?);
     }
     let open = wire.as_mut().expect("connected above");
-    let answer = match open.exchange(request).await {
-        Ok(answer) => answer,
+    let response = match open.exchange(request).await {
+        Ok(response) => response,
         Err(error) => {
             *wire = None;
             return Err(doubtful(request, format!("no answer: {}", error.kind())));
         }
     };
-    let verdict = match answer.status {
+    let verdict = match response.status {
         200 | 201 => Ok(()),
         status => {
-            let problem: Problem = serde_json::from_slice(open.body(&answer)).unwrap_or_default();
+            let problem: Problem = serde_json::from_slice(open.body(&response)).unwrap_or_default();
             Err(if !problem.is_not_applied() {
                 let code = match &*problem.code {
                     "" => "some refused",
@@ -388,7 +388,7 @@ async fn attempt(
             })
         }
     };
-    if answer.is_last {
+    if response.is_last {
         *wire = None;
     }
     verdict

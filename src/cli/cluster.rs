@@ -571,7 +571,7 @@ fn create_ask(name: &str, scopes: &[String], valid_for: Option<&str>) -> Ask {
     Ask::post("/v1/tokens", &body, Repeat::Never)
 }
 
-/// Sends a request whose answer contains a secret. As a table, prints only the secret, so that the output can be stored in a file.
+/// Sends a request whose response contains a secret. As a table, prints only the secret, so that the output can be stored in a file.
 async fn print_secret(global: &Global, ask: &Ask) -> Result {
     let answer = global.ask(ask).await?;
     print_record(global.output, &answer, secret_line);

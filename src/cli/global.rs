@@ -26,7 +26,7 @@ const ENDPOINT_DEFAULT: &str = "http://127.0.0.1:7001";
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 /// Environment variable with the token of this client.
 const TOKEN: &str = "QUORATE_TOKEN";
-/// If a command has waited this long for an answer, it tells the user on the terminal that it is still waiting.
+/// If a command has waited this long for a response, it tells the user on the terminal that it is still waiting.
 const QUIET_MAX: Duration = Duration::from_secs(2);
 
 /// Options of every command that asks a node.
@@ -230,12 +230,12 @@ impl Global {
         }
     }
 
-    /// Builds a request that reads data at the consistency level of this command line.
+    /// Builds a request that reads data at the read level of this command line.
     pub fn read(&self, target: &str) -> Ask {
         Ask::read(target, self.level())
     }
 
-    /// Sends a request and waits for the answer.
+    /// Sends a request and waits for the response.
     pub async fn ask(&self, ask: &Ask) -> Result<Answer> {
         self.ask_of(&self.client()?, ask).await
     }
@@ -326,7 +326,7 @@ fn write(client: &Client, mut session: Session, file: &Path) -> io::Result<()> {
         return Ok(());
     }
     opened.lock()?;
-    // Another command may have continued the session in the meantime. The newer token counts. If the histories differ, the file
+    // Another command may have continued the session in the meantime. The newer token counts. If the lineages differ, the file
     // still contains the session that the cluster has refused.
     if let Some(other) = read(&opened)? {
         client.resume(other);

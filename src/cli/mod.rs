@@ -24,12 +24,12 @@ mod lock;
 mod logging;
 mod output;
 mod program;
+mod retention;
 mod serve;
 mod statement;
 mod status;
 mod trial_balance;
 mod unit;
-mod window;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -100,9 +100,9 @@ enum Command {
     #[command(subcommand)]
     Log(data_dir::Log),
     #[command(subcommand)]
-    History(window::History),
+    History(retention::History),
     #[command(subcommand)]
-    Period(window::Period),
+    Period(retention::Period),
     /// Print alerting rules for Prometheus.
     #[command(after_help = "Example:
   quorate alerts >/etc/prometheus/rules/quorate.yml")]

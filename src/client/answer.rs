@@ -107,9 +107,9 @@ pub struct Read<T> {
     pub index: u64,
     /// Proven upper bound on the age of the state, such as `12ms`, or `unknown`.
     pub staleness: Option<String>,
-    /// The consistency level that the client requested.
+    /// The read level that the client requested.
     pub requested: Option<String>,
-    /// The consistency level that was reached. It is the requested one or a stronger one.
+    /// The read level that was reached. It is the requested one or a stronger one.
     pub effective: Option<String>,
     /// Id of the node that provided the state.
     pub served_by: Option<u64>,

@@ -10,7 +10,7 @@ use super::pool::{Content, Lost, SendError, url};
 use super::request::{Ask, Key, Repeat};
 use crate::api::problem::{InvalidPart, Outcome};
 
-/// Name of a header that every answer of a node contains. An answer without this header comes from another program.
+/// Name of a header that every response of a node contains. A response without this header comes from another program.
 pub const OF_A_NODE: &str = "quorate-served-by";
 
 /// The error code for a server that refuses the certificate of this client.
@@ -41,7 +41,7 @@ pub enum Attempt {
 pub struct NotNow {
     /// Human-readable description of the reason.
     pub why: String,
-    /// The reported error, if there was an answer. If a retry at the same address would get the same answer, another server
+    /// The reported error, if there was a response. If a retry at the same address would get the same response, another server
     /// may still accept the request.
     pub problem: Option<Problem>,
     /// The pause that the node asks for before the next attempt.
@@ -49,9 +49,11 @@ pub struct NotNow {
 }
 
 impl NotNow {
-    /// Returns the error if a retry at the same address would get the same answer.
+    /// Returns the error if a retry at the same address would get the same response.
     pub fn refusal(&self) -> Option<&Problem> {
-        self.problem.as_ref().filter(|problem| !is_passing(problem))
+        self.problem
+            .as_ref()
+            .filter(|problem| !is_transient(problem))
     }
 }
 
@@ -91,7 +93,7 @@ pub fn judge(ask: &Ask, address: &str, sent: Result<Response<Content>, Lost>) ->
     };
     if !problem.is_not_applied() {
         doubtful(ask, problem.to_string(), problem.check, rest)
-    } else if is_passing(&problem) {
+    } else if is_transient(&problem) {
         not_now(problem.to_string(), Some(problem), rest)
     } else {
         Attempt::Refused(problem)
@@ -104,7 +106,7 @@ fn is_refusal(ask: &Ask, status: StatusCode) -> bool {
         // A proxy also answers this when it no longer waits for a node.
         408 | 499 => false,
         // A proxy may have sent the request twice. The first copy may have been applied, and the second one refused for that
-        // reason. If the request has an id or an idempotency key, the second copy gets the same answer as the first one.
+        // reason. If the request has an id or an idempotency key, the second copy gets the same response as the first one.
         404 | 409 | 410 | 412 | 422 => *ask.repeat() != Repeat::Never,
         _ => status.is_client_error(),
     }
@@ -136,9 +138,9 @@ pub fn refuses_deadline(response: &Response<Content>) -> bool {
         })
 }
 
-/// Returns true if the same request may succeed later, because the problem is temporary. A node that is not the leader answers
+/// Returns true if the same request may succeed later. A node that is not the leader answers
 /// 421, but so does a node that does not know the host name in the URL.
-fn is_passing(problem: &Problem) -> bool {
+fn is_transient(problem: &Problem) -> bool {
     let is_misdirected = problem.status == 421 && problem.code != "wrong_host";
     problem.retryable || is_misdirected || problem.status >= 500
 }
@@ -170,7 +172,7 @@ fn not_now(why: String, problem: Option<Problem>, rest: Option<Duration>) -> Att
     Attempt::NotNow(NotNow { why, problem, rest })
 }
 
-/// Classifies an attempt without a clear answer. A write may have been applied. A read changes nothing, so it can be
+/// Classifies an attempt without a clear response. A write may have been applied. A read changes nothing, so it can be
 /// repeated.
 fn doubtful(ask: &Ask, why: String, check: Option<String>, rest: Option<Duration>) -> Attempt {
     match ask.repeat() {
@@ -186,7 +188,7 @@ pub struct Fate {
     /// The first attempt that may have been applied, if there was one. The outcome of the call then stays unknown until
     /// a later response proves whether the request was applied.
     doubt: Option<Doubt>,
-    /// The last answer, or the last failure if there was no answer.
+    /// The last response, or the last failure if there was no response.
     last: Option<NotNow>,
     /// Number of endpoints of the client.
     endpoints: usize,
@@ -240,7 +242,7 @@ impl Fate {
                     (None, Some(_)) => self.refusals = 0,
                     (None, None) => {}
                 }
-                // An answer says more than a node that does not answer.
+                // A response says more than a node that does not answer.
                 let known = self.last.as_ref().and_then(|last| last.problem.as_ref());
                 if why.problem.is_some() || known.is_none() {
                     self.last = Some(why);

@@ -11,7 +11,7 @@ use super::request::{Place, SERVER_TIMEOUT_MAX};
 
 /// Time for which the client avoids a node after a failure, unless the node asks for another pause.
 const REST: Duration = Duration::from_millis(250);
-/// Time for which a node counts as responsive after an answer.
+/// Time for which a node counts as responsive after a response.
 const AWAKE: Duration = Duration::from_secs(10);
 
 /// The kind of program that has answered a client. If several kinds of program have answered, the last of them in this
@@ -27,7 +27,7 @@ pub enum Contact {
     Node,
 }
 
-/// The information that a client keeps about the nodes: the leader, the last answers and recent failures.
+/// The information that a client keeps about the nodes: the leader, the last responses and recent failures.
 #[derive(Debug)]
 pub struct Balancer {
     endpoints: Vec<String>,
@@ -45,7 +45,7 @@ struct Known {
     turn: usize,
     /// For each node that failed, the time when the client may use it again.
     rest_until: HashMap<String, Instant>,
-    /// For each node, the time of its last answer.
+    /// For each node, the time of its last response.
     heard: HashMap<String, Instant>,
     contact: Contact,
     /// Maximum timeout that the client sends with a request. Set after a node has refused a longer one.
@@ -170,7 +170,7 @@ impl Balancer {
         }
     }
 
-    /// Records an answer of the node at `address`.
+    /// Records a response of the node at `address`.
     pub fn answered(&self, address: &str) {
         let mut known = self.known.lock();
         known.rest_until.remove(address);

@@ -25,7 +25,7 @@ use super::{Client, Options};
 /// Minimum time for an attempt. If less time is left, the client makes no further attempt.
 const ATTEMPT_MIN: Duration = Duration::from_millis(5);
 /// The client sends the node a timeout that is shorter than its own, by at most this duration. A node still answers
-/// when its timeout expires, and the difference leaves time for this answer to arrive. The answer often makes the
+/// when its timeout expires, and the difference leaves time for this response to arrive. The response often makes the
 /// outcome certain. If the client itself times out, the outcome stays unknown.
 const RESERVE_MAX: Duration = Duration::from_millis(50);
 /// If a node refuses a timeout as too long, the client tries again with half of it. A timeout of at most this length is
@@ -91,7 +91,7 @@ impl Client {
     /// Sends the request once to the node at `address` (`host:port`), even if that node failed before.
     ///
     /// # Errors
-    /// If no answer arrives in time. Every answer counts as a success, whatever its HTTP status is.
+    /// If no response arrives in time. Every response counts as a success, whatever its HTTP status is.
     pub async fn ask_one(&self, address: &str, ask: &Ask) -> Result<Answer, SendError> {
         let until = Instant::now() + self.options.timeout.min(self.options.attempt);
         let request = ask
@@ -101,7 +101,7 @@ impl Client {
             .pool
             .deliver(address, request, until, |_| false)
             .await?;
-        self.session.saw_answer(&response);
+        self.session.saw_response(&response);
         self.whom.met(contact(&response));
         Ok(Answer::new(response, address, 1))
     }
@@ -174,7 +174,7 @@ impl Client {
             if ask.has_level() && Current::is_older(seen, &response) {
                 return Ok(Err(old(address)));
             }
-            self.session.saw_answer(&response);
+            self.session.saw_response(&response);
             return Ok(Ok(response));
         }
     }
@@ -198,7 +198,7 @@ impl Client {
         }
     }
 
-    /// Sends a read and decodes its answer.
+    /// Sends a read and decodes its response.
     pub(super) async fn read<T: DeserializeOwned>(&self, ask: &Ask) -> Result<Read<T>, Error> {
         self.ask(ask).await?.read()
     }
@@ -216,7 +216,7 @@ impl Client {
         }
     }
 
-    /// Sends a write and decodes its answer.
+    /// Sends a write and decodes its response.
     pub(super) async fn write<T: DeserializeOwned>(&self, ask: &Ask) -> Result<Written<T>, Error> {
         let answer = self.ask(ask).await?;
         match answer.decode() {
@@ -237,7 +237,7 @@ impl Client {
     }
 }
 
-/// Describes a node whose answer to a read shows an older state than the session has seen.
+/// Describes a node whose response to a read shows an older state than the session has seen.
 fn old(address: &str) -> Lost {
     let url = url(address);
     let why =
@@ -291,7 +291,7 @@ impl Client {
                 () = tokio::time::sleep_until(patience.into()) => {}
             }
         }
-        // The client waits for further answers only if no endpoint has answered yet. In that case, it waits until one
+        // The client waits for further responses only if no endpoint has answered yet. In that case, it waits until one
         // answers or the time for this search has expired.
         while !self
             .endpoints()

@@ -34,12 +34,12 @@
 //!   writes with an idempotency key, which is the same for all attempts. Any other write is repeated only if no byte of
 //!   it was sent.
 //! - **An unclear outcome stays unknown until there is proof.** Once an attempt may have been applied, a later refusal
-//!   by a busy node proves nothing. Only an answer from the replicated state is proof. `Ok` means that the request was
+//!   by a busy node proves nothing. Only a response from the replicated state is proof. `Ok` means that the request was
 //!   applied once. [`Error::Rejection`] and [`Error::Unavailable`] mean that it was not applied, and [`Error::Unknown`]
 //!   means that it may have been. To learn the outcome, the caller sends the same request again, with the same id or
 //!   key.
 //! - **No read goes back in time**, at any level and whichever node answers. Nodes of the first release do not know
-//!   sessions, so the client compares the log index in their answers itself. Each read includes the client's own writes. If
+//!   sessions, so the client compares the log index in their responses itself. Each read includes the client's own writes. If
 //!   the cluster was restored, the next call fails with the code `history_changed`, and a new [`session`] begins.
 //! - **One timeout** covers all attempts of a call. Each request tells the node how much time is left.
 //!
@@ -98,7 +98,7 @@ pub use quorate_net::tls::Connector;
 pub use quorate_net::tls::names::Expiry;
 pub use {http_body_util, hyper, serde_json};
 
-/// The consistency level of a read, which determines how current its data must be.
+/// The read level, which determines how current the data of a read must be.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Level {
     /// The read sees every write that was acknowledged before the read began. A majority confirms that the leader still
@@ -138,7 +138,7 @@ pub struct Options {
     pub pause_first: Duration,
     /// Upper limit of every pause, unless a node asks for a longer one.
     pub pause_max: Duration,
-    /// The consistency level for all reads of this client.
+    /// The read level for all reads of this client.
     pub level: Level,
     /// If true, requests go directly to the URL that the leader advertises, even if that URL is not an endpoint of this
     /// client. If false, requests go only to the endpoints, which forward them to the leader.
@@ -248,7 +248,7 @@ impl Client {
         }
     }
 
-    /// Returns a clone of this client with another consistency level.
+    /// Returns a clone of this client with another read level.
     #[must_use]
     pub fn at(&self, level: Level) -> Client {
         self.with(Options {

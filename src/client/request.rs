@@ -16,7 +16,7 @@ use super::pool::url;
 
 /// Name of the HTTP header that contains the idempotency key.
 pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
-/// Name of the query parameter for the consistency level of a read.
+/// Name of the query parameter for the read level.
 pub(super) const LEVEL: &str = "consistency";
 /// Maximum timeout that a node with default settings grants to a request.
 pub(super) const SERVER_TIMEOUT_MAX: Duration = Duration::from_secs(60);
@@ -92,7 +92,7 @@ impl Ask {
         }
     }
 
-    /// Builds a request that reads replicated data at the consistency level `level`.
+    /// Builds a request that reads replicated data at the read level `level`.
     pub fn read(target: impl Into<String>, level: Level) -> Ask {
         let mut ask = Ask::get(target);
         ask.add_param(LEVEL, level.name());

@@ -1,6 +1,6 @@
 //! Sessions: reads that never show an older state than the client has seen.
 //!
-//! Every answer contains a token with the newest log index that the client has seen. A node that receives this token
+//! Every response contains a token with the newest log index that the client has seen. A node that receives this token
 //! serves reads only from a state that has reached this index. The client therefore sees its own writes and never goes
 //! back in time, whichever node it asks.
 
@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 
 use super::answer::parsed;
 
-/// Name of the header that contains the session token, in requests and answers.
+/// Name of the header that contains the session token, in requests and responses.
 pub const SESSION_HEADER: &str = "quorate-session";
 
 /// The content of a session token. Other programs should treat the text of a token as opaque.
@@ -59,8 +59,7 @@ impl FromStr for Session {
 }
 
 impl Session {
-    /// Returns true if both sessions belong to the same history. A recovery or a restore of the cluster begins a new
-    /// history.
+    /// Returns true if both sessions belong to the same lineage.
     fn continues(self, other: Session) -> bool {
         (self.cluster, self.epoch) == (other.cluster, other.epoch)
     }
@@ -75,7 +74,7 @@ impl Current {
         *self.0.lock()
     }
 
-    /// Records the token of an answer. Answers can arrive in any order, so an older token of the same history is
+    /// Records the token of a response. Responses can arrive in any order, so an older token of the same lineage is
     /// ignored.
     pub(super) fn saw(&self, token: Session) {
         let mut current = self.0.lock();
@@ -94,8 +93,8 @@ impl Current {
         }
     }
 
-    /// Returns true if `response`, the answer to a read, shows an older state than `seen`, which was the session when the read
-    /// was sent. Only nodes of the first release send such answers, because they do not know sessions.
+    /// Returns true if the `response` to a read shows an older state than `seen`, which was the session when the read
+    /// was sent. Only nodes of the first release send such responses, because they do not know sessions.
     pub(super) fn is_older<B>(seen: Option<Session>, response: &Response<B>) -> bool {
         let headers = response.headers();
         let index = parsed::<u64>(headers, "quorate-index");
@@ -103,9 +102,9 @@ impl Current {
         is_behind && !headers.contains_key(SESSION_HEADER)
     }
 
-    /// Records the token of an answer. If the node refuses the session because the cluster has a new history, a new
+    /// Records the token of a response. If the node refuses the session because the cluster has a new lineage, a new
     /// session begins.
-    pub(super) fn saw_answer<B>(&self, response: &Response<B>) {
+    pub(super) fn saw_response<B>(&self, response: &Response<B>) {
         let token = parsed(response.headers(), SESSION_HEADER);
         if response.status() == StatusCode::GONE {
             *self.0.lock() = token;
@@ -148,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_only_moves_forward_until_the_history_changes() {
+    fn a_session_only_moves_forward_until_the_lineage_changes() {
         let current = Current::default();
         let token = |epoch, index| Session {
             cluster: 7,
@@ -168,7 +167,7 @@ mod tests {
             .status(StatusCode::GONE)
             .body(())
             .unwrap();
-        current.saw_answer(&refused);
+        current.saw_response(&refused);
         assert_eq!(current.get(), None);
     }
 }

@@ -240,7 +240,7 @@ pub struct Wire {
 
 /// An HTTP response: its status, and the position of its body in the buffer of the connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct Response {
     /// HTTP status.
     pub status: u16,
     body: Range<usize>,
@@ -258,7 +258,7 @@ impl Wire {
     }
 
     /// Sends a complete request and reads the complete response.
-    pub async fn exchange(&mut self, request: &[u8]) -> io::Result<Answer> {
+    pub async fn exchange(&mut self, request: &[u8]) -> io::Result<Response> {
         self.stream.write_all(request).await?;
         self.stream.flush().await?;
         self.buffer.clear();
@@ -266,15 +266,15 @@ impl Wire {
             if self.stream.read_buf(&mut self.buffer).await? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
-            if let Some(answer) = parse(&self.buffer)? {
-                return Ok(answer);
+            if let Some(response) = parse(&self.buffer)? {
+                return Ok(response);
             }
         }
     }
 
-    /// Returns the body of `answer`, which must be the last response on this connection.
-    pub fn body(&self, answer: &Answer) -> &[u8] {
-        &self.buffer[answer.body.clone()]
+    /// Returns the body of `response`, which must be the last response on this connection.
+    pub fn body(&self, response: &Response) -> &[u8] {
+        &self.buffer[response.body.clone()]
     }
 }
 
@@ -282,7 +282,7 @@ impl Wire {
 const HEADERS_MAX: usize = 64;
 
 /// Parses the HTTP response in `bytes`. Returns `None` if the response is incomplete.
-fn parse(bytes: &[u8]) -> io::Result<Option<Answer>> {
+fn parse(bytes: &[u8]) -> io::Result<Option<Response>> {
     let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
     let mut head = httparse::Response::new(&mut headers);
     let parsed = head.parse(bytes).map_err(io::Error::other)?;
@@ -297,7 +297,7 @@ fn parse(bytes: &[u8]) -> io::Result<Option<Answer>> {
     let length = value("content-length").and_then(|length| length.parse::<usize>().ok());
     let length = length.ok_or_else(|| io::Error::other("an answer without a length"))?;
     let body = start..start + length;
-    Ok((bytes.len() >= body.end).then_some(Answer {
+    Ok((bytes.len() >= body.end).then_some(Response {
         status: head.code.unwrap_or_default(),
         body,
         is_last: value("connection") == Some("close"),

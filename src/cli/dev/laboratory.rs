@@ -23,9 +23,9 @@ use crate::node::raise_open_files;
 
 /// Maximum length of the first line of a connection, in bytes. The order from the largest body that a node accepts is shorter.
 const LINE_LEN_MAX: u64 = 8 << 20;
-/// Time between the answer to an order and a signal to the node that passed the order on. The node sends the answer to its client
+/// Time between the response to an order and a signal to the node that passed the order on. The node sends the response to its client
 /// in this time.
-const ANSWER_TIME: Duration = Duration::from_millis(300);
+const RESPONSE_TIME: Duration = Duration::from_millis(300);
 /// Maximum time for healed nodes to get a new process.
 const START_TIME_MAX: Duration = Duration::from_secs(1);
 
@@ -75,7 +75,7 @@ impl LaboratoryServer {
         loop {
             // An error concerns one connection only, or the limit of open files.
             let Ok((stream, _)) = self.listener.accept().await else {
-                sleep(ANSWER_TIME).await;
+                sleep(RESPONSE_TIME).await;
                 continue;
             };
             let server = self.clone();
@@ -94,7 +94,7 @@ impl LaboratoryServer {
             .take(LINE_LEN_MAX)
             .read_line(&mut line)
             .await?;
-        // A node sends nothing else before it has the answer.
+        // A node sends nothing else before it has the response.
         let mut stream = stream.into_inner();
         match serde_json::from_str(&line)? {
             Message::Connect { from, to } => self.connect(stream, from, &to).await,
@@ -232,7 +232,7 @@ impl LaboratoryServer {
             let fault = links.get(pair);
             link.send_modify(|now| {
                 now.delay = Duration::from_millis(fault.map_or(0, |link| link.delay_ms.into()));
-                now.cut = fault.is_some_and(|link| link.cut);
+                now.is_partitioned = fault.is_some_and(|link| link.cut);
             });
         }
         let demand = |id: &u64, node: &mut DevNode| {
@@ -245,7 +245,7 @@ impl LaboratoryServer {
         for (id, node) in self.nodes.lock().iter_mut().filter(|(id, _)| **id != from) {
             demand(id, node);
         }
-        // The answer then shows the new process of each node that was stopped before.
+        // The response then shows the new process of each node that was stopped before.
         let has_started = |(id, node): (&u64, &DevNode)| {
             *id == from
                 || node.has_failed
@@ -285,7 +285,7 @@ impl LaboratoryServer {
             LinkState {
                 nodes: *nodes,
                 delay_ms: u32::try_from(fault.delay.as_millis()).unwrap_or(u32::MAX),
-                cut: fault.cut,
+                cut: fault.is_partitioned,
             }
         });
         let nodes = self.nodes.lock();
@@ -313,7 +313,7 @@ fn pair(a: u64, b: u64) -> Pair {
 /// Returns the time of the next signal to node `id`, if node `from` passes the order on.
 fn due(id: u64, from: u64) -> std::time::Instant {
     let now = std::time::Instant::now();
-    if id == from { now + ANSWER_TIME } else { now }
+    if id == from { now + RESPONSE_TIME } else { now }
 }
 
 fn invalid(pointer: &str, detail: &str) -> Refusal {
@@ -374,14 +374,14 @@ struct LinkFault {
     /// Time that each byte needs in either direction.
     delay: Duration,
     /// Set if no byte arrives.
-    cut: bool,
+    is_partitioned: bool,
     /// Number of times that the connections were broken.
     resets: u32,
 }
 
 impl LinkFault {
     fn is_none(&self) -> bool {
-        self.delay.is_zero() && !self.cut
+        self.delay.is_zero() && !self.is_partitioned
     }
 }
 
@@ -391,12 +391,12 @@ async fn arrive(fault: &mut watch::Receiver<LinkFault>, sent: Instant, ways: u32
         let now = *fault.borrow_and_update();
         let due = sent + now.delay * ways;
         // A timer would round the time up to the next millisecond.
-        if !now.cut && due <= Instant::now() {
+        if !now.is_partitioned && due <= Instant::now() {
             return;
         }
         tokio::select! {
             biased;
-            () = sleep_until(due), if !now.cut => return,
+            () = sleep_until(due), if !now.is_partitioned => return,
             // The sender exists as long as the laboratory.
             _ = fault.changed() => {}
         }

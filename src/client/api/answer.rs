@@ -176,7 +176,7 @@ impl<T: ToSchema> ToSchema for Created<T> {
     }
 }
 
-/// Returns the schema of the field `result` in the answer to a request that creates an object.
+/// Returns the schema of the field `result` in the response to a request that creates an object.
 #[doc(hidden)]
 pub fn created_or_exists() -> Object {
     schema::one_of(&["created", "exists"])

@@ -8,7 +8,7 @@ use utoipa::openapi::schema::{
 };
 use utoipa::openapi::{Array, ArrayBuilder};
 
-/// Description of the amounts in answers.
+/// Description of the amounts in responses.
 const MINOR_UNITS: &str =
     "In minor units of the ledger's asset: with scale 2, `1250` stands for 12.50.";
 
@@ -70,7 +70,7 @@ pub fn digits() -> Object {
         .build()
 }
 
-/// Returns the schema of an amount in an answer.
+/// Returns the schema of an amount in a response.
 pub fn minor_units() -> Object {
     ObjectBuilder::from(digits())
         .description(Some(MINOR_UNITS))
@@ -99,7 +99,7 @@ pub fn small() -> Object {
     integer(0, u32::MAX as usize)
 }
 
-/// Returns the schema of a balance in an answer. Negative balances have a minus sign.
+/// Returns the schema of a balance in a response. Negative balances have a minus sign.
 pub fn signed_minor_units() -> Object {
     ObjectBuilder::from(pattern("^-?[0-9]+$"))
         .description(Some(MINOR_UNITS))
@@ -113,7 +113,7 @@ pub fn display() -> Object {
         .build()
 }
 
-/// Returns the schema of a time in an answer.
+/// Returns the schema of a time in a response.
 pub fn time() -> Object {
     object(Type::String)
         .format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)))

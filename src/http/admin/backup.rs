@@ -1,6 +1,6 @@
 //! Downloads of the whole data: backups of this node's state, and the log entries that it has applied, for `quorate log export`.
 //!
-//! A backup contains the state of the node that received the request, so the request is never forwarded. At consistency level
+//! A backup contains the state of the node that received the request, so the request is never forwarded. At read level
 //! `leader`, a node that is not the leader first asks the leader for its latest log index. The node then waits until it has
 //! applied this index itself. The node creates and sends a backup while it continues to serve requests.
 
@@ -42,7 +42,7 @@ const PIECES_MAX: usize = 4;
 const ATTEMPTS: u32 = 3;
 /// Pause before the second attempt. The pause before the third attempt is twice as long.
 const PAUSE: Duration = Duration::from_millis(100);
-/// Path and query of a cheap read that only the leader can serve. The node needs only the log index in the answer.
+/// Path and query of a cheap read that only the leader can serve. The node needs only the log index in the response.
 const CHEAP: &str = "/v1/ledgers?limit=1&consistency=leader";
 
 pub fn routes() -> Routes {
@@ -117,7 +117,7 @@ async fn send(app: &Shared, call: &ClientRequest) -> Result {
 }
 
 /// Waits until the state of this node is recent enough for `terms`. A leader that runs the first release of the program cannot
-/// report its read index. In this case, this node sends the leader a normal read, and uses the log index in the answer.
+/// report its read index. In this case, this node sends the leader a normal read, and uses the log index in the response.
 async fn permit(app: &Served, call: &ClientRequest, terms: ReadTerms) -> Result<Permitted> {
     let deadline = terms.deadline;
     let mut why = String::new();
@@ -173,7 +173,7 @@ async fn latest(
     }
 }
 
-/// Returns the body of the answer. A separate thread produces the backup as fast as the client receives it. If an error occurs,
+/// Returns the body of the response. A separate thread produces the backup as fast as the client receives it. If an error occurs,
 /// the body ends before its announced length, so that the client notices the error.
 fn body(backup: Backup) -> Body {
     let (sender, pieces) = mpsc::channel::<io::Result<Bytes>>(PIECES_MAX);

@@ -293,7 +293,7 @@ fn is_address(text: &str) -> bool {
 const MEMBERS: &str = "/v1/cluster/members/";
 
 fn member_routes() -> Routes {
-    // All endpoints that change a member have these parameters and this answer.
+    // All endpoints that change a member have these parameters and this response.
     let about = |id, summary, description| {
         Operation::new(id, "cluster", summary, description)
             .waits()

@@ -23,7 +23,7 @@ use crate::input::json::read_object;
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
-/// Length of one piece of a file in an answer, in bytes.
+/// Length of one piece of a file in a response, in bytes.
 const PIECE_LEN: u64 = 256 << 10;
 /// The age that keeps the whole journal.
 const FOREVER: &str = "forever";
@@ -34,7 +34,7 @@ const AGES: Units = &[
     ("m", 60_000_000_000),
     ("s", 1_000_000_000),
 ];
-/// A further unit of the age in requests. Answers stay in hours, which every release can read.
+/// A further unit of the age in requests. Responses stay in hours, which every release can read.
 const DAYS: Units = &[("d", 86_400_000_000_000)];
 const SIZES: Units = &[
     ("TiB", 1 << 40),

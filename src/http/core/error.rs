@@ -83,7 +83,7 @@ impl Problem {
             .header(INDEX, index.into())
     }
 
-    /// Adds the log index of the refused command, and marks a stored answer as such.
+    /// Adds the log index of the refused command, and marks a stored reply as such.
     pub fn written(self, written: &Written) -> Problem {
         let problem = self.at(written.index);
         match written.replayed {
@@ -92,7 +92,7 @@ impl Problem {
         }
     }
 
-    /// Adds the log index of the state that was read, and the headers that every answer to a read has.
+    /// Adds the log index of the state that was read, and the headers that every response to a read has.
     pub fn read(self, index: u64, permit: &Permitted) -> Problem {
         let (shown, headers) = read_headers(index, permit);
         let mut timing = Timing::default();
@@ -168,7 +168,7 @@ pub enum ApiError {
     NotLeader {
         /// The leader, if known.
         leader: Option<(u64, Member)>,
-        /// URL where the client can read the result if the answer of the leader is lost.
+        /// URL where the client can read the result if the response of the leader is lost.
         check: Option<Box<str>>,
     },
 }
@@ -360,7 +360,7 @@ impl From<Fault> for ApiError {
     }
 }
 
-/// Converts the refusal of a single command to an error response. The answer to a batch lists refusals as results instead.
+/// Converts the refusal of a single command to an error response. The response to a batch lists refusals as results instead.
 impl From<Rejection> for Problem {
     fn from(rejection: Rejection) -> Problem {
         let problem = Problem::new(Code::of_refusal(&rejection), describe_refusal(&rejection));
@@ -483,7 +483,7 @@ pub fn describe_refusal(rejection: &Rejection) -> String {
     }
 }
 
-/// Maximum number of errors in one answer. A batch can have thousands of errors, and the first ones are enough to find the cause.
+/// Maximum number of errors in one response. A batch can have thousands of errors, and the first ones are enough to find the cause.
 pub const LISTED_MAX: usize = 100;
 
 /// The part of a request that has an error.
@@ -571,12 +571,12 @@ impl Problems {
         }
     }
 
-    /// Returns whether the answer lists no further error. Such errors are only counted.
+    /// Returns whether the response lists no further error. Such errors are only counted.
     pub fn is_full(&self) -> bool {
         self.found.len() == LISTED_MAX
     }
 
-    /// Counts `count` errors that the answer does not list, because it is full.
+    /// Counts `count` errors that the response does not list, because it is full.
     pub fn add_unlisted(&mut self, count: usize) {
         self.count += count;
     }

@@ -70,15 +70,15 @@ fn requests_are_what_the_api_takes() {
 }
 
 #[test]
-fn an_answer_is_parsed_once_it_is_whole() {
+fn a_response_is_parsed_once_it_is_whole() {
     let whole =
         b"HTTP/1.1 207 Multi-Status\r\nA: b\r\nContent-Length: 3\r\nconnection: close\r\n\r\nabc";
     for cut in 0..whole.len() {
         assert_eq!(parse(&whole[..cut]).unwrap(), None, "{cut}");
     }
-    let answer = parse(whole).unwrap().unwrap();
-    assert_eq!((answer.status, answer.is_last), (207, true));
-    assert_eq!(&whole[answer.body], b"abc");
+    let response = parse(whole).unwrap().unwrap();
+    assert_eq!((response.status, response.is_last), (207, true));
+    assert_eq!(&whole[response.body], b"abc");
     assert!(parse(b"HTTP/1.1 200 OK\r\n\r\n").is_err());
     assert!(parse(b"x\r\n\r\n").is_err());
 }

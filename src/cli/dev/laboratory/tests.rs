@@ -52,14 +52,14 @@ async fn bytes_and_their_end_arrive_after_the_delay() {
 }
 
 #[tokio::test]
-async fn a_cut_holds_bytes_and_the_end_until_it_is_healed() {
+async fn a_partition_holds_bytes_and_the_end_until_it_is_healed() {
     let (mut near, mut far, fault) = connection().await;
-    fault.send_modify(|fault| fault.cut = true);
+    fault.send_modify(|fault| fault.is_partitioned = true);
     near.write_all(b"ab").await.unwrap();
     drop(near);
     assert!(timeout(MOMENT, far.read_u8()).await.is_err());
     assert!(timeout(MOMENT, establish(&fault)).await.is_err());
-    fault.send_modify(|fault| fault.cut = false);
+    fault.send_modify(|fault| fault.is_partitioned = false);
     let mut read = Vec::new();
     far.read_to_end(&mut read).await.unwrap();
     assert_eq!(read, b"ab");

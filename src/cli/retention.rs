@@ -1,4 +1,4 @@
-//! The commands for the old part of the journal: `quorate history` and `quorate period`.
+//! The commands for the retention of the journal: `quorate history` and `quorate period`.
 
 use clap::Subcommand;
 use quorate_client::api::retention::{PeriodFile, PeriodsBody, RetentionBody};
