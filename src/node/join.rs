@@ -14,14 +14,13 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_client::api::cluster::Joining;
+use quorate_client::api::status::ClusterBody;
 use quorate_client::cluster::{NewMember, Terms, view_ask};
-use quorate_client::{Client, Error, Options, authority};
+use quorate_client::{Client, Error, Options, Problem, authority};
 use quorate_net::tls::Connector;
 use quorate_raft::{Member, MemberError};
 use quorate_storage::identity::DataDir;
 use sd_notify::NotifyState;
-use serde::Deserialize;
-use serde::de::IgnoredAny;
 use tokio::sync::watch;
 
 use crate::config::join::{HostList, ListedHost};
@@ -55,17 +54,6 @@ enum Round {
     Wait { what: String, why: String },
     /// The cluster will never accept this node.
     Refused(String),
-}
-
-/// Another host, as it describes itself.
-#[derive(Deserialize)]
-struct HostView {
-    node: u64,
-    cluster_id: Option<String>,
-    members: Vec<IgnoredAny>,
-    next_node_id: Option<u64>,
-    #[serde(default)]
-    joining: Option<Joining>,
 }
 
 fn wait(what: impl Into<String>) -> Round {
@@ -169,16 +157,17 @@ impl Join {
     }
 
     /// Asks a host for its view of the cluster.
-    async fn ask(&self, host: &ListedHost) -> Result<HostView, String> {
+    async fn ask(&self, host: &ListedHost) -> Result<ClusterBody, String> {
         let url = format!("{}://{}:{}", self.scheme(), host.host, host.port);
         let client = self.client(&[url.as_str()], ANSWER_MAX)?;
         let answer = client.ask_one(&authority(&url)?, &view_ask()).await;
         let answer = answer.map_err(|error| error.to_string())?;
         let json = answer.json();
-        match answer.status.is_success() {
-            true => serde_json::from_value(json).map_err(|error| format!("{url}: {error}")),
-            false => Err(json["detail"].as_str().unwrap_or("it refuses").to_owned()),
+        if !answer.status.is_success() {
+            let detail = serde_json::from_value(json).map(|problem: Problem| problem.detail);
+            return Err(detail.unwrap_or_else(|_| "it refuses".to_owned()));
         }
+        serde_json::from_value(json).map_err(|error| format!("{url}: {error}"))
     }
 
     fn scheme(&self) -> &str {
@@ -199,7 +188,7 @@ impl Join {
     }
 
     /// Asks the cluster of `hosts` to add this node.
-    async fn enter(&self, hosts: &[(&ListedHost, &HostView)]) -> Round {
+    async fn enter(&self, hosts: &[(&ListedHost, &ClusterBody)]) -> Round {
         let (first, view) = hosts[0];
         if let Some((other, _)) = hosts
             .iter()
@@ -262,7 +251,7 @@ impl Join {
     }
 
     /// Forms a cluster with all other hosts, `others`, if this node has the smallest id.
-    async fn form(&self, others: &[(&ListedHost, HostView)]) -> Round {
+    async fn form(&self, others: &[(&ListedHost, ClusterBody)]) -> Round {
         let Some(own) = self.shown.borrow().clone() else {
             return wait("the log of the cluster");
         };
