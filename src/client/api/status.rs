@@ -29,6 +29,7 @@ pub struct ClusterBody<R = Member> {
     #[schema(value_type = Vec<Member>)]
     pub members: Vec<R>,
     /// The number of voters that form a majority.
+    #[schema(value_type = usize)]
     pub quorum: u64,
     /// Whether the set of voters is changing. During the change, decisions need a majority of the old set and of the new set.
     #[serde(default)]
