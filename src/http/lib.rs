@@ -64,7 +64,6 @@ mod watch;
 
 pub use access::AccessRules;
 pub use app::App;
-pub use core::display as decimal;
 pub use core::limits::Limits;
 pub use core::request::parse_duration;
 pub use core::time::rfc3339_now;

@@ -24,7 +24,6 @@ pub use headers::{
 };
 pub use limits::{BodyLimit, Bound, Limits, Repeat, Rules};
 pub use page::{LIMIT_DEFAULT, LIMIT_MAX, Range, list_params};
-pub use quorate_machine::decimal::format as display;
 pub use read_terms::{
     ON_STALE, READ_PARAMS, ROUTES, ReadTerms, SESSION, session_index_of, session_token,
 };
