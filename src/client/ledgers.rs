@@ -193,6 +193,7 @@ impl Moment {
 }
 
 /// Returns the API path of the object `id` in the collection `resource`, followed by `rest`.
+#[doc(hidden)]
 pub fn path(resource: &str, id: &str, rest: &str) -> String {
     format!("/v1/{resource}/{}{rest}", escaped(id, ":@"))
 }

@@ -138,6 +138,7 @@ impl Client {
 }
 
 /// Describes a key without a lease in the queue of a lock. Such a key is mostly data with an unlucky name.
+#[doc(hidden)]
 pub fn blocked_by(record: &Record) -> String {
     format!(
         "the key {:?} has no lease, and blocks the lock until it is deleted",

@@ -11,6 +11,7 @@ use super::{schema, text};
 
 /// The response to a batch. `R` is a [`BatchRow`], or another type that is decoded from one.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct BatchBody<R> {
     /// The log index of this write.
     #[serde(default, with = "text")]
@@ -50,18 +51,17 @@ impl<R: ToSchema> ToSchema for BatchBody<R> {
 /// The result of one transfer or transaction.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Fate)]
+#[doc(hidden)]
 pub struct BatchRow<'a> {
     /// The id of the transfer or transaction.
     #[schema(schema_with = schema::id)]
     pub id: Cow<'a, str>,
-    #[expect(missing_docs, reason = "a comment would change the OpenAPI document")]
     #[schema(inline)]
     pub result: BatchFate,
     /// The reason for the refusal, if the transfer was refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = refusals, required = false)]
     pub code: Option<Cow<'static, str>>,
-    #[expect(missing_docs, reason = "a comment would change the OpenAPI document")]
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub detail: Option<String>,

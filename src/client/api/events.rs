@@ -13,6 +13,7 @@ use super::transfers::TransferBody;
 /// A change.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Event)]
+#[doc(hidden)]
 pub struct EventBody {
     /// The position of the change in the log, such as `4213.7`. It is not a `mod_index`.
     pub id: String,
@@ -25,8 +26,8 @@ pub struct EventBody {
 
 /// The next changes.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[doc(hidden)]
 pub struct EventPage {
-    #[expect(missing_docs, reason = "a comment would change the OpenAPI document")]
     pub events: Vec<EventBody>,
     /// The value of the parameter `since` for the next page.
     pub since: String,
@@ -36,6 +37,7 @@ pub struct EventPage {
 
 /// The last changes of a key.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[doc(hidden)]
 pub struct KeyLog {
     /// The newest change comes first.
     pub events: Vec<EventBody>,
@@ -46,6 +48,7 @@ pub struct KeyLog {
 /// The data of an event of a watch: the key after the change.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(untagged)]
+#[doc(hidden)]
 pub enum KeyState {
     /// The key was written.
     Written(Record),
@@ -67,6 +70,7 @@ impl KeyState {
 
 /// The data of an event of a watch with `prev=true`, if the node has the previous value.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct WithPrevious {
     /// The key after the change.
     #[serde(flatten)]
@@ -78,6 +82,7 @@ pub struct WithPrevious {
 /// The data of an event of the feed.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(untagged)]
+#[doc(hidden)]
 pub enum FeedObject {
     /// A transfer of any kind.
     Transfer(Box<TransferBody>),

@@ -141,6 +141,7 @@ impl Record {
 /// The result of a write.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Put)]
+#[doc(hidden)]
 pub struct PutBody {
     /// The log index of this write.
     #[serde(default, with = "text")]
@@ -162,6 +163,7 @@ pub struct PutBody {
 /// The result of a deletion.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Deleted)]
+#[doc(hidden)]
 pub struct DeleteBody {
     /// The number of removed keys.
     #[serde(default)]
@@ -179,10 +181,10 @@ pub struct DeleteBody {
 /// The result of a transaction.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = TxnResult)]
+#[doc(hidden)]
 pub struct TxnBody {
     /// Whether all conditions held.
     pub succeeded: bool,
-    #[expect(missing_docs, reason = "a comment would change the OpenAPI document")]
     pub results: Vec<OpResult>,
     /// The newest revision after the transaction.
     #[serde(with = "text")]
@@ -197,6 +199,7 @@ pub struct TxnBody {
 /// The result of an operation.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
+#[doc(hidden)]
 pub enum OpResult {
     /// The new `mod_index` of the key.
     ModIndex(String),
@@ -209,6 +212,7 @@ pub enum OpResult {
 /// A lease.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Lease)]
+#[doc(hidden)]
 pub struct LeaseBody {
     /// The id of the lease.
     #[serde(with = "text")]

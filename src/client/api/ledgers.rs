@@ -122,8 +122,8 @@ fn sides() -> utoipa::openapi::Object {
 /// An account with the money that open holds reserve.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = AccountWithHolds)]
+#[doc(hidden)]
 pub struct AccountBody {
-    #[expect(missing_docs, reason = "a comment would change the OpenAPI document")]
     #[serde(flatten)]
     pub posted: Account,
     /// The present metadata, also in answers about the past.

@@ -17,6 +17,7 @@ use super::{schema, text};
 /// A transfer that was posted or permanently refused.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Transfer)]
+#[doc(hidden)]
 pub struct TransferBody {
     /// The id. `o77/2` is the second posting of the transaction `o77`.
     #[schema(schema_with = schema::transfer_id)]
@@ -101,6 +102,7 @@ pub struct TransferBody {
 
 /// A period file that the operator has deleted or moved out of reach.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[doc(hidden)]
 pub struct ArchivedIn {
     /// The path below the folder for periods.
     pub file: String,
@@ -109,6 +111,7 @@ pub struct ArchivedIn {
 }
 
 /// The kinds of transfers that are not ordinary ones.
+#[doc(hidden)]
 pub const KINDS: &[&str; 4] = &["hold", "capture", "void", "refund"];
 
 fn statuses() -> Object {
@@ -128,6 +131,7 @@ fn refusals() -> Object {
 /// A transaction that was posted or permanently refused.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Transaction)]
+#[doc(hidden)]
 pub struct TransactionBody {
     /// The id, which is also that of the first posting.
     #[schema(schema_with = schema::id)]
@@ -165,8 +169,8 @@ fn transaction_statuses() -> Object {
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(untagged)]
 #[schema(as = Posted)]
+#[doc(hidden)]
 pub enum PostedBody {
-    #[expect(missing_docs, reason = "a comment would change the OpenAPI document")]
     Transfer(Box<TransferBody>),
     /// A step that was taken for each posting of a transaction.
     Transaction(TransactionBody),
