@@ -6,17 +6,18 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use parking_lot::{Mutex, RwLock};
+use quorate_machine::Fault;
 use quorate_machine::mutants::{self, Mutant};
-use quorate_machine::{Fault, entry};
 
 use super::archive::periods::{Folders, Period, PeriodFiles};
-use super::core::{Core, Hook, StateOptions, Stats, Tuning};
+use super::core::{Core, Hook};
 use super::db::dirs::{Alarm, Unusable};
 use super::db::layout::ANSWERS_END;
-use super::db::table_checksum::Seed;
 use super::db::{Access, Db, SCAN_CACHE_BYTES, Table, dirs, meta, table_checksum};
-use super::memory::load::Stamps;
-use super::read::View;
+use super::engine::Engine;
+use super::load::Stamps;
+use super::options::{StateOptions, Tuning};
+use super::stats::Stats;
 use crate::{Applied, LogId, OpenError, watch};
 
 /// Handle to the state of a node: its ledgers, accounts, transfers and keys. All clones refer to the same state.
@@ -72,24 +73,24 @@ impl State {
         hook: Option<Hook>,
     ) -> Result<State, Unusable> {
         let folders = Arc::new(Folders::beside(dir, Vec::new()));
-        let core = match dirs::find(dir)? {
-            Some(path) => Core::open(&path, tuning, hook, folders)?,
+        let engine = match dirs::find(dir)? {
+            Some(path) => Engine::open(&path, tuning, hook, folders)?,
             None => {
                 let path = dirs::first(dir);
-                let core = Core::create(&path, tuning, hook, folders)?;
+                let engine = Engine::create(&path, tuning, hook, folders)?;
                 dirs::finish(dir, &path).map_err(|error| dirs::failed(dir, &error))?;
-                core
+                engine
             }
         };
-        let core = Arc::new(core);
+        let engine = Arc::new(engine);
         let alarm = Alarm::new(dir);
-        core.db.set_alarm(Some(alarm.clone()));
-        core.resume_seal()?;
+        engine.core.db.set_alarm(Some(alarm.clone()));
+        engine.flusher.resume()?;
         let root = Root {
             dir: dir.to_owned(),
             tuning,
             alarm,
-            core: RwLock::new(core),
+            engine: RwLock::new(engine),
             installing: Mutex::new(()),
         };
         Ok(State {
@@ -126,12 +127,6 @@ impl State {
         self.core().applied.lock().time_ns += 3600 * 1_000_000_000;
     }
 
-    /// Returns a view for reading the applied state. Installing a snapshot replaces the database, but an existing view continues
-    /// to read the old one. Callers must therefore take a new view for each request.
-    pub fn view(&self) -> View {
-        View::new(self.core())
-    }
-
     /// Flushes the results of all applied entries to the disk. Returns the id of the last log entry whose results are durable in
     /// the database. This call blocks the thread.
     pub fn flush(&self) -> Result<Option<LogId>, Fault> {
@@ -142,10 +137,10 @@ impl State {
 
     /// Makes the node look for period files in these folders, too.
     pub fn look_in(&self, folders: Vec<PathBuf>) {
-        *self.core().folders.others.lock() = folders;
+        self.core().catalog.folders.set_others(folders);
     }
 
-    /// Returns the level of the cluster as of the last applied entry: see [`entry::CLUSTER_VERSION`].
+    /// Returns the level of the cluster as of the last applied entry: see [`quorate_machine::entry::CLUSTER_VERSION`].
     pub fn level(&self) -> u8 {
         self.core().level.load(Ordering::Acquire)
     }
@@ -206,20 +201,34 @@ impl State {
     /// Writes all recent transfers and balances to their tables now, instead of later in the background. This call blocks the
     /// thread.
     pub fn seal(&self) -> Result<(), Fault> {
-        self.core().seal_now()
+        self.engine().flusher.run_now()
+    }
+
+    /// Closes the entries up to the next cut. Returns false if there is none, if a seal must end first, if the work must begin again
+    /// with a higher priority, or if `goes_on` has returned false. This call blocks the thread.
+    ///
+    /// # Errors
+    /// If a file cannot be written, or if the state is damaged. In the first case, a later call can succeed.
+    pub fn close_next(&self, goes_on: &(dyn Fn() -> bool + Sync)) -> Result<bool, Fault> {
+        self.engine().archiver.archive_next(goes_on)
     }
 
     /// Prepares for a clean shutdown: waits for background writes, then flushes the database. The node then need not apply any
     /// entry again at its next start. Returns the id of the last log entry whose results are durable in the database. This call
     /// blocks the thread.
     pub fn close(&self) -> Result<Option<LogId>, Fault> {
-        self.core().join_seal()?;
+        self.engine().flusher.join()?;
         self.flush()
     }
 
     /// Returns the open database with its data in memory.
     pub(crate) fn core(&self) -> Arc<Core> {
-        self.root.core.read().clone()
+        Arc::clone(&self.root.engine.read().core)
+    }
+
+    /// Returns the open database with its background work.
+    pub(super) fn engine(&self) -> Arc<Engine> {
+        self.root.engine.read().clone()
     }
 }
 
@@ -230,46 +239,14 @@ pub struct Root {
     /// Alarm that is raised when damage is found in the state or a write to it fails.
     pub alarm: Arc<Alarm>,
     /// The open database. Installing a snapshot replaces it with another one.
-    pub core: RwLock<Arc<Core>>,
+    engine: RwLock<Arc<Engine>>,
     /// Lock that is held while a snapshot is installed, so that only one installation runs at a time.
-    pub installing: Mutex<()>,
+    installing: Mutex<()>,
 }
 
 impl Drop for Root {
     fn drop(&mut self) {
-        self.core.get_mut().halt();
-    }
-}
-
-impl Core {
-    /// Opens the database in `path`.
-    fn open(
-        path: &Path,
-        tuning: Tuning,
-        hook: Option<Hook>,
-        folders: Arc<Folders>,
-    ) -> Result<Core, Fault> {
-        let db = Db::open(path, Access::Existing, tuning.cache_bytes)?;
-        Core::load(db, path, tuning, hook, folders)
-    }
-
-    /// Creates an empty database in `path`.
-    fn create(
-        path: &Path,
-        tuning: Tuning,
-        hook: Option<Hook>,
-        folders: Arc<Folders>,
-    ) -> Result<Core, Fault> {
-        let db = Db::open(path, Access::Create, tuning.cache_bytes)?;
-        let origin = meta::Origin {
-            format: meta::format(entry::RULES),
-            seed: Seed::random(),
-        };
-        let mut batch = db.batch();
-        meta::put(&mut batch, &origin);
-        db.write(batch)?;
-        db.flush()?;
-        Core::load(db, path, tuning, hook, folders)
+        self.engine.get_mut().halt();
     }
 }
 
@@ -317,7 +294,7 @@ impl State {
             true => core.db.damaged_file(fault.what),
             false => fault,
         })?;
-        let linked = core.folders.link(dir, &periods, files);
+        let linked = core.catalog.folders.link(dir, &periods, files);
         linked.map_err(|error| core.db.fault("links to period files", error.to_string()))?;
         Ok(applied)
     }
@@ -367,34 +344,34 @@ impl State {
     /// these views is dropped. This call blocks the thread.
     pub fn install(&self, dir: &Path) -> Result<(), Fault> {
         let _one = self.root.installing.lock();
-        let old = self.core();
+        let old = self.engine();
         let failed = |error: std::io::Error| {
             Fault::new(format!(
                 "cannot install checkpoint {}: {error}",
                 dir.display()
             ))
         };
-        let next = dirs::next(&self.root.dir, &old.path).map_err(failed)?;
+        let next = dirs::next(&self.root.dir, &old.core.path).map_err(failed)?;
         dirs::copy(dir, &next).map_err(failed)?;
         if mutants::on(Mutant::KeysNotInSnapshot) {
             forget_keys(&next)?;
         }
-        old.point("install:copied")?;
+        old.core.point("install:copied")?;
         // The new database is opened before it becomes the current one, so a database that cannot be opened never replaces the
         // old state.
-        let new = Arc::new(Core::open(
+        let new = Arc::new(Engine::open(
             &next,
             self.root.tuning,
-            old.hook(),
-            old.folders.clone(),
+            old.core.hook(),
+            old.core.catalog.folders.clone(),
         )?);
-        old.point("install:opened")?;
+        old.core.point("install:opened")?;
         dirs::set_current(&self.root.dir, &next).map_err(failed)?;
-        old.point("install:current")?;
-        new.db.set_alarm(Some(self.root.alarm.clone()));
-        new.resume_seal()?;
-        *self.root.core.write() = new;
-        Core::retire(&old);
+        old.core.point("install:current")?;
+        new.core.db.set_alarm(Some(self.root.alarm.clone()));
+        new.flusher.resume()?;
+        *self.root.engine.write() = new;
+        old.retire();
         Ok(())
     }
 }
@@ -407,16 +384,4 @@ fn forget_keys(path: &Path) -> Result<(), Fault> {
     meta::put(&mut batch, &meta::AnswersRow::default());
     db.write(batch)?;
     db.flush()
-}
-
-impl Core {
-    /// Stops all writes to a database that was replaced. The directory of the old database is removed when no reader uses the
-    /// database any more.
-    fn retire(old: &Arc<Core>) {
-        // The remaining readers may still find damage in the old database. Such damage must not raise the alarm for the new
-        // database.
-        old.db.set_alarm(None);
-        old.halt();
-        old.retired.store(true, Ordering::SeqCst);
-    }
 }

@@ -24,28 +24,34 @@
 mod archive;
 mod core;
 mod db;
+mod engine;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod handle;
+mod load;
+mod lookup;
 mod memory;
+mod options;
 mod read;
+mod stats;
 mod verify;
 mod write;
 
 #[cfg(test)]
 mod tests;
 
-pub use self::core::{StateOptions, Stats};
 pub use archive::archiver::Retention;
 pub use archive::periods::{Period, PeriodFiles};
 pub use db::dirs::Unusable;
 pub use handle::State;
+pub use options::StateOptions;
 pub use read::changes::{StateChange, StateChanges};
 pub use read::keys::{KeyChange, KeyLog, KvPage, LeaseRow, Recalled, When};
 pub use read::search::{Part, Query};
 pub use read::{
     AccountRow, At, LedgerRow, Order, ReplyRow, StepRow, TransferRow, TrialBalance, View,
 };
+pub use stats::Stats;
 pub use verify::VerifyReport;
 pub use verify::journal_reader::{LedgerSummary, Summary};
 

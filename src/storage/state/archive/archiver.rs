@@ -1,5 +1,7 @@
-//! Keeps the journal within its window. The leader proposes *cuts* ([`State::next_cut`]), and each node then *closes* the entries up to
-//! the cut ([`State::close_next`]). Old values of keys disappear. Ledger records move to a period file, and leave short rows behind.
+//! Keeps the journal within its retention limits. The leader proposes truncations
+//! ([`State::next_cut`](crate::state::State::next_cut)), and the [`Archiver`] of each node then
+//! archives the entries up to there. Old values of keys disappear. Ledger records move to a period
+//! file, and leave transfer stubs behind.
 //!
 //! Closing has the following steps. A crash between any two steps is harmless, for the reasons that the list gives:
 //! 1. Wait for a seal beyond the cut, because a start replays the journal from the last seal.
@@ -13,41 +15,25 @@
 //! Readers look in the journal first, and then at the floor. Each place is filled before the previous one is emptied, so they need no lock.
 
 use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Fault, Position, Record, WINDOW_KEY, Window, cuts_after, parse_cut_key};
 
-use super::periods::{Block, Month, Period, Stored, Writer};
+use super::periods::{Block, Period, Stored, Writer};
 use super::rows::{Short, ShortRow, after, sealed};
-use crate::state::core::{Core, MARK_BYTES, Swept};
+use crate::state::core::Core;
 use crate::state::db::journal::{Chunk, Trail};
 use crate::state::db::layout::{FIRST, KEPT_ANSWERS, history_key, journal_key};
 use crate::state::db::meta::{AppliedRow, Floor};
 use crate::state::db::{Range, Table, meta};
-use crate::state::handle::State;
-use crate::state::read::View;
-use crate::state::read::transfers::partition_point;
-use crate::state::write::index_flush::Sink;
+use crate::state::options::MARK_BYTES;
+use crate::state::write::index_flush::{Flusher, Sink};
 
 /// A cut is due when the journal has twice the size of its window, but at the latest when this many bytes are outside.
-const CUT_BYTES: u64 = 256 << 20;
-/// The same, while a disk is nearly full.
-const SHORT_CUT_BYTES: u64 = 16 << 20;
-/// A cut for size closes at least this many bytes or entries, so that a tiny window does not give a file each second.
-const CUT_MIN: (u64, u64) = (64 << 10, 10_000);
-/// Maximum size of the entries of one cut, in bytes. The journal of an earlier release is closed in such pieces, so that little free space
-/// is needed.
-const PIECE_BYTES: u64 = 1 << 30;
-/// The same, while a disk is nearly full.
-const SHORT_PIECE_BYTES: u64 = 64 << 20;
-/// Entries of this age stay, unless the age of the window is lower or they exceed [`Tuning::stays_bytes`](crate::state::core::Tuning). In
-/// nanoseconds.
-const STAYS_NS: u64 = 60_000_000_000;
-/// A log time below this one does not come from a clock. In nanoseconds.
-const DATED_NS: u64 = 1_000_000_000;
+pub const CUT_BYTES: u64 = 256 << 20;
 /// Maximum number of records in a block of a period file.
 const BLOCK_RECORDS: usize = 64;
 /// Priority of the thread that closes entries, as for the command `nice`.
@@ -80,21 +66,20 @@ impl Retention {
     }
 }
 
-impl View {
-    /// Returns the window of the journal, and how far this node has closed it.
-    pub fn history(&self) -> Result<Retention, Fault> {
-        let core = &self.core;
-        let floor = *core.floor.lock();
+impl Core {
+    /// Returns the retention limits, and how far this node has archived the journal.
+    pub fn retention(&self) -> Result<Retention, Fault> {
+        let floor = self.catalog.floor();
         let in_table =
-            core.journal_bytes(floor.index, u64::MAX) + core.db.unflushed_bytes(Table::Journal)?;
-        let live = core.read()?;
+            self.journal_bytes(floor.index, u64::MAX) + self.db.unflushed_bytes(Table::Journal)?;
+        let live = self.read()?;
         let recent = live.overlay.entries.values();
         let journal_bytes = in_table + recent.map(|rows| rows.bytes() as u64).sum::<u64>();
         let [from, to] = cuts_after(floor.index);
-        let next = core.small_rows(&live, &from, &to, 1)?;
+        let next = self.small_rows(&live, &from, &to, 1)?;
         Ok(Retention {
             index: live.index,
-            window: Window::of(core.small_row(&live, WINDOW_KEY)?.as_deref())?,
+            window: Window::of(self.small_row(&live, WINDOW_KEY)?.as_deref())?,
             floor: floor.index,
             floor_ns: floor.progress.time_ns,
             pending: next.first().and_then(|(key, _)| parse_cut_key(key)),
@@ -102,209 +87,109 @@ impl View {
         })
     }
 
-    /// Returns the size of the files of all tables, in bytes.
-    pub fn disk_bytes(&self) -> Result<u64, Fault> {
-        Ok(self
-            .core
-            .db
-            .table_bytes()?
-            .iter()
-            .map(|(_, bytes)| bytes)
-            .sum())
-    }
-
-    /// Returns the periods that this node has closed, the oldest first.
-    pub fn periods(&self) -> Vec<Period> {
-        self.core.periods.lock().clone()
-    }
-
-    /// Returns the place of a period file, or `None` if this node cannot reach it. This call may wait for the disk.
-    pub fn period_path(&self, period: &Period) -> Option<PathBuf> {
-        self.core.folders.find(period)
-    }
-}
-
-impl State {
-    /// Returns the log index for the next cut, if one is due at the time `now_ns`. Entries that are too old are collected for the length
-    /// of the window, but at least for `pause_ns`. If `is_short` is set, a disk is nearly full, and the window shrinks to a minute. This
-    /// call blocks the thread.
-    ///
-    /// # Errors
-    /// If the state cannot be read.
-    pub fn next_cut(
-        &self,
-        now_ns: u64,
-        pause_ns: u64,
-        is_short: bool,
-    ) -> Result<Option<u64>, Fault> {
-        let view = self.view();
-        let Retention {
-            index,
-            window,
-            floor,
-            floor_ns,
-            pending,
-            ..
-        } = view.history()?;
-        let core = &view.core;
-        if window.age_ns == Window::FOREVER || pending.is_some() {
-            return Ok(None);
-        }
-        // The first entries of a cluster can precede any agreement of the clocks. They are as old as the next entry, and not from 1970.
-        let dated = match floor_ns < DATED_NS {
-            true => view
-                .entry_since(DATED_NS)?
-                .value
-                .map_or(index, |dated| dated - 1),
-            false => floor,
-        };
-        let Some((first, first_ns)) = core.first_open(dated)? else {
-            return Ok(None);
-        };
-        let (cut_bytes, piece_bytes) = match is_short {
-            true => (SHORT_CUT_BYTES, SHORT_PIECE_BYTES),
-            false => (CUT_BYTES, PIECE_BYTES),
-        };
-        let cut_bytes = window.bytes.clamp(CUT_MIN.0, cut_bytes);
-        let cut_entries = window.entries.max(CUT_MIN.1);
-        let overdue_ns = window.age_ns.saturating_add(window.age_ns.max(pause_ns));
-        let is_overdue = now_ns.saturating_sub(first_ns) >= overdue_ns;
-        let journal_bytes = core.journal_bytes(floor, u64::MAX);
-        // This check spares most calls the searches below.
-        if !is_overdue && journal_bytes < cut_bytes && index - floor < cut_entries {
-            return Ok(None);
-        }
-        let before = |time_ns| {
-            let later = view.entry_since(time_ns)?.value;
-            Ok::<_, Fault>(later.map_or(index, |later| later - 1))
-        };
-        // A clock that was once far ahead has left the log time in the future. Entries then get no older, but the other limits still apply.
-        let mut last = match core.applied.lock().time_ns > now_ns.saturating_add(STAYS_NS) {
-            true => index,
-            false => 0,
-        };
-        let beyond =
-            |bytes| partition_point(index, |last| Ok(core.journal_bytes(last, u64::MAX) > bytes));
-        last = last.max(before(now_ns.saturating_sub(window.age_ns.min(STAYS_NS)))?);
-        // A fast disk can write many gigabytes in a minute.
-        last = last.max(beyond(core.tuning.stays_bytes)?);
-        if !is_short {
-            let by_size = beyond(window.bytes)?;
-            let by_age = before(now_ns.saturating_sub(window.age_ns))?;
-            last = last.min(
-                by_age
-                    .max(by_size)
-                    .max(index.saturating_sub(window.entries)),
-            );
-        }
-        let is_due = is_overdue
-            || core.journal_bytes(floor, last) >= cut_bytes
-            || last.saturating_sub(floor) >= cut_entries;
-        // No file spans two months, so that an operator can move whole months.
-        let piece = partition_point(last, |last| {
-            Ok(core.journal_bytes(floor, last) < piece_bytes)
-        })?;
-        let last = last.min(piece).min(before(Month::of(first_ns).end_ns)?);
-        Ok((is_due && last >= first).then_some(last))
-    }
-
-    /// Closes the entries up to the next cut. Returns false if there is none, if a seal must end first, if the work must begin again
-    /// with a higher priority, or if `goes_on` has returned false. This call blocks the thread.
-    ///
-    /// # Errors
-    /// If a file cannot be written, or if the state is damaged. In the first case, a later call can succeed.
-    pub fn close_next(&self, goes_on: &(dyn Fn() -> bool + Sync)) -> Result<bool, Fault> {
-        let view = self.view();
-        let core = &view.core;
-        let mut swept = core.closing.lock();
-        core.db.probe();
-        core.check()?;
-        let history = view.history()?;
-        let is_closed = match history.pending {
-            Some(last) if core.is_sealed(last)? || mutants::on(Mutant::FloorBeforeSeal) => {
-                core.close(last, history.backlog_bytes(), goes_on)?
-            }
-            _ => false,
-        };
-        // A crash or a snapshot can leave closed rows behind, so they are also deleted once after each start.
-        core.sweep(&mut swept)?;
-        Ok(is_closed)
-    }
-}
-
-impl Core {
     /// Returns the approximate size of the entries after `after` and up to `last` on the disk, in bytes.
-    fn journal_bytes(&self, after: u64, last: u64) -> u64 {
+    pub fn journal_bytes(&self, after: u64, last: u64) -> u64 {
         let [from, to] =
             [after, last.max(after)].map(|index| journal_key(index.saturating_add(1), 0));
         self.db.bytes_between(Table::Journal, &from, &to)
     }
+}
 
-    /// Returns the log index and the log time of the first entry after `floor`. Entries that only contain a cut do not count, or each cut
-    /// would cause another one.
-    fn first_open(&self, floor: u64) -> Result<Option<(u64, u64)>, Fault> {
-        let mut from = floor + 1;
-        while let Some((index, time_ns)) = self.next_entry(from, u64::MAX - 1)? {
-            let recent = self.read()?.overlay.entries.get(&index).map(Arc::clone);
-            let is_cut = match recent {
-                Some(rows) => is_only_cut(rows.records()),
-                None => {
-                    let key = journal_key(index, 0);
-                    let Some(value) = self.db.get(Table::Journal, &key)? else {
-                        // The entry was closed meanwhile.
-                        return Ok(None);
-                    };
-                    let chunk = Chunk::read(&self.db, &key, &value)?;
-                    chunk.last && is_only_cut(chunk.records())
-                }
-            };
-            if !is_cut {
-                return Ok(Some((index, time_ns)));
-            }
-            from = index + 1;
+/// Progress of the removal of closed entries from the journal, since the database was opened.
+#[derive(Debug, Default)]
+struct Swept {
+    /// Floor below which whole files were last dropped.
+    dropped: u64,
+    /// Floor up to which the remaining files need no rewrite.
+    rewritten: u64,
+    /// Time of the last rewrite.
+    rewritten_at: Option<Instant>,
+}
+
+/// Archives the truncated entries of one database, and deletes them from its journal.
+pub struct Archiver {
+    core: Arc<Core>,
+    flusher: Arc<Flusher>,
+    /// Held during all steps, so that one period is archived at a time.
+    swept: Mutex<Swept>,
+}
+
+impl Archiver {
+    /// Creates the archiver of `core`, whose index flushes `flusher` runs.
+    pub fn new(core: Arc<Core>, flusher: Arc<Flusher>) -> Archiver {
+        Archiver {
+            core,
+            flusher,
+            swept: Mutex::default(),
         }
-        Ok(None)
+    }
+
+    /// Does the work of [`State::close_next`](crate::state::State::close_next).
+    pub fn archive_next(&self, goes_on: &(dyn Fn() -> bool + Sync)) -> Result<bool, Fault> {
+        let mut swept = self.swept.lock();
+        self.core.db.probe();
+        self.core.check()?;
+        let retention = self.core.retention()?;
+        let is_archived = match retention.pending {
+            Some(last)
+                if self.flusher.catch_up_to(last)? || mutants::on(Mutant::FloorBeforeSeal) =>
+            {
+                self.archive(last, retention.backlog_bytes(), goes_on)?
+            }
+            _ => false,
+        };
+        // A crash or a snapshot can leave archived rows behind, so they are also deleted once after
+        // each start.
+        self.sweep(&mut swept)?;
+        Ok(is_archived)
+    }
+
+    /// Lets the next sweep rewrite the journal, however recent the last rewrite is.
+    #[cfg(test)]
+    pub fn end_rewrite_pause(&self) {
+        self.swept.lock().rewritten_at = None;
     }
 
     /// Steps 2 and 3 for the entries up to `last`. The journal exceeds its window by `backlog` bytes. Returns false if the work has ended
     /// early.
-    fn close(
+    fn archive(
         &self,
         last: u64,
         backlog: u64,
         goes_on: &(dyn Fn() -> bool + Sync),
     ) -> Result<bool, Fault> {
+        let core = &*self.core;
         // The removal of these answers must reach the tables before the floor does. Otherwise, a crash could bring their keys back.
-        let mut forgotten = self.read()?.answers.row.forgotten;
-        self.write_held()?;
+        let mut forgotten = core.read()?.answers.row.forgotten;
+        core.write_held()?;
         if mutants::on(Mutant::AnswerNotKept) {
             forgotten = Some(after(last));
         }
-        let before = *self.floor.lock();
+        let before = core.catalog.floor();
         // A thread cannot get its priority back, so the scan has a thread of its own. On a busy machine, a scan with low priority would
         // take minutes. It therefore ends when the work becomes urgent, and the next call begins again.
-        let is_urgent = backlog >= self.tuning.urgent_bytes;
-        let written = &self.counters.journal_bytes;
-        let urgent_at = written.get() + self.tuning.urgent_bytes.saturating_sub(backlog);
+        let is_urgent = backlog >= core.tuning.urgent_bytes;
+        let written = &core.counters.journal_bytes;
+        let urgent_at = written.get() + core.tuning.urgent_bytes.saturating_sub(backlog);
         let goes_on = || goes_on() && (is_urgent || written.get() < urgent_at);
         let scan = || {
             if !is_urgent {
                 // On Linux, this changes only the calling thread. If it fails, the scan merely competes with other work.
                 let _ = rustix::process::setpriority_process(None, NICE);
             }
-            Closing::new(self, before, last, forgotten).run(&goes_on)
+            Closing::new(core, before, last, forgotten).run(&goes_on)
         };
         let scanned = std::thread::scope(|scope| {
             let thread = std::thread::Builder::new().name("close".to_owned());
             let thread = thread.spawn_scoped(scope, scan).map_err(failed)?;
-            let panicked = |_| self.fail(Fault::new("the thread that closes the journal panicked"));
+            let panicked = |_| core.fail(Fault::new("the thread that closes the journal panicked"));
             thread.join().map_err(panicked)?
         });
         let Some((floor, period)) = scanned? else {
             return Ok(false);
         };
-        self.point("close:rows")?;
-        let mut batch = self.db.batch();
+        core.point("close:rows")?;
+        let mut batch = core.db.batch();
         meta::put(&mut batch, &floor);
         if let Some((key, value)) = period.as_ref().map(Period::row) {
             batch.put(Table::Meta, &key, &value);
@@ -317,93 +202,43 @@ impl Core {
             let [from, to] = [FIRST, forgotten].map(|at| history_key(KEPT_ANSWERS, at));
             batch.delete_range(Table::History, &from, &[&to[..], &[0]].concat());
         }
-        self.db.write(batch)?;
-        self.periods.lock().extend(period);
-        *self.floor.lock() = floor;
-        self.point("close:floor")?;
-        Ok(true)
-    }
-
-    /// Checks that no entry up to `last` is missing or changed. `trail` has followed these entries. It goes on to the nearest entry whose
-    /// digest is known from its application. Returns false if `goes_on` has ended the check.
-    fn confirm(
-        &self,
-        mut trail: Trail,
-        last: u64,
-        goes_on: &dyn Fn() -> bool,
-    ) -> Result<bool, Fault> {
-        let damaged = |what: String| self.db.damaged(Table::Journal, what);
-        let mark = self
-            .marks
-            .lock()
-            .range(last..)
-            .next()
-            .map(|(at, digest)| (*at, *digest));
-        let (end, digest) = match mark {
-            Some(mark) => mark,
-            None => {
-                let row: AppliedRow = meta::get(&self.db)?.unwrap_or_default();
-                (row.log_id.map_or(0, |id| id.index), row.progress.digest)
-            }
-        };
-        let [from, to] = [last, end].map(|index| journal_key(index + 1, 0));
-        let mut rows = self
-            .db
-            .rows(Table::Journal, Range::whole(&from).to(&to), None);
-        // After a start there are no marks, so this scan reads the whole journal. It leaves marks for the later cuts.
-        let (mut found, mut bytes) = (Vec::new(), 0);
-        while let Some((key, value)) = rows.next()? {
-            if !goes_on() {
-                return Ok(false);
-            }
-            let chunk = Chunk::read(&self.db, key, value)?;
-            trail.follow(&chunk).map_err(damaged)?;
-            bytes += value.len() as u64;
-            if chunk.last && bytes >= MARK_BYTES {
-                found.push((chunk.index, trail.digest));
-                bytes = 0;
-            }
-        }
-        if trail.digest != digest {
-            let what = format!("an entry up to log index {end} is missing or changed");
-            return Err(damaged(what));
-        }
-        let mut marks = self.marks.lock();
-        marks.extend(found);
-        *marks = marks.split_off(&last);
+        core.db.write(batch)?;
+        core.catalog.publish(floor, period);
+        core.point("close:floor")?;
         Ok(true)
     }
 
     /// Deletes the journal up to the floor, as far as `swept` says that this is still needed.
     fn sweep(&self, swept: &mut Swept) -> Result<(), Fault> {
-        let floor = self.floor();
+        let core = &*self.core;
+        let floor = core.floor();
         let end = journal_key(floor + 1, 0);
         let is_left = || {
-            let mut rows = self
+            let mut rows = core
                 .db
                 .rows(Table::Journal, Range::from(&[]).to(&end), None);
             Ok::<_, Fault>(rows.next()?.is_some())
         };
         if swept.dropped < floor && is_left()? {
-            self.flush()?;
-            self.point("close:flushed")?;
-            self.db
+            core.flush()?;
+            core.point("close:flushed")?;
+            core.db
                 .drop_files(Table::Journal, &journal_key(floor, u16::MAX))?;
-            self.point("close:dropped")?;
+            core.point("close:dropped")?;
         }
         swept.dropped = floor;
-        let is_recent = |at: Instant| at.elapsed() < self.tuning.rewrite_pause;
+        let is_recent = |at: Instant| at.elapsed() < core.tuning.rewrite_pause;
         if swept.rewritten >= floor || swept.rewritten_at.is_some_and(is_recent) {
             return Ok(());
         }
         // Some files have both closed and open entries. While the window is large, a later cut drops them whole. A small window is
         // rewritten instead, so that deleted values leave the disk even if no cut follows.
-        if self.journal_bytes(floor, u64::MAX) <= CUT_BYTES && is_left()? {
-            let mut batch = self.db.batch();
+        if core.journal_bytes(floor, u64::MAX) <= CUT_BYTES && is_left()? {
+            let mut batch = core.db.batch();
             batch.delete_range(Table::Journal, &[], &end);
-            self.db.write(batch)?;
-            self.flush()?;
-            self.db.compact(Table::Journal, &end);
+            core.db.write(batch)?;
+            core.flush()?;
+            core.db.compact(Table::Journal, &end);
             swept.rewritten_at = Some(Instant::now());
         }
         swept.rewritten = floor;
@@ -411,11 +246,46 @@ impl Core {
     }
 }
 
-/// Returns true if `records` are a cut and the small rows that it changes.
-fn is_only_cut<'a>(records: impl Iterator<Item = (Position, &'a [u8])>) -> bool {
-    let mut records = records.map(|(_, bytes)| Record::decode(bytes));
-    matches!(records.next(), Some(Ok(Record::Cut { .. })))
-        && records.all(|record| matches!(record, Ok(Record::Row(..))))
+/// Checks that no entry up to `last` is missing or changed. `trail` has followed these entries. It goes on to the nearest entry whose
+/// digest is known from its application. Returns false if `goes_on` has ended the check.
+fn confirm(
+    core: &Core,
+    mut trail: Trail,
+    last: u64,
+    goes_on: &dyn Fn() -> bool,
+) -> Result<bool, Fault> {
+    let damaged = |what: String| core.db.damaged(Table::Journal, what);
+    let (end, digest) = match core.catalog.mark_from(last) {
+        Some(mark) => mark,
+        None => {
+            let row: AppliedRow = meta::get(&core.db)?.unwrap_or_default();
+            (row.log_id.map_or(0, |id| id.index), row.progress.digest)
+        }
+    };
+    let [from, to] = [last, end].map(|index| journal_key(index + 1, 0));
+    let mut rows = core
+        .db
+        .rows(Table::Journal, Range::whole(&from).to(&to), None);
+    // After a start there are no marks, so this scan reads the whole journal. It leaves marks for the later cuts.
+    let (mut found, mut bytes) = (Vec::new(), 0);
+    while let Some((key, value)) = rows.next()? {
+        if !goes_on() {
+            return Ok(false);
+        }
+        let chunk = Chunk::read(&core.db, key, value)?;
+        trail.follow(&chunk).map_err(damaged)?;
+        bytes += value.len() as u64;
+        if chunk.last && bytes >= MARK_BYTES {
+            found.push((chunk.index, trail.digest));
+            bytes = 0;
+        }
+    }
+    if trail.digest != digest {
+        let what = format!("an entry up to log index {end} is missing or changed");
+        return Err(damaged(what));
+    }
+    core.catalog.renew_marks(found, last);
+    Ok(true)
 }
 
 #[expect(
@@ -448,7 +318,7 @@ impl<'a> Closing<'a> {
     /// Prepares to close the entries from the floor `before` up to `last`.
     fn new(core: &'a Core, before: Floor, last: u64, forgotten: Option<Position>) -> Closing<'a> {
         let many = core.journal_bytes(before.index, last) >= core.tuning.ingest_closed_min;
-        let number = core.periods.lock().last().map_or(0, |last| last.number) + 1;
+        let number = core.catalog.last_period().map_or(0, |last| last.number) + 1;
         Closing {
             core,
             floor: Floor {
@@ -501,13 +371,14 @@ impl<'a> Closing<'a> {
             ..
         } = self;
         (floor.progress.time_ns, floor.progress.digest) = (trail.time_ns, trail.digest);
-        if !core.confirm(trail, period.last, goes_on)? {
+        if !confirm(core, trail, period.last, goes_on)? {
             return Ok(None);
         }
         (period.accounts, period.ledgers) = (floor.progress.accounts, floor.progress.ledgers);
         let has_file = file.is_some();
         if let Some(file) = file {
-            file.finish(&mut period, &core.folders).map_err(failed)?;
+            file.finish(&mut period, &core.catalog.folders)
+                .map_err(failed)?;
             core.point("close:file")?;
         }
         self.short_rows.end()?;
@@ -580,7 +451,8 @@ impl<'a> Closing<'a> {
         let file = match &mut self.file {
             Some(file) => file,
             none => {
-                let header = self.period.header(self.core.periods.lock().last());
+                let previous = self.core.catalog.last_period();
+                let header = self.period.header(previous.as_ref());
                 none.insert(Writer::create(&self.core.path, &header).map_err(failed)?)
             }
         };

@@ -177,7 +177,7 @@ pub struct Folders {
     /// The folder in the data directory. The node writes only here.
     local: PathBuf,
     /// Folders to which the operator has moved files.
-    pub others: Mutex<Vec<PathBuf>>,
+    others: Mutex<Vec<PathBuf>>,
 }
 
 impl Folders {
@@ -187,6 +187,11 @@ impl Folders {
             local: directory::holder(root).join("periods"),
             others: Mutex::new(others),
         }
+    }
+
+    /// Replaces the list of folders to which the operator has moved files.
+    pub fn set_others(&self, others: Vec<PathBuf>) {
+        *self.others.lock() = others;
     }
 
     /// Returns the path of the file in the data directory.

@@ -213,13 +213,9 @@ impl Core {
         let row = self.short_row(first)?;
         let row = row.filter(|row| row.find(first).is_some());
         let row = self.db.intact(Table::History, what, row)?;
-        let period = {
-            let periods = self.periods.lock();
-            let place = periods.partition_point(|period| period.last < first.index);
-            periods.get(place).copied()
-        };
+        let period = self.catalog.period_from(first.index);
         let period = self.db.intact(Table::Meta, what, period)?;
-        let block = self.folders.read(&period, row.place);
+        let block = self.catalog.folders.read(&period, row.place);
         let stored = block.as_ref().map(|block| row.records(&self.db, block));
         let stored = stored.transpose()?;
         let mut count = 0;

@@ -13,8 +13,6 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use quorate_machine::Fault;
 
-use super::transfer_index::TransferIndex;
-use crate::state::core::Core;
 use crate::state::db::layout::{as_index, hashes_key, segment_key};
 use crate::state::db::meta::Sealed;
 use crate::state::db::{Db, DbBatch, Range, Table};
@@ -188,19 +186,18 @@ impl Sizes {
 const PART_BYTES: usize = 512 << 10;
 
 impl Filter {
-    /// Adds the ids of all transfers in `transfer_index` to the filters, and updates the counts in `sealed`. Also stores the data
-    /// that is needed to load the filters after a restart. Changes that must be written together with the new [`Sealed`] row are
-    /// added to the batch `stamp`.
+    /// Adds the `hashes` of transfer ids to the filters, and updates the counts in `sealed`. `put`
+    /// writes the rows of [`Table::Filter`] that are needed to load the filters after a restart.
+    /// Changes that must be written together with the new [`Sealed`] row go to the batch `stamp`.
     pub fn add(
         &mut self,
-        core: &Core,
-        transfer_index: &TransferIndex,
+        hashes: impl Iterator<Item = u64>,
+        sizes: Sizes,
         sealed: &mut Sealed,
         stamp: &mut DbBatch<'_>,
+        put: impl Fn(&[u8], &[u8]) -> Result<(), Fault>,
     ) -> Result<(), Fault> {
-        let sizes = core.tuning.filter;
-        let seed = core.read()?.seed;
-        let mut hashes = transfer_index.ids().map(|(id, _)| seed.hash(id)).peekable();
+        let mut hashes = hashes.peekable();
         while hashes.peek().is_some() && self.has_room(sealed, sizes) {
             let number = sealed.segments_full;
             let capacity = sizes.capacity(as_index(number));
@@ -212,9 +209,9 @@ impl Filter {
             if as_index(sealed.segment_ids) < capacity {
                 let hashes: Vec<u8> = added.iter().flat_map(|hash| hash.to_le_bytes()).collect();
                 let to = sealed.transfers.index;
-                store(core, &hashes, |part| hashes_key(number, to, part))?;
+                store(&put, &hashes, |part| hashes_key(number, to, part))?;
             } else {
-                store(core, &segment.to_bytes(), |part| segment_key(number, part))?;
+                store(&put, &segment.to_bytes(), |part| segment_key(number, part))?;
                 stamp.delete_range(
                     Table::Filter,
                     &hashes_key(number, 0, 0),
@@ -251,15 +248,12 @@ impl Filter {
 
 /// Stores `bytes` in rows of limited size. `key` returns the key of a row for its number.
 fn store<const N: usize>(
-    core: &Core,
+    put: impl Fn(&[u8], &[u8]) -> Result<(), Fault>,
     bytes: &[u8],
     key: impl Fn(u32) -> [u8; N],
 ) -> Result<(), Fault> {
     for (part, value) in (0..).zip(bytes.chunks(PART_BYTES)) {
-        core.point("filters:part")?;
-        let mut batch = core.db.batch();
-        batch.put(Table::Filter, &key(part), value);
-        core.db.write(batch)?;
+        put(&key(part), value)?;
     }
     Ok(())
 }

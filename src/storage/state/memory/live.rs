@@ -3,7 +3,6 @@
 //! the state.
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -11,9 +10,8 @@ use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::store::Side;
 use quorate_machine::timers::Upcoming;
 use quorate_machine::{
-    ACCESS_KEY, Account, AuxiliaryRow, Balance, Fault, ForgottenRecord, KvPutRecord, Ledger,
-    ModIndex, OldReply, Position, Record, ReplyRecord, RowChange, StoredReply, TransferRecord,
-    metadata, store,
+    ACCESS_KEY, Account, Balance, Fault, ForgottenRecord, KvPutRecord, Ledger, ModIndex, OldReply,
+    Position, Record, ReplyRecord, RowChange, StoredReply, TransferRecord, metadata, store,
 };
 
 use super::accounts::{ACCOUNTS_MAX, AccountState, Accounts, slot};
@@ -21,16 +19,14 @@ use super::cache::{BoundedCache, Held};
 use super::filter::Filter;
 use super::lease_rows::LeaseRows;
 use super::transfer_index::TransferIndex;
-use crate::state::core::Core;
 use crate::state::db::journal::EntryRows;
 use crate::state::db::layout::{
-    ANSWERS_END, AccountFixed, FIRST, KvCell, LedgerFixed, account_id_key, answer_key,
-    answer_order_key, answer_row, as_index, ledger_account_key, old_answer_row, parse_answer,
-    parse_old_answer, parse_small_row_key, small_row_key,
+    AccountFixed, KvCell, LedgerFixed, account_id_key, answer_key, answer_order_key, answer_row,
+    as_index, ledger_account_key, old_answer_row, small_row_key,
 };
 use crate::state::db::meta::{AnswersRow, Progress, Searchable, Tallies};
 use crate::state::db::table_checksum::{Seed, TableChecksum};
-use crate::state::db::{Db, DbBatch, Range, Table, table_checksum};
+use crate::state::db::{Db, DbBatch, Table, table_checksum};
 
 /// A ledger in memory.
 #[derive(Clone, Debug)]
@@ -583,73 +579,6 @@ impl Live {
     }
 }
 
-impl Core {
-    /// Returns the stored answer for the idempotency key `key`, from `live` or the tables.
-    pub fn find_answer(&self, live: &Live, key: &str) -> Result<Option<StoredReply>, Fault> {
-        if let Some(answer) = live.overlay.answers.by_key.get(key) {
-            return Ok(*answer);
-        }
-        if live.answers.row.count == 0 {
-            return Ok(None);
-        }
-        let row = self.db.get(Table::KeyedCommand, &answer_key(key))?;
-        row.map(|row| self.parse_answer(key, &row)).transpose()
-    }
-
-    pub fn parse_answer(&self, key: &str, row: &[u8]) -> Result<StoredReply, Fault> {
-        let parsed = parse_answer(row);
-        self.db
-            .intact(Table::KeyedCommand, format_args!("of {key:?}"), parsed)
-    }
-
-    /// Returns the oldest stored answers that were given at or before log time `until_ns`. Returns at most `max` answers, the
-    /// oldest first. The scan of the table begins after the answer that was removed last. Otherwise, RocksDB would have to skip
-    /// all deleted rows one by one.
-    pub fn oldest_answers(
-        &self,
-        live: &Live,
-        until_ns: u64,
-        max: u32,
-    ) -> Result<Vec<OldReply>, Fault> {
-        let max = as_index(max);
-        let mut oldest = Vec::new();
-        let forgotten = live.answers.row.forgotten;
-        let from = answer_order_key(forgotten.map_or(FIRST, next));
-        let range = Range::from(&from).to(ANSWERS_END);
-        let mut rows = self.db.rows(Table::KeyedCommand, range, None);
-        while oldest.len() < max {
-            let Some((key, value)) = rows.next()? else {
-                break;
-            };
-            let old = parse_old_answer(key, value);
-            let row = key.escape_ascii();
-            let old = self.db.intact(Table::KeyedCommand, row, old)?;
-            if old.time_ns > until_ns {
-                return Ok(oldest);
-            }
-            oldest.push(old);
-        }
-        let newer = live.overlay.answers.in_order.values().flatten();
-        let newer = newer
-            .filter(|newer| forgotten.is_none_or(|forgotten| newer.at > forgotten))
-            .take_while(|newer| newer.time_ns <= until_ns);
-        let missing = max - oldest.len();
-        oldest.extend(newer.take(missing).cloned());
-        Ok(oldest)
-    }
-}
-
-/// Returns the smallest position after `at`.
-fn next(at: Position) -> Position {
-    match at.record.checked_add(1) {
-        Some(record) => Position { record, ..at },
-        None => Position {
-            index: at.index + 1,
-            record: 0,
-        },
-    }
-}
-
 // Small rows: the ordered map of the state machine for everything that needs no structure of its own. They are stored in the table
 // of idempotency keys, after the answers, and are written in the same batch as the journal records that change them.
 
@@ -687,69 +616,5 @@ impl Overlay {
             }
             batch.set(Table::KeyedCommand, &key, row.value.as_deref());
         }
-    }
-}
-
-impl Core {
-    /// Returns the value of the small row with this key.
-    pub fn small_row(&self, live: &Live, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
-        if let Some(row) = live.overlay.rows.get(key) {
-            return Ok(row.value.clone());
-        }
-        if let Some(stored) = live.leases.get(key) {
-            return Ok(stored.map(<[u8]>::to_vec));
-        }
-        let stored = self.db.get(Table::KeyedCommand, &small_row_key(key))?;
-        Ok(stored.map(|value| value.to_vec()))
-    }
-
-    /// Returns the small rows with keys from `from` (inclusive) to `to` (exclusive) in order, but at most `max` of them.
-    pub fn small_rows(
-        &self,
-        live: &Live,
-        from: &[u8],
-        to: &[u8],
-        max: usize,
-    ) -> Result<Vec<AuxiliaryRow>, Fault> {
-        self.small_rows_in(live, [from, to], false, max)
-    }
-
-    /// Returns the same rows as [`Core::small_rows`]. If `is_reversed` is set, the last row comes first.
-    pub fn small_rows_in(
-        &self,
-        live: &Live,
-        [from, to]: [&[u8]; 2],
-        is_reversed: bool,
-        max: usize,
-    ) -> Result<Vec<AuxiliaryRow>, Fault> {
-        let newer = &live.overlay.rows;
-        // A client can ask for a range that begins after its end. The map would panic.
-        let to = to.max(from);
-        let range = newer.range::<[u8], _>((Bound::Included(from), Bound::Excluded(to)));
-        let held = range.filter_map(|(key, row)| Some((key.clone(), row.value.clone()?)));
-        let mut found: BTreeMap<Vec<u8>, Vec<u8>> = match is_reversed {
-            true => held.rev().take(max).collect(),
-            false => held.take(max).collect(),
-        };
-        let current = |(key, value): (&[u8], &[u8])| {
-            (!newer.contains_key(key)).then(|| (key.to_vec(), value.to_vec()))
-        };
-        if let Some(stored) = live.leases.range([from, to]).filter(|_| !is_reversed) {
-            found.extend(stored.filter_map(current).take(max));
-        } else {
-            let (from, to) = (small_row_key(from), small_row_key(to));
-            let range = Range::from(&from).to(&to);
-            let range = if is_reversed { range.reversed() } else { range };
-            let take = |(key, value): (&[u8], &[u8])| {
-                let key = parse_small_row_key(key).expect("the range contains only small rows");
-                current((key, value))
-            };
-            found.extend(self.db.first_rows(Table::KeyedCommand, range, max, take)?);
-        }
-        let found = found.into_iter();
-        Ok(match is_reversed {
-            true => found.rev().take(max).collect(),
-            false => found.take(max).collect(),
-        })
     }
 }

@@ -5,5 +5,4 @@ pub mod cache;
 pub mod filter;
 pub mod lease_rows;
 pub mod live;
-pub mod load;
 pub mod transfer_index;

@@ -11,7 +11,6 @@ use quorate_machine::{Changed, Fault, KeyRange, Position, Record};
 
 use super::keys::KeyChange;
 use super::{AccountRow, At, LedgerRow, TransferRow, View};
-use crate::state::archive::periods::Period;
 use crate::state::archive::rows::{ShortRows, after};
 use crate::state::core::Core;
 use crate::state::db::journal::Chunk;
@@ -188,15 +187,15 @@ impl Core {
     /// Does the same as [`Core::follow_open`] for closed entries, with the records of one period file.
     fn follow_closed(&self, index: u64, each: &mut Each<'_>) -> Result<u64, Fault> {
         let floor = self.floor();
-        let next = |period: &&Period| period.last > index && period.last <= floor;
-        let Some(period) = self.periods.lock().iter().find(next).copied() else {
+        let next = self.catalog.period_from(index + 1);
+        let Some(period) = next.filter(|period| period.last <= floor) else {
             return Ok(floor);
         };
         let range = [after(index), after(period.last)];
         let mut rows = ShortRows::new(&self.db, range, |from| Range::from(from));
         let (mut bytes, mut last) = (0, index);
         while let Some(row) = rows.next()? {
-            let block = self.folders.read(&period, row.place);
+            let block = self.catalog.folders.read(&period, row.place);
             let block = block.ok_or_else(|| Fault::from(period.archived()))?;
             for (at, _, stored) in row.records(&self.db, &block)? {
                 if at.index <= index {

@@ -7,6 +7,7 @@
 
 pub mod changes;
 pub mod keys;
+pub mod retention;
 pub mod search;
 pub mod transfers;
 
@@ -99,6 +100,12 @@ impl Live {
 }
 
 impl State {
+    /// Returns a view for reading the applied state. Installing a snapshot replaces the database, but an existing view continues
+    /// to read the old one. Callers must therefore take a new view for each request.
+    pub fn view(&self) -> View {
+        View { core: self.core() }
+    }
+
     /// Returns the number of each account in `ids`, or `None` for an unknown id. The leader looks the numbers up before it
     /// proposes an entry.
     pub fn resolve<'a>(
@@ -389,12 +396,6 @@ pub enum Order {
 #[derive(Clone, Debug)]
 pub struct View {
     pub(crate) core: Arc<Core>,
-}
-
-impl View {
-    pub(crate) fn new(core: Arc<Core>) -> View {
-        View { core }
-    }
 }
 
 // Reads of accounts.

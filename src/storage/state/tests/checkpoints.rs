@@ -110,8 +110,8 @@ fn a_seal_of_the_replaced_state_ends_with_it() {
     let old = state.core();
     sealed.set(Arc::downgrade(&old)).unwrap();
     let sealing = {
-        let old = Arc::clone(&old);
-        std::thread::spawn(move || old.seal_now())
+        let flusher = Arc::clone(&state.engine().flusher);
+        std::thread::spawn(move || flusher.run_now())
     };
     begun.recv().unwrap();
     state.install(&dir.path().join("checkpoint")).unwrap();

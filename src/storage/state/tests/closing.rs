@@ -11,9 +11,10 @@ use quorate_machine::{Command, Fault, Memory, Record, Window, entry};
 use super::workload::Workload;
 use super::{memory, open, reads, tuning, unsynced_dir};
 use crate::export::line;
-use crate::state::core::{Hook, Tuning};
+use crate::state::core::Hook;
 use crate::state::db::Table;
 use crate::state::db::layout::journal_key;
+use crate::state::options::Tuning;
 use crate::state::{PeriodFiles, State};
 use crate::{Kind, LogEntry, LogId, snapshot};
 
@@ -37,7 +38,7 @@ pub(super) fn with_cuts(seed: u64, count: u64) -> Vec<LogEntry> {
 pub(super) fn close_all(state: &State) -> Result<(), Fault> {
     while state.view().history()?.pending.is_some() {
         if !state.close_next(&|| true)? {
-            state.core().join_seal()?;
+            state.engine().flusher.join()?;
         }
     }
     Ok(())
@@ -421,7 +422,7 @@ fn a_journal_that_lacks_an_entry_is_not_closed() {
         }
         assert!(state.close_next(&|| true).unwrap());
         let core = state.core();
-        assert_eq!(core.marks.lock().is_empty(), bytes == 1);
+        assert_eq!(core.catalog.mark_from(0).is_none(), bytes == 1);
         let mut batch = core.db.batch();
         batch.delete(Table::Journal, &journal_key(10, 0));
         core.db.write(batch).unwrap();
@@ -536,7 +537,7 @@ fn a_rewrite_of_the_journal_waits_for_its_pause_and_is_not_forgotten() {
         close_all(&state).unwrap();
     }
     assert_eq!([1, 3].map(is_there), [false, true]);
-    core.closing.lock().rewritten_at = None;
+    state.engine().archiver.end_rewrite_pause();
     assert!(!state.close_next(&|| true).unwrap());
     assert_eq!([3, 4].map(is_there), [false, true]);
 }
@@ -612,7 +613,7 @@ fn a_scan_with_low_priority_ends_when_the_journal_has_grown_much() {
     while pending().is_none() {
         state.apply(entries.next().unwrap()).unwrap();
     }
-    state.core().seal_now().unwrap();
+    state.engine().flusher.run_now().unwrap();
     let cut = pending();
     let grow = || {
         state.core().counters.journal_bytes.add(1);

@@ -10,9 +10,10 @@ use super::closing::{close_all, open_part, small, with_cuts};
 use super::workload::Workload;
 use super::{memory, open, tuning, unsynced_dir, upto};
 use crate::LogEntry;
-use crate::state::core::{Core, Crash, Hook, Tuning};
+use crate::state::core::{Core, Crash, Hook};
 use crate::state::db::Table;
 use crate::state::handle::State;
+use crate::state::options::Tuning;
 use crate::testing::commands;
 
 /// Applies `entries` beyond what is applied, a few at a time, with a flush now and then. Ends early when the state stops.

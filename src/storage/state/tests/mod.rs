@@ -6,13 +6,14 @@ use std::path::Path;
 use quorate_machine::{Memory, testing};
 
 use self::workload::Workload;
-use super::core::{Hook, StateOptions, Tuning};
+use super::core::Hook;
 use super::db::layout::KvCell;
 use super::db::table_checksum::Seed;
 use super::db::{Table, dirs, meta};
 use super::handle::State;
 use super::memory::filter::Sizes;
 use super::memory::live;
+use super::options::{StateOptions, Tuning};
 use crate::testing::commands;
 use crate::{Kind, LogEntry, directory};
 

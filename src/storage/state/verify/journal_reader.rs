@@ -14,7 +14,7 @@ use crate::state::db::layout::{
 use crate::state::db::meta::{AnswersRow, Floor};
 use crate::state::db::{Db, Range, Table, meta};
 use crate::state::handle::State;
-use crate::state::memory::load::Stamps;
+use crate::state::load::Stamps;
 use crate::{Applied, OpenError};
 
 /// The journal records of one log entry.
@@ -167,7 +167,7 @@ impl State {
         bytes_max: usize,
     ) -> Result<(Vec<JournalRow>, u64, Floor), Fault> {
         let core = self.core();
-        let floor = *core.floor.lock();
+        let floor = core.catalog.floor();
         let from = from.max(floor.index + 1);
         let applied = core.applied.lock().log_id.map_or(0, |id| id.index);
         let to = to.min(applied);

@@ -33,7 +33,7 @@ use quorate_machine::{
 
 use super::archive::periods::{Folders, Period};
 use super::archive::rows::{Short, ShortRows, after, kept_answer};
-use super::core::{Loaded, StateOptions, Tuning};
+use super::core::Loaded;
 use super::db::journal::{Chunk, Trail};
 use super::db::layout::{
     AccountFixed, FIRST, IdKey, KEPT_ANSWERS, LedgerFixed, answer_order_key, as_index, history_key,
@@ -44,10 +44,11 @@ use super::db::meta::Floor;
 use super::db::table_checksum::{Seed, TableChecksum};
 use super::db::{Db, Range, Table, table_checksum};
 use super::handle::State;
+use super::load::{Stamps, load};
 use super::memory::accounts::slot;
 use super::memory::filter::{FilterSegment, stored_hashes};
 use super::memory::live::{LedgerState, Live, Overlay, Reach};
-use super::memory::load::{Stamps, load};
+use super::options::{StateOptions, Tuning};
 use super::verify::journal_reader::{LedgerSummary, Summary};
 use crate::{LogId, OpenError};
 
@@ -166,7 +167,7 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     let ids = usize::try_from(stamps.sealed.segment_ids).unwrap_or(usize::MAX);
     tuning.filter.largest = tuning.filter.largest.min(ids.saturating_add(1));
     // This is the state in memory that a node would use after a start.
-    let loaded = load(db, &tuning);
+    let loaded = load(db, &tuning).map(|(loaded, _)| loaded);
     let mut rebuilt = Rebuilt::new(db, &stamps, loaded.as_ref().ok());
     if let Err(fault) = &loaded {
         let what = format!("the state cannot be opened: {}", fault.what);

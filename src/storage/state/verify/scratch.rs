@@ -7,10 +7,10 @@ use std::sync::Arc;
 use quorate_machine::{Fault, Record, Reply, Store};
 
 use super::journal_reader::Journaled;
-use crate::state::core::{StateOptions, Tuning};
 use crate::state::db::journal::EntryRows;
 use crate::state::handle::State;
 use crate::state::memory::filter::Sizes;
+use crate::state::options::{StateOptions, Tuning};
 use crate::state::write::apply::Applier;
 use crate::{Applied, LogEntry, LogId, OpenError};
 

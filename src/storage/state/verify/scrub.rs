@@ -39,12 +39,13 @@ impl State {
         snapshot: Option<(&Path, &SnapshotManifest)>,
         pace: &mut Pace<'_>,
     ) -> Result<Vec<String>, Fault> {
-        let core = self.core();
+        let engine = self.engine();
+        let core = &engine.core;
         core.check()?;
         let mut problems = Vec::new();
-        let (periods, mut seen) = (core.periods.lock().clone(), BTreeSet::new());
+        let (periods, mut seen) = (core.catalog.periods(), BTreeSet::new());
         for period in periods {
-            let path = core.folders.local(&period);
+            let path = core.catalog.folders.local(&period);
             seen.insert(inode(&path));
             match period.check(&path, pace) {
                 Ok(true) => {}
@@ -53,7 +54,7 @@ impl State {
                 Err(_) if !path.exists() => {}
                 Err(error) if is_unreadable(&error) => {
                     // If this fails, the next scrub finds the file again.
-                    let _ = core.folders.set_aside(&period);
+                    let _ = core.catalog.folders.set_aside(&period);
                     problems.push(format!("{error}; copy this period file from another node"));
                 }
                 // The node needs no period file, so it goes on.
@@ -87,7 +88,7 @@ impl State {
                 }
             }
         }
-        let mut scanned = core.scanned.lock();
+        let mut scanned = engine.scanned.lock();
         let live = core.db.live()?;
         scanned.retain(|file| live.iter().any(|table| table.file == *file));
         for table in live {

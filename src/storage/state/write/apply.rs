@@ -23,8 +23,9 @@ use quorate_machine::{
     Outcome, Past, Position, Record, Reply, RowChange, Store, StoredReply, timers,
 };
 
+use super::index_flush::Flusher;
 use super::key_scan::KeyScanner;
-use crate::state::core::{ApplierState, Core, MARK_BYTES};
+use crate::state::core::{ApplierState, Core};
 use crate::state::db::journal::EntryRows;
 use crate::state::db::layout::{IdKey, KvCell};
 use crate::state::db::meta::{AppliedRow, MembershipRow, Origin, Tallies};
@@ -32,6 +33,7 @@ use crate::state::db::{DbBatch, Table, meta, wait_for_disk};
 use crate::state::handle::State;
 use crate::state::memory::cache::Held;
 use crate::state::memory::live::{Live, Overlay, Reach};
+use crate::state::options::MARK_BYTES;
 use crate::{Kind, LogEntry};
 
 /// Approximate memory that an entry takes in the overlay in addition to its records, in bytes. Entries without records must count, too.
@@ -52,9 +54,10 @@ impl State {
     /// # Errors
     /// If an entry cannot be applied or its results cannot be written. The node must then stop.
     pub fn apply(&self, entries: &[LogEntry]) -> Result<Vec<Vec<Reply>>, Fault> {
-        let core = self.core();
+        let engine = self.engine();
+        let core = &engine.core;
         let mut writer = core.writer.lock();
-        let applied = core.apply_all(&mut writer, entries);
+        let applied = core.apply_all(&mut writer, &engine.flusher, entries);
         applied.map_err(|fault| core.fail(fault))
     }
 
@@ -62,16 +65,17 @@ impl State {
     /// This call is quick, so async threads can use it. If the state must read an old row from the disk, the other tasks of the thread
     /// move to another thread first.
     pub fn apply_in_memory(&self, entries: &[LogEntry]) -> Option<Result<Vec<Vec<Reply>>, Fault>> {
-        let core = self.core();
         /// The journal records and the changed rows of small commands take about this many times the size of the commands.
         const GROWTH: usize = 4;
+        let engine = self.engine();
+        let core = &engine.core;
         let mut writer = core.writer.try_lock()?;
         let bytes: usize = entries.iter().map(|entry| entry.body.len()).sum();
         {
             // A reader may hold the lock for long, for example to add up all balances.
             let live = core.try_write()?;
             let room = core.tuning.held_bytes_max.saturating_sub(GROWTH * bytes);
-            if !live.overlay.fits(room) || core.is_seal_due(&writer, &live) {
+            if !live.overlay.fits(room) || engine.flusher.is_due(&writer, &live) {
                 return None;
             }
         }
@@ -136,8 +140,9 @@ impl Core {
     }
 
     fn apply_all(
-        self: &Arc<Core>,
+        &self,
         writer: &mut ApplierState,
+        flusher: &Arc<Flusher>,
         entries: &[LogEntry],
     ) -> Result<Vec<Vec<Reply>>, Fault> {
         self.check()?;
@@ -153,7 +158,7 @@ impl Core {
         if !self.read()?.overlay.fits(self.tuning.held_bytes_max) {
             self.write_out(writer)?;
         }
-        self.seal_if_due(writer)?;
+        flusher.start_if_due(writer)?;
         Ok(replies)
     }
 
@@ -305,8 +310,9 @@ impl Core {
         writer.journal_bytes += journal_bytes;
         if before / MARK_BYTES < writer.journal_bytes / MARK_BYTES {
             let applied = self.applied.lock();
-            let mark = applied.log_id.map(|id| (id.index, applied.digest));
-            self.marks.lock().extend(mark);
+            if let Some(id) = applied.log_id {
+                self.catalog.add_mark(id.index, applied.digest);
+            }
         }
         let overlay = {
             let mut live = self.write()?;

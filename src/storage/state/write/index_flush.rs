@@ -25,8 +25,10 @@
 //!    these transfers from memory, and ignores their rows in the tables.
 
 use std::sync::Arc;
+use std::thread::JoinHandle;
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use quorate_machine::{Fault, Position};
 
 use crate::state::core::{ApplierState, Core};
@@ -40,90 +42,121 @@ use crate::state::memory::filter::Filter;
 use crate::state::memory::live::Live;
 use crate::state::memory::transfer_index::TransferIndex;
 
-impl Core {
+/// Runs the index flushes of one database, one at a time.
+pub struct Flusher {
+    core: Arc<Core>,
+    /// Held during a whole index flush.
+    keeper: Mutex<SealKeeper>,
+    /// Thread of the running index flush, or of the last one.
+    thread: Mutex<Option<JoinHandle<()>>>,
+}
+
+impl Flusher {
+    /// Creates the flusher of `core`. It starts no thread yet.
+    pub fn new(core: Arc<Core>, keeper: SealKeeper) -> Flusher {
+        Flusher {
+            core,
+            keeper: Mutex::new(keeper),
+            thread: Mutex::new(None),
+        }
+    }
+
     /// Starts a seal if enough data has accumulated since the previous one began. If the previous seal is still running, does
     /// nothing until twice that amount has accumulated, and then waits until the previous seal has finished.
-    pub fn seal_if_due(self: &Arc<Core>, writer: &mut ApplierState) -> Result<(), Fault> {
+    pub fn start_if_due(self: &Arc<Flusher>, writer: &mut ApplierState) -> Result<(), Fault> {
         {
-            let live = self.read()?;
+            let live = self.core.read()?;
             let must_wait = || self.has_accumulated(writer, &live, 2) || live.accounts.is_full();
-            if !self.is_seal_due(writer, &live) || (self.is_sealing() && !must_wait()) {
+            if !self.is_due(writer, &live) || (self.is_running() && !must_wait()) {
                 return Ok(());
             }
         }
         let start = Instant::now();
-        self.start_seal(writer)?;
-        self.counters.stall_ns.since(start);
+        self.start(writer)?;
+        self.core.counters.stall_ns.since(start);
         Ok(())
     }
 
     /// Returns whether there is enough work for the next seal.
-    pub fn is_seal_due(&self, writer: &ApplierState, live: &Live) -> bool {
+    #[inline]
+    pub fn is_due(&self, writer: &ApplierState, live: &Live) -> bool {
         self.has_accumulated(writer, live, 1) || live.accounts.is_crowded()
     }
 
     /// Returns whether the data since the previous seal began has reached `times` the amount for a seal.
     fn has_accumulated(&self, writer: &ApplierState, live: &Live, times: usize) -> bool {
         let (journal, recents) = (writer.journal_bytes, live.transfer_index.bytes());
-        journal >= self.tuning.seal_journal_bytes.saturating_mul(times as u64)
-            || recents >= self.tuning.seal_recents_bytes.saturating_mul(times)
+        journal
+            >= self
+                .core
+                .tuning
+                .seal_journal_bytes
+                .saturating_mul(times as u64)
+            || recents >= self.core.tuning.seal_recents_bytes.saturating_mul(times)
     }
 
     /// Returns whether no start of the node will need the journal up to `index`, once the tables are flushed. Otherwise, starts a seal
     /// unless one is running.
-    pub fn is_sealed(self: &Arc<Core>, index: u64) -> Result<bool, Fault> {
-        if self.read()?.balanced >= index {
+    pub fn catch_up_to(self: &Arc<Flusher>, index: u64) -> Result<bool, Fault> {
+        if self.core.read()?.balanced >= index {
             return Ok(true);
         }
-        let mut writer = self.writer.lock();
-        if !self.is_sealing() {
-            self.start_seal(&mut writer)
-                .map_err(|fault| self.fail(fault))?;
+        let mut writer = self.core.writer.lock();
+        if !self.is_running() {
+            self.start(&mut writer)
+                .map_err(|fault| self.core.fail(fault))?;
         }
         Ok(false)
     }
 
-    fn is_sealing(&self) -> bool {
-        let thread = self.seal_thread.lock();
+    fn is_running(&self) -> bool {
+        let thread = self.thread.lock();
         thread.as_ref().is_some_and(|thread| !thread.is_finished())
     }
 
     /// Runs a seal for all entries applied so far, and waits until it has finished.
-    pub fn seal_now(self: &Arc<Core>) -> Result<(), Fault> {
-        self.check()?;
+    pub fn run_now(self: &Arc<Flusher>) -> Result<(), Fault> {
+        self.core.check()?;
         {
-            let mut writer = self.writer.lock();
-            self.start_seal(&mut writer)
-                .map_err(|fault| self.fail(fault))?;
+            let mut writer = self.core.writer.lock();
+            self.start(&mut writer)
+                .map_err(|fault| self.core.fail(fault))?;
         }
-        self.join_seal()
+        self.join()
     }
 
     /// If a crash has interrupted a seal, repeats this seal in the background.
-    pub fn resume_seal(self: &Arc<Core>) -> Result<(), Fault> {
+    pub fn resume(self: &Arc<Flusher>) -> Result<(), Fault> {
         let again = self.keeper.lock().again.take();
-        again.map_or(Ok(()), |job| self.spawn_seal(job))
+        again.map_or(Ok(()), |job| self.spawn(job))
     }
 
     /// Waits until the running seal has finished, if there is one.
-    pub fn join_seal(&self) -> Result<(), Fault> {
-        let thread = self.seal_thread.lock().take();
+    pub fn join(&self) -> Result<(), Fault> {
+        let thread = self.thread.lock().take();
         if let Some(thread) = thread
             && thread.join().is_err()
         {
-            return Err(self.fail(Fault::new("the seal thread panicked")));
+            return Err(self.core.fail(Fault::new("the seal thread panicked")));
         }
-        self.check()
+        self.core.check()
     }
 
-    fn start_seal(self: &Arc<Core>, writer: &mut ApplierState) -> Result<(), Fault> {
+    /// Waits for the thread after [`Core::halt`], which stops it at its next crash point.
+    pub fn join_halted(&self) {
+        let thread = self.thread.lock().take();
+        // A panic of the thread no longer matters, because nothing is written afterwards.
+        let _ = thread.map(JoinHandle::join);
+    }
+
+    fn start(self: &Arc<Flusher>, writer: &mut ApplierState) -> Result<(), Fault> {
         // A running seal may wait for these results. The index that is frozen next must not refer to results that are only in memory.
-        self.write_out(writer)?;
-        self.join_seal()?;
-        let applied = self.applied.lock().clone();
+        self.core.write_out(writer)?;
+        self.join()?;
+        let applied = self.core.applied.lock().clone();
         let job = {
             let mut keeper = self.keeper.lock();
-            let mut live = self.write()?;
+            let mut live = self.core.write()?;
             let cut = Cut {
                 index: live.index,
                 progress: live.progress(applied.time_ns, applied.digest),
@@ -131,18 +164,19 @@ impl Core {
             freeze(&mut live, &mut keeper, cut)
         };
         writer.journal_bytes = 0;
-        self.spawn_seal(job)
+        self.spawn(job)
     }
 
-    fn spawn_seal(self: &Arc<Core>, job: Job) -> Result<(), Fault> {
-        let core = Arc::clone(self);
+    fn spawn(self: &Arc<Flusher>, job: Job) -> Result<(), Fault> {
+        let flusher = Arc::clone(self);
         let run = move || {
+            let core = &flusher.core;
             let start = Instant::now();
-            match core.seal(&job) {
+            match flusher.run(&job) {
                 Ok(()) => {
                     // A later index can reuse the memory of the frozen index, unless another reference to the frozen index
                     // exists.
-                    core.keeper.lock().spare = Arc::into_inner(job.transfer_index);
+                    flusher.keeper.lock().spare = Arc::into_inner(job.transfer_index);
                     core.counters.seals.add(1);
                 }
                 Err(fault) => drop(core.fail(fault)),
@@ -153,52 +187,56 @@ impl Core {
             .name("seal".to_owned())
             .spawn(run)
             .map_err(|error| Fault::new(format!("cannot start the seal thread: {error}")))?;
-        *self.seal_thread.lock() = Some(thread);
+        *self.thread.lock() = Some(thread);
         Ok(())
     }
 
-    fn seal(&self, job: &Job) -> Result<(), Fault> {
+    fn run(&self, job: &Job) -> Result<(), Fault> {
         let mut keeper = self.keeper.lock();
         let keeper = &mut *keeper;
-        let large = job.transfer_index.len() >= self.tuning.ingest_transfers_min;
-        self.point("seal:begin")?;
-        let mut batch = self.db.batch();
+        let large = job.transfer_index.len() >= self.core.tuning.ingest_transfers_min;
+        self.core.point("seal:begin")?;
+        let mut batch = self.core.db.batch();
         meta::put(&mut batch, &Sealing { to: job.cut.index });
-        self.db.write(batch)?;
-        self.point("seal:noted")?;
+        self.core.db.write(batch)?;
+        self.core.point("seal:noted")?;
         if large {
-            self.flush()?;
-            self.point("seal:flushed")?;
+            self.core.flush()?;
+            self.core.point("seal:flushed")?;
         }
         let mut ids = keeper.ids;
-        ids.merge(write_ids(self, &job.transfer_index, large)?);
-        self.point("seal:ids")?;
-        write_history(self, &job.transfer_index, large)?;
-        self.point("seal:history")?;
+        ids.merge(write_ids(&self.core, &job.transfer_index, large)?);
+        self.core.point("seal:ids")?;
+        write_history(&self.core, &job.transfer_index, large)?;
+        self.core.point("seal:history")?;
         let mut sealed = Sealed {
             transfers: job.cut,
             seals: keeper.sealed.seals + 1,
             ..keeper.sealed
         };
-        if sealed.seals.is_multiple_of(self.tuning.balances_every) {
+        if sealed.seals.is_multiple_of(self.core.tuning.balances_every) {
             let dirty = std::mem::take(&mut keeper.dirty);
-            write_balances(self, &dirty, &mut keeper.pages)?;
+            write_balances(&self.core, &dirty, &mut keeper.pages)?;
             sealed.balances = job.cut;
-            self.point("seal:balances")?;
+            self.core.point("seal:balances")?;
         }
-        let mut batch = self.db.batch();
-        keeper
-            .filter
-            .add(self, &job.transfer_index, &mut sealed, &mut batch)?;
-        self.point("seal:filters")?;
+        let mut batch = self.core.db.batch();
+        write_filter(
+            &self.core,
+            &job.transfer_index,
+            &mut keeper.filter,
+            &mut sealed,
+            &mut batch,
+        )?;
+        self.core.point("seal:filters")?;
         meta::put(&mut batch, &sealed);
         meta::put(&mut batch, &IdsTally(ids));
         meta::delete::<Sealing>(&mut batch);
-        self.db.write(batch)?;
-        self.point("seal:stamped")?;
+        self.core.db.write(batch)?;
+        self.core.point("seal:stamped")?;
         (keeper.sealed, keeper.ids) = (sealed, ids);
         {
-            let mut live = self.write()?;
+            let mut live = self.core.write()?;
             live.filter = keeper.filter.clone();
             live.sealed = job.cut.index;
             live.frozen = None;
@@ -207,48 +245,74 @@ impl Core {
                 live.accounts.unpin();
             }
         }
-        self.point("seal:published")?;
+        self.core.point("seal:published")?;
         // Until the next flush, a start would replay the journal of this seal, too.
         if large {
-            self.flush()?;
+            self.core.flush()?;
         }
         Ok(())
     }
 }
 
-// Data that is kept in memory from one seal to the next. A seal writes recent transfers and balances to the tables in the
-// background.
-
 /// Data that is kept in memory from one seal to the next.
 #[derive(Debug, Default)]
 pub struct SealKeeper {
     /// Row that the last finished seal stored. The row says up to which log entry the tables are complete.
-    pub sealed: Sealed,
+    sealed: Sealed,
     /// Pages of balances that changed before the last seal began and are not written yet, as one bit for each page.
-    pub dirty: Vec<u64>,
+    dirty: Vec<u64>,
     /// Filter over the ids of the transfers in the tables.
-    pub filter: Filter,
+    filter: Filter,
     /// Hashes of the pages in the table of balances, and the checksum of this table.
-    pub pages: BalancePages,
+    pages: BalancePages,
     /// Checksum of the rows that finished seals have written to the table of transfer ids.
-    pub ids: TableChecksum,
+    ids: TableChecksum,
     /// Interrupted seal that must be repeated after a crash.
-    pub again: Option<Job>,
+    again: Option<Job>,
     /// Transfer index of an earlier seal. The next index reuses its memory.
-    pub spare: Option<TransferIndex>,
+    spare: Option<TransferIndex>,
+}
+
+impl SealKeeper {
+    /// Continues after the index flush that has stored `sealed`.
+    pub fn new(
+        sealed: Sealed,
+        filter: Filter,
+        pages: BalancePages,
+        ids: TableChecksum,
+    ) -> SealKeeper {
+        SealKeeper {
+            sealed,
+            filter,
+            pages,
+            ids,
+            ..SealKeeper::default()
+        }
+    }
+
+    /// Returns the checksum of the stored pages of balances.
+    pub fn balances_checksum(&self) -> TableChecksum {
+        self.pages.tally
+    }
+
+    /// Freezes the transfer index at `cut` again, so that [`Flusher::resume`] repeats the index
+    /// flush that a crash has interrupted.
+    pub fn prepare_repeat(&mut self, live: &mut Live, cut: Cut) {
+        self.again = Some(freeze(live, self, cut));
+    }
 }
 
 /// A seal that still has to run. The seal must write the transfers in `transfer_index`, which are all before the point `cut` in
 /// the log.
 #[derive(Clone, Debug)]
-pub struct Job {
-    pub transfer_index: Arc<TransferIndex>,
-    pub cut: Cut,
+struct Job {
+    transfer_index: Arc<TransferIndex>,
+    cut: Cut,
 }
 
 /// Takes the index of recent transfers out of `live`, for a seal that covers all entries up to `cut`. Replaces the index with an
 /// empty one.
-pub fn freeze(live: &mut Live, keeper: &mut SealKeeper, cut: Cut) -> Job {
+fn freeze(live: &mut Live, keeper: &mut SealKeeper, cut: Cut) -> Job {
     assert!(live.frozen.is_none(), "one seal at a time");
     let base = live.transfer_index.next_slot();
     // The next transfer index will be about as large as this one. The memory is reserved now, so that the index need not be moved
@@ -280,7 +344,7 @@ pub struct BalancePages {
     /// Hash of each page, by page number.
     hashes: Vec<Option<u64>>,
     /// Checksum over all pages.
-    pub tally: TableChecksum,
+    tally: TableChecksum,
 }
 
 impl BalancePages {
@@ -351,7 +415,7 @@ impl<'a> Sink<'a> {
 
 /// Writes one row for each transfer: its id as the key, and its journal position as the value. Returns the checksum of these
 /// rows.
-pub fn write_ids(
+fn write_ids(
     core: &Core,
     transfer_index: &TransferIndex,
     large: bool,
@@ -445,11 +509,7 @@ fn common_prefix(transfer_index: &TransferIndex) -> usize {
 
 /// Writes the histories of the accounts, and then those of the pairs of metadata. A history consists of the journal positions of its
 /// transfers. The key of a row contains the number of the history and the first position. The value contains the following positions.
-pub fn write_history(
-    core: &Core,
-    transfer_index: &TransferIndex,
-    large: bool,
-) -> Result<(), Fault> {
+fn write_history(core: &Core, transfer_index: &TransferIndex, large: bool) -> Result<(), Fault> {
     // Each integer consists of an account number and a slot number. Sorting the integers groups the transfers by account and
     // keeps their order.
     let mut postings: Vec<u64> = transfer_index
@@ -493,6 +553,24 @@ pub fn write_history(
     sink.end()
 }
 
+/// Adds the ids in `transfer_index` to `filter`, and stores its new rows: see [`Filter::add`].
+fn write_filter(
+    core: &Core,
+    transfer_index: &TransferIndex,
+    filter: &mut Filter,
+    sealed: &mut Sealed,
+    stamp: &mut DbBatch<'_>,
+) -> Result<(), Fault> {
+    let seed = core.read()?.seed;
+    let hashes = transfer_index.ids().map(|(id, _)| seed.hash(id));
+    filter.add(hashes, core.tuning.filter, sealed, stamp, |key, value| {
+        core.point("filters:part")?;
+        let mut batch = core.db.batch();
+        batch.put(Table::Filter, key, value);
+        core.db.write(batch)
+    })
+}
+
 // Step of a seal that writes the changed balances to their table, in pages of 32 accounts. A page contains the balances as they
 // are when the page is copied from memory.
 
@@ -501,7 +579,7 @@ pub fn write_history(
 const PAGES_AT_ONCE: usize = 64;
 
 /// Writes the pages whose bits are set in `dirty`. A page may include the effects of entries that were applied only just before
-/// it was copied. The page is written only after the journal records of these entries. Step 5 in [`super`] explains the reason.
+/// it was copied. The page is written only after the journal records of these entries. Step 5 at the top of this file explains the reason.
 fn write_balances(core: &Core, dirty: &[u64], pages: &mut BalancePages) -> Result<(), Fault> {
     let changed: Vec<usize> = (0..dirty.len() * 64)
         .filter(|page| dirty[page / 64] >> (page % 64) & 1 == 1)

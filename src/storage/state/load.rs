@@ -8,23 +8,24 @@ use std::thread::ScopedJoinHandle;
 use quorate_machine::store::mark_range;
 use quorate_machine::{ACCESS_KEY, Account, Fault, ModIndex, Record};
 
-use super::accounts::slot;
-use super::filter::load_filter;
-use super::live::{LedgerState, Live, Reach};
-use crate::Applied;
-use crate::state::core::{ApplierState, Loaded, Tuning};
-use crate::state::db::journal::{CHUNK_RECORDS, Chunk, Trail};
-use crate::state::db::layout::{
+use super::core::{ApplierState, Loaded};
+use super::db::journal::{CHUNK_RECORDS, Chunk, Trail};
+use super::db::layout::{
     KvCell, LedgerFixed, as_index, journal_key, page_key, parse_page, parse_small_row_key,
     small_row_key,
 };
-use crate::state::db::meta::{
+use super::db::meta::{
     AnswersRow, AppliedRow, BalancesTally, Cut, Floor, IdsTally, MembershipRow, Origin, Sealed,
     Sealing, Searchable,
 };
-use crate::state::db::table_checksum::Seed;
-use crate::state::db::{Db, Range, Table, meta, table_checksum};
-use crate::state::write::index_flush::{BalancePages, SealKeeper, freeze};
+use super::db::table_checksum::Seed;
+use super::db::{Db, Range, Table, meta, table_checksum};
+use super::memory::accounts::slot;
+use super::memory::filter::load_filter;
+use super::memory::live::{LedgerState, Live, Reach};
+use super::options::Tuning;
+use super::write::index_flush::{BalancePages, SealKeeper};
+use crate::Applied;
 
 /// Rows of the table `meta`: metadata of the database, such as its format version and the last applied entry.
 #[derive(Clone, Debug)]
@@ -72,7 +73,7 @@ impl Stamps {
 }
 
 /// Loads the state from `db` into memory. First reads the stored balances, then replays the later entries of the journal.
-pub fn load(db: &Db, tuning: &Tuning) -> Result<Loaded, Fault> {
+pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, SealKeeper), Fault> {
     let stamps = Stamps::read(db)?;
     let mut live = Live::new(stamps.origin.seed, tuning.accounts_bytes);
     live.balanced = stamps.sealed.balances.index;
@@ -84,32 +85,25 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<Loaded, Fault> {
     live.filter = filter.clone();
     live.sealed = stamps.sealed.transfers.index;
     let IdsTally(ids) = meta::get(db)?.unwrap_or_default();
-    let keeper = SealKeeper {
-        sealed: stamps.sealed,
-        filter,
-        pages,
-        ids,
-        ..SealKeeper::default()
-    };
+    let mut keeper = SealKeeper::new(stamps.sealed, filter, pages, ids);
     let mut loaded = Loaded {
         live,
         level: stamps.level,
         applied: stamps.applied(),
-        keeper,
         writer: ApplierState {
             tallies: meta::get(db)?.unwrap_or_default(),
             ..ApplierState::default()
         },
         rolled_bytes: 0,
     };
-    roll_forward(db, &stamps, &mut loaded)?;
+    roll_forward(db, &stamps, &mut loaded, &mut keeper)?;
     load_marks(db, &mut loaded.live)?;
     loaded.live.index = stamps.applied.log_id.map_or(0, |id| id.index);
     loaded.live.access = load_access(db)?;
     check(db, &loaded.live)?;
     let BalancesTally(wanted) = meta::get(db)?.unwrap_or_default();
-    table_checksum::compare(db, Table::Balances, loaded.keeper.pages.tally, wanted)?;
-    Ok(loaded)
+    table_checksum::compare(db, Table::Balances, keeper.balances_checksum(), wanted)?;
+    Ok((loaded, keeper))
 }
 
 /// Returns the modification index of [`ACCESS_KEY`], if the key exists.
@@ -255,7 +249,12 @@ fn scan_balances(
 
 /// Replays the part of the journal that the stored balances do not include. If a crash has interrupted a background write of
 /// recent transfers (a seal), prepares to repeat this write with the same transfers.
-fn roll_forward(db: &Db, stamps: &Stamps, loaded: &mut Loaded) -> Result<(), Fault> {
+fn roll_forward(
+    db: &Db,
+    stamps: &Stamps,
+    loaded: &mut Loaded,
+    keeper: &mut SealKeeper,
+) -> Result<(), Fault> {
     let Sealed {
         transfers,
         balances,
@@ -276,7 +275,7 @@ fn roll_forward(db: &Db, stamps: &Stamps, loaded: &mut Loaded) -> Result<(), Fau
             )));
         }
         if again.is_some_and(|to| chunk.index > to) {
-            freeze_again(loaded, &trail, again.take().expect("it is some"));
+            freeze_again(loaded, keeper, &trail, again.take().expect("it is some"));
         }
         trail.follow(&chunk).map_err(damaged)?;
         let reach = Reach {
@@ -302,7 +301,7 @@ fn roll_forward(db: &Db, stamps: &Stamps, loaded: &mut Loaded) -> Result<(), Fau
     }
     trail.end().map_err(damaged)?;
     if let Some(to) = again {
-        freeze_again(loaded, &trail, to);
+        freeze_again(loaded, keeper, &trail, to);
     }
     let (found, wanted) = (
         loaded.live.progress(trail.time_ns, trail.digest),
@@ -316,13 +315,13 @@ fn roll_forward(db: &Db, stamps: &Stamps, loaded: &mut Loaded) -> Result<(), Fau
     Ok(())
 }
 
-fn freeze_again(loaded: &mut Loaded, trail: &Trail, to: u64) {
+fn freeze_again(loaded: &mut Loaded, keeper: &mut SealKeeper, trail: &Trail, to: u64) {
     let live = &mut loaded.live;
     let cut = Cut {
         index: to,
         progress: live.progress(trail.time_ns, trail.digest),
     };
-    loaded.keeper.again = Some(freeze(live, &mut loaded.keeper, cut));
+    keeper.prepare_repeat(live, cut);
     loaded.writer.journal_bytes = 0;
 }
 

@@ -1,0 +1,128 @@
+//! One open database with its background work. Installing a snapshot replaces the whole engine.
+//!
+//! # Order of the locks
+//!
+//! A thread that holds one of these locks may only wait for a lock further down the list.
+//!
+//! 1. `Root::installing`, `Archiver::swept` or [`Engine::scanned`], for a whole installation,
+//!    archiving step or scan of the tables. No thread holds two of them.
+//! 2. [`Core::writer`].
+//! 3. `Flusher::keeper`. Joining the thread of an index flush counts as taking this lock.
+//! 4. `Core::live`. A reader must not take it twice: a waiting writer would block the second read.
+//! 5. [`Core::applied`] or [`Core::names`].
+//! 6. Locks under which no other lock of the state is taken: `Root::engine`, [`Core::written`],
+//!    `Core::durable`, [`Core::shown`], `Flusher::thread`, those of [`Catalog`] and [`Folders`],
+//!    and `Db::alarm`, which any failed access to the database can take.
+//!
+//! There is one exception. An index flush holds lock 3 while [`Core::wait_written`] asks for
+//! lock 2. That wait has a timeout, after which the thread checks whether it still needs the lock.
+//! The holder of lock 2 writes all results to the tables before it waits for lock 3, so the index
+//! flush then goes on without lock 2.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::path::Path;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use quorate_machine::{Fault, entry};
+
+use super::archive::archiver::Archiver;
+use super::archive::catalog::Catalog;
+use super::archive::periods::Folders;
+use super::core::{Core, Hook};
+use super::db::table_checksum::Seed;
+use super::db::{Access, Db, meta};
+use super::load::load;
+use super::memory::cache::{BoundedCache, Held};
+use super::memory::lease_rows::LeaseRows;
+use super::options::Tuning;
+use super::write::index_flush::Flusher;
+
+/// A [`Core`] and the parts that maintain it. The core knows none of them.
+pub struct Engine {
+    pub core: Arc<Core>,
+    pub flusher: Arc<Flusher>,
+    pub archiver: Archiver,
+    /// Names of the table files that a scrub has already read row by row.
+    pub scanned: Mutex<BTreeSet<String>>,
+}
+
+impl fmt::Debug for Engine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.core.fmt(f)
+    }
+}
+
+impl Engine {
+    /// Opens the database in `path`.
+    pub fn open(
+        path: &Path,
+        tuning: Tuning,
+        hook: Option<Hook>,
+        folders: Arc<Folders>,
+    ) -> Result<Engine, Fault> {
+        let db = Db::open(path, Access::Existing, tuning.cache_bytes)?;
+        Engine::load(db, path, tuning, hook, folders)
+    }
+
+    /// Creates an empty database in `path`.
+    pub fn create(
+        path: &Path,
+        tuning: Tuning,
+        hook: Option<Hook>,
+        folders: Arc<Folders>,
+    ) -> Result<Engine, Fault> {
+        let db = Db::open(path, Access::Create, tuning.cache_bytes)?;
+        let origin = meta::Origin {
+            format: meta::format(entry::RULES),
+            seed: Seed::random(),
+        };
+        let mut batch = db.batch();
+        meta::put(&mut batch, &origin);
+        db.write(batch)?;
+        db.flush()?;
+        Engine::load(db, path, tuning, hook, folders)
+    }
+
+    /// Loads the state from `db`, the database in `path`.
+    fn load(
+        db: Db,
+        path: &Path,
+        tuning: Tuning,
+        hook: Option<Hook>,
+        folders: Arc<Folders>,
+    ) -> Result<Engine, Fault> {
+        let catalog = Catalog::load(&db, path, folders)?;
+        let (mut loaded, keeper) = load(&db, &tuning)?;
+        let live = &mut loaded.live;
+        live.keys = BoundedCache::new(live.seed, tuning.key_cache_bytes, Held::size);
+        live.leases = LeaseRows::load(&db, tuning.lease_cache_bytes)?;
+        let core = Arc::new(Core::new(db, path, tuning, loaded, catalog, hook));
+        let flusher = Arc::new(Flusher::new(Arc::clone(&core), keeper));
+        let archiver = Archiver::new(Arc::clone(&core), Arc::clone(&flusher));
+        Ok(Engine {
+            core,
+            flusher,
+            archiver,
+            scanned: Mutex::default(),
+        })
+    }
+
+    /// Stops a running index flush at its next crash point, and waits for its thread. After this
+    /// call, nothing is written to the database.
+    pub fn halt(&self) {
+        self.core.halt();
+        self.flusher.join_halted();
+    }
+
+    /// Stops all writes to a database that was replaced. Its directory is removed when no reader
+    /// uses the database any more.
+    pub fn retire(&self) {
+        // The remaining readers may still find damage in the old database. Such damage must not
+        // raise the alarm for the new database.
+        self.core.db.set_alarm(None);
+        self.halt();
+        self.core.retire();
+    }
+}

@@ -1,0 +1,271 @@
+//! Look-ups in the tables that both the state machine and readers need: records, transfer ids,
+//! accounts, stored replies and auxiliary rows. None of them locks the live state, so the caller
+//! may hold that lock.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
+use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::{AuxiliaryRow, Fault, OldReply, Position, StoredReply};
+
+use super::core::Core;
+use super::db::journal::{Chunk, chunk_of};
+use super::db::layout::{
+    ANSWERS_END, AccountFixed, FIRST, IdKey, KvCell, account_id_key, answer_key, answer_order_key,
+    as_index, journal_key, parse_answer, parse_old_answer, parse_position, parse_small_row_key,
+    small_row_key,
+};
+use super::db::{Db, Range, Table};
+use super::memory::filter::Filter;
+use super::memory::live::Live;
+
+impl Core {
+    /// Reads the record at journal position `at` from [`Table::Journal`]. Returns `None` if its entry is closed.
+    pub fn journal_record(&self, at: Position) -> Result<Option<Vec<u8>>, Fault> {
+        let mut record = Vec::new();
+        let is_open = self.journal_records(&[at], &mut |_, _, bytes| {
+            record.extend_from_slice(bytes);
+            Ok(())
+        })?;
+        Ok(is_open.then_some(record))
+    }
+
+    /// Reads the records at `positions`, which are all in the same chunk, from [`Table::Journal`]. Calls `each` with the position, the
+    /// log time and the bytes of every record. Returns false instead if their entry is closed.
+    pub fn journal_records(
+        &self,
+        positions: &[Position],
+        each: &mut impl FnMut(Position, u64, &[u8]) -> Result<(), Fault>,
+    ) -> Result<bool, Fault> {
+        let first = &positions[0];
+        let missing = |at: &Position| {
+            self.db
+                .damaged(Table::Journal, format_args!("no record {at}"))
+        };
+        let key = journal_key(
+            first.index,
+            chunk_of(first.record).ok_or_else(|| missing(first))?,
+        );
+        let value = self.db.get(Table::Journal, &key)?;
+        // The floor is read last, because it rises before the rows below it are deleted.
+        if first.index <= self.floor() {
+            return Ok(false);
+        }
+        let value = value.ok_or_else(|| missing(first))?;
+        let chunk = Chunk::read(&self.db, &key, &value)?;
+        for at in positions {
+            let record = chunk.record(at.record).ok_or_else(|| missing(at))?;
+            each(*at, chunk.time_ns, record)?;
+        }
+        Ok(true)
+    }
+
+    /// Looks up the transfer `id` in [`Table::Ids`] and returns its journal position. If `filter` shows that the table does not
+    /// contain the id, does not read the table.
+    pub fn find_sealed(
+        &self,
+        filter: &Filter,
+        hash: u64,
+        id: &str,
+    ) -> Result<Option<Position>, Fault> {
+        if !filter.may_contain(hash) || mutants::on(Mutant::SealedForgotten) {
+            return Ok(None);
+        }
+        let key = IdKey::new(id.as_bytes());
+        let Some(value) = self.db.get(Table::Ids, key.as_bytes())? else {
+            return Ok(None);
+        };
+        self.sealed_position(id, &key, &value).map(Some)
+    }
+
+    /// Parses the journal position in `value`, the value of the row for transfer `id` in [`Table::Ids`]. If the row's key is a
+    /// hash of the id, also checks that the journal record at this position has the same id, unless it is closed.
+    pub fn sealed_position(&self, id: &str, key: &IdKey, value: &[u8]) -> Result<Position, Fault> {
+        let damaged = |what: String| {
+            self.db
+                .damaged(Table::Ids, format_args!("row of {id:?} {what}"))
+        };
+        let at = parse_position(value).ok_or_else(|| damaged("is not a position".to_owned()))?;
+        // Two long ids have the same key only if their BLAKE3 hashes are equal. In this practically impossible case, the node stops
+        // instead of confusing the two transfers.
+        if key.is_digest() && !self.past(at)?.may_be(id) {
+            return Err(damaged(format!(
+                "leads to record {at}, which has another id"
+            )));
+        }
+        Ok(at)
+    }
+
+    /// Returns the number of the account with this id, from the cache or the tables.
+    pub fn find_account(&self, id: &str) -> Result<Option<u64>, Fault> {
+        if let Some(number) = self.names.lock().get(id) {
+            return Ok(Some(number));
+        }
+        let Some(value) = self.db.get(Table::AccountIds, &account_id_key(id))? else {
+            return Ok(None);
+        };
+        let number = self.parse_number(&value)?;
+        self.names.lock().set(id, number);
+        Ok(Some(number))
+    }
+
+    /// Parses the account number in a value from [`Table::AccountIds`].
+    pub fn parse_number(&self, value: &[u8]) -> Result<u64, Fault> {
+        let number = value.try_into().ok().map(u64::from_le_bytes);
+        self.db.intact(Table::AccountIds, "of an account", number)
+    }
+
+    /// Reads the immutable fields of account `number` from [`Table::Accounts`].
+    pub fn account_fixed(&self, number: u64) -> Result<AccountFixed, Fault> {
+        AccountFixed::read(&self.db, number)
+    }
+
+    /// Returns the stored answer for the idempotency key `key`, from `live` or the tables.
+    pub fn find_answer(&self, live: &Live, key: &str) -> Result<Option<StoredReply>, Fault> {
+        if let Some(answer) = live.overlay.answers.by_key.get(key) {
+            return Ok(*answer);
+        }
+        if live.answers.row.count == 0 {
+            return Ok(None);
+        }
+        let row = self.db.get(Table::KeyedCommand, &answer_key(key))?;
+        row.map(|row| self.parse_answer(key, &row)).transpose()
+    }
+
+    pub fn parse_answer(&self, key: &str, row: &[u8]) -> Result<StoredReply, Fault> {
+        let parsed = parse_answer(row);
+        self.db
+            .intact(Table::KeyedCommand, format_args!("of {key:?}"), parsed)
+    }
+
+    /// Returns the oldest stored answers that were given at or before log time `until_ns`. Returns at most `max` answers, the
+    /// oldest first. The scan of the table begins after the answer that was removed last. Otherwise, RocksDB would have to skip
+    /// all deleted rows one by one.
+    pub fn oldest_answers(
+        &self,
+        live: &Live,
+        until_ns: u64,
+        max: u32,
+    ) -> Result<Vec<OldReply>, Fault> {
+        let max = as_index(max);
+        let mut oldest = Vec::new();
+        let forgotten = live.answers.row.forgotten;
+        let from = answer_order_key(forgotten.map_or(FIRST, next));
+        let range = Range::from(&from).to(ANSWERS_END);
+        let mut rows = self.db.rows(Table::KeyedCommand, range, None);
+        while oldest.len() < max {
+            let Some((key, value)) = rows.next()? else {
+                break;
+            };
+            let old = parse_old_answer(key, value);
+            let row = key.escape_ascii();
+            let old = self.db.intact(Table::KeyedCommand, row, old)?;
+            if old.time_ns > until_ns {
+                return Ok(oldest);
+            }
+            oldest.push(old);
+        }
+        let newer = live.overlay.answers.in_order.values().flatten();
+        let newer = newer
+            .filter(|newer| forgotten.is_none_or(|forgotten| newer.at > forgotten))
+            .take_while(|newer| newer.time_ns <= until_ns);
+        let missing = max - oldest.len();
+        oldest.extend(newer.take(missing).cloned());
+        Ok(oldest)
+    }
+
+    /// Returns the value of the small row with this key.
+    pub fn small_row(&self, live: &Live, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
+        if let Some(row) = live.overlay.rows.get(key) {
+            return Ok(row.value.clone());
+        }
+        if let Some(stored) = live.leases.get(key) {
+            return Ok(stored.map(<[u8]>::to_vec));
+        }
+        let stored = self.db.get(Table::KeyedCommand, &small_row_key(key))?;
+        Ok(stored.map(|value| value.to_vec()))
+    }
+
+    /// Returns the small rows with keys from `from` (inclusive) to `to` (exclusive) in order, but at most `max` of them.
+    pub fn small_rows(
+        &self,
+        live: &Live,
+        from: &[u8],
+        to: &[u8],
+        max: usize,
+    ) -> Result<Vec<AuxiliaryRow>, Fault> {
+        self.small_rows_in(live, [from, to], false, max)
+    }
+
+    /// Returns the same rows as [`Core::small_rows`]. If `is_reversed` is set, the last row comes first.
+    pub fn small_rows_in(
+        &self,
+        live: &Live,
+        [from, to]: [&[u8]; 2],
+        is_reversed: bool,
+        max: usize,
+    ) -> Result<Vec<AuxiliaryRow>, Fault> {
+        let newer = &live.overlay.rows;
+        // A client can ask for a range that begins after its end. The map would panic.
+        let to = to.max(from);
+        let range = newer.range::<[u8], _>((Bound::Included(from), Bound::Excluded(to)));
+        let held = range.filter_map(|(key, row)| Some((key.clone(), row.value.clone()?)));
+        let mut found: BTreeMap<Vec<u8>, Vec<u8>> = match is_reversed {
+            true => held.rev().take(max).collect(),
+            false => held.take(max).collect(),
+        };
+        let current = |(key, value): (&[u8], &[u8])| {
+            (!newer.contains_key(key)).then(|| (key.to_vec(), value.to_vec()))
+        };
+        if let Some(stored) = live.leases.range([from, to]).filter(|_| !is_reversed) {
+            found.extend(stored.filter_map(current).take(max));
+        } else {
+            let (from, to) = (small_row_key(from), small_row_key(to));
+            let range = Range::from(&from).to(&to);
+            let range = if is_reversed { range.reversed() } else { range };
+            let take = |(key, value): (&[u8], &[u8])| {
+                let key = parse_small_row_key(key).expect("the range contains only small rows");
+                current((key, value))
+            };
+            found.extend(self.db.first_rows(Table::KeyedCommand, range, max, take)?);
+        }
+        let found = found.into_iter();
+        Ok(match is_reversed {
+            true => found.rev().take(max).collect(),
+            false => found.take(max).collect(),
+        })
+    }
+}
+
+impl AccountFixed {
+    /// Reads the immutable fields of account `number` from `db`.
+    pub fn read(db: &Db, number: u64) -> Result<AccountFixed, Fault> {
+        let value = db.get(Table::Accounts, &number.to_be_bytes())?;
+        let fixed = value.and_then(|value| AccountFixed::decode(&value));
+        db.intact(Table::Accounts, format_args!("of account {number}"), fixed)
+    }
+}
+
+impl KvCell {
+    /// Decodes `value`, the row of `key` in `db`.
+    pub fn read(db: &Db, key: &str, value: &[u8]) -> Result<KvCell, Fault> {
+        db.intact(Table::Kv, format_args!("of {key:?}"), KvCell::decode(value))
+    }
+
+    /// Decodes the key and the value of a row in `db`.
+    pub fn read_row(db: &Db, key: &[u8], value: &[u8]) -> Result<(String, KvCell), Fault> {
+        let key = std::str::from_utf8(key).map_err(|error| db.damaged(Table::Kv, error))?;
+        Ok((key.to_owned(), KvCell::read(db, key, value)?))
+    }
+}
+
+/// Returns the smallest position after `at`.
+fn next(at: Position) -> Position {
+    match at.record.checked_add(1) {
+        Some(record) => Position { record, ..at },
+        None => Position {
+            index: at.index + 1,
+            record: 0,
+        },
+    }
+}

@@ -1,0 +1,114 @@
+//! Settings of the state: those of the operator, and the sizes that follow from them.
+
+use std::time::Duration;
+
+use super::db::layout::as_index;
+use super::memory::filter::Sizes;
+
+/// Approximate size of the journal between two digests that the
+/// [`Catalog`](super::archive::catalog::Catalog) keeps, in bytes.
+pub const MARK_BYTES: u64 = 4 << 20;
+
+/// Settings of the state database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StateOptions {
+    /// Number of journal bytes after which a seal begins. A seal writes recent transfers to the tables in the background.
+    pub seal_journal_bytes: u64,
+    /// Memory for the caches of keys, of leases, of account ids and of RocksDB's blocks, in bytes.
+    pub cache_bytes: u64,
+    /// Size of the cache for accounts, in bytes. An account takes 64.
+    pub accounts_bytes: u64,
+}
+
+impl Default for StateOptions {
+    /// Returns 512 MiB for each setting. With this much journal between two seals, replaying it after a crash takes about a
+    /// second.
+    fn default() -> StateOptions {
+        StateOptions {
+            seal_journal_bytes: 512 << 20,
+            cache_bytes: 512 << 20,
+            accounts_bytes: 512 << 20,
+        }
+    }
+}
+
+/// Settings of the state, including those that users cannot change. Tests use small values.
+#[derive(Clone, Copy, Debug)]
+pub struct Tuning {
+    /// Number of journal bytes after which a seal begins. A seal writes recent transfers to the tables in the background.
+    pub seal_journal_bytes: u64,
+    /// Size of the index of recent transfers, in bytes, that starts a seal even if the journal is small.
+    pub seal_recents_bytes: usize,
+    /// If a seal covers at least this many transfers, it writes its rows to files, which RocksDB then ingests. A smaller seal
+    /// writes its rows to the memtables.
+    pub ingest_transfers_min: usize,
+    /// The balances are written only by every n-th seal, where n is this number. Production uses 1, because a page of 32 accounts
+    /// costs little more than a row of one account. After a restart, the journal must then be replayed only from the last seal
+    /// onward.
+    pub balances_every: u64,
+    /// Approximate size of one batch of writes, in bytes.
+    pub batch_bytes_max: usize,
+    /// Results of this many bytes may stay in memory after a call of `apply`. Later calls write them to the tables, so that small
+    /// entries share a batch.
+    pub held_bytes_max: usize,
+    /// Maximum number of journal positions in one row of an account's history.
+    pub history_row_max: usize,
+    /// Sizes of the filters over the transfer ids in [`Table::Ids`].
+    pub filter: Sizes,
+    /// Maximum number of cached account ids.
+    pub names_max: usize,
+    /// Size of the cache for rows of the key-value store, in bytes.
+    pub key_cache_bytes: usize,
+    /// Maximum size of the copy of the rows of leases, in bytes.
+    pub lease_cache_bytes: usize,
+    /// Size of RocksDB's block cache, in bytes.
+    pub cache_bytes: u64,
+    /// Size of the cache for accounts, in bytes.
+    pub accounts_bytes: u64,
+    /// If a closed period has at least this many bytes of journal, its rows go to files, which RocksDB then ingests.
+    pub ingest_closed_min: u64,
+    /// If the journal exceeds its window by this many bytes, closing no longer leaves the processors to other work.
+    pub urgent_bytes: u64,
+    /// The newest entries stay in the journal whatever its window is, but only up to this many bytes.
+    pub stays_bytes: u64,
+    /// Minimum time between two rewrites of a small journal. Each of them copies the whole window.
+    pub rewrite_pause: Duration,
+}
+
+impl Tuning {
+    /// Returns the settings for production.
+    pub fn new(options: StateOptions) -> Tuning {
+        /// Approximate memory that a cached account id takes, in bytes.
+        const NAME_BYTES: u64 = 64;
+        let key_cache_bytes = (options.cache_bytes / 16).min(32 << 20);
+        let lease_cache_bytes = options.cache_bytes / 16;
+        let name_cache_bytes = (options.cache_bytes / 8).min(1 << 30);
+        // Blocks are read by any thread, and each arena of the allocator keeps the memory of its peak. A block cache that changes all the
+        // time therefore takes about twice its size.
+        let others_bytes = key_cache_bytes + lease_cache_bytes + name_cache_bytes;
+        let block_cache_bytes = (options.cache_bytes - others_bytes) / 2;
+        Tuning {
+            seal_journal_bytes: options.seal_journal_bytes,
+            seal_recents_bytes: 384 << 20,
+            ingest_transfers_min: 100_000,
+            balances_every: 1,
+            batch_bytes_max: 8 << 20,
+            held_bytes_max: 128 << 10,
+            history_row_max: 1024,
+            filter: Sizes {
+                first: 4 << 20,
+                largest: 32 << 20,
+                bytes_max: 512 << 20,
+            },
+            names_max: as_index(name_cache_bytes / NAME_BYTES),
+            key_cache_bytes: as_index(key_cache_bytes),
+            lease_cache_bytes: as_index(lease_cache_bytes),
+            cache_bytes: block_cache_bytes,
+            accounts_bytes: options.accounts_bytes,
+            ingest_closed_min: 16 << 20,
+            urgent_bytes: 1 << 30,
+            stays_bytes: 1 << 30,
+            rewrite_pause: Duration::from_secs(30),
+        }
+    }
+}
