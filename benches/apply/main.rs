@@ -10,8 +10,9 @@
 //! at that many transfers a second, otherwise as fast as they are taken. With `--snapshots` one is made beside, as a node does,
 //! whenever so many entries were applied.
 //!
-//! CPU is that of the whole process, RocksDB's threads, seals and compaction included, up to when nothing is left to compact,
-//! less what the main thread used while it generated entries (read from /proc/thread-self/schedstat around the generator).
+//! CPU is that of the whole process, RocksDB's threads, index flushes and compaction included, up
+//! to when nothing is left to compact, less what the main thread used while it generated entries
+//! (read from /proc/thread-self/schedstat around the generator).
 
 #![allow(
     clippy::print_stdout,

@@ -106,7 +106,7 @@ impl BackupManifest {
         let (size, hash) = (self.summary.0, hex::encode(self.summary.1));
         let lines =
             format!("cluster {cluster}\nepoch {epoch}\n{applied}summary {size} {hash}\n{files}");
-        TEXT.seal(1, &lines)
+        TEXT.checksummed(1, &lines)
     }
 
     /// Decodes a manifest that [`BackupManifest::encode`] has encoded. If `bytes` are not a valid manifest, `Err` holds the

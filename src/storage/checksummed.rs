@@ -55,7 +55,7 @@ impl TextFormat {
     }
 
     /// Returns the whole text of a file that contains `lines`. `version` is the version of its format.
-    pub fn seal(&self, version: u32, lines: &str) -> String {
+    pub fn checksummed(&self, version: u32, lines: &str) -> String {
         let text = format!("{}{}{version}\n{lines}", self.title, self.before_version);
         let hash = blake3::hash(text.as_bytes());
         format!("{text}{} {hash}\n", self.end)
@@ -343,7 +343,7 @@ mod tests {
     fn only_a_line_feed_ends_a_line() {
         let format = TextFormat::of_manifest("quorate-test", 1);
         for word in ["a\r", "\r\r", "-\r", "a\rb"] {
-            let text = format.seal(1, &format!("name {word}\n"));
+            let text = format.checksummed(1, &format!("name {word}\n"));
             let (_, lines) = format.open(text.as_bytes()).unwrap();
             assert_eq!(lines.all("name", |mut words| words.word()), Ok(vec![word]));
         }
@@ -352,10 +352,11 @@ mod tests {
     #[test]
     fn the_framing_of_the_first_release_is_kept() {
         let hash = |text: &str| blake3::hash(text.as_bytes());
-        let record = TextFormat::of_record("quorate starts heard", 1).seal(1, "node 2 x\n");
+        let record = TextFormat::of_record("quorate starts heard", 1).checksummed(1, "node 2 x\n");
         let text = "quorate starts heard\nformat 1\nnode 2 x\n";
         assert_eq!(record, format!("{text}checksum {}\n", hash(text)));
-        let manifest = TextFormat::of_manifest("quorate-installed-over", 1).seal(1, "last -\n");
+        let manifest =
+            TextFormat::of_manifest("quorate-installed-over", 1).checksummed(1, "last -\n");
         let text = "quorate-installed-over 1\nlast -\n";
         assert_eq!(manifest, format!("{text}end {}\n", hash(text)));
     }

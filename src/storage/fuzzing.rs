@@ -26,13 +26,13 @@ fn manifest(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else {
         return;
     };
-    let sealed = format!("{text}end {}\n", blake3::hash(bytes));
-    if let Ok(manifest) = SnapshotManifest::decode(sealed.as_bytes()) {
+    let checksummed = format!("{text}end {}\n", blake3::hash(bytes));
+    if let Ok(manifest) = SnapshotManifest::decode(checksummed.as_bytes()) {
         manifest.bytes();
         let again = SnapshotManifest::decode(manifest.encode().as_bytes());
         assert_eq!(again, Ok(manifest));
     }
-    if let Ok(manifest) = BackupManifest::decode(sealed.as_bytes()) {
+    if let Ok(manifest) = BackupManifest::decode(checksummed.as_bytes()) {
         manifest.bytes();
         let again = BackupManifest::decode(manifest.encode().as_bytes());
         assert_eq!(again, Ok(manifest));

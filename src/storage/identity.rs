@@ -509,11 +509,11 @@ fn encode(identity: &Identity) -> String {
     let lines = format!("cluster_id {cluster_id}\nnode_id {node_id}\nnode_uuid {node_uuid}\n");
     // Format 1 is used whenever it can represent the identity, because older versions of Quorate can read only this format.
     let Some(Recovered { from, at }) = &identity.recovered else {
-        return TEXT.seal(1, &lines);
+        return TEXT.checksummed(1, &lines);
     };
     let at = log_id_text(Some(*at));
     let lines = format!("{lines}recovered_from {from}\nrecovered_at {at}\n");
-    TEXT.seal(FORMAT, &lines)
+    TEXT.checksummed(FORMAT, &lines)
 }
 
 /// Parses an identity file. `Err` holds the reason if it is not valid.

@@ -124,7 +124,7 @@ impl SnapshotManifest {
     pub fn encode(&self) -> String {
         let cluster = self.cluster.as_deref().unwrap_or(ABSENT);
         let (applied, files) = (applied_lines(&self.applied), file_lines(&self.files));
-        MANIFEST_TEXT.seal(1, &format!("cluster {cluster}\n{applied}{files}"))
+        MANIFEST_TEXT.checksummed(1, &format!("cluster {cluster}\n{applied}{files}"))
     }
 
     /// Decodes a manifest that [`SnapshotManifest::encode`] has encoded. If `bytes` are not a valid manifest, `Err` holds the
@@ -392,7 +392,7 @@ fn finish(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> {
 /// # Errors
 /// If the disk fails.
 pub fn note_log(dir: &Path, last: Option<LogId>) -> io::Result<()> {
-    let text = OVER_TEXT.seal(1, &format!("last {}\n", log_id_text(last)));
+    let text = OVER_TEXT.checksummed(1, &format!("last {}\n", log_id_text(last)));
     checksummed::replace(&RealDisk::new(dir), OVER, text.as_bytes())
 }
 

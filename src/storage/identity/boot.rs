@@ -76,7 +76,7 @@ fn newest(bytes: &[u8]) -> Result<u64, String> {
 
 fn encode_boot(number: u64) -> Vec<u8> {
     let mut slot = BOOT_TEXT
-        .seal(1, &format!("number {number}\n"))
+        .checksummed(1, &format!("number {number}\n"))
         .into_bytes();
     slot.resize(SLOT, b'\n');
     slot
@@ -145,7 +145,7 @@ fn encode_starts(starts: &Starts) -> String {
         let uuid = uuid::Uuid::from_bytes(*uuid).simple();
         format!("node {node} start {number} {nonce} of {uuid}\n")
     };
-    STARTS_TEXT.seal(1, &starts.iter().map(line).collect::<String>())
+    STARTS_TEXT.checksummed(1, &starts.iter().map(line).collect::<String>())
 }
 
 fn decode_start(mut words: Words<'_>) -> Result<(u64, ([u8; 16], Boot)), String> {

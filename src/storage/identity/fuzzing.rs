@@ -10,10 +10,10 @@ pub(crate) fn identity(bytes: &[u8]) {
     files(bytes);
     if let Ok(text) = std::str::from_utf8(bytes) {
         let checksum = blake3::hash(bytes).to_hex();
-        let sealed = format!("{text}checksum {checksum}\n");
-        files(sealed.as_bytes());
+        let checksummed = format!("{text}checksum {checksum}\n");
+        files(checksummed.as_bytes());
         // A boot file has two slots of 512 bytes.
-        let slot = format!("{sealed:\n<512}");
+        let slot = format!("{checksummed:\n<512}");
         files(format!("{slot}{slot}").as_bytes());
     }
 }

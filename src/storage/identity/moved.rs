@@ -103,7 +103,7 @@ fn encode(moved: &[Moved]) -> String {
         } = member;
         format!("node {id} {from} {peer_addr} {client_url}\n")
     };
-    TEXT.seal(1, &moved.iter().map(line).collect::<String>())
+    TEXT.checksummed(1, &moved.iter().map(line).collect::<String>())
 }
 
 fn decode(mut words: Words<'_>) -> Result<Moved, String> {

@@ -522,7 +522,7 @@ impl Head {
         }
         put_vote(&mut out, state.vote);
         put_text(&mut out, &self.uuid);
-        seal_block(HEAD_MAGIC, &out, BLOCK_LEN)
+        checksummed_block(HEAD_MAGIC, &out, BLOCK_LEN)
     }
 
     pub fn decode(block: &[u8]) -> Result<Head, BlockError> {
@@ -552,7 +552,7 @@ impl Head {
 
 /// Encodes a block of `length` bytes. The block consists of `magic`, the format version, `content`, zeros, and a checksum of
 /// everything before it.
-pub fn seal_block(magic: [u8; 8], content: &[u8], length: usize) -> Vec<u8> {
+pub fn checksummed_block(magic: [u8; 8], content: &[u8], length: usize) -> Vec<u8> {
     assert!(content.len() + 16 <= length, "a block's content fits");
     let mut block = Vec::with_capacity(length);
     block.extend_from_slice(&magic);
@@ -564,8 +564,8 @@ pub fn seal_block(magic: [u8; 8], content: &[u8], length: usize) -> Vec<u8> {
     block
 }
 
-/// Checks a block that [`seal_block`] has encoded. Returns a reader for its content. After the content, the reader also returns
-/// the zeros that fill the block.
+/// Checks a block that [`checksummed_block`] has encoded. Returns a reader for its content. After
+/// the content, the reader also returns the zeros that fill the block.
 pub fn open_block(magic: [u8; 8], block: &[u8], length: usize) -> Result<Reader<'_>, BlockError> {
     let Some(block) = block.get(..length) else {
         return Err(BlockError::Short);

@@ -17,8 +17,8 @@ use std::sync::Arc;
 
 use super::disk::{Disk, File, preallocate, read_all};
 use super::record::{
-    BLOCK, BLOCK_LEN, BlockError, Chain, Position, Reader, open_block, put_log_id, put_text,
-    put_vote, seal_block,
+    BLOCK, BLOCK_LEN, BlockError, Chain, Position, Reader, checksummed_block, open_block,
+    put_log_id, put_text, put_vote,
 };
 use super::shape::{LogState, Shape};
 
@@ -76,7 +76,7 @@ impl Witness {
         put_log_id(&mut out, self.state.last);
         put_log_id(&mut out, self.state.purged);
         put_text(&mut out, &self.uuid);
-        let mut slot = seal_block(MAGIC, &out, SECTOR_LEN);
+        let mut slot = checksummed_block(MAGIC, &out, SECTOR_LEN);
         slot.resize(BLOCK_LEN, 0);
         slot
     }

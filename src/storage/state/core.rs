@@ -37,7 +37,7 @@ pub type Hook = Arc<dyn Fn(&'static str) -> Option<Crash> + Send + Sync>;
 /// State that is needed to apply entries. The lock [`Core::writer`] protects it.
 #[derive(Debug, Default)]
 pub struct ApplierState {
-    /// Number of journal bytes written since the last background write of recent transfers (a seal) began.
+    /// Number of journal bytes written since the last index flush began.
     pub journal_bytes: u64,
     /// Buffers for the journal records of entries, kept for reuse.
     pub spare: Vec<EntryRows>,
@@ -169,8 +169,9 @@ impl Core {
         }
     }
 
-    /// Marks a crash point. A test may stop the database here, or end the process ([`crash`]). If nothing more may be written to
-    /// the database, returns an error, which also ends a running background write (a seal).
+    /// Marks a crash point. A test may stop the database here, or end the process ([`crash`]). If
+    /// nothing more may be written to the database, returns an error, which also ends a running
+    /// index flush.
     pub fn point(&self, name: &'static str) -> Result<(), Fault> {
         crash::at(name);
         if let Some(crash) = self.hook.as_ref().and_then(|hook| hook(name)) {

@@ -7,7 +7,7 @@
 //! 1. `Root::installing`, `Archiver::swept` or [`Engine::scanned`], for a whole installation,
 //!    archiving step or scan of the tables. No thread holds two of them.
 //! 2. [`Core::writer`].
-//! 3. `Flusher::keeper`. Joining the thread of an index flush counts as taking this lock.
+//! 3. `Flusher::flush_state`. Joining the thread of an index flush counts as taking this lock.
 //! 4. `Core::live`. A reader must not take it twice: a waiting writer would block the second read.
 //! 5. [`Core::applied`] or [`Core::names`].
 //! 6. Locks under which no other lock of the state is taken: `Root::engine`, [`Core::written`],
@@ -94,12 +94,12 @@ impl Engine {
         folders: Arc<Folders>,
     ) -> Result<Engine, Fault> {
         let catalog = Catalog::load(&db, path, folders)?;
-        let (mut loaded, keeper) = load(&db, &tuning)?;
+        let (mut loaded, flush_state) = load(&db, &tuning)?;
         let live = &mut loaded.live;
         live.keys = BoundedCache::new(live.seed, tuning.key_cache_bytes, Held::size);
         live.leases = LeaseRows::load(&db, tuning.lease_cache_bytes)?;
         let core = Arc::new(Core::new(db, path, tuning, loaded, catalog, hook));
-        let flusher = Arc::new(Flusher::new(Arc::clone(&core), keeper));
+        let flusher = Arc::new(Flusher::new(Arc::clone(&core), flush_state));
         let archiver = Archiver::new(Arc::clone(&core), Arc::clone(&flusher));
         Ok(Engine {
             core,

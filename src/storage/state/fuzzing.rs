@@ -5,7 +5,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::archive::periods::{Block, Stored};
-use super::archive::rows::{Short, ShortRow, sealed};
+use super::archive::rows::{Short, ShortRow, checksummed};
 use super::db::dirs::strange;
 use super::db::journal::Chunk;
 use super::db::layout::{
@@ -14,7 +14,7 @@ use super::db::layout::{
     parse_page, parse_position, position, push_history, push_page_row,
 };
 use super::db::meta::{
-    AnswersRow, AppliedRow, MembershipRow, MetaRow, Origin, Sealed, Tallies, decode,
+    AnswersRow, AppliedRow, Indexed, MembershipRow, MetaRow, Origin, Tallies, decode,
 };
 use super::memory::filter::FilterSegment;
 use super::verify::journal_reader::JournalReader;
@@ -31,7 +31,7 @@ pub(crate) fn period(bytes: &[u8]) {
     for (_, _, stored) in Block::read::<Stored<'_>>(bytes).unwrap_or_default() {
         stored.record().as_ref().map(Short::of);
     }
-    let row = ShortRow::decode(b"key", &sealed(b"key", &[bytes]));
+    let row = ShortRow::decode(b"key", &checksummed(b"key", &[bytes]));
     for (_, _, short) in row.into_iter().flat_map(|row| row.items) {
         short.past().as_ref().map(Past::record);
     }
@@ -97,7 +97,7 @@ pub(crate) fn rows(bytes: &[u8]) {
     meta::<AppliedRow>(bytes);
     meta::<AnswersRow>(bytes);
     meta::<MembershipRow>(bytes);
-    meta::<Sealed>(bytes);
+    meta::<Indexed>(bytes);
     meta::<Tallies>(bytes);
 }
 

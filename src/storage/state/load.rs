@@ -15,8 +15,8 @@ use super::db::layout::{
     small_row_key,
 };
 use super::db::meta::{
-    AnswersRow, AppliedRow, BalancesTally, Cut, Floor, IdsTally, MembershipRow, Origin, Sealed,
-    Sealing, Searchable,
+    AnswersRow, AppliedRow, BalancesTally, Floor, FlushPoint, IdsTally, Indexed, Indexing,
+    MembershipRow, Origin, Searchable,
 };
 use super::db::table_checksum::Seed;
 use super::db::{Db, Range, Table, meta, table_checksum};
@@ -24,7 +24,7 @@ use super::memory::accounts::slot;
 use super::memory::filter::load_filter;
 use super::memory::live::{LedgerState, Live, Reach};
 use super::options::Tuning;
-use super::write::index_flush::{BalancePages, SealKeeper};
+use super::write::index_flush::{BalancePages, FlushState};
 use crate::Applied;
 
 /// Rows of the table `meta`: metadata of the database, such as its format version and the last applied entry.
@@ -37,8 +37,8 @@ pub struct Stamps {
     pub membership: Option<MembershipRow>,
     pub answers: AnswersRow,
     pub searchable: Option<Searchable>,
-    pub sealed: Sealed,
-    pub sealing: Option<Sealing>,
+    pub indexed: Indexed,
+    pub indexing: Option<Indexing>,
     pub floor: Floor,
 }
 
@@ -55,8 +55,8 @@ impl Stamps {
             membership: meta::get(db)?,
             answers: meta::get(db)?.unwrap_or_default(),
             searchable: meta::get(db)?,
-            sealed: meta::get(db)?.unwrap_or_default(),
-            sealing: meta::get(db)?,
+            indexed: meta::get(db)?.unwrap_or_default(),
+            indexing: meta::get(db)?,
             floor: meta::get(db)?.unwrap_or_default(),
         })
     }
@@ -73,19 +73,19 @@ impl Stamps {
 }
 
 /// Loads the state from `db` into memory. First reads the stored balances, then replays the later entries of the journal.
-pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, SealKeeper), Fault> {
+pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
     let stamps = Stamps::read(db)?;
     let mut live = Live::new(stamps.origin.seed, tuning.accounts_bytes);
-    live.balanced = stamps.sealed.balances.index;
+    live.balanced = stamps.indexed.balances.index;
     live.answers.row = stamps.answers;
     live.searchable = stamps.searchable;
-    load_ledgers(db, &stamps.sealed.balances, &mut live)?;
-    let pages = load_balances(db, &stamps.sealed.balances, &mut live)?;
-    let filter = load_filter(db, &stamps.sealed, tuning.filter)?;
+    load_ledgers(db, &stamps.indexed.balances, &mut live)?;
+    let pages = load_balances(db, &stamps.indexed.balances, &mut live)?;
+    let filter = load_filter(db, &stamps.indexed, tuning.filter)?;
     live.filter = filter.clone();
-    live.sealed = stamps.sealed.transfers.index;
+    live.indexed = stamps.indexed.transfers.index;
     let IdsTally(ids) = meta::get(db)?.unwrap_or_default();
-    let mut keeper = SealKeeper::new(stamps.sealed, filter, pages, ids);
+    let mut flush_state = FlushState::new(stamps.indexed, filter, pages, ids);
     let mut loaded = Loaded {
         live,
         level: stamps.level,
@@ -96,14 +96,14 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, SealKeeper), Fault> {
         },
         rolled_bytes: 0,
     };
-    roll_forward(db, &stamps, &mut loaded, &mut keeper)?;
+    roll_forward(db, &stamps, &mut loaded, &mut flush_state)?;
     load_marks(db, &mut loaded.live)?;
     loaded.live.index = stamps.applied.log_id.map_or(0, |id| id.index);
     loaded.live.access = load_access(db)?;
     check(db, &loaded.live)?;
     let BalancesTally(wanted) = meta::get(db)?.unwrap_or_default();
-    table_checksum::compare(db, Table::Balances, keeper.balances_checksum(), wanted)?;
-    Ok((loaded, keeper))
+    table_checksum::compare(db, Table::Balances, flush_state.balances_checksum(), wanted)?;
+    Ok((loaded, flush_state))
 }
 
 /// Returns the modification index of [`ACCESS_KEY`], if the key exists.
@@ -125,9 +125,9 @@ fn load_marks(db: &Db, live: &mut Live) -> Result<(), Fault> {
     Ok(())
 }
 
-fn load_ledgers(db: &Db, cut: &Cut, live: &mut Live) -> Result<(), Fault> {
+fn load_ledgers(db: &Db, flush_point: &FlushPoint, live: &mut Live) -> Result<(), Fault> {
     let mut rows = db.all(Table::Ledgers);
-    for number in 1..=cut.progress.ledgers {
+    for number in 1..=flush_point.progress.ledgers {
         let row = rows.next()?.filter(|(key, _)| *key == number.to_be_bytes());
         let fixed = row.and_then(|(_, value)| LedgerFixed::decode(value));
         let fixed = db.intact(Table::Ledgers, format_args!("of ledger {number}"), fixed)?;
@@ -137,11 +137,12 @@ fn load_ledgers(db: &Db, cut: &Cut, live: &mut Live) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Returns one bit for each account that existed at `cut`. The bit is set if the journal after `cut` changes the balance.
-fn changed_after(db: &Db, cut: &Cut) -> Result<Vec<u64>, Fault> {
-    let count = cut.progress.accounts;
+/// Returns one bit for each account that existed at `flush_point`. The bit is set if the journal
+/// after `flush_point` changes the balance.
+fn changed_after(db: &Db, flush_point: &FlushPoint) -> Result<Vec<u64>, Fault> {
+    let count = flush_point.progress.accounts;
     let mut changed = vec![0; as_index(count.div_ceil(64))];
-    let from = journal_key(cut.index + 1, 0);
+    let from = journal_key(flush_point.index + 1, 0);
     let mut rows = db.rows(Table::Journal, Range::whole(&from), None);
     while let Some((key, value)) = rows.next()? {
         // The replay reports damaged records.
@@ -160,16 +161,21 @@ const ACCOUNTS_AT_ONCE: usize = 4096;
 /// Number of such parts that may wait for the cache.
 const PARTS_AHEAD: usize = 64;
 
-/// Loads the accounts that existed at `cut`, a point in the log, as far as they fit into the cache. Returns the hashes of all stored pages
-/// and the checksum of the table.
-fn load_balances(db: &Db, cut: &Cut, live: &mut Live) -> Result<BalancePages, Fault> {
-    let (count, seed) = (cut.progress.accounts, live.seed);
+/// Loads the accounts that existed at `flush_point`, a point in the log, as far as they fit into
+/// the cache. Returns the hashes of all stored pages and the checksum of the table.
+fn load_balances(
+    db: &Db,
+    flush_point: &FlushPoint,
+    live: &mut Live,
+) -> Result<BalancePages, Fault> {
+    let (count, seed) = (flush_point.progress.accounts, live.seed);
     let (accounts, ledgers) = (&mut live.accounts, &mut live.ledgers);
     // Reading the table, reading the journal and filling the cache each take seconds if there are many accounts, so they overlap.
     std::thread::scope(|scope| {
         let (sender, parts) = mpsc::sync_channel(PARTS_AHEAD);
         let scan = scope.spawn(move || scan_balances(db, count, seed, ledgers, &sender));
-        let changed = (!accounts.has_room(count)).then(|| scope.spawn(|| changed_after(db, cut)));
+        let changed =
+            (!accounts.has_room(count)).then(|| scope.spawn(|| changed_after(db, flush_point)));
         let mut stored = parts.into_iter().flatten();
         while accounts.has_room(accounts.count() + 1)
             && let Some(account) = stored.next()
@@ -247,22 +253,22 @@ fn scan_balances(
     Ok(pages)
 }
 
-/// Replays the part of the journal that the stored balances do not include. If a crash has interrupted a background write of
-/// recent transfers (a seal), prepares to repeat this write with the same transfers.
+/// Replays the part of the journal that the stored balances do not include. If a crash has
+/// interrupted an index flush, prepares to repeat it with the same transfers.
 fn roll_forward(
     db: &Db,
     stamps: &Stamps,
     loaded: &mut Loaded,
-    keeper: &mut SealKeeper,
+    flush_state: &mut FlushState,
 ) -> Result<(), Fault> {
-    let Sealed {
+    let Indexed {
         transfers,
         balances,
         ..
-    } = stamps.sealed;
+    } = stamps.indexed;
     let damaged = |what: String| db.damaged(Table::Journal, what);
     let last = stamps.applied.log_id.map_or(0, |id| id.index);
-    let mut again = stamps.sealing.map(|sealing| sealing.to);
+    let mut again = stamps.indexing.map(|indexing| indexing.to);
     let mut trail = Trail::after(balances.progress.time_ns, balances.progress.digest);
     let from = journal_key(balances.index + 1, 0);
     let mut rows = db.rows(Table::Journal, Range::whole(&from), None);
@@ -275,7 +281,12 @@ fn roll_forward(
             )));
         }
         if again.is_some_and(|to| chunk.index > to) {
-            freeze_again(loaded, keeper, &trail, again.take().expect("it is some"));
+            freeze_again(
+                loaded,
+                flush_state,
+                &trail,
+                again.take().expect("it is some"),
+            );
         }
         trail.follow(&chunk).map_err(damaged)?;
         let reach = Reach {
@@ -301,7 +312,7 @@ fn roll_forward(
     }
     trail.end().map_err(damaged)?;
     if let Some(to) = again {
-        freeze_again(loaded, keeper, &trail, to);
+        freeze_again(loaded, flush_state, &trail, to);
     }
     let (found, wanted) = (
         loaded.live.progress(trail.time_ns, trail.digest),
@@ -315,13 +326,13 @@ fn roll_forward(
     Ok(())
 }
 
-fn freeze_again(loaded: &mut Loaded, keeper: &mut SealKeeper, trail: &Trail, to: u64) {
+fn freeze_again(loaded: &mut Loaded, flush_state: &mut FlushState, trail: &Trail, to: u64) {
     let live = &mut loaded.live;
-    let cut = Cut {
+    let flush_point = FlushPoint {
         index: to,
         progress: live.progress(trail.time_ns, trail.digest),
     };
-    keeper.prepare_repeat(live, cut);
+    flush_state.prepare_repeat(live, flush_point);
     loaded.writer.journal_bytes = 0;
 }
 

@@ -62,7 +62,7 @@ impl Core {
 
     /// Looks up the transfer `id` in [`Table::Ids`] and returns its journal position. If `filter` shows that the table does not
     /// contain the id, does not read the table.
-    pub fn find_sealed(
+    pub fn find_indexed(
         &self,
         filter: &Filter,
         hash: u64,
@@ -75,12 +75,12 @@ impl Core {
         let Some(value) = self.db.get(Table::Ids, key.as_bytes())? else {
             return Ok(None);
         };
-        self.sealed_position(id, &key, &value).map(Some)
+        self.indexed_position(id, &key, &value).map(Some)
     }
 
     /// Parses the journal position in `value`, the value of the row for transfer `id` in [`Table::Ids`]. If the row's key is a
     /// hash of the id, also checks that the journal record at this position has the same id, unless it is closed.
-    pub fn sealed_position(&self, id: &str, key: &IdKey, value: &[u8]) -> Result<Position, Fault> {
+    pub fn indexed_position(&self, id: &str, key: &IdKey, value: &[u8]) -> Result<Position, Fault> {
         let damaged = |what: String| {
             self.db
                 .damaged(Table::Ids, format_args!("row of {id:?} {what}"))

@@ -1,12 +1,15 @@
 //! Database of the state machine. It stores a journal of all changes and derives all other data from the journal.
 //!
-//! Applying a log entry adds records of its results to the *journal*. New accounts and changed keys are written to their tables in the
-//! same batch as these records, which can contain the results of several entries. Balances and recent transfers are kept in memory. From time to time, a background task called a *seal*
-//! writes them to further tables. These tables contain transfer ids, histories of accounts and metadata, pages of balances, and filters over the
-//! transfer ids. The seal also records the last log entry that these tables include. When a database is opened, the changes after
-//! that entry are derived from the journal, by the same code that applies entries. The journal is only a window: its
-//! old part is *closed*, which moves the ledger records to period files. The command `quorate verify` derives the tables from these
-//! files and the journal, and compares the result with the stored tables.
+//! Applying a log entry adds records of its results to the *journal*. New accounts and changed keys
+//! are written to their tables in the same batch as these records, which can contain the results of
+//! several entries. Balances and recent transfers are kept in memory. From time to time, a
+//! background task called an *index flush* writes them to further tables. These tables contain
+//! transfer ids, histories of accounts and metadata, pages of balances, and filters over the
+//! transfer ids. The index flush also records the last log entry that these tables include. When a
+//! database is opened, the changes after that entry are derived from the journal, by the same code
+//! that applies entries. The journal is only a window: its old part is *closed*, which moves the
+//! ledger records to period files. The command `quorate verify` derives the tables from these files
+//! and the journal, and compares the result with the stored tables.
 //!
 //! [`State::apply`] runs the state machine on the data in memory, and writes the results to the tables in batches. [`View`] reads
 //! the state: it looks for recent data in memory first, and then for older data in the tables.

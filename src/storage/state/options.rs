@@ -12,7 +12,7 @@ pub const MARK_BYTES: u64 = 4 << 20;
 /// Settings of the state database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateOptions {
-    /// Number of journal bytes after which a seal begins. A seal writes recent transfers to the tables in the background.
+    /// Number of journal bytes after which an index flush begins.
     pub seal_journal_bytes: u64,
     /// Memory for the caches of keys, of leases, of account ids and of RocksDB's blocks, in bytes.
     pub cache_bytes: u64,
@@ -21,8 +21,8 @@ pub struct StateOptions {
 }
 
 impl Default for StateOptions {
-    /// Returns 512 MiB for each setting. With this much journal between two seals, replaying it after a crash takes about a
-    /// second.
+    /// Returns 512 MiB for each setting. With this much journal between two index flushes,
+    /// replaying it after a crash takes about a second.
     fn default() -> StateOptions {
         StateOptions {
             seal_journal_bytes: 512 << 20,
@@ -35,16 +35,17 @@ impl Default for StateOptions {
 /// Settings of the state, including those that users cannot change. Tests use small values.
 #[derive(Clone, Copy, Debug)]
 pub struct Tuning {
-    /// Number of journal bytes after which a seal begins. A seal writes recent transfers to the tables in the background.
-    pub seal_journal_bytes: u64,
-    /// Size of the index of recent transfers, in bytes, that starts a seal even if the journal is small.
-    pub seal_recents_bytes: usize,
-    /// If a seal covers at least this many transfers, it writes its rows to files, which RocksDB then ingests. A smaller seal
-    /// writes its rows to the memtables.
+    /// Number of journal bytes after which an index flush begins.
+    pub index_flush_journal_bytes: u64,
+    /// Size of the index of recent transfers, in bytes, that starts an index flush even if the
+    /// journal is small.
+    pub index_flush_recents_bytes: usize,
+    /// If an index flush covers at least this many transfers, it writes its rows to files, which
+    /// RocksDB then ingests. A smaller index flush writes its rows to the memtables.
     pub ingest_transfers_min: usize,
-    /// The balances are written only by every n-th seal, where n is this number. Production uses 1, because a page of 32 accounts
-    /// costs little more than a row of one account. After a restart, the journal must then be replayed only from the last seal
-    /// onward.
+    /// The balances are written only by every n-th index flush, where n is this number. Production
+    /// uses 1, because a page of 32 accounts costs little more than a row of one account. After a
+    /// restart, the journal must then be replayed only from the last index flush onward.
     pub balances_every: u64,
     /// Approximate size of one batch of writes, in bytes.
     pub batch_bytes_max: usize,
@@ -88,8 +89,8 @@ impl Tuning {
         let others_bytes = key_cache_bytes + lease_cache_bytes + name_cache_bytes;
         let block_cache_bytes = (options.cache_bytes - others_bytes) / 2;
         Tuning {
-            seal_journal_bytes: options.seal_journal_bytes,
-            seal_recents_bytes: 384 << 20,
+            index_flush_journal_bytes: options.seal_journal_bytes,
+            index_flush_recents_bytes: 384 << 20,
             ingest_transfers_min: 100_000,
             balances_every: 1,
             batch_bytes_max: 8 << 20,

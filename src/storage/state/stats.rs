@@ -47,8 +47,8 @@ pub struct Counters {
     pub encode_ns: Counter,
     pub write_ns: Counter,
     pub stall_ns: Counter,
-    pub seals: Counter,
-    pub seal_ns: Counter,
+    pub index_flushes: Counter,
+    pub index_flush_ns: Counter,
     pub journal_bytes: Counter,
     pub rolled_bytes: Counter,
     checks: AtomicU64,
@@ -83,8 +83,8 @@ impl Counters {
             encode: self.encode_ns.time(),
             write: self.write_ns.time(),
             stall: self.stall_ns.time(),
-            seals: self.seals.get(),
-            seal: self.seal_ns.time(),
+            seals: self.index_flushes.get(),
+            seal: self.index_flush_ns.time(),
             journal_bytes: self.journal_bytes.get(),
             rolled_bytes: self.rolled_bytes.get(),
         }
@@ -110,12 +110,12 @@ pub struct Stats {
     pub encode: Duration,
     /// Time for writing batches of rows to RocksDB's memtables, including write stalls.
     pub write: Duration,
-    /// Time that `apply` has spent waiting for a running seal. `apply` waits only if the data for the next seal has grown to
-    /// twice the amount that starts a seal.
+    /// Time that `apply` has spent waiting for a running index flush. `apply` waits only if the
+    /// data for the next index flush has grown to twice the amount that starts an index flush.
     pub stall: Duration,
-    /// Number of finished seals. A seal writes recent transfers to the tables in the background.
+    /// Number of finished index flushes.
     pub seals: u64,
-    /// Total duration of the seals.
+    /// Total duration of the index flushes.
     pub seal: Duration,
     /// Number of bytes written to the journal.
     pub journal_bytes: u64,

@@ -101,7 +101,8 @@ fn a_whole_log_of_another_node_is_refused() {
     assert_refused(&other, &["belongs to node another", UUID]);
 }
 
-/// Marks the block at the start of file `name`, sealed over `length` bytes, as of the next format.
+/// Marks the block at the start of file `name`, checksummed over `length` bytes, as of the next
+/// format.
 fn make_newer(disk: &ModelDisk, name: &str, length: usize) {
     disk.damage(name, |bytes| {
         bytes[8] += 1;

@@ -4,11 +4,13 @@
 //! file, and leave transfer stubs behind.
 //!
 //! Closing has the following steps. A crash between any two steps is harmless, for the reasons that the list gives:
-//! 1. Wait for a seal beyond the cut, because a start replays the journal from the last seal.
+//! 1. Wait for an index flush beyond the cut, because a start replays the journal from the last
+//!    index flush.
 //! 2. Scan the entries and check their digests. Write the period file, the short rows and the kept answers. Nothing reads these while the
 //!    floor is below them. After a crash, they are written again with the same bytes.
-//! 3. Write the rows of the period and of the floor, and flush. Flushes are atomic, so if the floor is on the disk, the seal and the rows
-//!    of step 2 are on the disk, too.
+//! 3. Write the rows of the period and of the floor, and flush the memtables. Flushes of RocksDB
+//!    are atomic, so if the floor is on the disk, the index flush and the rows of step 2 are on the
+//!    disk, too.
 //! 4. Delete the journal up to the floor. This takes effect on the disk at once, so it must follow the flush. Rows that are left are
 //!    ignored, and are deleted later.
 //!
@@ -23,7 +25,7 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Fault, Position, Record, WINDOW_KEY, Window, cuts_after, parse_cut_key};
 
 use super::periods::{Block, Period, Stored, Writer};
-use super::rows::{Short, ShortRow, after, sealed};
+use super::rows::{Short, ShortRow, after, checksummed};
 use crate::state::core::Core;
 use crate::state::db::journal::{Chunk, Trail};
 use crate::state::db::layout::{FIRST, KEPT_ANSWERS, history_key, journal_key};
@@ -402,7 +404,7 @@ impl<'a> Closing<'a> {
                 answers.count += 1;
                 if self.forgotten < Some(at) {
                     let key = history_key(KEPT_ANSWERS, at);
-                    self.answers.put(&key, &sealed(&key, &[bytes]))?;
+                    self.answers.put(&key, &checksummed(&key, &[bytes]))?;
                 }
             }
             Record::AnswerForgotten(old) => {

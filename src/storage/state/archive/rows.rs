@@ -72,12 +72,12 @@ impl ShortRow {
     pub fn encode(place: BlockAt, block: &Block) -> ([u8; 20], Vec<u8>) {
         let key = history_key(SHORT_ROWS, block.last);
         let place = postcard::to_allocvec(&place).expect("a place is plain data");
-        (key, sealed(&key, &[&place, &block.bytes]))
+        (key, checksummed(&key, &[&place, &block.bytes]))
     }
 
     /// Decodes a row. Returns `None` if it is damaged.
     pub fn decode(key: &[u8], value: &[u8]) -> Option<ShortRow> {
-        let (place, block) = postcard::take_from_bytes(opened(key, value)?).ok()?;
+        let (place, block) = postcard::take_from_bytes(verified(key, value)?).ok()?;
         let items = Block::read(block).filter(|items| !items.is_empty())?;
         Some(ShortRow { place, items })
     }
@@ -95,15 +95,15 @@ impl ShortRow {
 }
 
 /// Returns the value that consists of `parts` and the checksum.
-pub fn sealed(key: &[u8], parts: &[&[u8]]) -> Vec<u8> {
+pub fn checksummed(key: &[u8], parts: &[&[u8]]) -> Vec<u8> {
     let mut value = parts.concat();
     let checksum = crc32c::crc32c_append(crc32c::crc32c(key), &value);
     value.extend_from_slice(&checksum.to_le_bytes());
     value
 }
 
-/// Returns the result of [`sealed`] without its checksum, or `None` if the checksum is wrong.
-fn opened<'a>(key: &[u8], value: &'a [u8]) -> Option<&'a [u8]> {
+/// Returns the result of [`checksummed`] without its checksum, or `None` if the checksum is wrong.
+fn verified<'a>(key: &[u8], value: &'a [u8]) -> Option<&'a [u8]> {
     let (body, checksum) = value.split_last_chunk()?;
     let found = crc32c::crc32c_append(crc32c::crc32c(key), body);
     (found == u32::from_le_bytes(*checksum)).then_some(body)
@@ -153,7 +153,7 @@ pub fn kept_answer(db: &Db, at: Position) -> Result<Option<Vec<u8>>, Fault> {
     let Some(value) = db.get(Table::History, &key)? else {
         return Ok(None);
     };
-    let record = opened(&key, &value).map(<[u8]>::to_vec);
+    let record = verified(&key, &value).map(<[u8]>::to_vec);
     db.intact(
         Table::History,
         format_args!("of the answer at {at}"),

@@ -477,9 +477,9 @@ pub fn segment_key(segment: u32, part: u32) -> [u8; 9] {
     join([b"s", &segment.to_be_bytes(), &part.to_be_bytes()])
 }
 
-/// Returns the key of a row that stores a part of the hashes of the ids in a filter segment. Each background write of recent
-/// transfers (a seal) adds its own rows. `to` is the log index of the last entry that the seal covers. Hashes are stored only
-/// while the segment is not full.
+/// Returns the key of a row that stores a part of the hashes of the ids in a filter segment. Each
+/// index flush adds its own rows. `to` is the log index of the last entry that the index flush
+/// covers. Hashes are stored only while the segment is not full.
 pub fn hashes_key(segment: u32, to: u64, part: u32) -> [u8; 17] {
     let part = part.to_be_bytes();
     join([b"h", &segment.to_be_bytes(), &to.to_be_bytes(), &part])

@@ -106,8 +106,8 @@ pub struct Tallies {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BalancesTally(pub(crate) TableChecksum);
 
-/// Checksum of the rows in [`Table::Ids`] for entries up to [`Sealed::transfers`]. This row is written in the same batch as
-/// [`Sealed`].
+/// Checksum of the rows in [`Table::Ids`] for entries up to [`Indexed::transfers`]. This row is
+/// written in the same batch as [`Indexed`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IdsTally(pub(crate) TableChecksum);
 
@@ -135,32 +135,33 @@ pub struct MembershipRow(pub(crate) Vec<u8>);
 /// Point between two log entries, with the progress at this point. A table may be complete only up to such a
 /// point. When the database is opened, the later changes are then derived from the journal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Cut {
+pub struct FlushPoint {
     /// Log index of the last entry before this point.
     pub index: u64,
     /// Progress at this point.
     pub progress: Progress,
 }
 
-/// Row that exists while a seal is in progress. A seal writes recent transfers to the tables in the background. If this row
-/// exists when the database is opened, a crash interrupted the seal, and the tables may hold only a part of its rows. The seal is
-/// then repeated. The repeated seal covers the same log entries, so it writes the same rows.
+/// Row that exists while an index flush is in progress. If this row exists when the database is
+/// opened, a crash interrupted the index flush, and the tables may hold only a part of its rows.
+/// The index flush is then repeated. The repeated index flush covers the same log entries, so it
+/// writes the same rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sealing {
-    /// Log index of the last entry that the seal covers.
+pub struct Indexing {
+    /// Log index of the last entry that the index flush covers.
     pub to: u64,
 }
 
-/// Records up to which log entry the tables are complete. This row is written at the end of each seal, which writes recent
-/// transfers and balances to the tables in the background.
+/// Records up to which log entry the tables are complete. This row is written at the end of each
+/// index flush.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sealed {
+pub struct Indexed {
     /// [`Table::Ids`] and [`Table::History`] contain every transfer up to this point. Readers ignore rows for later entries.
-    pub transfers: Cut,
+    pub transfers: FlushPoint,
     /// Every page in [`Table::Balances`] includes all changes up to this point. A page may also include later changes.
-    pub balances: Cut,
-    /// Number of finished seals.
-    pub seals: u64,
+    pub balances: FlushPoint,
+    /// Number of finished index flushes.
+    pub index_flushes: u64,
     /// Number of full segments of the filter over transfer ids.
     pub segments_full: u32,
     /// Number of ids in the filter segment that is not full yet.
@@ -216,11 +217,11 @@ impl MetaRow for MembershipRow {
     const KEY: &'static str = "membership";
 }
 
-impl MetaRow for Sealing {
+impl MetaRow for Indexing {
     const KEY: &'static str = "sealing";
 }
 
-impl MetaRow for Sealed {
+impl MetaRow for Indexed {
     const KEY: &'static str = "sealed";
 }
 

@@ -907,8 +907,9 @@ const WRITE_BUFFERS_MAX: i32 = 4;
 /// flush meanwhile. At 20 such files, RocksDB delays all writes and flushes, so the node would apply no entry until that compaction ends.
 const BACKGROUND_JOBS: i32 = 4;
 
-/// Numbers of files in level 0 of [`Table::Ids`] at which RocksDB delays and stops all writes. Each seal adds a file, also during a long
-/// compaction of this table. More files waste no space here, and few reads pass the filter in memory.
+/// Numbers of files in level 0 of [`Table::Ids`] at which RocksDB delays and stops all writes. Each
+/// index flush adds a file, also during a long compaction of this table. More files waste no space
+/// here, and few reads pass the filter in memory.
 const ID_FILES_MAX: (i32, i32) = (64, 96);
 
 /// Size of one partition of an index or of a filter, in bytes.

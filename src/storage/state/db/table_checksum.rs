@@ -12,8 +12,8 @@
 //! | keys | with the rows. The old row is known without a read, because each write to a key looks it up before |
 //! | idempotency keys | with the rows. Only the key and the answer's position count: answers are removed without reading them |
 //! | small rows | with the rows, in the checksum of the same table. The old row is known, because a change looks it up before |
-//! | balances | with each batch of pages that a seal writes |
-//! | ids of transfers | at the end of a seal, with the row `Sealed`: rows for later entries do not count |
+//! | balances | with each batch of pages that an index flush writes |
+//! | ids of transfers | at the end of an index flush, with the row `Indexed`: rows for later entries do not count |
 //!
 //! The journal needs no table checksum, because the digest of the state covers all its records in order. The table of
 //! histories and the table of filters have no checksum either. `quorate verify` checks these two tables by deriving their rows
@@ -32,7 +32,7 @@ use rocksdb::Snapshot;
 use serde::{Deserialize, Serialize};
 
 use super::layout::{answer_key, answer_order_key, pair_history, parse_position, position};
-use super::meta::{BalancesTally, IdsTally, Origin, Sealed, Tallies};
+use super::meta::{BalancesTally, IdsTally, Indexed, Origin, Tallies};
 use super::{Db, Range, Table, meta};
 use crate::Pace;
 
@@ -167,15 +167,16 @@ pub fn check<'a>(
         return Ok(true);
     };
     let Origin { seed, .. } = db.intact(Table::Meta, "origin", meta::get_at(db, at)?)?;
-    let sealed: Sealed = meta::get_at(db, at)?.unwrap_or_default();
+    let indexed: Indexed = meta::get_at(db, at)?.unwrap_or_default();
     let (mut found, mut from) = (TableChecksum::default(), Vec::new());
     loop {
         let (mut bytes, mut next) = (0, None);
         let mut rows = db.rows(table, Range::whole(&from), at);
         while let Some((key, value)) = rows.next()? {
-            // Rows of transfers after the last finished seal do not count. A damaged row does, so that the damage is detected.
-            let is_sealed = |at: Position| at.index <= sealed.transfers.index;
-            if table != Table::Ids || parse_position(value).is_none_or(is_sealed) {
+            // Rows of transfers after the last finished index flush do not count. A damaged row
+            // does, so that the damage is detected.
+            let is_indexed = |at: Position| at.index <= indexed.transfers.index;
+            if table != Table::Ids || parse_position(value).is_none_or(is_indexed) {
                 found.add(seed.row(key, counted(table, key, value)));
             }
             bytes += (key.len() + value.len()) as u64;

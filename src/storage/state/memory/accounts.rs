@@ -1,9 +1,11 @@
 //! Accounts in memory: a cache of fixed size in front of the table of balances.
 //!
-//! Each account has one *home* slot, its number modulo the size of the cache. While all accounts fit, every account is at home, and a
-//! look-up is one access to an array. An account is *pinned* from its first change until a seal has written its page. Only an account that
-//! is not pinned can lose its slot, so the table has the current balance of every account that is not in memory. An account whose home is
-//! pinned goes to a small hash table instead. When this table fills up, the next seal starts early. Nothing else writes balances.
+//! Each account has one *home* slot, its number modulo the size of the cache. While all accounts
+//! fit, every account is at home, and a look-up is one access to an array. An account is *pinned*
+//! from its first change until an index flush has written its page. Only an account that is not
+//! pinned can lose its slot, so the table has the current balance of every account that is not in
+//! memory. An account whose home is pinned goes to a small hash table instead. When this table
+//! fills up, the next index flush starts early. Nothing else writes balances.
 //!
 //! The marks of the accounts are not in the pages. They stay in memory, at one byte for each account.
 
@@ -18,11 +20,13 @@ use crate::state::db::{Db, Table};
 /// Maximum number of accounts, because the cache and the transfer index store their numbers in 32 bits.
 pub const ACCOUNTS_MAX: u64 = u32::MAX as u64;
 
-/// A seal starts when the hash table has one account for this many slots. With an even load, a quarter of the slots are pinned then.
-/// Later seals would rewrite the pages less often, but a start would have to replay more.
+/// An index flush starts when the hash table has one account for this many slots. With an even
+/// load, a quarter of the slots are pinned then. Later index flushes would rewrite the pages less
+/// often, but a start would have to replay more.
 const SLOTS_PER_SPILLED: usize = 64;
-/// Entries wait for the running seal when the hash table has one account for this many slots. The table grows with the square of the
-/// pinned accounts, and a seal of all pages can take many seconds.
+/// Entries wait for the running index flush when the hash table has one account for this many
+/// slots. The table grows with the square of the pinned accounts, and an index flush of all pages
+/// can take many seconds.
 const SLOTS_PER_SPILLED_MIN: usize = 8;
 
 /// An account in memory. It takes exactly one cache line.
@@ -50,7 +54,7 @@ pub struct Accounts {
     spilled: HashTable<AccountState>,
     /// Marks by account. Accounts beyond the end have none.
     marks: Vec<u8>,
-    /// Number of the current round. A round ends when a seal begins.
+    /// Number of the current round. A round ends when an index flush begins.
     round: u32,
     /// Last round whose changes are in the table.
     written: u32,
@@ -96,12 +100,12 @@ impl Accounts {
         self.count == self.slots.len() as u64
     }
 
-    /// Returns whether the hash table has enough accounts to start a seal.
+    /// Returns whether the hash table has enough accounts to start an index flush.
     pub fn is_crowded(&self) -> bool {
         self.spilled.len() > self.capacity / SLOTS_PER_SPILLED
     }
 
-    /// Returns whether the hash table must not grow before a seal has ended.
+    /// Returns whether the hash table must not grow before an index flush has ended.
     pub fn is_full(&self) -> bool {
         self.spilled.len() > self.capacity / SLOTS_PER_SPILLED_MIN
     }
@@ -281,13 +285,15 @@ impl Accounts {
         self.dirty[page / 64] |= 1 << (page % 64);
     }
 
-    /// Ends the round, because a seal begins. Returns the pages that have changed, as one bit for each page.
+    /// Ends the round, because an index flush begins. Returns the pages that have changed, as one
+    /// bit for each page.
     pub fn end_round(&mut self) -> Vec<u64> {
         self.round += 1;
         std::mem::take(&mut self.dirty)
     }
 
-    /// Unpins the accounts that have not changed in the current round, because a seal has written the pages of all earlier rounds.
+    /// Unpins the accounts that have not changed in the current round, because an index flush has
+    /// written the pages of all earlier rounds.
     pub fn unpin(&mut self) {
         self.written = self.round - 1;
         for state in std::mem::take(&mut self.spilled) {

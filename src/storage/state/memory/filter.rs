@@ -2,10 +2,12 @@
 //! not exist, so the disk need not be read. The filters take about 16 bits per id. For about one in a thousand new ids, they
 //! wrongly report that the id may exist.
 //!
-//! The filters are split-block Bloom filters. An id sets eight bits of one 32-byte block, so a look-up reads one cache line per
-//! segment. Each new segment is twice as large as the previous one, up to a limit. New ids are added only to the last segment. A
-//! background task called a seal moves transfers to the tables and adds their ids, while other threads look up ids. This is safe
-//! because bits are only ever set, and readers still find these transfers in memory until the seal is complete.
+//! The filters are split-block Bloom filters. An id sets eight bits of one 32-byte block, so a
+//! look-up reads one cache line per segment. Each new segment is twice as large as the previous
+//! one, up to a limit. New ids are added only to the last segment. An index flush moves transfers
+//! to the tables and adds their ids, while other threads look up ids. This is safe because bits are
+//! only ever set, and readers still find these transfers in memory until the index flush is
+//! complete.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -14,7 +16,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use quorate_machine::Fault;
 
 use crate::state::db::layout::{as_index, hashes_key, segment_key};
-use crate::state::db::meta::Sealed;
+use crate::state::db::meta::Indexed;
 use crate::state::db::{Db, DbBatch, Range, Table};
 
 #[cfg(test)]
@@ -124,7 +126,8 @@ fn mask(hash: u64) -> [u64; BLOCK_WORDS] {
     std::array::from_fn(|word| bit(2 * word) | bit(2 * word + 1) << 32)
 }
 
-/// Filter over the ids of all transfers in the tables. Cheap to clone. Seals add ids, and readers use a copy.
+/// Filter over the ids of all transfers in the tables. Cheap to clone. Index flushes add ids, and
+/// readers use a copy.
 #[derive(Clone, Debug)]
 pub struct Filter {
     /// Segments of the filter, oldest first. All but the last are full.
@@ -177,38 +180,38 @@ impl Sizes {
 
 // Stores and loads the filters over the ids of the transfers in the tables, and adds new ids to them.
 //
-// A filter consists of several segments. New ids are added by seals, which write recent transfers to the tables in the
-// background. When a segment is full, it is stored once, as a whole. Until then, each seal stores only the hashes of the ids
-// that it has added, with 8 bytes per id. If the bits of the segment were stored instead, even a small seal would have to write
-// the whole segment.
+// A filter consists of several segments. New ids are added by index flushes. When a segment is
+// full, it is stored once, as a whole. Until then, each index flush stores only the hashes of the
+// ids that it has added, with 8 bytes per id. If the bits of the segment were stored instead, even
+// a small index flush would have to write the whole segment.
 
 /// Maximum size of a stored row, in bytes. A segment or its hashes are divided into rows of this size.
 const PART_BYTES: usize = 512 << 10;
 
 impl Filter {
-    /// Adds the `hashes` of transfer ids to the filters, and updates the counts in `sealed`. `put`
+    /// Adds the `hashes` of transfer ids to the filters, and updates the counts in `indexed`. `put`
     /// writes the rows of [`Table::Filter`] that are needed to load the filters after a restart.
-    /// Changes that must be written together with the new [`Sealed`] row go to the batch `stamp`.
+    /// Changes that must be written together with the new [`Indexed`] row go to the batch `stamp`.
     pub fn add(
         &mut self,
         hashes: impl Iterator<Item = u64>,
         sizes: Sizes,
-        sealed: &mut Sealed,
+        indexed: &mut Indexed,
         stamp: &mut DbBatch<'_>,
         put: impl Fn(&[u8], &[u8]) -> Result<(), Fault>,
     ) -> Result<(), Fault> {
         let mut hashes = hashes.peekable();
-        while hashes.peek().is_some() && self.has_room(sealed, sizes) {
-            let number = sealed.segments_full;
+        while hashes.peek().is_some() && self.has_room(indexed, sizes) {
+            let number = indexed.segments_full;
             let capacity = sizes.capacity(as_index(number));
-            let left = capacity.saturating_sub(as_index(sealed.segment_ids));
+            let left = capacity.saturating_sub(as_index(indexed.segment_ids));
             let segment = &self.segments[as_index(number)];
             let added: Vec<u64> = hashes.by_ref().take(left).collect();
             added.iter().for_each(|&hash| segment.insert(hash));
-            sealed.segment_ids += added.len() as u64;
-            if as_index(sealed.segment_ids) < capacity {
+            indexed.segment_ids += added.len() as u64;
+            if as_index(indexed.segment_ids) < capacity {
                 let hashes: Vec<u8> = added.iter().flat_map(|hash| hash.to_le_bytes()).collect();
-                let to = sealed.transfers.index;
+                let to = indexed.transfers.index;
                 store(&put, &hashes, |part| hashes_key(number, to, part))?;
             } else {
                 store(&put, &segment.to_bytes(), |part| segment_key(number, part))?;
@@ -217,24 +220,24 @@ impl Filter {
                     &hashes_key(number, 0, 0),
                     &hashes_key(number + 1, 0, 0),
                 );
-                sealed.segments_full += 1;
-                sealed.segment_ids = 0;
+                indexed.segments_full += 1;
+                indexed.segment_ids = 0;
             }
         }
-        sealed.unfiltered += hashes.count() as u64;
-        self.complete = sealed.unfiltered == 0;
+        indexed.unfiltered += hashes.count() as u64;
+        self.complete = indexed.unfiltered == 0;
         Ok(())
     }
 
     /// Returns whether the filters can take another id. If all segments are full, creates the next one, unless this would exceed
     /// the memory limit.
-    fn has_room(&mut self, sealed: &Sealed, sizes: Sizes) -> bool {
+    fn has_room(&mut self, indexed: &Indexed, sizes: Sizes) -> bool {
         // If an id was left out before, the filters can never again show that an id is new. Another segment would therefore only
         // waste memory.
-        if sealed.unfiltered > 0 {
+        if indexed.unfiltered > 0 {
             return false;
         }
-        if as_index(sealed.segments_full) == self.segments.len() {
+        if as_index(indexed.segments_full) == self.segments.len() {
             let held: usize = self.segments.iter().map(|segment| segment.bytes()).sum();
             let next = FilterSegment::new(sizes.capacity(self.segments.len()));
             if held + next.bytes() > sizes.bytes_max {
@@ -258,21 +261,21 @@ fn store<const N: usize>(
     Ok(())
 }
 
-/// Loads the filter segments that `sealed` describes.
-pub fn load_filter(db: &Db, sealed: &Sealed, sizes: Sizes) -> Result<Filter, Fault> {
+/// Loads the filter segments that `indexed` describes.
+pub fn load_filter(db: &Db, indexed: &Indexed, sizes: Sizes) -> Result<Filter, Fault> {
     let mut segments = Vec::new();
-    for number in 0..sealed.segments_full {
+    for number in 0..indexed.segments_full {
         let (from, to) = (segment_key(number, 0), segment_key(number + 1, 0));
         let segment = FilterSegment::from_bytes(&parts(db, &from, &to, |_| true)?);
         let segment = db.intact(Table::Filter, format_args!("of segment {number}"), segment)?;
         segments.push(Arc::new(segment));
     }
-    let open = sealed.segments_full;
-    if sealed.segment_ids > 0 {
-        let bytes = stored_hashes(db, sealed)?;
+    let open = indexed.segments_full;
+    if indexed.segment_ids > 0 {
+        let bytes = stored_hashes(db, indexed)?;
         let (hashes, rest) = bytes.as_chunks::<8>();
-        if !rest.is_empty() || hashes.len() as u64 != sealed.segment_ids {
-            let (found, wanted) = (hashes.len(), sealed.segment_ids);
+        if !rest.is_empty() || hashes.len() as u64 != indexed.segment_ids {
+            let (found, wanted) = (hashes.len(), indexed.segment_ids);
             let what = format!("{found} ids in segment {open}, not {wanted}");
             return Err(db.damaged(Table::Filter, what));
         }
@@ -283,23 +286,24 @@ pub fn load_filter(db: &Db, sealed: &Sealed, sizes: Sizes) -> Result<Filter, Fau
     }
     Ok(Filter {
         segments: Arc::new(segments),
-        complete: sealed.unfiltered == 0,
+        complete: indexed.unfiltered == 0,
     })
 }
 
-/// Returns the stored id hashes of the filter segment that is not yet full, from the oldest to the newest. Leaves out the hashes
-/// that an interrupted seal has stored, because the repeated seal adds them again.
-pub fn stored_hashes(db: &Db, sealed: &Sealed) -> Result<Vec<u8>, Fault> {
-    let open = sealed.segments_full;
+/// Returns the stored id hashes of the filter segment that is not yet full, from the oldest to the
+/// newest. Leaves out the hashes that an interrupted index flush has stored, because the repeated
+/// index flush adds them again.
+pub fn stored_hashes(db: &Db, indexed: &Indexed) -> Result<Vec<u8>, Fault> {
+    let open = indexed.segments_full;
     let (from, to) = (hashes_key(open, 0, 0), hashes_key(open + 1, 0, 0));
-    parts(db, &from, &to, |key| within(key, sealed))
+    parts(db, &from, &to, |key| within(key, indexed))
 }
 
-/// Returns whether the row of hashes with this key belongs to a finished seal. An unfinished seal is repeated, and writes its
-/// rows again.
-fn within(key: &[u8], sealed: &Sealed) -> bool {
+/// Returns whether the row of hashes with this key belongs to a finished index flush. An unfinished
+/// index flush is repeated, and writes its rows again.
+fn within(key: &[u8], indexed: &Indexed) -> bool {
     key.get(5..13)
-        .is_some_and(|to| to <= &sealed.transfers.index.to_be_bytes()[..])
+        .is_some_and(|to| to <= &indexed.transfers.index.to_be_bytes()[..])
 }
 
 fn parts(

@@ -92,9 +92,10 @@ pub struct Reach {
     pub rows: bool,
     /// Set if transfers are added to the index of recent transfers. Not set if the tables already contain them.
     pub transfer_index: bool,
-    /// Set if the balances in memory must equal the balances before the record. Not set when the journal is replayed after a
-    /// start. The balances that were loaded from the tables may then be newer than the record, because a seal does not copy all
-    /// pages at the same time. In this case, the balance after the record replaces the balance in memory.
+    /// Set if the balances in memory must equal the balances before the record. Not set when the
+    /// journal is replayed after a start. The balances that were loaded from the tables may then be
+    /// newer than the record, because an index flush does not copy all pages at the same time. In
+    /// this case, the balance after the record replaces the balance in memory.
     pub exact: bool,
 }
 
@@ -117,14 +118,14 @@ pub struct Live {
     pub ledgers: Vec<LedgerState>,
     pub ledger_numbers: BTreeMap<String, u32>,
     pub accounts: Accounts,
-    /// Index of the transfers since the last seal began. A seal writes recent transfers to the tables in the background.
+    /// Index of the transfers since the last index flush began.
     pub transfer_index: TransferIndex,
-    /// Index of the transfers that a running seal is writing to the tables.
+    /// Index of the transfers that a running index flush is writing to the tables.
     pub frozen: Option<Arc<TransferIndex>>,
     /// Transfers that can be found by their metadata. `None` until the cluster has the level for this search.
     pub searchable: Option<Searchable>,
     /// Log index of the last entry whose transfers are all in the tables.
-    pub sealed: u64,
+    pub indexed: u64,
     /// Filter over the ids of the transfers that are in the tables.
     pub filter: Filter,
     /// Log index of the last entry whose balances are all in the tables. A start replays the journal from there.
@@ -157,7 +158,7 @@ impl Live {
             transfer_index: TransferIndex::new(1, 0),
             frozen: None,
             searchable: None,
-            sealed: 0,
+            indexed: 0,
             filter: Filter::default(),
             balanced: 0,
             answers: Answers::default(),

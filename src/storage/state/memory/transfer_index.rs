@@ -1,6 +1,7 @@
-//! Index of recent transfers in memory. It finds a transfer by its id, and lists the transfers of an account. From time to time,
-//! a background task called a seal writes the index to the tables. During this time, there are two indexes. The frozen index is
-//! being written to the tables, and a new index receives further transfers.
+//! Index of recent transfers in memory. It finds a transfer by its id, and lists the transfers of
+//! an account. From time to time, an index flush writes the index to the tables. During this time,
+//! there are two indexes. The frozen index is being written to the tables, and a new index receives
+//! further transfers.
 //!
 //! Each transfer takes one *slot*. Slots are numbered from 1 without gaps, and a new index continues the numbers of the previous
 //! one. A transfer makes two *postings*: it debits one account and credits another. The postings of slot `s` have the numbers

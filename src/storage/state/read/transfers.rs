@@ -44,7 +44,7 @@ impl View {
             // ignored.
             None => self
                 .core
-                .find_sealed(&filter, hash, id)?
+                .find_indexed(&filter, hash, id)?
                 .filter(|at| at.index <= index),
         };
         let value = at.map(|at| self.row_at(at, id)).transpose()?;
@@ -381,14 +381,14 @@ impl Core {
         match order {
             Order::Ascending => self.positions_ascending(history, after, limit),
             Order::Descending => {
-                let (index, sealed, mut value) = {
+                let (index, indexed, mut value) = {
                     let live = self.read()?;
                     let recent = recent(&live, history, order, after, limit);
-                    (live.index, live.sealed, recent)
+                    (live.index, live.indexed, recent)
                 };
                 let left = limit - value.len();
                 let after = value.last().copied().or(after);
-                value.extend(self.sealed(history, order, after, left, sealed)?);
+                value.extend(self.indexed_positions(history, order, after, left, indexed)?);
                 Ok(At { index, value })
             }
         }
@@ -402,39 +402,42 @@ impl Core {
         after: Option<Position>,
         limit: usize,
     ) -> Result<At<Vec<Position>>, Fault> {
-        let (mut index, mut sealed) = {
+        let (mut index, mut indexed) = {
             let live = self.read()?;
-            (live.index, live.sealed)
+            (live.index, live.indexed)
         };
         loop {
-            let mut value = self.sealed(history, Order::Ascending, after, limit, sealed)?;
+            let mut value =
+                self.indexed_positions(history, Order::Ascending, after, limit, indexed)?;
             if value.len() == limit {
                 return Ok(At { index, value });
             }
             let live = self.read()?;
             index = live.index;
-            // A seal may have moved transfers from memory to the tables since the tables were read.
-            if live.sealed == sealed {
+            // An index flush may have moved transfers from memory to the tables since the tables
+            // were read.
+            if live.indexed == indexed {
                 let left = limit - value.len();
                 value.extend(recent(&live, history, Order::Ascending, after, left));
                 return Ok(At { index, value });
             }
-            sealed = live.sealed;
+            indexed = live.indexed;
         }
     }
 
-    /// Returns journal positions from [`Table::History`] in the given order, beginning after the position `after`. Leaves out the
-    /// transfers after log entry `sealed`, because they are still in memory.
-    fn sealed(
+    /// Returns journal positions from [`Table::History`] in the given order, beginning after the
+    /// position `after`. Leaves out the transfers after log entry `indexed`, because they are still
+    /// in memory.
+    fn indexed_positions(
         &self,
         history: u64,
         order: Order,
         after: Option<Position>,
         limit: usize,
-        sealed: u64,
+        indexed: u64,
     ) -> Result<Vec<Position>, Fault> {
         let end = Position {
-            index: sealed + 1,
+            index: indexed + 1,
             ..FIRST
         };
         let (mut from, mut to) = (history_key(history, FIRST), history_key(history, end));
@@ -463,10 +466,10 @@ impl Core {
                 row.reverse();
             }
             for at in row {
-                // Two rows may contain the same position if two background writes (seals) have grouped the positions differently.
-                // Such a position is returned only once.
+                // Two rows may contain the same position if two index flushes have grouped the
+                // positions differently. Such a position is returned only once.
                 let is_next = last.is_none_or(|last| (last < at) == is_ascending && last != at);
-                if is_next && at.index <= sealed && positions.len() < limit {
+                if is_next && at.index <= indexed && positions.len() < limit {
                     positions.push(at);
                     last = Some(at);
                 }
@@ -542,7 +545,7 @@ fn recent(
         let positions = oldest_first.flat_map(|index| index.scan(history, after, None));
         return positions.take(limit).collect();
     }
-    if after.is_some_and(|after| after.index <= live.sealed) {
+    if after.is_some_and(|after| after.index <= live.indexed) {
         return Vec::new();
     }
     let newer = after.map_or(0, |after| {

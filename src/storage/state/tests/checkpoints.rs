@@ -80,21 +80,21 @@ fn a_view_goes_on_reading_the_state_it_was_taken_from() {
 }
 
 #[test]
-fn a_seal_of_the_replaced_state_ends_with_it() {
+fn an_index_flush_of_the_replaced_state_ends_with_it() {
     let dir = tempfile::tempdir().unwrap();
     let entries = Workload::new(10).entries(40);
     let other = open(&dir.path().join("other"), tuning(true), None);
     other.apply(&entries).unwrap();
     other.checkpoint(&dir.path().join("checkpoint")).unwrap();
     let (reached, begun) = std::sync::mpsc::sync_channel(1);
-    let sealed = Arc::new(OnceLock::<Weak<Core>>::new());
+    let replaced = Arc::new(OnceLock::<Weak<Core>>::new());
     let hook: Hook = {
-        let sealed = Arc::clone(&sealed);
+        let replaced = Arc::clone(&replaced);
         Arc::new(move |name| {
             if name == "seal:ids" {
                 reached.send(()).unwrap();
-                // The seal stands here until it is told to end.
-                let core = sealed.get().and_then(Weak::upgrade).unwrap();
+                // The index flush stands here until it is told to end.
+                let core = replaced.get().and_then(Weak::upgrade).unwrap();
                 let patience = Instant::now() + Duration::from_secs(10);
                 while core.point("probe").is_ok() && Instant::now() < patience {
                     std::thread::yield_now();
@@ -104,18 +104,18 @@ fn a_seal_of_the_replaced_state_ends_with_it() {
         })
     };
     let mut tuning = tuning(false);
-    tuning.seal_journal_bytes = u64::MAX;
+    tuning.index_flush_journal_bytes = u64::MAX;
     let state = open(&dir.path().join("state"), tuning, Some(hook));
     state.apply(&entries[..20]).unwrap();
     let old = state.core();
-    sealed.set(Arc::downgrade(&old)).unwrap();
-    let sealing = {
+    replaced.set(Arc::downgrade(&old)).unwrap();
+    let indexing = {
         let flusher = Arc::clone(&state.engine().flusher);
         std::thread::spawn(move || flusher.run_now())
     };
     begun.recv().unwrap();
     state.install(&dir.path().join("checkpoint")).unwrap();
-    let ended = sealing.join().unwrap().unwrap_err().what;
+    let ended = indexing.join().unwrap().unwrap_err().what;
     assert!(ended.contains("stopped at"), "{ended}");
     drop(old);
     assert_eq!(databases(&dir.path().join("state")).len(), 1);

@@ -401,7 +401,7 @@ fn a_journal_that_lacks_an_entry_is_not_closed() {
     for (bytes, restarts) in [(1, false), (300_000, false), (300_000, true)] {
         let dir = unsynced_dir();
         let tuning = Tuning {
-            seal_journal_bytes: 64 << 20,
+            index_flush_journal_bytes: 64 << 20,
             ..small(true)
         };
         let (root, value) = (dir.path().join("state"), vec![7; bytes]);
@@ -473,7 +473,7 @@ fn a_snapshot_may_be_removed_while_it_is_scrubbed() {
 }
 
 #[test]
-fn closing_waits_for_the_seal() {
+fn closing_waits_for_the_index_flush() {
     let (dir, gate) = (unsynced_dir(), Arc::new(Mutex::new(())));
     let (waits, held) = (Arc::clone(&gate), gate.lock());
     let hook: Hook = Arc::new(move |name| {

@@ -118,7 +118,7 @@ fn check_restart(root: &Path, tuning: Tuning, entries: &[LogEntry], last: &str, 
 }
 
 const APPLY: [&str; 3] = ["apply:decided", "apply:written", "flush"];
-const SEAL: [&str; 9] = [
+const INDEX_FLUSH: [&str; 9] = [
     "seal:begin",
     "seal:noted",
     "seal:ids",
@@ -132,7 +132,7 @@ const SEAL: [&str; 9] = [
 
 #[test]
 fn a_crash_at_any_point_leaves_a_state_to_go_on_from() {
-    let points = [&APPLY[..], &SEAL, &["seal:rows", "filters:part"]].concat();
+    let points = [&APPLY[..], &INDEX_FLUSH, &["seal:rows", "filters:part"]].concat();
     for crash in [Crash::Lose, Crash::Keep] {
         crash_everywhere(
             &Workload::new(11).entries(42),
@@ -145,8 +145,8 @@ fn a_crash_at_any_point_leaves_a_state_to_go_on_from() {
 }
 
 #[test]
-fn a_crash_amid_ingested_seals_leaves_a_state_to_go_on_from() {
-    let points = [&APPLY[..], &SEAL, &["seal:flushed"]].concat();
+fn a_crash_amid_ingested_index_flushes_leaves_a_state_to_go_on_from() {
+    let points = [&APPLY[..], &INDEX_FLUSH, &["seal:flushed"]].concat();
     for crash in [Crash::Lose, Crash::Keep] {
         crash_everywhere(
             &Workload::new(11).entries(42),
@@ -169,7 +169,7 @@ fn a_crash_while_the_journal_is_closed_leaves_a_state_to_go_on_from() {
     ];
     for (ingest, crash) in [(true, Crash::Lose), (false, Crash::Keep)] {
         let tuning = Tuning {
-            seal_journal_bytes: u64::MAX,
+            index_flush_journal_bytes: u64::MAX,
             ..small(ingest)
         };
         crash_everywhere(&with_cuts(11, 24), tuning, crash, "close:", &points);
@@ -181,10 +181,10 @@ fn a_file_to_ingest_that_a_crash_left_is_not_written_to() {
     let dir = tempfile::tempdir().unwrap();
     let root = dir.path().join("state");
     let entries = Workload::new(11).entries(42);
-    let seals = AtomicU64::new(0);
-    // The second seal has ingested what it had to, and is done again.
+    let index_flushes = AtomicU64::new(0);
+    // The second index flush has ingested what it had to, and is done again.
     let hook: Hook = Arc::new(move |name| {
-        let passes = seals.fetch_add(u64::from(name == "seal:history"), Ordering::SeqCst);
+        let passes = index_flushes.fetch_add(u64::from(name == "seal:history"), Ordering::SeqCst);
         (name == "seal:history" && passes == 1).then_some(Crash::Keep)
     });
     let state = open(&root, tuning(true), Some(hook));
@@ -210,7 +210,7 @@ fn a_file_to_ingest_that_a_crash_left_is_not_written_to() {
 }
 
 #[test]
-fn a_start_derives_no_more_again_than_one_seal() {
+fn a_start_derives_no_more_again_than_one_index_flush() {
     for ingest in [false, true] {
         let tuning = Tuning {
             balances_every: 1,
@@ -226,13 +226,14 @@ fn a_start_derives_no_more_again_than_one_seal() {
             most_rolled = most_rolled.max(before.rolled_bytes);
             state.apply(some).unwrap();
             largest = largest.max(state.stats().journal_bytes);
-            // A seal that is under way is finished; what comes after it is not sealed. Then all is lost but what was flushed.
+            // An index flush that is under way is finished; what comes after it is not indexed.
+            // Then all is lost but what was flushed.
             state.close().unwrap();
         }
         // The journal counts once it is in the tables, so the last results in memory come on top.
         let held = tuning.held_bytes_max as u64;
         assert!(
-            most_rolled > 0 && most_rolled < tuning.seal_journal_bytes + largest + held,
+            most_rolled > 0 && most_rolled < tuning.index_flush_journal_bytes + largest + held,
             "{most_rolled}, {largest}"
         );
     }
@@ -304,17 +305,17 @@ fn a_page_of_balances_is_never_on_the_disk_before_the_journal_it_reflects() {
     let dir = tempfile::tempdir().unwrap();
     let root = dir.path().join("state");
     let mut tuning = tuning(false);
-    (tuning.balances_every, tuning.seal_journal_bytes) = (1, u64::MAX);
-    // Every entry is written at once, so that the seal meets one that is being written.
+    (tuning.balances_every, tuning.index_flush_journal_bytes) = (1, u64::MAX);
+    // Every entry is written at once, so that the index flush meets one that is being written.
     tuning.held_bytes_max = 0;
     // Each pair of accounts is in one ledger, as the setup has it. The last entry changes a balance on the page that is copied
     // which no entry before it would set right again.
     let mut entries = Workload::new(19).entries(3);
     entries.extend([transfer(3, 1, 3), transfer(4, 1, 3), transfer(5, 5, 7)]);
-    let (sealed, rest) = entries.split_at(4);
+    let (indexed, rest) = entries.split_at(4);
     let (before, after) = rest.split_at(1);
     let meeting = Arc::new(Meeting::default());
-    // Set once a seal is finished: before that no page counts.
+    // Set once an index flush is finished: before that no page counts.
     let crashing = Arc::new(OnceLock::<Weak<Core>>::new());
     let hook: Hook = {
         let (meeting, crashing) = (Arc::clone(&meeting), Arc::clone(&crashing));
@@ -322,7 +323,7 @@ fn a_page_of_balances_is_never_on_the_disk_before_the_journal_it_reflects() {
             let core = crashing.get().and_then(Weak::upgrade)?;
             meeting.reach(name);
             match name {
-                // The seal waits until more was applied in memory, and copies that.
+                // The index flush waits until more was applied in memory, and copies that.
                 "seal:history" => meeting.wait(&["late apply:decided"]),
                 // That is written once the copy waits for it; or never, if the copy was written and got to the disk without.
                 "apply:decided" if meeting.is_reached("seal:begin") => {
@@ -339,17 +340,17 @@ fn a_page_of_balances_is_never_on_the_disk_before_the_journal_it_reflects() {
         })
     };
     let state = open(&root, tuning, Some(hook));
-    state.apply(sealed).unwrap();
+    state.apply(indexed).unwrap();
     state.seal().unwrap();
     crashing.set(Arc::downgrade(&state.core())).unwrap();
     state.apply(before).unwrap();
-    let sealing = {
+    let indexing = {
         let state = state.clone();
         std::thread::spawn(move || state.seal())
     };
     meeting.wait(&["seal:history"]);
     let _ = state.apply(after);
-    let crashed = sealing.join().unwrap().expect_err("it crashed");
+    let crashed = indexing.join().unwrap().expect_err("it crashed");
     assert!(crashed.what.contains("stopped at"), "{crashed:?}");
     drop(state);
     check_restart(
@@ -367,7 +368,7 @@ fn a_flush_promises_only_what_was_written_before_it() {
         let dir = tempfile::tempdir().unwrap();
         let root = dir.path().join("state");
         let mut tuning = tuning(false);
-        tuning.seal_journal_bytes = u64::MAX;
+        tuning.index_flush_journal_bytes = u64::MAX;
         let entries = Workload::new(seed).entries(400);
         let state = open(&root, tuning, None);
         let enough = Arc::new(AtomicBool::new(false));

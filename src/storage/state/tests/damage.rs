@@ -16,26 +16,26 @@ use crate::state::handle::State;
 use crate::state::{Journal, Order, Unusable};
 use crate::testing::commands;
 
-/// A state of 50 entries, the first `sealed` of them sealed, closed.
-pub(crate) fn make(root: &Path, sealed: usize) {
+/// A state of 50 entries, the first `indexed` of them indexed, closed.
+pub(crate) fn make(root: &Path, indexed: usize) {
     let entries = Workload::new(21).entries(50);
     let mut tuning = tuning(false);
-    tuning.seal_journal_bytes = u64::MAX;
+    tuning.index_flush_journal_bytes = u64::MAX;
     tuning.balances_every = 1;
     let state = open(root, tuning, None);
-    for some in [&entries[..20], &entries[20..sealed]] {
+    for some in [&entries[..20], &entries[20..indexed]] {
         state.apply(some).unwrap();
         state.seal().unwrap();
     }
-    state.apply(&entries[sealed..]).unwrap();
+    state.apply(&entries[indexed..]).unwrap();
     state.close().unwrap();
 }
 
 /// A closed state as [`make`] leaves it, and its directory.
-fn made(sealed: usize) -> (tempfile::TempDir, PathBuf) {
+fn made(indexed: usize) -> (tempfile::TempDir, PathBuf) {
     let dir = tempfile::tempdir().unwrap();
     let root = dir.path().join("state");
-    make(&root, sealed);
+    make(&root, indexed);
     (dir, root)
 }
 
@@ -141,19 +141,20 @@ fn balances_that_break_double_entry_are_refused_at_open() {
 }
 
 #[test]
-fn history_that_two_seals_grouped_differently_is_counted_once() {
+fn history_that_two_index_flushes_grouped_differently_is_counted_once() {
     let (_dir, root) = made(40);
     let state = open(&root, tuning(false), None);
     let core = state.core();
     let all = |order| core.positions_of(1, order, None, 1000).unwrap().value;
     let (rising, falling) = (all(Order::Ascending), all(Order::Descending));
-    let sealed: Vec<Position> = rising.iter().copied().filter(|at| at.index < 40).collect();
-    assert!(sealed.len() > 30);
-    // Another row over the second half of one and the first of the next; one of what is not sealed; and one of both.
-    let unsealed: Vec<Position> = rising.iter().copied().filter(|at| at.index >= 40).collect();
-    let both = [&sealed[sealed.len() - 2..], &unsealed[..2]].concat();
+    let indexed: Vec<Position> = rising.iter().copied().filter(|at| at.index < 40).collect();
+    assert!(indexed.len() > 30);
+    // Another row over the second half of one and the first of the next; one of what is not
+    // indexed; and one of both.
+    let unindexed: Vec<Position> = rising.iter().copied().filter(|at| at.index >= 40).collect();
+    let both = [&indexed[indexed.len() - 2..], &unindexed[..2]].concat();
     let mut batch = core.db.batch();
-    for some in [&sealed[10..20], &unsealed[..2], &both] {
+    for some in [&indexed[10..20], &unindexed[..2], &both] {
         let mut row = Vec::new();
         some.windows(2)
             .for_each(|pair| push_history(pair[0], pair[1], &mut row));
@@ -192,12 +193,12 @@ fn bytes_that_are_no_entry_stop_the_state_and_nothing_half_applied_is_read() {
 
 #[test]
 fn a_damaged_or_missing_chunk_is_refused_at_open_or_by_its_reader() {
-    // Opening does not read a sealed chunk.
+    // Opening does not read a chunk before the flush point.
     let (_dir, root) = made(40);
     change(&root, Table::Journal, 3, flip);
     let found = open(&root, tuning(false), None).dump().unwrap_err().what;
     assert!(found.contains("fails its checksum"), "{found}");
-    // Opening reads the chunks after the last seal.
+    // Opening reads the chunks after the last index flush.
     for is_missing in [false, true] {
         let (_dir, root) = made(40);
         let count = {

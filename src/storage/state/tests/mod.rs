@@ -1,5 +1,5 @@
-//! Comparison of the state with the state machine's in-memory store, through crashes, seals of both kinds, checkpoints and
-//! damage.
+//! Comparison of the state with the state machine's in-memory store, through crashes, index flushes
+//! of both kinds, checkpoints and damage.
 
 use std::path::Path;
 
@@ -28,10 +28,11 @@ mod reads;
 mod table_checksum;
 mod workload;
 
-/// Returns settings with a seal every few entries, so that a short workload has several, and with filters of a few dozen ids.
+/// Returns settings with an index flush every few entries, so that a short workload has several,
+/// and with filters of a few dozen ids.
 fn tuning(ingest: bool) -> Tuning {
     Tuning {
-        seal_journal_bytes: 24 << 10,
+        index_flush_journal_bytes: 24 << 10,
         ingest_transfers_min: if ingest { 1 } else { usize::MAX },
         balances_every: if ingest { 1 } else { 2 },
         batch_bytes_max: 4 << 10,
@@ -90,10 +91,10 @@ fn the_same_entries_give_the_same_replies_and_the_same_dump_as_in_memory() {
     for ingest in [false, true] {
         let dir = tempfile::tempdir().unwrap();
         let (mut workload, mut tuning) = (Workload::new(7), tuning(ingest));
-        // A long run would spend its time on large batches and on seals.
+        // A long run would spend its time on large batches and on index flushes.
         if count > 1000 {
             workload = Workload::new(7 + u64::from(ingest));
-            (workload.batch_max, tuning.seal_journal_bytes) = (1, 4 << 20);
+            (workload.batch_max, tuning.index_flush_journal_bytes) = (1, 4 << 20);
         }
         let entries = workload.entries(count);
         let state = open(&dir.path().join("state"), tuning, None);

@@ -1,4 +1,5 @@
-//! Reads against the machine's memory, from recents, a frozen seal and the tables; while apply and seals go on.
+//! Reads against the machine's memory, from recents, a frozen index and the tables; while apply and
+//! index flushes go on.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -441,7 +442,7 @@ pub(crate) fn check(state: &State, memory: &Memory) {
 }
 
 #[test]
-fn reads_give_what_was_applied_before_and_after_seals_of_both_kinds() {
+fn reads_give_what_was_applied_before_and_after_index_flushes_of_both_kinds() {
     for (seed, ingest) in [(31, false), (32, true)] {
         let dir = tempfile::tempdir().unwrap();
         let root = dir.path().join("state");
@@ -462,7 +463,7 @@ fn reads_give_what_was_applied_before_and_after_seals_of_both_kinds() {
 }
 
 #[test]
-fn an_id_that_was_sealed_after_the_index_that_is_read_at_is_not_found() {
+fn an_id_that_was_indexed_after_the_index_that_is_read_at_is_not_found() {
     let dir = tempfile::tempdir().unwrap();
     let entries = Workload::new(33).entries(40);
     let state = open(&dir.path().join("state"), tuning(false), None);
@@ -473,7 +474,7 @@ fn an_id_that_was_sealed_after_the_index_that_is_read_at_is_not_found() {
     let id = short.expect("one stands under itself");
     let view = state.view();
     assert!(view.transfer(id).unwrap().value.is_some());
-    // As if a seal wrote the row between the look at the index and the look at the table.
+    // As if an index flush wrote the row between the look at the index and the look at the table.
     let later = Position {
         index: view.index() + 1,
         record: 0,
@@ -504,15 +505,15 @@ pub(crate) fn transfers(index: u64, count: usize) -> LogEntry {
 #[test]
 fn a_hot_account_and_hot_metadata_are_listed_by_scanning() {
     let dir = tempfile::tempdir().unwrap();
-    let mut unsealed = tuning(false);
-    unsealed.seal_journal_bytes = u64::MAX;
+    let mut unindexed = tuning(false);
+    unindexed.index_flush_journal_bytes = u64::MAX;
     let mut entries = Workload::new(41).entries(3);
     entries.push(LogEntry {
         body: entry::switch(entry::CLUSTER_VERSION).into(),
         ..commands(3, &[])
     });
     entries.extend((4..34).map(|index| transfers(index, 200)));
-    let state = open(&dir.path().join("state"), unsealed, None);
+    let state = open(&dir.path().join("state"), unindexed, None);
     state.apply(&entries).unwrap();
     let expected = expected(&memory(&entries));
     let wanted = &expected.history[&1];
@@ -537,7 +538,7 @@ fn a_hot_account_and_hot_metadata_are_listed_by_scanning() {
 }
 
 #[test]
-fn readers_never_see_part_of_an_entry_while_entries_and_seals_go_on() {
+fn readers_never_see_part_of_an_entry_while_entries_and_index_flushes_go_on() {
     let dir = tempfile::tempdir().unwrap();
     let state = open(&dir.path().join("state"), tuning(true), None);
     let entries = Workload::new(51).entries(300);

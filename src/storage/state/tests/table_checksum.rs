@@ -33,7 +33,7 @@ enum Harm {
     Added,
 }
 
-/// Counts the rows while a seal may run.
+/// Counts the rows while an index flush may run.
 fn count(state: &State, what: &str) {
     let core = state.core();
     for table in Table::ALL {
@@ -170,7 +170,7 @@ fn a_page_of_balances_that_is_an_older_one_is_refused_at_open_though_debits_equa
     let dir = tempfile::tempdir().unwrap();
     let root = dir.path().join("state");
     let mut tuning = tuning(false);
-    (tuning.balances_every, tuning.seal_journal_bytes) = (1, u64::MAX);
+    (tuning.balances_every, tuning.index_flush_journal_bytes) = (1, u64::MAX);
     let state = open(&root, tuning, None);
     let page = |state: &State| {
         let key = 0u64.to_be_bytes();

@@ -166,7 +166,8 @@ fn transfers(core: &Core) -> Result<BTreeMap<String, Position>, Fault> {
         .flat_map(|transfer_index| transfer_index.ids())
         .map(|(id, at)| (String::from_utf8_lossy(id).into_owned(), at))
         .collect();
-    // Reading a record takes the lock again, which would wait for a seal that waits for this reader.
+    // Reading a record takes the lock again, which would wait for an index flush that waits for
+    // this reader.
     drop(live);
     let mut rows = core.db.all(Table::Ids);
     while let Some((key, value)) = rows.next()? {
@@ -181,8 +182,8 @@ fn transfers(core: &Core) -> Result<BTreeMap<String, Position>, Fault> {
             Found::Archived(_, period) => Err(period.archived().into()),
         })?;
         let id = core.db.intact(Table::Ids, key.escape_ascii(), id)?;
-        // If a background write of transfers (a seal) was interrupted, a transfer may be in the table and in memory. Both places
-        // must then contain the same position.
+        // If an index flush was interrupted, a transfer may be in the table and in memory. Both
+        // places must then contain the same position.
         let before = transfers.insert(id.clone(), at);
         assert!(
             before.is_none_or(|before| before == at),
@@ -192,7 +193,7 @@ fn transfers(core: &Core) -> Result<BTreeMap<String, Position>, Fault> {
         let hash = live.seed.hash(id.as_bytes());
         if live.find_recent(hash, &id).is_none() {
             assert_eq!(
-                core.find_sealed(&live.filter, hash, &id)?,
+                core.find_indexed(&live.filter, hash, &id)?,
                 Some(at),
                 "a sealed transfer is found"
             );

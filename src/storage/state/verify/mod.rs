@@ -83,8 +83,8 @@ pub struct VerifyReport {
     pub keys: u64,
     /// Number of idempotency keys with a stored answer.
     pub idempotency_keys: u64,
-    /// Number of finished seals, which write recent transfers to the tables in the background. If the state came from another
-    /// node as a snapshot, this includes the seals before the snapshot.
+    /// Number of finished index flushes. If the state came from another node as a snapshot, this
+    /// includes the index flushes before the snapshot.
     pub seals: u64,
     /// Log index of the last closed entry, or 0.
     pub floor: u64,
@@ -164,7 +164,7 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     tuning.accounts_bytes = u64::MAX;
     // The verification does not add ids to the last filter segment, so this segment needs room only for the ids that it already
     // contains.
-    let ids = usize::try_from(stamps.sealed.segment_ids).unwrap_or(usize::MAX);
+    let ids = usize::try_from(stamps.indexed.segment_ids).unwrap_or(usize::MAX);
     tuning.filter.largest = tuning.filter.largest.min(ids.saturating_add(1));
     // This is the state in memory that a node would use after a start.
     let loaded = load(db, &tuning).map(|(loaded, _)| loaded);
@@ -293,7 +293,7 @@ impl<'a> Rebuilt<'a> {
             loaded,
             report: VerifyReport {
                 applied: stamps.applied.log_id,
-                seals: stamps.sealed.seals,
+                seals: stamps.indexed.index_flushes,
                 floor: stamps.floor.index,
                 ..VerifyReport::default()
             },
@@ -570,7 +570,7 @@ impl<'a> Rebuilt<'a> {
         let hash = seed.hash(id.as_bytes());
         self.report.transfers += 1;
         self.report.refused += u64::from(transfer.refusal != 0);
-        if at.index > self.stamps.sealed.transfers.index {
+        if at.index > self.stamps.indexed.transfers.index {
             if let Some(loaded) = self.loaded {
                 let found = loaded.live.find_recent(hash, id);
                 let what = format_args!("recent transfer {id:?}");
@@ -628,16 +628,17 @@ impl<'a> Rebuilt<'a> {
         self.segment_ids.push(self.live.seed, &hash.to_le_bytes());
     }
 
-    /// Returns whether an unfinished background write (a seal) may have left a row for the entry at `index`.
+    /// Returns whether an unfinished index flush may have left a row for the entry at `index`.
     fn may_be(&self, index: u64) -> bool {
-        let sealing = self.stamps.sealing;
-        sealing.is_some_and(|sealing| index <= sealing.to)
+        let indexing = self.stamps.indexing;
+        indexing.is_some_and(|indexing| index <= indexing.to)
     }
 
-    /// Checks that the tables whose rows never change contain exactly the expected rows. Seals write the ids of transfers in the
-    /// background. A row for an entry after the last finished seal may exist only if an unfinished seal wrote it.
+    /// Checks that the tables whose rows never change contain exactly the expected rows. Index
+    /// flushes write the ids of transfers in the background. A row for an entry after the last
+    /// finished index flush may exist only if an unfinished index flush wrote it.
     fn compare_sums(&mut self) -> Result<(), Fault> {
-        let sealed = self.stamps.sealed.transfers.index;
+        let indexed = self.stamps.indexed.transfers.index;
         for table in [
             Table::Ledgers,
             Table::Accounts,
@@ -649,7 +650,7 @@ impl<'a> Rebuilt<'a> {
             while let Some((key, value)) = rows.next()? {
                 let at = parse_position(value).filter(|_| table == Table::Ids);
                 match at {
-                    Some(at) if at.index > sealed => beyond += u64::from(!self.may_be(at.index)),
+                    Some(at) if at.index > indexed => beyond += u64::from(!self.may_be(at.index)),
                     Some(at) if self.is_in_gap(at) => {
                         in_gaps += 1;
                         // The key of a long id has a zero byte, and does not show the id.
@@ -741,7 +742,7 @@ impl<'a> Rebuilt<'a> {
                 if last.is_some_and(|last| (history, at) <= last) {
                     continue;
                 }
-                if at.index <= self.stamps.sealed.transfers.index {
+                if at.index <= self.stamps.indexed.transfers.index {
                     last = Some((history, at));
                     match is_pair_history(history) {
                         true if self.is_in_gap(at) => {}
@@ -769,9 +770,9 @@ impl<'a> Rebuilt<'a> {
 
     /// Compares the stored id hashes of the filter segment that is not yet full.
     fn compare_filter(&mut self) -> Result<(), Fault> {
-        if self.stamps.sealed.segment_ids > 0 && self.gaps.is_empty() {
+        if self.stamps.indexed.segment_ids > 0 && self.gaps.is_empty() {
             let mut found = Sequence::default();
-            for hash in stored_hashes(self.db, &self.stamps.sealed)?.chunks(8) {
+            for hash in stored_hashes(self.db, &self.stamps.indexed)?.chunks(8) {
                 found.push(self.live.seed, hash);
             }
             let what = "hashes of the filter";

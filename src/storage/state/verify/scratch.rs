@@ -26,7 +26,7 @@ impl Scratch {
             accounts_bytes: 16 << 20,
         };
         let tuning = Tuning {
-            // A seal that writes files also flushes the memtables.
+            // An index flush that writes files also flushes the memtables.
             ingest_transfers_min: 0,
             filter: Sizes {
                 first: 1 << 20,
@@ -86,7 +86,7 @@ impl Scratch {
             });
             (applied.time_ns, applied.digest) = (entry.time_ns, entry.digest);
         }
-        // This writes the results to the tables and starts a seal, if these steps are due.
+        // This writes the results to the tables and starts an index flush, if these steps are due.
         self.0.apply(&[]).map(drop)
     }
 

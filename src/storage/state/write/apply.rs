@@ -47,9 +47,9 @@ impl State {
     /// the replies to the entry's commands. The `Vec` is empty for an entry without commands. This call blocks the thread. Only
     /// one thread may apply entries at a time.
     ///
-    /// When enough data has accumulated, this call starts a seal, which writes recent transfers to the tables in the background.
-    /// If the previous seal is still running, entries are applied until twice that amount has accumulated. This call then waits
-    /// until the previous seal has finished.
+    /// When enough data has accumulated, this call starts an index flush. If the previous index
+    /// flush is still running, entries are applied until twice that amount has accumulated. This
+    /// call then waits until the previous index flush has finished.
     ///
     /// # Errors
     /// If an entry cannot be applied or its results cannot be written. The node must then stop.
@@ -129,8 +129,9 @@ impl Core {
         while !is_written() {
             self.check()?;
             self.point("wait")?;
-            // The thread that applies entries may hold this lock while it waits for the thread of a seal, which calls this function.
-            // It has written all results by then, so the next check of the index ends the loop.
+            // The thread that applies entries may hold this lock while it waits for the thread of
+            // an index flush, which calls this function. It has written all results by then, so the
+            // next check of the index ends the loop.
             if let Some(mut writer) = self.writer.try_lock_for(CHECK) {
                 self.write_out(&mut writer)
                     .map_err(|fault| self.fail(fault))?;
@@ -519,9 +520,9 @@ impl Store for Applier<'_> {
             if let Some(at) = self.live.find_recent(hash, id) {
                 return Ok(Some(at));
             }
-            match self.ahead.sealed(id) {
+            match self.ahead.indexed(id) {
                 Some(at) => Ok(at),
-                None => self.core.find_sealed(&self.live.filter, hash, id),
+                None => self.core.find_indexed(&self.live.filter, hash, id),
             }
         })
     }
@@ -721,7 +722,7 @@ pub struct Ahead {
     touched: usize,
     /// Result of looking up the ids of the batch in [`Table::Ids`], in key order. Used only if the filters can no longer show
     /// that an id is new.
-    sealed: Vec<(IdKey, Option<Position>)>,
+    indexed: Vec<(IdKey, Option<Position>)>,
 }
 
 impl Ahead {
@@ -742,7 +743,7 @@ impl Ahead {
         }));
         (self.next, self.touched) = (0, 0);
         self.touch(live);
-        self.sealed.clear();
+        self.indexed.clear();
         if !live.filter.complete {
             self.look_up(core, live, batch)?;
         }
@@ -769,9 +770,9 @@ impl Ahead {
             .get_sorted(Table::Ids, keyed.iter().map(|(key, _)| key.as_bytes()))?;
         for ((key, id), value) in keyed.into_iter().zip(found) {
             let at = value
-                .map(|value| core.sealed_position(id, &key, &value))
+                .map(|value| core.indexed_position(id, &key, &value))
                 .transpose()?;
-            self.sealed.push((key, at));
+            self.indexed.push((key, at));
         }
         Ok(())
     }
@@ -779,16 +780,16 @@ impl Ahead {
     /// Returns the result of looking up `id` together with its batch. This is the journal position of an older transfer with this
     /// id, or `Some(None)` if there is none. Returns `None` if `id` was not looked up with the batch. The result stays valid for
     /// the whole batch, because transfers move from memory to the tables only between two log entries.
-    pub fn sealed(&self, id: &str) -> Option<Option<Position>> {
-        if self.sealed.is_empty() {
+    pub fn indexed(&self, id: &str) -> Option<Option<Position>> {
+        if self.indexed.is_empty() {
             return None;
         }
         let key = IdKey::new(id.as_bytes());
         let place = self
-            .sealed
+            .indexed
             .binary_search_by(|(other, _)| other.as_bytes().cmp(key.as_bytes()))
             .ok()?;
-        Some(self.sealed[place].1)
+        Some(self.indexed[place].1)
     }
 
     /// Records that the state machine has looked up the id with this hash. Prefetches more data if fewer than [`WINDOW`]

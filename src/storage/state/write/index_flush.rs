@@ -1,26 +1,33 @@
-//! A *seal* writes the transfers since the previous seal to the tables as sorted rows, together with the balances that have
-//! changed. Seals run in the background, from time to time.
+//! An *index flush* writes the transfers since the previous index flush to the tables as sorted
+//! rows, together with the balances that have changed. Index flushes run in the background, from
+//! time to time.
 //!
-//! A seal has the following steps. A crash between any two steps is harmless, for the reasons that the list gives:
-//! 1. *Freeze* the index of recent transfers after a log entry. Further entries are applied with a new index. The point between
-//!    this entry and the next one is called the *cut*. All journal records up to the cut are already in the memtables.
-//! 2. Write the row [`Sealing`], which contains the log index of the cut. If any other row of this seal survives a crash, this
-//!    row survives, too, because it is written first: to the memtables before any other row, and to the disk before any file is
-//!    ingested.
-//! 3. If the seal is large, flush all memtables. The seal later ingests files, which are on the disk immediately. The rows in
-//!    these files refer to the journal, so the journal up to the cut must already be on the disk.
-//! 4. Write the transfer ids and the histories of accounts and metadata, in key order. These rows depend only on the cut. After a crash, the
-//!    interrupted seal is repeated with the same cut, so it overwrites the surviving rows with the same rows.
-//! 5. Write the pages of balances that have changed. A page contains the balances at the time when it is copied, not those at the
-//!    cut. The page may therefore include the effects of later entries, up to some log index E. The page is written to the
-//!    memtables only after the journal records of entry E. Flushes are atomic, so if the page is on the disk, these records are
-//!    on the disk, too. When the database is opened, the journal is replayed from the cut at least up to E. Each record sets its
-//!    accounts to the balances after that record. An account with a record after the cut therefore gets the correct balance, even
-//!    if its page contained a newer one. An account without such a record has not changed since the cut, so the balance in its
-//!    page is correct.
+//! An index flush has the following steps. A crash between any two steps is harmless, for the
+//! reasons that the list gives:
+//! 1. *Freeze* the index of recent transfers after a log entry. Further entries are applied with a
+//!    new index. The point between this entry and the next one is called the *flush point*. All
+//!    journal records up to the flush point are already in the memtables.
+//! 2. Write the row [`Indexing`], which contains the log index of the flush point. If any other row
+//!    of this index flush survives a crash, this row survives, too, because it is written first: to
+//!    the memtables before any other row, and to the disk before any file is ingested.
+//! 3. If the index flush is large, flush all memtables. The index flush later ingests files, which
+//!    are on the disk immediately. The rows in these files refer to the journal, so the journal up
+//!    to the flush point must already be on the disk.
+//! 4. Write the transfer ids and the histories of accounts and metadata, in key order. These rows
+//!    depend only on the flush point. After a crash, the interrupted index flush is repeated with
+//!    the same flush point, so it overwrites the surviving rows with the same rows.
+//! 5. Write the pages of balances that have changed. A page contains the balances at the time when
+//!    it is copied, not those at the flush point. The page may therefore include the effects of
+//!    later entries, up to some log index E. The page is written to the memtables only after the
+//!    journal records of entry E. Flushes of RocksDB are atomic, so if the page is on the disk,
+//!    these records are on the disk, too. When the database is opened, the journal is replayed from
+//!    the flush point at least up to E. Each record sets its accounts to the balances after that
+//!    record. An account with a record after the flush point therefore gets the correct balance,
+//!    even if its page contained a newer one. An account without such a record has not changed
+//!    since the flush point, so the balance in its page is correct.
 //! 6. Add the transfer ids to the filters.
-//! 7. After all other rows, write the row [`Sealed`], which says up to which entry the tables are complete. Delete the row of
-//!    step 2 in the same batch.
+//! 7. After all other rows, write the row [`Indexed`], which says up to which entry the tables are
+//!    complete. Delete the row of step 2 in the same batch.
 //! 8. Drop the frozen index. From now on, readers find its transfers in the tables. A reader that began before this step has read
 //!    these transfers from memory, and ignores their rows in the tables.
 
@@ -35,7 +42,7 @@ use crate::state::core::{ApplierState, Core};
 use crate::state::db::layout::{
     IdKey, PAGE_ACCOUNTS, history_key, page_key, position, push_history, push_page_row,
 };
-use crate::state::db::meta::{BalancesTally, Cut, IdsTally, Sealed, Sealing};
+use crate::state::db::meta::{BalancesTally, FlushPoint, IdsTally, Indexed, Indexing};
 use crate::state::db::table_checksum::TableChecksum;
 use crate::state::db::{DbBatch, Sst, Table, meta};
 use crate::state::memory::filter::Filter;
@@ -46,23 +53,24 @@ use crate::state::memory::transfer_index::TransferIndex;
 pub struct Flusher {
     core: Arc<Core>,
     /// Held during a whole index flush.
-    keeper: Mutex<SealKeeper>,
+    flush_state: Mutex<FlushState>,
     /// Thread of the running index flush, or of the last one.
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl Flusher {
     /// Creates the flusher of `core`. It starts no thread yet.
-    pub fn new(core: Arc<Core>, keeper: SealKeeper) -> Flusher {
+    pub fn new(core: Arc<Core>, flush_state: FlushState) -> Flusher {
         Flusher {
             core,
-            keeper: Mutex::new(keeper),
+            flush_state: Mutex::new(flush_state),
             thread: Mutex::new(None),
         }
     }
 
-    /// Starts a seal if enough data has accumulated since the previous one began. If the previous seal is still running, does
-    /// nothing until twice that amount has accumulated, and then waits until the previous seal has finished.
+    /// Starts an index flush if enough data has accumulated since the previous one began. If the
+    /// previous index flush is still running, does nothing until twice that amount has accumulated,
+    /// and then waits until the previous index flush has finished.
     pub fn start_if_due(self: &Arc<Flusher>, writer: &mut ApplierState) -> Result<(), Fault> {
         {
             let live = self.core.read()?;
@@ -77,26 +85,32 @@ impl Flusher {
         Ok(())
     }
 
-    /// Returns whether there is enough work for the next seal.
+    /// Returns whether there is enough work for the next index flush.
     #[inline]
     pub fn is_due(&self, writer: &ApplierState, live: &Live) -> bool {
         self.has_accumulated(writer, live, 1) || live.accounts.is_crowded()
     }
 
-    /// Returns whether the data since the previous seal began has reached `times` the amount for a seal.
+    /// Returns whether the data since the previous index flush began has reached `times` the amount
+    /// for an index flush.
     fn has_accumulated(&self, writer: &ApplierState, live: &Live, times: usize) -> bool {
         let (journal, recents) = (writer.journal_bytes, live.transfer_index.bytes());
         journal
             >= self
                 .core
                 .tuning
-                .seal_journal_bytes
+                .index_flush_journal_bytes
                 .saturating_mul(times as u64)
-            || recents >= self.core.tuning.seal_recents_bytes.saturating_mul(times)
+            || recents
+                >= self
+                    .core
+                    .tuning
+                    .index_flush_recents_bytes
+                    .saturating_mul(times)
     }
 
-    /// Returns whether no start of the node will need the journal up to `index`, once the tables are flushed. Otherwise, starts a seal
-    /// unless one is running.
+    /// Returns whether no start of the node will need the journal up to `index`, once the tables
+    /// are flushed. Otherwise, starts an index flush unless one is running.
     pub fn catch_up_to(self: &Arc<Flusher>, index: u64) -> Result<bool, Fault> {
         if self.core.read()?.balanced >= index {
             return Ok(true);
@@ -114,7 +128,7 @@ impl Flusher {
         thread.as_ref().is_some_and(|thread| !thread.is_finished())
     }
 
-    /// Runs a seal for all entries applied so far, and waits until it has finished.
+    /// Runs an index flush for all entries applied so far, and waits until it has finished.
     pub fn run_now(self: &Arc<Flusher>) -> Result<(), Fault> {
         self.core.check()?;
         {
@@ -125,13 +139,13 @@ impl Flusher {
         self.join()
     }
 
-    /// If a crash has interrupted a seal, repeats this seal in the background.
+    /// If a crash has interrupted an index flush, repeats this index flush in the background.
     pub fn resume(self: &Arc<Flusher>) -> Result<(), Fault> {
-        let again = self.keeper.lock().again.take();
+        let again = self.flush_state.lock().again.take();
         again.map_or(Ok(()), |job| self.spawn(job))
     }
 
-    /// Waits until the running seal has finished, if there is one.
+    /// Waits until the running index flush has finished, if there is one.
     pub fn join(&self) -> Result<(), Fault> {
         let thread = self.thread.lock().take();
         if let Some(thread) = thread
@@ -150,18 +164,19 @@ impl Flusher {
     }
 
     fn start(self: &Arc<Flusher>, writer: &mut ApplierState) -> Result<(), Fault> {
-        // A running seal may wait for these results. The index that is frozen next must not refer to results that are only in memory.
+        // A running index flush may wait for these results. The index that is frozen next must not
+        // refer to results that are only in memory.
         self.core.write_out(writer)?;
         self.join()?;
         let applied = self.core.applied.lock().clone();
         let job = {
-            let mut keeper = self.keeper.lock();
+            let mut flush_state = self.flush_state.lock();
             let mut live = self.core.write()?;
-            let cut = Cut {
+            let flush_point = FlushPoint {
                 index: live.index,
                 progress: live.progress(applied.time_ns, applied.digest),
             };
-            freeze(&mut live, &mut keeper, cut)
+            freeze(&mut live, &mut flush_state, flush_point)
         };
         writer.journal_bytes = 0;
         self.spawn(job)
@@ -176,12 +191,12 @@ impl Flusher {
                 Ok(()) => {
                     // A later index can reuse the memory of the frozen index, unless another reference to the frozen index
                     // exists.
-                    flusher.keeper.lock().spare = Arc::into_inner(job.transfer_index);
-                    core.counters.seals.add(1);
+                    flusher.flush_state.lock().spare = Arc::into_inner(job.transfer_index);
+                    core.counters.index_flushes.add(1);
                 }
                 Err(fault) => drop(core.fail(fault)),
             }
-            core.counters.seal_ns.since(start);
+            core.counters.index_flush_ns.since(start);
         };
         let thread = std::thread::Builder::new()
             .name("seal".to_owned())
@@ -192,61 +207,69 @@ impl Flusher {
     }
 
     fn run(&self, job: &Job) -> Result<(), Fault> {
-        let mut keeper = self.keeper.lock();
-        let keeper = &mut *keeper;
+        let mut flush_state = self.flush_state.lock();
+        let flush_state = &mut *flush_state;
         let large = job.transfer_index.len() >= self.core.tuning.ingest_transfers_min;
         self.core.point("seal:begin")?;
         let mut batch = self.core.db.batch();
-        meta::put(&mut batch, &Sealing { to: job.cut.index });
+        meta::put(
+            &mut batch,
+            &Indexing {
+                to: job.flush_point.index,
+            },
+        );
         self.core.db.write(batch)?;
         self.core.point("seal:noted")?;
         if large {
             self.core.flush()?;
             self.core.point("seal:flushed")?;
         }
-        let mut ids = keeper.ids;
+        let mut ids = flush_state.ids;
         ids.merge(write_ids(&self.core, &job.transfer_index, large)?);
         self.core.point("seal:ids")?;
         write_history(&self.core, &job.transfer_index, large)?;
         self.core.point("seal:history")?;
-        let mut sealed = Sealed {
-            transfers: job.cut,
-            seals: keeper.sealed.seals + 1,
-            ..keeper.sealed
+        let mut indexed = Indexed {
+            transfers: job.flush_point,
+            index_flushes: flush_state.indexed.index_flushes + 1,
+            ..flush_state.indexed
         };
-        if sealed.seals.is_multiple_of(self.core.tuning.balances_every) {
-            let dirty = std::mem::take(&mut keeper.dirty);
-            write_balances(&self.core, &dirty, &mut keeper.pages)?;
-            sealed.balances = job.cut;
+        if indexed
+            .index_flushes
+            .is_multiple_of(self.core.tuning.balances_every)
+        {
+            let dirty = std::mem::take(&mut flush_state.dirty);
+            write_balances(&self.core, &dirty, &mut flush_state.pages)?;
+            indexed.balances = job.flush_point;
             self.core.point("seal:balances")?;
         }
         let mut batch = self.core.db.batch();
         write_filter(
             &self.core,
             &job.transfer_index,
-            &mut keeper.filter,
-            &mut sealed,
+            &mut flush_state.filter,
+            &mut indexed,
             &mut batch,
         )?;
         self.core.point("seal:filters")?;
-        meta::put(&mut batch, &sealed);
+        meta::put(&mut batch, &indexed);
         meta::put(&mut batch, &IdsTally(ids));
-        meta::delete::<Sealing>(&mut batch);
+        meta::delete::<Indexing>(&mut batch);
         self.core.db.write(batch)?;
         self.core.point("seal:stamped")?;
-        (keeper.sealed, keeper.ids) = (sealed, ids);
+        (flush_state.indexed, flush_state.ids) = (indexed, ids);
         {
             let mut live = self.core.write()?;
-            live.filter = keeper.filter.clone();
-            live.sealed = job.cut.index;
+            live.filter = flush_state.filter.clone();
+            live.indexed = job.flush_point.index;
             live.frozen = None;
-            if sealed.balances == job.cut {
-                live.balanced = job.cut.index;
+            if indexed.balances == job.flush_point {
+                live.balanced = job.flush_point.index;
                 live.accounts.unpin();
             }
         }
         self.core.point("seal:published")?;
-        // Until the next flush, a start would replay the journal of this seal, too.
+        // Until RocksDB flushes again, a start would replay the journal of this index flush, too.
         if large {
             self.core.flush()?;
         }
@@ -254,39 +277,41 @@ impl Flusher {
     }
 }
 
-/// Data that is kept in memory from one seal to the next.
+/// Data that is kept in memory from one index flush to the next.
 #[derive(Debug, Default)]
-pub struct SealKeeper {
-    /// Row that the last finished seal stored. The row says up to which log entry the tables are complete.
-    sealed: Sealed,
-    /// Pages of balances that changed before the last seal began and are not written yet, as one bit for each page.
+pub struct FlushState {
+    /// Row that the last finished index flush stored. The row says up to which log entry the tables
+    /// are complete.
+    indexed: Indexed,
+    /// Pages of balances that changed before the last index flush began and are not written yet, as
+    /// one bit for each page.
     dirty: Vec<u64>,
     /// Filter over the ids of the transfers in the tables.
     filter: Filter,
     /// Hashes of the pages in the table of balances, and the checksum of this table.
     pages: BalancePages,
-    /// Checksum of the rows that finished seals have written to the table of transfer ids.
+    /// Checksum of the rows that finished index flushes have written to the table of transfer ids.
     ids: TableChecksum,
-    /// Interrupted seal that must be repeated after a crash.
+    /// Interrupted index flush that must be repeated after a crash.
     again: Option<Job>,
-    /// Transfer index of an earlier seal. The next index reuses its memory.
+    /// Transfer index of an earlier index flush. The next index reuses its memory.
     spare: Option<TransferIndex>,
 }
 
-impl SealKeeper {
-    /// Continues after the index flush that has stored `sealed`.
+impl FlushState {
+    /// Continues after the index flush that has stored `indexed`.
     pub fn new(
-        sealed: Sealed,
+        indexed: Indexed,
         filter: Filter,
         pages: BalancePages,
         ids: TableChecksum,
-    ) -> SealKeeper {
-        SealKeeper {
-            sealed,
+    ) -> FlushState {
+        FlushState {
+            indexed,
             filter,
             pages,
             ids,
-            ..SealKeeper::default()
+            ..FlushState::default()
         }
     }
 
@@ -295,30 +320,30 @@ impl SealKeeper {
         self.pages.tally
     }
 
-    /// Freezes the transfer index at `cut` again, so that [`Flusher::resume`] repeats the index
-    /// flush that a crash has interrupted.
-    pub fn prepare_repeat(&mut self, live: &mut Live, cut: Cut) {
-        self.again = Some(freeze(live, self, cut));
+    /// Freezes the transfer index at `flush_point` again, so that [`Flusher::resume`] repeats the
+    /// index flush that a crash has interrupted.
+    pub fn prepare_repeat(&mut self, live: &mut Live, flush_point: FlushPoint) {
+        self.again = Some(freeze(live, self, flush_point));
     }
 }
 
-/// A seal that still has to run. The seal must write the transfers in `transfer_index`, which are all before the point `cut` in
-/// the log.
+/// An index flush that still has to run. The index flush must write the transfers in
+/// `transfer_index`, which are all before the point `flush_point` in the log.
 #[derive(Clone, Debug)]
 struct Job {
     transfer_index: Arc<TransferIndex>,
-    cut: Cut,
+    flush_point: FlushPoint,
 }
 
-/// Takes the index of recent transfers out of `live`, for a seal that covers all entries up to `cut`. Replaces the index with an
-/// empty one.
-fn freeze(live: &mut Live, keeper: &mut SealKeeper, cut: Cut) -> Job {
+/// Takes the index of recent transfers out of `live`, for an index flush that covers all entries up
+/// to `flush_point`. Replaces the index with an empty one.
+fn freeze(live: &mut Live, flush_state: &mut FlushState, flush_point: FlushPoint) -> Job {
     assert!(live.frozen.is_none(), "one seal at a time");
     let base = live.transfer_index.next_slot();
     // The next transfer index will be about as large as this one. The memory is reserved now, so that the index need not be moved
     // when it grows.
     let expected = live.transfer_index.len();
-    let fresh = match keeper.spare.take() {
+    let fresh = match flush_state.spare.take() {
         // If the spare index is far larger than needed, its memory is freed instead.
         Some(spare) if spare.capacity() / SPARE_FACTOR_MAX <= expected => spare.reused(base),
         _ => TransferIndex::new(base, expected),
@@ -326,12 +351,14 @@ fn freeze(live: &mut Live, keeper: &mut SealKeeper, cut: Cut) -> Job {
     let transfer_index = Arc::new(std::mem::replace(&mut live.transfer_index, fresh));
     live.frozen = Some(Arc::clone(&transfer_index));
     let dirty = live.accounts.end_round();
-    keeper.dirty.resize(keeper.dirty.len().max(dirty.len()), 0);
-    let pages = keeper.dirty.iter_mut().zip(dirty);
+    flush_state
+        .dirty
+        .resize(flush_state.dirty.len().max(dirty.len()), 0);
+    let pages = flush_state.dirty.iter_mut().zip(dirty);
     pages.for_each(|(into, bits)| *into |= bits);
     Job {
         transfer_index,
-        cut,
+        flush_point,
     }
 }
 
@@ -360,7 +387,8 @@ impl BalancePages {
     }
 }
 
-// Steps of a seal that write the transfer ids and the histories of the accounts to their tables, as sorted rows.
+// Steps of an index flush that write the transfer ids and the histories of the accounts to their
+// tables, as sorted rows.
 
 /// Number of rows that are read from memory before they are written together. Rows that follow each other in key order are far
 /// apart in memory, so each read is a cache miss. The processor can handle several misses at the same time, but only if there is
@@ -558,12 +586,12 @@ fn write_filter(
     core: &Core,
     transfer_index: &TransferIndex,
     filter: &mut Filter,
-    sealed: &mut Sealed,
+    indexed: &mut Indexed,
     stamp: &mut DbBatch<'_>,
 ) -> Result<(), Fault> {
     let seed = core.read()?.seed;
     let hashes = transfer_index.ids().map(|(id, _)| seed.hash(id));
-    filter.add(hashes, core.tuning.filter, sealed, stamp, |key, value| {
+    filter.add(hashes, core.tuning.filter, indexed, stamp, |key, value| {
         core.point("filters:part")?;
         let mut batch = core.db.batch();
         batch.put(Table::Filter, key, value);
@@ -571,8 +599,8 @@ fn write_filter(
     })
 }
 
-// Step of a seal that writes the changed balances to their table, in pages of 32 accounts. A page contains the balances as they
-// are when the page is copied from memory.
+// Step of an index flush that writes the changed balances to their table, in pages of 32 accounts.
+// A page contains the balances as they are when the page is copied from memory.
 
 /// Number of pages that are copied each time the state in memory is locked. Copying their 2,048 accounts takes tens of
 /// microseconds.
