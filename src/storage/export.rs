@@ -5,8 +5,9 @@
 //! entry again to learn the outcome of every command. An export fails if the results differ from the journal, or if the digest of
 //! the journal differs from the digest that the node has stored.
 //!
-//! Once a part of the journal is closed, the state before the first entry is gone. The export then begins after the floor at the
-//! earliest, and has only the outcomes that the records of each entry show ([`line::pair`]).
+//! Once a part of the journal is archived, the state before the first entry is gone. The export
+//! then begins after the floor at the earliest, and has only the outcomes that the records of each
+//! entry show ([`line::pair`]).
 //!
 //! [`export`] reads the data directory of a stopped node. A running node only returns its log and its journal, in pages (see
 //! [`page`]). The client that receives the pages uses [`ExportPages`] to apply the entries, so the node needs no memory for this.
@@ -109,20 +110,20 @@ struct Export {
 impl Export {
     /// Begins an export after `floor`, or with the entry at `first` if that is later.
     fn new(first: u64, until: Option<u64>, floor: Mark) -> Result<Export, OpenError> {
-        let closed = floor.index;
-        if let Some(until) = until.filter(|until| *until < closed) {
+        let archived = floor.index;
+        if let Some(until) = until.filter(|until| *until < archived) {
             let what = format!(
-                "the journal is closed up to {closed}, so the digest at {until} is not known any more"
+                "the journal is closed up to {archived}, so the digest at {until} is not known any more"
             );
             return Err(OpenError(what));
         }
-        let first = if closed > 0 {
-            first.max(closed.saturating_add(1))
+        let first = if archived > 0 {
+            first.max(archived.saturating_add(1))
         } else {
             first
         };
         Ok(Export {
-            derives_state: closed == 0,
+            derives_state: archived == 0,
             first,
             next: first,
             until,
@@ -245,10 +246,10 @@ struct Page {
     entries: Vec<LogEntry>,
 }
 
-/// The bytes after a page, if a part of the journal is closed. Earlier releases do not read them.
+/// The bytes after a page, if a part of the journal is archived. Earlier releases do not read them.
 #[derive(Debug, Default, Serialize, Deserialize)]
-struct Closed {
-    /// The last closed entry.
+struct ArchivedPart {
+    /// The last archived entry.
     floor: Mark,
     /// Ids of the accounts that the entries of the page name by number.
     accounts: BTreeMap<u64, String>,
@@ -319,13 +320,13 @@ pub(crate) fn page_of(
         upto = upto.min(last);
         rows.retain(|(key, _)| journal_index(key) <= upto);
     }
-    let mut closed = Closed {
+    let mut archived = ArchivedPart {
         floor: floor.into(),
         accounts: BTreeMap::new(),
     };
     for entry in entries.iter().filter(|_| floor.index > 0) {
         for number in line::accounts(entry)? {
-            if let btree_map::Entry::Vacant(new) = closed.accounts.entry(number) {
+            if let btree_map::Entry::Vacant(new) = archived.accounts.entry(number) {
                 new.insert(state.account_id(number)?);
             }
         }
@@ -340,7 +341,7 @@ pub(crate) fn page_of(
     };
     let bytes = match floor.index {
         0 => postcard::to_stdvec(&page),
-        _ => postcard::to_stdvec(&(page, closed)),
+        _ => postcard::to_stdvec(&(page, archived)),
     };
     Ok(bytes.expect("plain data into memory"))
 }
@@ -422,10 +423,10 @@ impl ExportPages {
         mut each: impl FnMut(&Line) -> io::Result<()>,
     ) -> Result<Option<Exported>, OpenError> {
         let decoded = postcard::take_from_bytes(page).and_then(|(page, rest)| match rest {
-            [] => Ok((page, Closed::default())),
+            [] => Ok((page, ArchivedPart::default())),
             rest => Ok((page, postcard::from_bytes(rest)?)),
         });
-        let (page, closed): (Page, Closed) = decoded.map_err(|error| {
+        let (page, archived): (Page, ArchivedPart) = decoded.map_err(|error| {
             OpenError(format!(
                 "the answer is not a page of an applied log: {error}"
             ))
@@ -444,7 +445,7 @@ impl ExportPages {
                 self.next
             )));
         }
-        let floor = closed.floor;
+        let floor = archived.floor;
         let way = match &mut self.under_way {
             Some(_) if floor.index > 0 && floor.index >= self.next => {
                 let next = self.next;
@@ -468,7 +469,7 @@ impl ExportPages {
             }
         };
         self.next = next;
-        way.take(replica, &page, &closed.accounts, &mut each)
+        way.take(replica, &page, &archived.accounts, &mut each)
             .map_err(OpenError)?;
         if page.upto < end.index {
             return Ok(None);

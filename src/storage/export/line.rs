@@ -40,11 +40,12 @@ pub struct Line {
     /// Condition of a key-value write: `absent`, `present`, or the modification index that the key must have.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expect: Option<String>,
-    /// Outcome of the command: true if it succeeded, and false if it was refused. A repeated command has the outcome of the first
-    /// one. The field is absent if the outcome is unknown, because the journal of the state does not record every outcome. The
-    /// outcome is unknown in two cases: a command without an idempotency key was meant to create a ledger or an account but
-    /// created nothing, or a transfer in a failed linked chain has an id that was used before. Once a part of the journal is closed,
-    /// it is unknown in more cases: see [`pair`].
+    /// Outcome of the command: true if it succeeded, and false if it was refused. A repeated
+    /// command has the outcome of the first one. The field is absent if the outcome is unknown,
+    /// because the journal of the state does not record every outcome. The outcome is unknown in
+    /// two cases: a command without an idempotency key was meant to create a ledger or an account
+    /// but created nothing, or a transfer in a failed linked chain has an id that was used before.
+    /// Once a part of the journal is archived, it is unknown in more cases: see [`pair`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub result: Option<bool>,
     /// Reason why the command was refused, as an error code of the API. The field is absent if the journal does not show the

@@ -63,7 +63,7 @@ struct Queue {
     ops: Vec<Op>,
     waiting: Vec<Done>,
     /// For each truncation in `ops`, the id of the last entry that it keeps.
-    cuts: Vec<Option<LogId>>,
+    truncations: Vec<Option<LogId>>,
     /// True if the id of the last committed entry must be written, too. The id is written after `ops`.
     committed: bool,
     bytes: u64,
@@ -253,9 +253,9 @@ impl Shared {
         inner.cache.evict(self.options.cache_bytes, batch.upto);
         // If entries of this batch were truncated during the write, they do not count as durable, even if new entries have the
         // same indexes.
-        let cuts = inner.queue.cuts.iter();
-        let durable = cuts.fold(written.shape.state.last, |durable, cut| {
-            lower(durable, *cut)
+        let truncations = inner.queue.truncations.iter();
+        let durable = truncations.fold(written.shape.state.last, |durable, truncation| {
+            lower(durable, *truncation)
         });
         inner.flushed = durable.max(inner.snapshot);
         drop(inner);
@@ -337,7 +337,7 @@ impl Log {
         }
         let end = inner.view.end();
         inner.cache.truncate(end);
-        inner.queue.cuts.push(last);
+        inner.queue.truncations.push(last);
         inner.snapshot = lower(inner.snapshot, last);
         inner.push(Op::Truncate(last));
         inner.flushed = lower(inner.flushed, last);
@@ -434,12 +434,13 @@ impl Inner {
     }
 }
 
-/// Returns `id`, or `cut` if `id` is beyond `cut`. `cut` is the last entry after a truncation.
-fn lower(id: Option<LogId>, cut: Option<LogId>) -> Option<LogId> {
-    match (id, cut) {
-        (Some(id), Some(cut)) if id.index <= cut.index => Some(id),
+/// Returns `id`, or `truncation` if `id` is beyond `truncation`. `truncation` is the last entry
+/// after a truncation.
+fn lower(id: Option<LogId>, truncation: Option<LogId>) -> Option<LogId> {
+    match (id, truncation) {
+        (Some(id), Some(truncation)) if id.index <= truncation.index => Some(id),
         (None, _) => None,
-        (Some(_), cut) => cut,
+        (Some(_), truncation) => truncation,
     }
 }
 

@@ -235,7 +235,7 @@ impl Core {
         self.retired.store(true, Ordering::SeqCst);
     }
 
-    /// Returns the log index of the last closed entry, or 0.
+    /// Returns the log index of the last archived entry, or 0.
     pub fn floor(&self) -> u64 {
         self.catalog.floor().index
     }

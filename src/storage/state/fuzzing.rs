@@ -5,13 +5,13 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::archive::periods::{Block, Stored};
-use super::archive::rows::{Short, ShortRow, checksummed};
+use super::archive::rows::{Stub, StubRow, checksummed};
 use super::db::dirs::strange;
 use super::db::journal::Chunk;
 use super::db::layout::{
     AccountFixed, KvCell, LedgerFixed, answer_order_key, answer_row, journal_key, old_answer_row,
-    parse_answer, parse_history, parse_history_key, parse_journal_key, parse_old_answer,
-    parse_page, parse_position, position, push_history, push_page_row,
+    parse_answer, parse_journal_key, parse_list, parse_list_key, parse_old_answer, parse_page,
+    parse_position, position, push_list, push_page_row,
 };
 use super::db::meta::{
     AnswersRow, AppliedRow, Indexed, MembershipRow, MetaRow, Origin, Tallies, decode,
@@ -26,14 +26,14 @@ pub(crate) fn database_manifest(bytes: &[u8]) {
     }
 }
 
-/// Reads a block of a period file, and a short row with the right checksum.
+/// Reads a block of a period file, and a stub row with the right checksum.
 pub(crate) fn period(bytes: &[u8]) {
     for (_, _, stored) in Block::read::<Stored<'_>>(bytes).unwrap_or_default() {
-        stored.record().as_ref().map(Short::of);
+        stored.record().as_ref().map(Stub::of);
     }
-    let row = ShortRow::decode(b"key", &checksummed(b"key", &[bytes]));
-    for (_, _, short) in row.into_iter().flat_map(|row| row.items) {
-        short.past().as_ref().map(Past::record);
+    let row = StubRow::decode(b"key", &checksummed(b"key", &[bytes]));
+    for (_, _, stub) in row.into_iter().flat_map(|row| row.items) {
+        stub.past().as_ref().map(Past::record);
     }
 }
 
@@ -112,19 +112,19 @@ fn pair(bytes: &[u8]) {
     let Some((key, row)) = bytes.split_at_checked(20) else {
         return;
     };
-    let Some((_, first)) = parse_history_key(key) else {
+    let Some((_, first)) = parse_list_key(key) else {
         return;
     };
-    let Some(positions) = parse_history(first, row) else {
+    let Some(positions) = parse_list(first, row) else {
         return;
     };
     let rising = |pair: &[Position]| pair[0] < pair[1];
     if positions.windows(2).all(rising) {
         let mut again = Vec::new();
         for pair in positions.windows(2) {
-            push_history(pair[0], pair[1], &mut again);
+            push_list(pair[0], pair[1], &mut again);
         }
-        assert_eq!(parse_history(first, &again), Some(positions));
+        assert_eq!(parse_list(first, &again), Some(positions));
     }
 }
 

@@ -204,9 +204,9 @@ impl State {
         self.engine().flusher.run_now()
     }
 
-    /// Closes the entries up to the next cut. Returns false if there is none, if an index flush
-    /// must end first, if the work must begin again with a higher priority, or if `goes_on` has
-    /// returned false. This call blocks the thread.
+    /// Archives the entries up to the next truncation. Returns false if there is none, if an index
+    /// flush must end first, if the work must begin again with a higher priority, or if `goes_on`
+    /// has returned false. This call blocks the thread.
     ///
     /// # Errors
     /// If a file cannot be written, or if the state is damaged. In the first case, a later call can succeed.

@@ -11,8 +11,8 @@ use quorate_machine::{ACCESS_KEY, Account, Fault, ModIndex, Record};
 use super::core::{ApplierState, Loaded};
 use super::db::journal::{CHUNK_RECORDS, Chunk, Trail};
 use super::db::layout::{
-    KvCell, LedgerFixed, as_index, journal_key, page_key, parse_page, parse_small_row_key,
-    small_row_key,
+    KvCell, LedgerFixed, as_index, auxiliary_row_key, journal_key, page_key,
+    parse_auxiliary_row_key, parse_page,
 };
 use super::db::meta::{
     AnswersRow, AppliedRow, BalancesTally, Floor, FlushPoint, IdsTally, Indexed, Indexing,
@@ -115,12 +115,12 @@ fn load_access(db: &Db) -> Result<Option<ModIndex>, Fault> {
     Ok(Some(cell.meta.modified))
 }
 
-/// Sets the marks of all accounts, which follow from small rows.
+/// Sets the marks of all accounts, which follow from auxiliary rows.
 fn load_marks(db: &Db, live: &mut Live) -> Result<(), Fault> {
-    let [from, to] = mark_range().map(small_row_key);
+    let [from, to] = mark_range().map(auxiliary_row_key);
     let mut rows = db.rows(Table::KeyedCommand, Range::from(&from).to(&to), None);
     while let Some((key, _)) = rows.next()? {
-        live.mark(parse_small_row_key(key).unwrap_or_default(), true);
+        live.mark(parse_auxiliary_row_key(key).unwrap_or_default(), true);
     }
     Ok(())
 }

@@ -12,26 +12,28 @@ use super::core::Core;
 use super::db::journal::{Chunk, chunk_of};
 use super::db::layout::{
     ANSWERS_END, AccountFixed, FIRST, IdKey, KvCell, account_id_key, answer_key, answer_order_key,
-    as_index, journal_key, parse_answer, parse_old_answer, parse_position, parse_small_row_key,
-    small_row_key,
+    as_index, auxiliary_row_key, journal_key, parse_answer, parse_auxiliary_row_key,
+    parse_old_answer, parse_position,
 };
 use super::db::{Db, Range, Table};
 use super::memory::filter::Filter;
 use super::memory::live::Live;
 
 impl Core {
-    /// Reads the record at journal position `at` from [`Table::Journal`]. Returns `None` if its entry is closed.
+    /// Reads the record at journal position `at` from [`Table::Journal`]. Returns `None` if its
+    /// entry is archived.
     pub fn journal_record(&self, at: Position) -> Result<Option<Vec<u8>>, Fault> {
         let mut record = Vec::new();
-        let is_open = self.journal_records(&[at], &mut |_, _, bytes| {
+        let is_retained = self.journal_records(&[at], &mut |_, _, bytes| {
             record.extend_from_slice(bytes);
             Ok(())
         })?;
-        Ok(is_open.then_some(record))
+        Ok(is_retained.then_some(record))
     }
 
-    /// Reads the records at `positions`, which are all in the same chunk, from [`Table::Journal`]. Calls `each` with the position, the
-    /// log time and the bytes of every record. Returns false instead if their entry is closed.
+    /// Reads the records at `positions`, which are all in the same chunk, from [`Table::Journal`].
+    /// Calls `each` with the position, the log time and the bytes of every record. Returns false
+    /// instead if their entry is archived.
     pub fn journal_records(
         &self,
         positions: &[Position],
@@ -78,8 +80,9 @@ impl Core {
         self.indexed_position(id, &key, &value).map(Some)
     }
 
-    /// Parses the journal position in `value`, the value of the row for transfer `id` in [`Table::Ids`]. If the row's key is a
-    /// hash of the id, also checks that the journal record at this position has the same id, unless it is closed.
+    /// Parses the journal position in `value`, the value of the row for transfer `id` in
+    /// [`Table::Ids`]. If the row's key is a hash of the id, also checks that the journal record at
+    /// this position has the same id, unless it is archived.
     pub fn indexed_position(&self, id: &str, key: &IdKey, value: &[u8]) -> Result<Position, Fault> {
         let damaged = |what: String| {
             self.db
@@ -174,31 +177,33 @@ impl Core {
         Ok(oldest)
     }
 
-    /// Returns the value of the small row with this key.
-    pub fn small_row(&self, live: &Live, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
+    /// Returns the value of the auxiliary row with this key.
+    pub fn auxiliary_row(&self, live: &Live, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
         if let Some(row) = live.overlay.rows.get(key) {
             return Ok(row.value.clone());
         }
         if let Some(stored) = live.leases.get(key) {
             return Ok(stored.map(<[u8]>::to_vec));
         }
-        let stored = self.db.get(Table::KeyedCommand, &small_row_key(key))?;
+        let stored = self.db.get(Table::KeyedCommand, &auxiliary_row_key(key))?;
         Ok(stored.map(|value| value.to_vec()))
     }
 
-    /// Returns the small rows with keys from `from` (inclusive) to `to` (exclusive) in order, but at most `max` of them.
-    pub fn small_rows(
+    /// Returns the auxiliary rows with keys from `from` (inclusive) to `to` (exclusive) in order,
+    /// but at most `max` of them.
+    pub fn auxiliary_rows(
         &self,
         live: &Live,
         from: &[u8],
         to: &[u8],
         max: usize,
     ) -> Result<Vec<AuxiliaryRow>, Fault> {
-        self.small_rows_in(live, [from, to], false, max)
+        self.auxiliary_rows_in(live, [from, to], false, max)
     }
 
-    /// Returns the same rows as [`Core::small_rows`]. If `is_reversed` is set, the last row comes first.
-    pub fn small_rows_in(
+    /// Returns the same rows as [`Core::auxiliary_rows`]. If `is_reversed` is set, the last row
+    /// comes first.
+    pub fn auxiliary_rows_in(
         &self,
         live: &Live,
         [from, to]: [&[u8]; 2],
@@ -220,11 +225,11 @@ impl Core {
         if let Some(stored) = live.leases.range([from, to]).filter(|_| !is_reversed) {
             found.extend(stored.filter_map(current).take(max));
         } else {
-            let (from, to) = (small_row_key(from), small_row_key(to));
+            let (from, to) = (auxiliary_row_key(from), auxiliary_row_key(to));
             let range = Range::from(&from).to(&to);
             let range = if is_reversed { range.reversed() } else { range };
             let take = |(key, value): (&[u8], &[u8])| {
-                let key = parse_small_row_key(key).expect("the range contains only small rows");
+                let key = parse_auxiliary_row_key(key).expect("the range contains only small rows");
                 current((key, value))
             };
             found.extend(self.db.first_rows(Table::KeyedCommand, range, max, take)?);

@@ -4,10 +4,10 @@
 //! are written to their tables in the same batch as these records, which can contain the results of
 //! several entries. Balances and recent transfers are kept in memory. From time to time, a
 //! background task called an *index flush* writes them to further tables. These tables contain
-//! transfer ids, histories of accounts and metadata, pages of balances, and filters over the
+//! transfer ids, transfer lists of accounts and metadata, pages of balances, and filters over the
 //! transfer ids. The index flush also records the last log entry that these tables include. When a
 //! database is opened, the changes after that entry are derived from the journal, by the same code
-//! that applies entries. The journal is only a window: its old part is *closed*, which moves the
+//! that applies entries. The journal is only a window: its old part is *archived*, which moves the
 //! ledger records to period files. The command `quorate verify` derives the tables from these files
 //! and the journal, and compares the result with the stored tables.
 //!
@@ -20,7 +20,7 @@
 //! | `core`, `live`, `accounts`, `cache`, `lease_rows`, `journal`, `transfer_index`, `filter` | data in memory, and how the journal is encoded |
 //! | `handle`, `load` | opening the state, and replacing it with a snapshot |
 //! | `apply`, `key_scan`, `seal` | applying entries, and writing recent transfers to the tables |
-//! | `close`, `closed`, `periods` | closing the old part of the journal, the rows that stay of it, and its files |
+//! | `close`, `closed`, `periods` | archiving the old part of the journal, the rows that stay of it, and its files |
 //! | `read`, `keys`, `transfers`, `search`, `follow` | reads |
 //! | `scrub`, `verify`, `journal_reader`, `scratch` | checks and sums; the journal and a temporary state for tools |
 

@@ -52,8 +52,8 @@ pub struct Tuning {
     /// Results of this many bytes may stay in memory after a call of `apply`. Later calls write them to the tables, so that small
     /// entries share a batch.
     pub held_bytes_max: usize,
-    /// Maximum number of journal positions in one row of an account's history.
-    pub history_row_max: usize,
+    /// Maximum number of journal positions in one row of an account's transfer list.
+    pub list_row_max: usize,
     /// Sizes of the filters over the transfer ids in [`Table::Ids`].
     pub filter: Sizes,
     /// Maximum number of cached account ids.
@@ -66,13 +66,17 @@ pub struct Tuning {
     pub cache_bytes: u64,
     /// Size of the cache for accounts, in bytes.
     pub accounts_bytes: u64,
-    /// If a closed period has at least this many bytes of journal, its rows go to files, which RocksDB then ingests.
-    pub ingest_closed_min: u64,
-    /// If the journal exceeds its window by this many bytes, closing no longer leaves the processors to other work.
+    /// If an archived period has at least this many bytes of journal, its rows go to files, which
+    /// RocksDB then ingests.
+    pub ingest_archived_min: u64,
+    /// If the journal exceeds its size limit by this many bytes, archiving no longer leaves the
+    /// processors to other work.
     pub urgent_bytes: u64,
-    /// The newest entries stay in the journal whatever its window is, but only up to this many bytes.
+    /// The newest entries stay in the journal whatever the retention limits are, but only up to
+    /// this many bytes.
     pub stays_bytes: u64,
-    /// Minimum time between two rewrites of a small journal. Each of them copies the whole window.
+    /// Minimum time between two rewrites of a small journal. Each of them copies all retained
+    /// entries.
     pub rewrite_pause: Duration,
 }
 
@@ -95,7 +99,7 @@ impl Tuning {
             balances_every: 1,
             batch_bytes_max: 8 << 20,
             held_bytes_max: 128 << 10,
-            history_row_max: 1024,
+            list_row_max: 1024,
             filter: Sizes {
                 first: 4 << 20,
                 largest: 32 << 20,
@@ -106,7 +110,7 @@ impl Tuning {
             lease_cache_bytes: as_index(lease_cache_bytes),
             cache_bytes: block_cache_bytes,
             accounts_bytes: options.accounts_bytes,
-            ingest_closed_min: 16 << 20,
+            ingest_archived_min: 16 << 20,
             urgent_bytes: 1 << 30,
             stays_bytes: 1 << 30,
             rewrite_pause: Duration::from_secs(30),

@@ -3,11 +3,13 @@
 //! archives the entries up to there. Old values of keys disappear. Ledger records move to a period
 //! file, and leave transfer stubs behind.
 //!
-//! Closing has the following steps. A crash between any two steps is harmless, for the reasons that the list gives:
-//! 1. Wait for an index flush beyond the cut, because a start replays the journal from the last
-//!    index flush.
-//! 2. Scan the entries and check their digests. Write the period file, the short rows and the kept answers. Nothing reads these while the
-//!    floor is below them. After a crash, they are written again with the same bytes.
+//! Archiving has the following steps. A crash between any two steps is harmless, for the reasons
+//! that the list gives:
+//! 1. Wait for an index flush beyond the truncation, because a start replays the journal from the
+//!    last index flush.
+//! 2. Scan the entries and check their digests. Write the period file, the stub rows and the kept
+//!    answers. Nothing reads these while the floor is below them. After a crash, they are written
+//!    again with the same bytes.
 //! 3. Write the rows of the period and of the floor, and flush the memtables. Flushes of RocksDB
 //!    are atomic, so if the floor is on the disk, the index flush and the rows of step 2 are on the
 //!    disk, too.
@@ -25,41 +27,43 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Fault, Position, Record, WINDOW_KEY, Window, cuts_after, parse_cut_key};
 
 use super::periods::{Block, Period, Stored, Writer};
-use super::rows::{Short, ShortRow, after, checksummed};
+use super::rows::{Stub, StubRow, after, checksummed};
 use crate::state::core::Core;
 use crate::state::db::journal::{Chunk, Trail};
-use crate::state::db::layout::{FIRST, KEPT_ANSWERS, history_key, journal_key};
+use crate::state::db::layout::{FIRST, KEPT_ANSWERS, journal_key, list_key};
 use crate::state::db::meta::{AppliedRow, Floor};
 use crate::state::db::{Range, Table, meta};
 use crate::state::options::MARK_BYTES;
 use crate::state::write::index_flush::{Flusher, Sink};
 
-/// A cut is due when the journal has twice the size of its window, but at the latest when this many bytes are outside.
-pub const CUT_BYTES: u64 = 256 << 20;
+/// A truncation is due when the journal has twice the size of its limit, but at the latest when
+/// this many bytes exceed the limit.
+pub const TRUNCATION_BYTES: u64 = 256 << 20;
 /// Maximum number of records in a block of a period file.
 const BLOCK_RECORDS: usize = 64;
-/// Priority of the thread that closes entries, as for the command `nice`.
+/// Priority of the thread that archives entries, as for the command `nice`.
 const NICE: i32 = 10;
 
-/// The window of the journal, and how far a node has closed it.
+/// The retention limits of the journal, and how far a node has archived it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retention {
     /// Log index of the state that these values describe.
     pub index: u64,
     /// Limits of the journal.
     pub window: Window,
-    /// Log index of the last closed entry, or 0.
+    /// Log index of the last archived entry, or 0.
     pub floor: u64,
-    /// Log time of the last closed entry, in nanoseconds since 1970, or 0.
+    /// Log time of the last archived entry, in nanoseconds since 1970, or 0.
     pub floor_ns: u64,
-    /// Log index of the next cut that this node has yet to close.
+    /// Log index of the next truncation whose entries this node has yet to archive.
     pub pending: Option<u64>,
-    /// Approximate size of the open part of the journal in bytes, including the newest entries, which are still in memory.
+    /// Approximate size of the retained part of the journal in bytes, including the newest entries,
+    /// which are still in memory.
     pub journal_bytes: u64,
 }
 
 impl Retention {
-    /// Returns the number of bytes by which the journal exceeds its window.
+    /// Returns the number of bytes by which the journal exceeds its size limit.
     pub fn backlog_bytes(&self) -> u64 {
         match self.window.age_ns {
             Window::FOREVER => 0,
@@ -78,10 +82,10 @@ impl Core {
         let recent = live.overlay.entries.values();
         let journal_bytes = in_table + recent.map(|rows| rows.bytes() as u64).sum::<u64>();
         let [from, to] = cuts_after(floor.index);
-        let next = self.small_rows(&live, &from, &to, 1)?;
+        let next = self.auxiliary_rows(&live, &from, &to, 1)?;
         Ok(Retention {
             index: live.index,
-            window: Window::of(self.small_row(&live, WINDOW_KEY)?.as_deref())?,
+            window: Window::of(self.auxiliary_row(&live, WINDOW_KEY)?.as_deref())?,
             floor: floor.index,
             floor_ns: floor.progress.time_ns,
             pending: next.first().and_then(|(key, _)| parse_cut_key(key)),
@@ -97,7 +101,7 @@ impl Core {
     }
 }
 
-/// Progress of the removal of closed entries from the journal, since the database was opened.
+/// Progress of the removal of archived entries from the journal, since the database was opened.
 #[derive(Debug, Default)]
 struct Swept {
     /// Floor below which whole files were last dropped.
@@ -152,8 +156,8 @@ impl Archiver {
         self.swept.lock().rewritten_at = None;
     }
 
-    /// Steps 2 and 3 for the entries up to `last`. The journal exceeds its window by `backlog` bytes. Returns false if the work has ended
-    /// early.
+    /// Steps 2 and 3 for the entries up to `last`. The journal exceeds its size limit by `backlog`
+    /// bytes. Returns false if the work has ended early.
     fn archive(
         &self,
         last: u64,
@@ -179,7 +183,7 @@ impl Archiver {
                 // On Linux, this changes only the calling thread. If it fails, the scan merely competes with other work.
                 let _ = rustix::process::setpriority_process(None, NICE);
             }
-            Closing::new(core, before, last, forgotten).run(&goes_on)
+            PeriodScan::new(core, before, last, forgotten).run(&goes_on)
         };
         let scanned = std::thread::scope(|scope| {
             let thread = std::thread::Builder::new().name("close".to_owned());
@@ -201,7 +205,7 @@ impl Archiver {
         if let Some(forgotten) =
             forgotten.filter(|at| before.answers.count > 0 && *at > oldest_kept)
         {
-            let [from, to] = [FIRST, forgotten].map(|at| history_key(KEPT_ANSWERS, at));
+            let [from, to] = [FIRST, forgotten].map(|at| list_key(KEPT_ANSWERS, at));
             batch.delete_range(Table::History, &from, &[&to[..], &[0]].concat());
         }
         core.db.write(batch)?;
@@ -233,9 +237,10 @@ impl Archiver {
         if swept.rewritten >= floor || swept.rewritten_at.is_some_and(is_recent) {
             return Ok(());
         }
-        // Some files have both closed and open entries. While the window is large, a later cut drops them whole. A small window is
-        // rewritten instead, so that deleted values leave the disk even if no cut follows.
-        if core.journal_bytes(floor, u64::MAX) <= CUT_BYTES && is_left()? {
+        // Some files have both archived and retained entries. While the journal is large, a later
+        // truncation drops them whole. A small journal is rewritten instead, so that deleted values
+        // leave the disk even if no truncation follows.
+        if core.journal_bytes(floor, u64::MAX) <= TRUNCATION_BYTES && is_left()? {
             let mut batch = core.db.batch();
             batch.delete_range(Table::Journal, &[], &end);
             core.db.write(batch)?;
@@ -268,7 +273,8 @@ fn confirm(
     let mut rows = core
         .db
         .rows(Table::Journal, Range::whole(&from).to(&to), None);
-    // After a start there are no marks, so this scan reads the whole journal. It leaves marks for the later cuts.
+    // After a start there are no marks, so this scan reads the whole journal. It leaves marks for
+    // the later truncations.
     let (mut found, mut bytes) = (Vec::new(), 0);
     while let Some((key, value)) = rows.next()? {
         if !goes_on() {
@@ -298,8 +304,8 @@ fn failed(error: io::Error) -> Fault {
     Fault::new(format!("cannot write a period file: {error}"))
 }
 
-/// The scan of the entries that one cut closes.
-struct Closing<'a> {
+/// The scan of the entries that one truncation removes from the journal.
+struct PeriodScan<'a> {
     core: &'a Core,
     /// The new floor. Its counts include the records so far.
     floor: Floor,
@@ -308,20 +314,25 @@ struct Closing<'a> {
     forgotten: Option<Position>,
     /// The file, from the first block on.
     file: Option<Writer>,
-    /// The next block of the file, and the items of its short row.
+    /// The next block of the file, and the items of its stub row.
     blocks: [Block; 2],
     /// Number of records in this block, and their bytes in the journal.
     originals: (usize, Vec<u8>),
-    short_rows: Sink<'a>,
+    stub_rows: Sink<'a>,
     answers: Sink<'a>,
 }
 
-impl<'a> Closing<'a> {
-    /// Prepares to close the entries from the floor `before` up to `last`.
-    fn new(core: &'a Core, before: Floor, last: u64, forgotten: Option<Position>) -> Closing<'a> {
-        let many = core.journal_bytes(before.index, last) >= core.tuning.ingest_closed_min;
+impl<'a> PeriodScan<'a> {
+    /// Prepares to archive the entries from the floor `before` up to `last`.
+    fn new(
+        core: &'a Core,
+        before: Floor,
+        last: u64,
+        forgotten: Option<Position>,
+    ) -> PeriodScan<'a> {
+        let many = core.journal_bytes(before.index, last) >= core.tuning.ingest_archived_min;
         let number = core.catalog.last_period().map_or(0, |last| last.number) + 1;
-        Closing {
+        PeriodScan {
             core,
             floor: Floor {
                 index: last,
@@ -337,7 +348,7 @@ impl<'a> Closing<'a> {
             file: None,
             blocks: Default::default(),
             originals: Default::default(),
-            short_rows: Sink::new(core, Table::History, "short-rows", many),
+            stub_rows: Sink::new(core, Table::History, "short-rows", many),
             answers: Sink::new(core, Table::History, "answers", many),
         }
     }
@@ -366,7 +377,7 @@ impl<'a> Closing<'a> {
         }
         trail.end().map_err(damaged)?;
         self.end_block()?;
-        let Closing {
+        let PeriodScan {
             mut floor,
             mut period,
             file,
@@ -383,7 +394,7 @@ impl<'a> Closing<'a> {
                 .map_err(failed)?;
             core.point("close:file")?;
         }
-        self.short_rows.end()?;
+        self.stub_rows.end()?;
         self.answers.end()?;
         Ok(Some((floor, has_file.then_some(period))))
     }
@@ -403,7 +414,7 @@ impl<'a> Closing<'a> {
             Record::Answered(_) => {
                 answers.count += 1;
                 if self.forgotten < Some(at) {
-                    let key = history_key(KEPT_ANSWERS, at);
+                    let key = list_key(KEPT_ANSWERS, at);
                     self.answers.put(&key, &checksummed(&key, &[bytes]))?;
                 }
             }
@@ -422,7 +433,7 @@ impl<'a> Closing<'a> {
         self.period.times_ns = [first_ns.unwrap_or(time_ns), time_ns];
         self.period.transfers += u64::from(record.transfer().is_some());
         self.blocks[0].push(at, time_ns, &Stored::of(record, bytes));
-        self.blocks[1].push(at, time_ns, &Short::of(record));
+        self.blocks[1].push(at, time_ns, &Stub::of(record));
         self.originals.0 += 1;
         self.originals.1.extend_from_slice(bytes);
         match self.originals.0 {
@@ -433,7 +444,7 @@ impl<'a> Closing<'a> {
 
     /// Writes the records since the last block.
     fn end_block(&mut self) -> Result<(), Fault> {
-        let [stored, short] = std::mem::take(&mut self.blocks);
+        let [stored, stub] = std::mem::take(&mut self.blocks);
         if stored.bytes.is_empty() {
             return Ok(());
         }
@@ -458,7 +469,7 @@ impl<'a> Closing<'a> {
                 none.insert(Writer::create(&self.core.path, &header).map_err(failed)?)
             }
         };
-        let (key, value) = ShortRow::encode(file.push(&stored.bytes).map_err(failed)?, &short);
-        self.short_rows.put(&key, &value)
+        let (key, value) = StubRow::encode(file.push(&stored.bytes).map_err(failed)?, &stub);
+        self.stub_rows.put(&key, &value)
     }
 }

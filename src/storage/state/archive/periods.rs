@@ -1,5 +1,6 @@
-//! Period files: the ledger records of a closed part of the journal. A file never changes, and has the same bytes on every node. Applying
-//! entries never reads it, so an operator may move or delete it at any time. The node therefore opens the file anew for each read.
+//! Period files: the ledger records of an archived part of the journal. A file never changes, and
+//! has the same bytes on every node. Applying entries never reads it, so an operator may move or
+//! delete it at any time. The node therefore opens the file anew for each read.
 //!
 //! A file consists of a header and blocks. The header is `QUORPER` and a zero byte, the format u32, the number of the period u32, the log
 //! index before its first entry u64, the log index of its last entry u64, and the BLAKE3 hash of the previous file (zeros for the first
@@ -24,12 +25,13 @@ use crate::state::db::layout::{FIRST, as_index};
 use crate::state::db::{Db, Range, Table, meta};
 use crate::{Pace, directory};
 
-/// Version of the format. A later version must begin at the same cut on all nodes, because their files must stay equal.
+/// Version of the format. A later version must begin at the same truncation on all nodes, because
+/// their files must stay equal.
 const FORMAT: u32 = 1;
 /// Beginning of the keys of the periods in the table `meta`. The number follows.
 const KEY: &[u8] = b"period/";
 
-/// A closed part of the journal that has ledger records, and therefore a file.
+/// An archived part of the journal that has ledger records, and therefore a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Period {
     /// Number of the period. The first one has the number 1.

@@ -1,11 +1,12 @@
-//! Reads of the closed part of the journal. Two kinds of rows stay of it, in [`Table::History`]:
+//! Reads of the archived part of the journal. Two kinds of rows stay of it, in [`Table::History`]:
 //!
-//! - A *short row* has an item for each record in one block of a period file: the [`Past`] of a transfer, and nothing for other records.
-//!   Before them is the place of the block. Short rows stay for ever.
+//! - A *stub row* has an item for each record in one block of a period file: the [`Past`] of a
+//!   transfer, and nothing for other records. Before them is the place of the block. Stub rows stay
+//!   for ever.
 //! - A *kept answer* is the record of an answer to a command with an idempotency key. It stays until the key expires.
 //!
-//! The value of each row ends with a CRC-32C of key and value. Rows beyond the floor are left from an interrupted closing, and are
-//! ignored.
+//! The value of each row ends with a CRC-32C of key and value. Rows beyond the floor are left from
+//! interrupted archiving, and are ignored.
 
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Fault, Past, Position, Record};
@@ -13,12 +14,12 @@ use serde::{Deserialize, Serialize};
 
 use super::periods::{Block, BlockAt, Item, Period, Stored};
 use crate::state::core::Core;
-use crate::state::db::layout::{FIRST, KEPT_ANSWERS, SHORT_ROWS, history_key};
+use crate::state::db::layout::{FIRST, KEPT_ANSWERS, STUB_ROWS, list_key};
 use crate::state::db::{Cursor, Db, Range, Table, wait_for_disk};
 
-/// An item of a short row.
+/// An item of a stub row.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Short {
+pub enum Stub {
     /// The record is not a transfer.
     Nothing,
     /// Accounts, amount and code of a posted transfer that has nothing else.
@@ -27,59 +28,59 @@ pub enum Short {
     Other(Box<Past>),
 }
 
-impl Short {
+impl Stub {
     /// Returns what stays of `record`.
-    pub fn of(record: &Record<'_>) -> Short {
+    pub fn of(record: &Record<'_>) -> Stub {
         if let Record::Transfer(new) = record
             && (new.refusal, new.linked, new.metadata) == (0, false, "")
         {
-            return Short::Plain([new.debit, new.credit], new.amount, new.code);
+            return Stub::Plain([new.debit, new.credit], new.amount, new.code);
         }
         let Some(mut past) = Past::of(record) else {
-            return Short::Nothing;
+            return Stub::Nothing;
         };
         if mutants::on(Mutant::RefusalNotKept) {
             past.refusal = None;
         }
-        Short::Other(Box::new(past))
+        Stub::Other(Box::new(past))
     }
 
     /// Returns the transfer, if the record is one.
     pub fn past(&self) -> Option<Past> {
         match *self {
-            Short::Nothing => None,
-            Short::Plain(accounts, amount, code) => Some(Past {
+            Stub::Nothing => None,
+            Stub::Plain(accounts, amount, code) => Some(Past {
                 accounts,
                 amount,
                 code,
                 ..Past::default()
             }),
-            Short::Other(ref past) => Some(Past::clone(past)),
+            Stub::Other(ref past) => Some(Past::clone(past)),
         }
     }
 }
 
-/// A decoded short row.
+/// A decoded stub row.
 #[derive(Debug)]
-pub struct ShortRow {
+pub struct StubRow {
     /// Place of the whole records in the period file.
     pub place: BlockAt,
-    pub items: Vec<Item<Short>>,
+    pub items: Vec<Item<Stub>>,
 }
 
-impl ShortRow {
+impl StubRow {
     /// Returns the key and the value of the row with the items in `block`.
     pub fn encode(place: BlockAt, block: &Block) -> ([u8; 20], Vec<u8>) {
-        let key = history_key(SHORT_ROWS, block.last);
+        let key = list_key(STUB_ROWS, block.last);
         let place = postcard::to_allocvec(&place).expect("a place is plain data");
         (key, checksummed(&key, &[&place, &block.bytes]))
     }
 
     /// Decodes a row. Returns `None` if it is damaged.
-    pub fn decode(key: &[u8], value: &[u8]) -> Option<ShortRow> {
+    pub fn decode(key: &[u8], value: &[u8]) -> Option<StubRow> {
         let (place, block) = postcard::take_from_bytes(verified(key, value)?).ok()?;
         let items = Block::read(block).filter(|items| !items.is_empty())?;
-        Some(ShortRow { place, items })
+        Some(StubRow { place, items })
     }
 
     /// Returns the place of the record `at` in the row.
@@ -117,39 +118,39 @@ pub fn after(index: u64) -> Position {
     }
 }
 
-/// A scan of short rows.
-pub struct ShortRows<'a> {
+/// A scan of stub rows.
+pub struct StubRows<'a> {
     db: &'a Db,
     rows: Cursor<'a>,
 }
 
-impl<'a> ShortRows<'a> {
+impl<'a> StubRows<'a> {
     /// Scans the rows whose last position is from `from` (inclusive) to `to` (exclusive). `range` is [`Range::from`] or another way to
     /// begin a range.
     pub fn new(
         db: &'a Db,
         [from, to]: [Position; 2],
         range: impl for<'k> FnOnce(&'k [u8]) -> Range<'k>,
-    ) -> ShortRows<'a> {
-        let [from, to] = [from, to.max(from)].map(|at| history_key(SHORT_ROWS, at));
+    ) -> StubRows<'a> {
+        let [from, to] = [from, to.max(from)].map(|at| list_key(STUB_ROWS, at));
         let rows = db.rows(Table::History, range(&from).to(&to), None);
-        ShortRows { db, rows }
+        StubRows { db, rows }
     }
 
-    pub fn next(&mut self) -> Result<Option<ShortRow>, Fault> {
+    pub fn next(&mut self) -> Result<Option<StubRow>, Fault> {
         let Some((key, value)) = self.rows.next()? else {
             return Ok(None);
         };
-        let row = ShortRow::decode(key, value);
+        let row = StubRow::decode(key, value);
         self.db
             .intact(Table::History, key.escape_ascii(), row)
             .map(Some)
     }
 }
 
-/// Reads the answer at `at`, which is closed. Returns `None` if it is not kept.
+/// Reads the answer at `at`, which is archived. Returns `None` if it is not kept.
 pub fn kept_answer(db: &Db, at: Position) -> Result<Option<Vec<u8>>, Fault> {
-    let key = history_key(KEPT_ANSWERS, at);
+    let key = list_key(KEPT_ANSWERS, at);
     let Some(value) = db.get(Table::History, &key)? else {
         return Ok(None);
     };
@@ -179,13 +180,14 @@ impl Core {
         if let Some(record) = self.journal_record(at)? {
             return Past::decode(&record, at);
         }
-        let row = wait_for_disk(|| self.short_row(at))?;
+        let row = wait_for_disk(|| self.stub_row(at))?;
         let past = row.and_then(|row| row.items[row.find(at)?].2.past());
         self.db
             .intact(Table::History, format_args!("of transfer {at}"), past)
     }
 
-    /// Returns the record of the answer at `at`, which is in the tables. Returns `None` if its key has expired and it is closed.
+    /// Returns the record of the answer at `at`, which is in the tables. Returns `None` if its key
+    /// has expired and it is archived.
     pub fn answer_record(&self, at: Position) -> Result<Option<Vec<u8>>, Fault> {
         match self.journal_record(at)? {
             Some(record) => Ok(Some(record)),
@@ -193,24 +195,24 @@ impl Core {
         }
     }
 
-    /// Returns the first short row that does not end before `at`.
-    pub fn short_row(&self, at: Position) -> Result<Option<ShortRow>, Fault> {
-        ShortRows::new(&self.db, [at, after(self.floor())], |from| {
+    /// Returns the first stub row that does not end before `at`.
+    pub fn stub_row(&self, at: Position) -> Result<Option<StubRow>, Fault> {
+        StubRows::new(&self.db, [at, after(self.floor())], |from| {
             Range::from(from)
         })
         .next()
     }
 
-    /// Calls `each` for the first of `positions`, which is a closed transfer, and for the following ones in the same block. Returns the
-    /// number of these calls.
-    pub fn closed_records(
+    /// Calls `each` for the first of `positions`, which is an archived transfer, and for the
+    /// following ones in the same block. Returns the number of these calls.
+    pub fn archived_records(
         &self,
         positions: &[Position],
         each: &mut EachRecord<'_>,
     ) -> Result<usize, Fault> {
         let first = positions[0];
         let what = format_args!("of transfer {first}");
-        let row = self.short_row(first)?;
+        let row = self.stub_row(first)?;
         let row = row.filter(|row| row.find(first).is_some());
         let row = self.db.intact(Table::History, what, row)?;
         let period = self.catalog.period_from(first.index);
@@ -220,10 +222,10 @@ impl Core {
         let stored = stored.transpose()?;
         let mut count = 0;
         for place in positions.iter().map_while(|at| row.find(*at)) {
-            let (at, time_ns, short) = &row.items[place];
+            let (at, time_ns, stub) = &row.items[place];
             let found = match &stored {
                 Some(stored) => stored[place].2.record().map(Found::Whole),
-                None => short.past().map(|past| Found::Archived(past, &period)),
+                None => stub.past().map(|past| Found::Archived(past, &period)),
             };
             each(*at, *time_ns, self.db.intact(Table::History, what, found)?)?;
             count += 1;

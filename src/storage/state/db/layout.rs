@@ -168,20 +168,20 @@ pub fn parse_old_answer(key: &[u8], row: &[u8]) -> Option<OldReply> {
     at.is_empty().then_some(answer)
 }
 
-/// First key after all rows of answers. Small rows come later in the same table.
+/// First key after all rows of answers. Auxiliary rows come later in the same table.
 pub const ANSWERS_END: &[u8] = b"p";
-/// First byte of the key of a small row in the table of idempotency keys.
-const SMALL_ROW: u8 = b's';
+/// First byte of the key of an auxiliary row in the table of idempotency keys.
+const AUXILIARY_ROW: u8 = b's';
 
-/// Returns the key under which the table of idempotency keys stores the small row `key`.
-pub fn small_row_key(key: &[u8]) -> Vec<u8> {
-    [&[SMALL_ROW], key].concat()
+/// Returns the key under which the table of idempotency keys stores the auxiliary row `key`.
+pub fn auxiliary_row_key(key: &[u8]) -> Vec<u8> {
+    [&[AUXILIARY_ROW], key].concat()
 }
 
-/// Returns the key of the small row that is stored under `key` in the table of idempotency keys. Returns `None` for the row of
-/// an answer.
-pub fn parse_small_row_key(key: &[u8]) -> Option<&[u8]> {
-    key.strip_prefix(&[SMALL_ROW])
+/// Returns the key of the auxiliary row that is stored under `key` in the table of idempotency
+/// keys. Returns `None` for the row of an answer.
+pub fn parse_auxiliary_row_key(key: &[u8]) -> Option<&[u8]> {
+    key.strip_prefix(&[AUXILIARY_ROW])
 }
 
 /// Returns the key of the row that stores the number of the account `id`.
@@ -396,49 +396,54 @@ impl KvCell {
     }
 }
 
-/// First byte of the history numbers of pairs. No account has so high a number.
+/// First byte of the list numbers of pairs. No account has so high a number.
 const PAIR: u8 = b'm';
 
-/// Returns the number of the history with all transfers that have the same pair in their metadata. `hash` is the hash of the pair.
-/// Readers compare the pairs themselves, so other pairs may have the same number.
+/// Returns the number of the transfer list with all transfers that have the same pair in their
+/// metadata. `hash` is the hash of the pair. Readers compare the pairs themselves, so other pairs
+/// may have the same number.
 #[inline]
-pub fn pair_history(hash: u64) -> u64 {
+pub fn pair_list(hash: u64) -> u64 {
     u64::from(PAIR) << 56 | hash >> 8
 }
 
-/// Returns whether `history` is the number of the history of a pair, and not that of an account.
-pub fn is_pair_history(history: u64) -> bool {
-    history >> 56 == u64::from(PAIR)
+/// Returns whether `list` is the number of the transfer list of a pair, and not that of an account.
+pub fn is_pair_list(list: u64) -> bool {
+    list >> 56 == u64::from(PAIR)
 }
 
-/// Returns the key of a row in the table of histories. The row holds the journal positions of consecutive transfers of an account, or
-/// of consecutive transfers with the same pair in their metadata. `first` is the first of them. `history` is the number of the account,
-/// or that of the pair ([`pair_history`]).
-pub fn history_key(history: u64, first: Position) -> [u8; 20] {
+/// Returns the key of a row in the table of transfer lists. The row holds the journal positions of
+/// consecutive transfers of an account, or of consecutive transfers with the same pair in their
+/// metadata. `first` is the first of them. `list` is the number of the account, or that of the pair
+/// ([`pair_list`]).
+pub fn list_key(list: u64, first: Position) -> [u8; 20] {
     let (index, record) = (first.index.to_be_bytes(), first.record.to_be_bytes());
-    join([&history.to_be_bytes(), &index, &record])
+    join([&list.to_be_bytes(), &index, &record])
 }
 
-/// Parses a key that [`history_key`] has encoded.
-pub fn parse_history_key(key: &[u8]) -> Option<(u64, Position)> {
+/// Parses a key that [`list_key`] has encoded.
+pub fn parse_list_key(key: &[u8]) -> Option<(u64, Position)> {
     let mut rest = key;
-    let history = u64::from_be_bytes(*take(&mut rest)?);
+    let list = u64::from_be_bytes(*take(&mut rest)?);
     let index = u64::from_be_bytes(*take(&mut rest)?);
     let record = u32::from_be_bytes(*take(&mut rest)?);
     rest.is_empty()
-        .then_some((history, Position { index, record }))
+        .then_some((list, Position { index, record }))
 }
 
-/// Number of the history whose rows are stored answers that have left the journal. This number and the next one are higher than those of
-/// all accounts and pairs, so RocksDB hardly ever merges their files with others.
+/// Number of the list whose rows are stored answers that have left the journal. This number and the
+/// next one are higher than those of all accounts and pairs, so RocksDB hardly ever merges their
+/// files with others.
 pub const KEPT_ANSWERS: u64 = 0xe0 << 56;
-/// Number of the history whose rows are the short rows of closed transfers. The key of such a row has the *last* position in the row.
-pub const SHORT_ROWS: u64 = 0xf0 << 56;
+/// Number of the list whose rows are the stub rows of archived transfers. The key of such a row has
+/// the *last* position in the row.
+pub const STUB_ROWS: u64 = 0xf0 << 56;
 
-/// Appends the journal position `next` to a row of a history. `last` is the position before it. The row stores two
-/// variable-length integers: the increase of the log index, and the record number. If the log index is the same, the second
-/// integer is the increase of the record number instead.
-pub fn push_history(last: Position, next: Position, row: &mut Vec<u8>) {
+/// Appends the journal position `next` to a row of a transfer list. `last` is the position before
+/// it. The row stores two variable-length integers: the increase of the log index, and the record
+/// number. If the log index is the same, the second integer is the increase of the record number
+/// instead.
+pub fn push_list(last: Position, next: Position, row: &mut Vec<u8>) {
     assert!(last < next, "positions of a history rise");
     let rise = next.index - last.index;
     let record = match rise {
@@ -450,8 +455,9 @@ pub fn push_history(last: Position, next: Position, row: &mut Vec<u8>) {
     row.extend_from_slice(encoded.expect("two integers have at most 15 bytes"));
 }
 
-/// Parses all journal positions in a row of a history. `first` is the position in the key of the row.
-pub fn parse_history(first: Position, row: &[u8]) -> Option<Vec<Position>> {
+/// Parses all journal positions in a row of a transfer list. `first` is the position in the key of
+/// the row.
+pub fn parse_list(first: Position, row: &[u8]) -> Option<Vec<Position>> {
     let (mut positions, mut last, mut rest) = (vec![first], first, row);
     while !rest.is_empty() {
         let ((rise, record), after) = postcard::take_from_bytes::<(u64, u32)>(rest).ok()?;

@@ -170,10 +170,11 @@ pub struct Indexed {
     pub unfiltered: u64,
 }
 
-/// End of the closed part of the journal. Rows of the journal up to this point are ignored, and are deleted once this row is durable.
+/// End of the archived part of the journal. Rows of the journal up to this point are ignored, and
+/// are deleted once this row is durable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Floor {
-    /// Log index of the last closed entry, or 0.
+    /// Log index of the last archived entry, or 0.
     pub index: u64,
     /// Progress after this entry.
     pub progress: Progress,

@@ -794,7 +794,7 @@ impl Db {
 /// A table of the database, which is a column family of RocksDB.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Table {
-    /// The journal: the records of the applied entries that are not closed yet.
+    /// The journal: the records of the applied entries that are not archived yet.
     Journal,
     /// Metadata of the database, such as its format version, the last applied entry and the checksums of the tables.
     Meta,
@@ -808,16 +808,17 @@ pub enum Table {
     Balances,
     /// Journal position of each transfer, by transfer id. The rows of recent transfers are added later, in the background.
     Ids,
-    /// Journal positions of the transfers of each account, by account number and first position. What stays of the closed part
-    /// of the journal follows after them.
+    /// Journal positions of the transfers of each account, by account number and first position.
+    /// What stays of the archived part of the journal follows after them.
     History,
     /// Bloom filters over the transfer ids in [`Table::Ids`].
     Filter,
     /// Value and metadata of each key in the key-value store.
     Kv,
-    /// Two rows for each stored answer to a command with an idempotency key: its journal position by idempotency key, and its
-    /// idempotency key by journal position. The small rows of the state machine follow after the answers. They have no table of
-    /// their own, because an older release refuses a database with a table that it does not know.
+    /// Two rows for each stored answer to a command with an idempotency key: its journal position
+    /// by idempotency key, and its idempotency key by journal position. The auxiliary rows of the
+    /// state machine follow after the answers. They have no table of their own, because an older
+    /// release refuses a database with a table that it does not know.
     KeyedCommand,
 }
 

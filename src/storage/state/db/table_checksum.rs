@@ -11,13 +11,13 @@
 //! | ledgers, accounts and their ids | with the rows, which are never removed |
 //! | keys | with the rows. The old row is known without a read, because each write to a key looks it up before |
 //! | idempotency keys | with the rows. Only the key and the answer's position count: answers are removed without reading them |
-//! | small rows | with the rows, in the checksum of the same table. The old row is known, because a change looks it up before |
+//! | auxiliary rows | with the rows, in the checksum of the same table. The old row is known, because a change looks it up before |
 //! | balances | with each batch of pages that an index flush writes |
 //! | ids of transfers | at the end of an index flush, with the row `Indexed`: rows for later entries do not count |
 //!
-//! The journal needs no table checksum, because the digest of the state covers all its records in order. The table of
-//! histories and the table of filters have no checksum either. `quorate verify` checks these two tables by deriving their rows
-//! from the journal again.
+//! The journal needs no table checksum, because the digest of the state covers all its records in
+//! order. The table of transfer lists and the table of filters have no checksum either.
+//! `quorate verify` checks these two tables by deriving their rows from the journal again.
 //!
 //! The method is `MSet-Add-Hash` by Clarke, Devadas, van Dijk, Gassend and Suh ("Incremental Multiset Hash Functions and Their
 //! Application to Memory Integrity Checking", ASIACRYPT 2003). The sums here have 64 bits, and the hash function is that of
@@ -31,7 +31,7 @@ use quorate_machine::{Fault, Position};
 use rocksdb::Snapshot;
 use serde::{Deserialize, Serialize};
 
-use super::layout::{answer_key, answer_order_key, pair_history, parse_position, position};
+use super::layout::{answer_key, answer_order_key, pair_list, parse_position, position};
 use super::meta::{BalancesTally, IdsTally, Indexed, Origin, Tallies};
 use super::{Db, Range, Table, meta};
 use crate::Pace;
@@ -268,10 +268,11 @@ impl Seed {
         fold(state ^ MIX[1], self.0 ^ MIX[0])
     }
 
-    /// Returns the number of the history with all transfers that have `pair` in their metadata.
+    /// Returns the number of the transfer list with all transfers that have `pair` in their
+    /// metadata.
     #[inline]
-    pub fn history(self, pair: &str) -> u64 {
-        pair_history(self.hash(pair.as_bytes()))
+    pub fn list(self, pair: &str) -> u64 {
+        pair_list(self.hash(pair.as_bytes()))
     }
 
     /// Returns the hash of a row. Key and value are hashed separately, so the hash changes if a byte moves from the key to the

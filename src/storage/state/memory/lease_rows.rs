@@ -1,4 +1,4 @@
-//! A copy in memory of all small rows that belong to leases.
+//! A copy in memory of all auxiliary rows that belong to leases.
 //!
 //! Ids of leases are random, so the end of a lease would search RocksDB in several distant places. When many leases end together, these
 //! searches would delay the writes of clients. The copy is complete, so it also answers scans and look-ups of absent rows. Like the
@@ -9,7 +9,7 @@ use std::ops::Bound;
 
 use quorate_machine::{Fault, LEASE_ROWS};
 
-use crate::state::db::layout::{parse_small_row_key, small_row_key};
+use crate::state::db::layout::{auxiliary_row_key, parse_auxiliary_row_key};
 use crate::state::db::{Db, Range, Table};
 
 #[cfg(test)]
@@ -41,20 +41,20 @@ impl LeaseRows {
     pub fn load(db: &Db, bytes_max: usize) -> Result<LeaseRows, Fault> {
         let mut copy = LeaseRows::new(bytes_max);
         for prefix in LEASE_ROWS {
-            let (from, mut to) = (small_row_key(prefix), small_row_key(prefix));
+            let (from, mut to) = (auxiliary_row_key(prefix), auxiliary_row_key(prefix));
             *to.last_mut().expect("a prefix is not empty") += 1;
             let mut rows = db.rows(Table::KeyedCommand, Range::whole(&from).to(&to), None);
             while copy.rows.is_some()
                 && let Some((key, value)) = rows.next()?
             {
-                let key = parse_small_row_key(key).expect("the range contains only small rows");
+                let key = parse_auxiliary_row_key(key).expect("the range contains only small rows");
                 copy.set(key, Some(value));
             }
         }
         Ok(copy)
     }
 
-    /// Takes into account that the small row `key` was set or removed in the tables.
+    /// Takes into account that the auxiliary row `key` was set or removed in the tables.
     pub fn set(&mut self, key: &[u8], value: Option<&[u8]>) {
         let Some(rows) = self.rows.as_mut().filter(|_| covers([key, key])) else {
             return;
@@ -71,13 +71,15 @@ impl LeaseRows {
         }
     }
 
-    /// Returns the value of the small row `key`. The outer `None` means that the caller must read the tables.
+    /// Returns the value of the auxiliary row `key`. The outer `None` means that the caller must
+    /// read the tables.
     pub fn get(&self, key: &[u8]) -> Option<Option<&[u8]>> {
         let rows = self.rows.as_ref().filter(|_| covers([key, key]))?;
         Some(rows.get(key).map(|value| &**value))
     }
 
-    /// Returns the small rows from `from` (inclusive) to `to` (exclusive). `None` means that the caller must read the tables.
+    /// Returns the auxiliary rows from `from` (inclusive) to `to` (exclusive). `None` means that
+    /// the caller must read the tables.
     pub fn range<'a>(
         &'a self,
         [from, to]: [&[u8]; 2],

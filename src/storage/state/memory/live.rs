@@ -22,7 +22,7 @@ use super::transfer_index::TransferIndex;
 use crate::state::db::journal::EntryRows;
 use crate::state::db::layout::{
     AccountFixed, KvCell, LedgerFixed, account_id_key, answer_key, answer_order_key, answer_row,
-    as_index, ledger_account_key, old_answer_row, small_row_key,
+    as_index, auxiliary_row_key, ledger_account_key, old_answer_row,
 };
 use crate::state::db::meta::{AnswersRow, Progress, Searchable, Tallies};
 use crate::state::db::table_checksum::{Seed, TableChecksum};
@@ -47,8 +47,9 @@ impl LedgerState {
     }
 }
 
-/// Number of small rows at which the overlay is written to the tables. These rows lie at scattered places, so they are slow to write. No
-/// entry is applied meanwhile. Hundreds of them would therefore delay the writes of clients, for example when many leases end.
+/// Number of auxiliary rows at which the overlay is written to the tables. These rows lie at
+/// scattered places, so they are slow to write. No entry is applied meanwhile. Hundreds of them
+/// would therefore delay the writes of clients, for example when many leases end.
 pub const HELD_ROWS_MAX: usize = 64;
 
 /// Results of applied entries that are not in the tables yet.
@@ -66,8 +67,8 @@ pub struct Overlay {
     pub ledgers_from: Option<u32>,
     /// Added and removed answers to commands with idempotency keys.
     pub answers: AnswersOverlay,
-    /// Small rows that were changed or looked up.
-    pub rows: BTreeMap<Vec<u8>, SmallRowState>,
+    /// Auxiliary rows that were changed or looked up.
+    pub rows: BTreeMap<Vec<u8>, AuxiliaryRowState>,
     /// Changes of the table checksums that are already known before the results are written. New rows of accounts, ledgers and
     /// keys are not included, because they are added to the checksums when the batch is built.
     pub tallies: Tallies,
@@ -75,9 +76,9 @@ pub struct Overlay {
     pub bytes: usize,
 }
 
-/// A small row in the overlay.
+/// An auxiliary row in the overlay.
 #[derive(Clone, Debug, Default)]
-pub struct SmallRowState {
+pub struct AuxiliaryRowState {
     /// Value in the table, which the table checksum covers.
     pub stored: Option<Vec<u8>>,
     /// Current value, or `None` if the row does not exist.
@@ -133,11 +134,11 @@ pub struct Live {
     /// Summary of the stored answers to commands with idempotency keys.
     pub answers: Answers,
     pub overlay: Overlay,
-    /// Times before which no item of the agenda is due.
+    /// Times before which no timer is due.
     pub upcoming: Upcoming,
     /// Rows of the key-value store, as they are in the tables.
     pub keys: BoundedCache<Held>,
-    /// Small rows of leases, as they are in the tables.
+    /// Auxiliary rows of leases, as they are in the tables.
     pub leases: LeaseRows,
     /// Modification index of [`ACCESS_KEY`], if the key exists.
     pub access: Option<ModIndex>,
@@ -240,14 +241,14 @@ impl Live {
             }
             Record::Answered(answer) if reach.rows => self.add_answer(answer, at),
             Record::AnswerForgotten(old) if reach.rows => self.forget_answer(old),
-            // All other records only change small rows.
+            // All other records only change auxiliary rows.
             _ if reach.rows => self.set_rows(record.rows(at)),
             _ => {}
         }
         Ok(())
     }
 
-    /// Sets and removes small rows, and the marks that follow from them.
+    /// Sets and removes auxiliary rows, and the marks that follow from them.
     pub fn set_rows(&mut self, changes: impl IntoIterator<Item = RowChange>) {
         for change in changes {
             self.upcoming.note(&change.0);
@@ -256,7 +257,7 @@ impl Live {
         }
     }
 
-    /// Sets or removes the mark of an account if the small row `key` stands for one.
+    /// Sets or removes the mark of an account if the auxiliary row `key` stands for one.
     pub fn mark(&mut self, key: &[u8], is_set: bool) {
         if let Some((account, mark)) = store::parse_mark(key) {
             self.accounts.set_mark(account, mark, is_set);
@@ -367,14 +368,15 @@ impl Live {
         }
     }
 
-    /// Adds the transfer at `at`, which is the newest one, to the histories of the pairs in its metadata.
+    /// Adds the transfer at `at`, which is the newest one, to the transfer lists of the pairs in
+    /// its metadata.
     fn derive_pairs(&mut self, metadata: &str, at: Position) {
         if self
             .searchable
             .is_some_and(|searchable| searchable.covers(at))
         {
-            let histories = metadata::pairs(metadata).map(|pair| self.seed.history(pair));
-            histories.for_each(|history| self.transfer_index.push_pair(history));
+            let lists = metadata::pairs(metadata).map(|pair| self.seed.list(pair));
+            lists.for_each(|list| self.transfer_index.push_pair(list));
         }
     }
 
@@ -580,35 +582,46 @@ impl Live {
     }
 }
 
-// Small rows: the ordered map of the state machine for everything that needs no structure of its own. They are stored in the table
-// of idempotency keys, after the answers, and are written in the same batch as the journal records that change them.
+// Auxiliary rows: the ordered map of the state machine for everything that needs no structure of
+// its own. They are stored in the table of idempotency keys, after the answers, and are written in
+// the same batch as the journal records that change them.
 
 impl Overlay {
-    /// Returns true if the overlay may stay in memory: it has less than `bytes_max` bytes, and few small rows.
+    /// Returns true if the overlay may stay in memory: it has less than `bytes_max` bytes, and few
+    /// auxiliary rows.
     pub fn fits(&self, bytes_max: usize) -> bool {
         self.bytes < bytes_max && self.rows.len() < HELD_ROWS_MAX
     }
 
-    /// Sets or removes a small row. When an entry is applied, the caller has looked the row up before.
+    /// Sets or removes an auxiliary row. When an entry is applied, the caller has looked the row up
+    /// before.
     pub fn set_row(&mut self, (key, value): RowChange) {
-        self.bytes += size_of::<SmallRowState>() + key.len() + value.as_ref().map_or(0, Vec::len);
+        self.bytes +=
+            size_of::<AuxiliaryRowState>() + key.len() + value.as_ref().map_or(0, Vec::len);
         self.rows.entry(key).or_default().value = value;
     }
 
-    /// Keeps a small row that was read from the tables, because it may be changed next. Does nothing if the overlay has the row.
+    /// Keeps an auxiliary row that was read from the tables, because it may be changed next. Does
+    /// nothing if the overlay has the row.
     pub fn keep_row(&mut self, key: &[u8], stored: Option<&[u8]>) {
         if !self.rows.contains_key(key) {
-            self.bytes += size_of::<SmallRowState>() + key.len() + stored.map_or(0, <[u8]>::len);
+            self.bytes +=
+                size_of::<AuxiliaryRowState>() + key.len() + stored.map_or(0, <[u8]>::len);
             let [stored, value] = [stored; 2].map(|row| row.map(<[u8]>::to_vec));
-            let row = SmallRowState { stored, value };
+            let row = AuxiliaryRowState { stored, value };
             self.rows.insert(key.to_vec(), row);
         }
     }
 
     /// Adds the changed rows to `batch`, and updates the checksum of their table.
-    pub fn put_small_rows(&self, batch: &mut DbBatch<'_>, seed: Seed, tally: &mut TableChecksum) {
+    pub fn put_auxiliary_rows(
+        &self,
+        batch: &mut DbBatch<'_>,
+        seed: Seed,
+        tally: &mut TableChecksum,
+    ) {
         for (key, row) in self.rows.iter().filter(|(_, row)| row.value != row.stored) {
-            let key = small_row_key(key);
+            let key = auxiliary_row_key(key);
             if let Some(stored) = &row.stored {
                 tally.remove(seed.row(&key, stored));
             }

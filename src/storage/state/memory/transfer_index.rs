@@ -10,7 +10,8 @@
 //! search. When an index is frozen, the numbers in the accounts need not be changed: a posting with a number below
 //! [`TransferIndex::floor`] belongs to an older index.
 //!
-//! The pairs of metadata have histories, too. They are in a structure of their own, so transfers without metadata cost nothing more.
+//! The pairs of metadata have transfer lists, too. They are in a structure of their own, so
+//! transfers without metadata cost nothing more.
 
 use hashbrown::HashTable;
 use quorate_machine::Position;
@@ -52,11 +53,13 @@ impl TransferSlot {
 /// A pair in the metadata of a transfer.
 #[derive(Clone, Copy, Debug)]
 struct PairSlot {
-    /// Number of the history that the pair belongs to: see [`pair_history`](crate::state::db::layout::pair_history).
-    history: u64,
+    /// Number of the transfer list that the pair belongs to: see
+    /// [`pair_list`](crate::state::db::layout::pair_list).
+    list: u64,
     /// Slot of the transfer.
     slot: u32,
-    /// Distance to the previous pair of the same history, or 0 if there is none in this index.
+    /// Distance to the previous pair of the same transfer list, or 0 if there is none in this
+    /// index.
     back: u32,
 }
 
@@ -78,7 +81,7 @@ pub struct TransferIndex {
     by_id: HashTable<Entry>,
     /// Pairs of the transfers, in the order of the slots.
     pairs: Vec<PairSlot>,
-    /// Newest pair of each history. In these entries, `slot` is an index of `pairs`.
+    /// Newest pair of each transfer list. In these entries, `slot` is an index of `pairs`.
     newest_pairs: HashTable<Entry>,
 }
 
@@ -196,7 +199,7 @@ impl TransferIndex {
             let place = u32::try_from(self.pairs.len()).expect("push_pair() checked it");
             let entry = self
                 .newest_pairs
-                .find_entry(spread(pair_hash(pair.history)), |entry| entry.slot == place);
+                .find_entry(spread(pair_hash(pair.list)), |entry| entry.slot == place);
             let mut entry = entry.expect("push_pair() added it");
             match pair.back {
                 0 => drop(entry.remove()),
@@ -206,20 +209,21 @@ impl TransferIndex {
         slot.back
     }
 
-    /// Adds a pair of the newest transfer to its history.
-    pub fn push_pair(&mut self, history: u64) {
+    /// Adds a pair of the newest transfer to its transfer list.
+    pub fn push_pair(&mut self, list: u64) {
         let slot = u32::try_from(self.slots.len() - 1).expect("push() checked it");
         let place = u32::try_from(self.pairs.len())
             .expect("recents are sealed long before 4 billion pairs");
         let mut pair = PairSlot {
-            history,
+            list,
             slot,
             back: 0,
         };
-        let (hash, pairs) = (pair_hash(history), &self.pairs);
-        let known = |entry: &Entry| pairs[as_index(entry.slot)].history == history;
+        let (hash, pairs) = (pair_hash(list), &self.pairs);
+        let known = |entry: &Entry| pairs[as_index(entry.slot)].list == list;
         match self.newest_pairs.find_mut(spread(hash), known) {
-            // Two pairs of the transfer have the same hash, which practically never happens. Their history contains it once.
+            // Two pairs of the transfer have the same hash, which practically never happens. Their
+            // transfer list contains it once.
             Some(newest) if pairs[as_index(newest.slot)].slot == slot => return,
             Some(newest) => pair.back = place - std::mem::replace(&mut newest.slot, place),
             None => {
@@ -281,12 +285,13 @@ impl TransferIndex {
         ))
     }
 
-    /// Returns the journal positions of the transfers in a history between two positions (exclusive), oldest first. `history` is the
-    /// number of an account or of a pair. Reads every slot between the positions. If the history has very many transfers, this is
-    /// faster than following it back from the newest one.
+    /// Returns the journal positions of the transfers in a transfer list between two positions
+    /// (exclusive), oldest first. `list` is the number of an account or of a pair. Reads every slot
+    /// between the positions. If the transfer list has very many transfers, this is faster than
+    /// following it back from the newest one.
     pub fn scan(
         &self,
-        history: u64,
+        list: u64,
         after: Option<Position>,
         before: Option<Position>,
     ) -> Box<dyn DoubleEndedIterator<Item = Position> + '_> {
@@ -296,27 +301,28 @@ impl TransferIndex {
         let to = before.map_or(self.slots.len(), |before| {
             self.slots.partition_point(|slot| slot.at() < before)
         });
-        if let Ok(account) = u32::try_from(history) {
+        if let Ok(account) = u32::try_from(list) {
             let slots = self.slots[from..to].iter();
             let posted = slots.filter(move |slot| slot.accounts.contains(&account));
             return Box::new(posted.map(|slot| slot.at()));
         }
         let place = |end| self.pairs.partition_point(|pair| as_index(pair.slot) < end);
         let pairs = self.pairs[place(from)..place(to)].iter();
-        let equal = pairs.filter(move |pair| pair.history == history);
+        let equal = pairs.filter(move |pair| pair.list == list);
         Box::new(equal.map(|pair| self.position(pair.slot)))
     }
 
-    /// Returns the history number and the slot number of each pair. Slot number 0 is the first slot of this index.
+    /// Returns the list number and the slot number of each pair. Slot number 0 is the first slot of
+    /// this index.
     pub fn pairs(&self) -> impl Iterator<Item = (u64, u32)> {
-        self.pairs.iter().map(|pair| (pair.history, pair.slot))
+        self.pairs.iter().map(|pair| (pair.list, pair.slot))
     }
 
-    /// Returns the journal positions of the transfers in the history of a pair, newest first.
-    pub fn with_pair(&self, history: u64) -> impl Iterator<Item = Position> {
-        let hash = pair_hash(history);
+    /// Returns the journal positions of the transfers in the transfer list of a pair, newest first.
+    pub fn with_pair(&self, list: u64) -> impl Iterator<Item = Position> {
+        let hash = pair_hash(list);
         let newest = self.newest_pairs.find(spread(hash), |entry| {
-            self.pairs[as_index(entry.slot)].history == history
+            self.pairs[as_index(entry.slot)].list == list
         });
         let mut next = newest.map(|entry| entry.slot);
         std::iter::from_fn(move || {
@@ -339,10 +345,11 @@ fn short(hash: u64) -> u32 {
     u32::try_from(hash >> 32).expect("32 bits are left")
 }
 
-/// Returns the part of a history number that the hash table of pairs stores. The first byte is the same in all of them.
+/// Returns the part of a list number that the hash table of pairs stores. The first byte is the
+/// same in all of them.
 #[inline]
-fn pair_hash(history: u64) -> u32 {
-    short(history << 8)
+fn pair_hash(list: u64) -> u32 {
+    short(list << 8)
 }
 
 /// Spreads the stored part of a hash over 64 bits. The hash table uses the low bits to choose a bucket, and the high bits as a

@@ -11,7 +11,7 @@ use quorate_machine::{Changed, Fault, KeyRange, Position, Record};
 
 use super::keys::KeyChange;
 use super::{AccountRow, At, LedgerRow, TransferRow, View};
-use crate::state::archive::rows::{ShortRows, after};
+use crate::state::archive::rows::{StubRows, after};
 use crate::state::core::Core;
 use crate::state::db::journal::Chunk;
 use crate::state::db::layout::journal_key;
@@ -46,8 +46,8 @@ pub type StateChanges = At<Vec<(Position, StateChange)>>;
 pub type Each<'a> = dyn FnMut(Position, Record<'_>) -> Result<(), Fault> + 'a;
 
 impl View {
-    /// Returns the next changes of keys after the entry at `index`, or `None` if this node has closed the next entry. This call may wait
-    /// for the disk.
+    /// Returns the next changes of keys after the entry at `index`, or `None` if this node has
+    /// archived the next entry. This call may wait for the disk.
     pub fn key_changes(&self, index: u64) -> Result<Option<StateChanges>, Fault> {
         let mut value = Vec::new();
         let mut each = |at, change| value.push((at, StateChange::Key(change)));
@@ -100,13 +100,13 @@ impl View {
                 Some(transfer) => {
                     transfers.extend(is_wanted_account(transfer.debit)?.then_some(at))
                 }
-                None => value.extend(self.happened(&record)?.map(|happened| (at, happened))),
+                None => value.extend(self.ledger_change(&record)?.map(|change| (at, change))),
             }
             Ok(())
         };
-        let index = match self.core.follow_open([index, u64::MAX], &mut each)? {
+        let index = match self.core.follow_retained([index, u64::MAX], &mut each)? {
             Some(last) => last,
-            None => self.core.follow_closed(index, &mut each)?,
+            None => self.core.follow_archived(index, &mut each)?,
         };
         for row in self.rows(&transfers)? {
             if let Some(archived) = row.archived {
@@ -119,7 +119,7 @@ impl View {
     }
 
     /// Returns the change of the ledger in a record that is not a transfer.
-    fn happened(&self, record: &Record<'_>) -> Result<Option<StateChange>, Fault> {
+    fn ledger_change(&self, record: &Record<'_>) -> Result<Option<StateChange>, Fault> {
         let transfer = |at| self.rows(&[at]).map(|mut rows| rows.pop());
         Ok(match *record {
             Record::LedgerCreated(new) => self.ledger(new.id)?.value.map(StateChange::Ledger),
@@ -139,9 +139,10 @@ impl View {
 }
 
 impl Core {
-    /// Calls `each` with the records of the next entries after `index` and up to `last`. Returns the log index of the last of these
-    /// entries. Returns `None` instead if the next entry is closed.
-    pub fn follow_open(
+    /// Calls `each` with the records of the next entries after `index` and up to `last`. Returns
+    /// the log index of the last of these entries. Returns `None` instead if the next entry is
+    /// archived.
+    pub fn follow_retained(
         &self,
         [index, last]: [u64; 2],
         each: &mut Each<'_>,
@@ -184,15 +185,16 @@ impl Core {
         Ok(Some(applied.max(index)))
     }
 
-    /// Does the same as [`Core::follow_open`] for closed entries, with the records of one period file.
-    fn follow_closed(&self, index: u64, each: &mut Each<'_>) -> Result<u64, Fault> {
+    /// Does the same as [`Core::follow_retained`] for archived entries, with the records of one
+    /// period file.
+    fn follow_archived(&self, index: u64, each: &mut Each<'_>) -> Result<u64, Fault> {
         let floor = self.floor();
         let next = self.catalog.period_from(index + 1);
         let Some(period) = next.filter(|period| period.last <= floor) else {
             return Ok(floor);
         };
         let range = [after(index), after(period.last)];
-        let mut rows = ShortRows::new(&self.db, range, |from| Range::from(from));
+        let mut rows = StubRows::new(&self.db, range, |from| Range::from(from));
         let (mut bytes, mut last) = (0, index);
         while let Some(row) = rows.next()? {
             let block = self.catalog.folders.read(&period, row.place);

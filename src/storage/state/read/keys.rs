@@ -13,7 +13,7 @@ use quorate_machine::{
 };
 
 use super::{At, View};
-use crate::state::db::layout::{KvCell, parse_small_row_key, small_row_key};
+use crate::state::db::layout::{KvCell, auxiliary_row_key, parse_auxiliary_row_key};
 use crate::state::db::{Range, Table};
 use crate::state::memory::cache::Held;
 use crate::state::memory::live::Live;
@@ -129,7 +129,7 @@ impl View {
     }
 
     fn counter_in(&self, live: &Live) -> Result<Option<Counter>, Fault> {
-        Counter::of(self.core.small_row(live, COUNTER_KEY)?)
+        Counter::of(self.core.auxiliary_row(live, COUNTER_KEY)?)
     }
 
     /// Returns the first page of the keys in `range`. A page contains at most `limit` keys, and at most `bytes_max` bytes of keys and
@@ -182,7 +182,7 @@ impl View {
             When::Now | When::Index(_) => after,
         };
         let mut undone = BTreeMap::new();
-        let is_open = self.changes_in([after, index], range, &mut |_, change| {
+        let is_retained = self.changes_in([after, index], range, &mut |_, change| {
             if !matches!(when, When::Revision(at) if change.revision <= at) {
                 let before = || {
                     Newer::Before(KeyChange {
@@ -193,7 +193,7 @@ impl View {
                 undone.entry(change.key.clone()).or_insert_with(before);
             }
         })?;
-        if !is_open {
+        if !is_retained {
             return Ok(Err(Rejection::Compacted));
         }
         newer.append(&mut undone);
@@ -221,7 +221,8 @@ impl View {
             }
             let row = match state {
                 Newer::Is(cell) => cell.map(|cell| KvRow::new(&key, cell.meta, cell.value)),
-                // The limit gives the same answer on all nodes, whether they have closed the old write yet or not.
+                // The limit gives the same answer on all nodes, whether they have archived the old
+                // write yet or not.
                 Newer::Before(change) => {
                     match self.previous(&change, counter.map_or(0, |all| all.oldest_index))? {
                         Ok(row) => row,
@@ -296,10 +297,12 @@ impl View {
     /// Returns the log index before the last mark up to `revision`. Without such a mark, uses the first one and returns false.
     fn before(&self, live: &Live, revision: u64) -> Result<(u64, bool), Fault> {
         let [first, next, end] = [0, revision + 1, u64::MAX].map(revision_key);
-        let mut marks = self.core.small_rows_in(live, [&first, &next], true, 1)?;
+        let mut marks = self
+            .core
+            .auxiliary_rows_in(live, [&first, &next], true, 1)?;
         let is_complete = !marks.is_empty();
         if !is_complete {
-            marks = self.core.small_rows(live, &next, &end, 1)?;
+            marks = self.core.auxiliary_rows(live, &next, &end, 1)?;
         }
         let mark = marks.first().and_then(parse_revision);
         Ok((mark.map_or(live.index, |(_, index)| index - 1), is_complete))
@@ -311,7 +314,7 @@ impl View {
         loop {
             let (mut after, index) = (self.core.floor(), self.index());
             let (mut changes, mut bytes) = (VecDeque::new(), 0);
-            let is_open =
+            let is_retained =
                 self.changes_in([after, index], &KeyRange::key(key), &mut |at, change| {
                     bytes += change.bytes();
                     changes.push_front((at, change));
@@ -323,15 +326,15 @@ impl View {
                     }
                 })?;
             // Otherwise, the floor has risen meanwhile.
-            if is_open {
+            if is_retained {
                 let value = (changes.into(), after);
                 return Ok(At { index, value });
             }
         }
     }
 
-    /// Calls `each` with the changes of the keys in `range`, from the entries after `after` and up to `last`. Returns false if some of
-    /// these entries are closed.
+    /// Calls `each` with the changes of the keys in `range`, from the entries after `after` and up
+    /// to `last`. Returns false if some of these entries are archived.
     fn changes_in(
         &self,
         [mut after, last]: [u64; 2],
@@ -347,7 +350,8 @@ impl View {
         Ok(true)
     }
 
-    /// Does the same as [`View::changes_in`] for the next entries. Returns the log index of the last one, or `None` if they are closed.
+    /// Does the same as [`View::changes_in`] for the next entries. Returns the log index of the
+    /// last one, or `None` if they are archived.
     pub(in crate::state) fn next_changes(
         &self,
         entries: [u64; 2],
@@ -356,7 +360,7 @@ impl View {
     ) -> Result<Option<u64>, Fault> {
         let is_wanted = |key: &str| range.contains(key) && key != ACCESS_KEY;
         let mut copy = None;
-        self.core.follow_open(entries, &mut |at, record| {
+        self.core.follow_retained(entries, &mut |at, record| {
             let (key, revision, new, was) = match record {
                 Record::KvWas(old) if is_wanted(old.key) => {
                     copy = Some(row_of(&old));
@@ -388,7 +392,7 @@ impl View {
     /// Returns the lease `id` without its keys. A lease that has ended is found until its last key is removed.
     pub fn stored_lease(&self, id: u64) -> Result<At<Option<Lease>>, Fault> {
         let live = self.core.read()?;
-        Ok(live.at(Lease::of(self.core.small_row(&live, &lease_key(id))?)?))
+        Ok(live.at(Lease::of(self.core.auxiliary_row(&live, &lease_key(id))?)?))
     }
 
     /// Returns the lease `id` with its keys, unless it has ended.
@@ -412,11 +416,11 @@ impl View {
         let time_ns = core.applied.lock().time_ns;
         let live = core.read()?;
         let Some(lease) =
-            Lease::of(core.small_row(&live, &lease_key(id))?)?.filter(Lease::is_alive)
+            Lease::of(core.auxiliary_row(&live, &lease_key(id))?)?.filter(Lease::is_alive)
         else {
             return Ok(live.at(None));
         };
-        let standstill = core.small_row(&live, timers::STANDSTILL)?;
+        let standstill = core.auxiliary_row(&live, timers::STANDSTILL)?;
         let now_ns = time_ns.saturating_sub(timers::parse_standstill(standstill));
         let found = live.at(Some(LeaseRow {
             ttl: lease.ttl,
@@ -425,7 +429,7 @@ impl View {
             keys: Vec::new(),
         }));
         let [from, to] = lease_keys(id);
-        self.scan_small_rows(live, [&from, &to], |row, _| {
+        self.scan_auxiliary_rows(live, [&from, &to], |row, _| {
             Ok(each(&String::from_utf8_lossy(&row[from.len()..])))
         })?;
         Ok(found)
@@ -444,16 +448,17 @@ impl View {
     /// Calls `each` with the ids of the leases that have not ended, until it returns false.
     pub fn scan_leases(&self, each: &mut dyn FnMut(u64) -> bool) -> Result<(), Fault> {
         let end = [lease_key(u64::MAX), vec![0]].concat();
-        self.scan_small_rows(self.core.read()?, [&lease_key(0), &end], |key, row| {
+        self.scan_auxiliary_rows(self.core.read()?, [&lease_key(0), &end], |key, row| {
             let is_alive = Lease::of(Some(row.to_vec()))?.is_some_and(|lease| lease.is_alive());
             let id = key.last_chunk().copied().map(u64::from_be_bytes);
             Ok(!is_alive || id.is_none_or(&mut *each))
         })
     }
 
-    /// Calls `each` with the small rows that a range has in the state `live`, in order, until it returns false. The lock `live` is released
-    /// first, because no entry is applied while a reader holds it.
-    fn scan_small_rows(
+    /// Calls `each` with the auxiliary rows that a range has in the state `live`, in order, until
+    /// it returns false. The lock `live` is released first, because no entry is applied while a
+    /// reader holds it.
+    fn scan_auxiliary_rows(
         &self,
         live: impl Deref<Target = Live>,
         [from, to]: [&[u8]; 2],
@@ -469,7 +474,7 @@ impl View {
         drop(live);
 
         let mut newer = newer.into_iter().peekable();
-        let (from, to) = (small_row_key(from), small_row_key(to));
+        let (from, to) = (auxiliary_row_key(from), auxiliary_row_key(to));
         let mut rows = db.rows(
             Table::KeyedCommand,
             Range::from(&from).to(&to),
@@ -478,7 +483,7 @@ impl View {
         loop {
             let stored = rows
                 .next()?
-                .and_then(|(key, value)| Some((parse_small_row_key(key)?, value)));
+                .and_then(|(key, value)| Some((parse_auxiliary_row_key(key)?, value)));
             let mut is_replaced = false;
             while let Some((key, value)) =
                 newer.next_if(|(key, _)| stored.is_none_or(|(next, _)| &key[..] <= next))

@@ -1,6 +1,7 @@
-//! Reads of the state. Data that must be consistent as of one log entry is read while the state in memory is locked. All other
-//! data never changes, and is read from the tables after the lock is released. Readers therefore rarely make `apply` wait for the
-//! disk. The exceptions are small rows, accounts that are not in the cache, and the last attempt of [`View::accounts`].
+//! Reads of the state. Data that must be consistent as of one log entry is read while the state in
+//! memory is locked. All other data never changes, and is read from the tables after the lock is
+//! released. Readers therefore rarely make `apply` wait for the disk. The exceptions are auxiliary
+//! rows, accounts that are not in the cache, and the last attempt of [`View::accounts`].
 //!
 //! Readers must search the overlay before the tables. The overlay contains results that are not in the tables yet. The overlay is
 //! emptied only after its results are written to the tables. A row that is in neither place therefore does not exist.
@@ -223,7 +224,7 @@ impl Core {
                     )?;
                 }
             } else if some[0].index <= self.floor() || !self.journal_records(some, &mut whole)? {
-                done = self.closed_records(positions, each)?;
+                done = self.archived_records(positions, each)?;
             }
             positions = &positions[done..];
         }
@@ -516,7 +517,7 @@ impl View {
             after_prefix(&account_pair_key(pair, prefix)).expect("the key starts with a letter");
         let rows = self
             .core
-            .small_rows(&*self.core.read()?, &from, &to, limit)?;
+            .auxiliary_rows(&*self.core.read()?, &from, &to, limit)?;
         let ids = rows
             .into_iter()
             .map(|(key, _)| String::from_utf8(key[start..].to_vec()));
@@ -600,11 +601,14 @@ fn account_row(
         balance: account.balance,
         pending: match account.marks & HELD {
             0 => Balance::default(),
-            _ => parse_pending(core.small_row(live, &mark_key(HELD, number))?.as_deref()),
+            _ => parse_pending(
+                core.auxiliary_row(live, &mark_key(HELD, number))?
+                    .as_deref(),
+            ),
         },
         metadata: match account.marks & HAS_METADATA {
             0 => String::new(),
-            _ => parse_metadata(core.small_row(live, &mark_key(HAS_METADATA, number))?)?
+            _ => parse_metadata(core.auxiliary_row(live, &mark_key(HAS_METADATA, number))?)?
                 .unwrap_or_default(),
         },
         is_closed: account.marks & CLOSED != 0,

@@ -8,7 +8,7 @@ use quorate_machine::{Fault, Position, Record, Window};
 
 use super::View;
 use super::transfers::partition_point;
-use crate::state::archive::archiver::{CUT_BYTES, Retention};
+use crate::state::archive::archiver::{Retention, TRUNCATION_BYTES};
 use crate::state::archive::periods::{Month, Period};
 use crate::state::core::Core;
 use crate::state::db::Table;
@@ -16,23 +16,24 @@ use crate::state::db::journal::Chunk;
 use crate::state::db::layout::journal_key;
 use crate::state::handle::State;
 
-/// [`CUT_BYTES`] while a disk is nearly full.
-const SHORT_CUT_BYTES: u64 = 16 << 20;
-/// A cut for size closes at least this many bytes or entries, so that a tiny window does not give a file each second.
-const CUT_MIN: (u64, u64) = (64 << 10, 10_000);
-/// Maximum size of the entries of one cut, in bytes. The journal of an earlier release is closed in such pieces, so that little free space
-/// is needed.
+/// [`TRUNCATION_BYTES`] while a disk is nearly full.
+const LOW_DISK_TRUNCATION_BYTES: u64 = 16 << 20;
+/// A truncation for size covers at least this many bytes or entries, so that a tiny limit does not
+/// give a file each second.
+const TRUNCATION_MIN: (u64, u64) = (64 << 10, 10_000);
+/// Maximum size of the entries of one truncation, in bytes. The journal of an earlier release is
+/// archived in such pieces, so that little free space is needed.
 const PIECE_BYTES: u64 = 1 << 30;
 /// The same, while a disk is nearly full.
-const SHORT_PIECE_BYTES: u64 = 64 << 20;
-/// Entries of this age stay, unless the age of the window is lower or they exceed [`Tuning::stays_bytes`](crate::state::options::Tuning). In
-/// nanoseconds.
+const LOW_DISK_PIECE_BYTES: u64 = 64 << 20;
+/// Entries of this age stay, unless the age limit is lower or they exceed
+/// [`Tuning::stays_bytes`](crate::state::options::Tuning). In nanoseconds.
 const STAYS_NS: u64 = 60_000_000_000;
 /// A log time below this one does not come from a clock. In nanoseconds.
 const DATED_NS: u64 = 1_000_000_000;
 
 impl View {
-    /// Returns the window of the journal, and how far this node has closed it.
+    /// Returns the retention limits of the journal, and how far this node has archived it.
     pub fn history(&self) -> Result<Retention, Fault> {
         self.core.retention()
     }
@@ -48,7 +49,7 @@ impl View {
             .sum())
     }
 
-    /// Returns the periods that this node has closed, the oldest first.
+    /// Returns the periods that this node has archived, the oldest first.
     pub fn periods(&self) -> Vec<Period> {
         self.core.catalog.periods()
     }
@@ -60,8 +61,9 @@ impl View {
 }
 
 impl State {
-    /// Returns the log index for the next cut, if one is due at the time `now_ns`. Entries that are too old are collected for the length
-    /// of the window, but at least for `pause_ns`. If `is_short` is set, a disk is nearly full, and the window shrinks to a minute. This
+    /// Returns the log index for the next truncation, if one is due at the time `now_ns`. Entries
+    /// that are too old are collected for the length of the age limit, but at least for `pause_ns`.
+    /// If `is_disk_low` is set, a disk is nearly full, and the retention shrinks to a minute. This
     /// call blocks the thread.
     ///
     /// # Errors
@@ -70,7 +72,7 @@ impl State {
         &self,
         now_ns: u64,
         pause_ns: u64,
-        is_short: bool,
+        is_disk_low: bool,
     ) -> Result<Option<u64>, Fault> {
         let view = self.view();
         let Retention {
@@ -93,20 +95,20 @@ impl State {
                 .map_or(index, |dated| dated - 1),
             false => floor,
         };
-        let Some((first, first_ns)) = core.first_open(dated)? else {
+        let Some((first, first_ns)) = core.first_retained(dated)? else {
             return Ok(None);
         };
-        let (cut_bytes, piece_bytes) = match is_short {
-            true => (SHORT_CUT_BYTES, SHORT_PIECE_BYTES),
-            false => (CUT_BYTES, PIECE_BYTES),
+        let (truncation_bytes, piece_bytes) = match is_disk_low {
+            true => (LOW_DISK_TRUNCATION_BYTES, LOW_DISK_PIECE_BYTES),
+            false => (TRUNCATION_BYTES, PIECE_BYTES),
         };
-        let cut_bytes = window.bytes.clamp(CUT_MIN.0, cut_bytes);
-        let cut_entries = window.entries.max(CUT_MIN.1);
+        let truncation_bytes = window.bytes.clamp(TRUNCATION_MIN.0, truncation_bytes);
+        let truncation_entries = window.entries.max(TRUNCATION_MIN.1);
         let overdue_ns = window.age_ns.saturating_add(window.age_ns.max(pause_ns));
         let is_overdue = now_ns.saturating_sub(first_ns) >= overdue_ns;
         let journal_bytes = core.journal_bytes(floor, u64::MAX);
         // This check spares most calls the searches below.
-        if !is_overdue && journal_bytes < cut_bytes && index - floor < cut_entries {
+        if !is_overdue && journal_bytes < truncation_bytes && index - floor < truncation_entries {
             return Ok(None);
         }
         let before = |time_ns| {
@@ -123,7 +125,7 @@ impl State {
         last = last.max(before(now_ns.saturating_sub(window.age_ns.min(STAYS_NS)))?);
         // A fast disk can write many gigabytes in a minute.
         last = last.max(beyond(core.tuning.stays_bytes)?);
-        if !is_short {
+        if !is_disk_low {
             let by_size = beyond(window.bytes)?;
             let by_age = before(now_ns.saturating_sub(window.age_ns))?;
             last = last.min(
@@ -133,8 +135,8 @@ impl State {
             );
         }
         let is_due = is_overdue
-            || core.journal_bytes(floor, last) >= cut_bytes
-            || last.saturating_sub(floor) >= cut_entries;
+            || core.journal_bytes(floor, last) >= truncation_bytes
+            || last.saturating_sub(floor) >= truncation_entries;
         // No file spans two months, so that an operator can move whole months.
         let piece = partition_point(last, |last| {
             Ok(core.journal_bytes(floor, last) < piece_bytes)
@@ -145,25 +147,25 @@ impl State {
 }
 
 impl Core {
-    /// Returns the log index and the log time of the first entry after `floor`. Entries that only contain a cut do not count, or each cut
-    /// would cause another one.
-    fn first_open(&self, floor: u64) -> Result<Option<(u64, u64)>, Fault> {
+    /// Returns the log index and the log time of the first entry after `floor`. Entries that only
+    /// contain a truncation do not count, or each truncation would cause another one.
+    fn first_retained(&self, floor: u64) -> Result<Option<(u64, u64)>, Fault> {
         let mut from = floor + 1;
         while let Some((index, time_ns)) = self.next_entry(from, u64::MAX - 1)? {
             let recent = self.read()?.overlay.entries.get(&index).map(Arc::clone);
-            let is_cut = match recent {
-                Some(rows) => is_only_cut(rows.records()),
+            let is_truncation = match recent {
+                Some(rows) => is_only_truncation(rows.records()),
                 None => {
                     let key = journal_key(index, 0);
                     let Some(value) = self.db.get(Table::Journal, &key)? else {
-                        // The entry was closed meanwhile.
+                        // The entry was archived meanwhile.
                         return Ok(None);
                     };
                     let chunk = Chunk::read(&self.db, &key, &value)?;
-                    chunk.last && is_only_cut(chunk.records())
+                    chunk.last && is_only_truncation(chunk.records())
                 }
             };
-            if !is_cut {
+            if !is_truncation {
                 return Ok(Some((index, time_ns)));
             }
             from = index + 1;
@@ -172,8 +174,8 @@ impl Core {
     }
 }
 
-/// Returns true if `records` are a cut and the small rows that it changes.
-fn is_only_cut<'a>(records: impl Iterator<Item = (Position, &'a [u8])>) -> bool {
+/// Returns true if `records` are a truncation and the auxiliary rows that it changes.
+fn is_only_truncation<'a>(records: impl Iterator<Item = (Position, &'a [u8])>) -> bool {
     let mut records = records.map(|(_, bytes)| Record::decode(bytes));
     matches!(records.next(), Some(Ok(Record::Cut { .. })))
         && records.all(|record| matches!(record, Ok(Record::Row(..))))

@@ -14,7 +14,7 @@ use quorate_machine::{
 };
 
 use super::{At, Order, TransferRow, View};
-use crate::state::archive::rows::{ShortRow, ShortRows, after};
+use crate::state::archive::rows::{StubRow, StubRows, after};
 use crate::state::core::Core;
 use crate::state::db::journal::{Chunk, chunk_of};
 use crate::state::db::layout::{FIRST, journal_key};
@@ -95,7 +95,8 @@ impl View {
             lists.push(List::Account(number));
         }
         let (mut complete_ns, searchable) = (0, self.core.read()?.searchable);
-        // A list that began before the histories of metadata, or ends before them, does without them.
+        // A search that began before the transfer lists of metadata, or ends before them, does
+        // without them.
         if let Some(since) = searchable.filter(|since| since.after < *query.entries.end()) {
             let is_beyond = |after: Position| after.index >= since.after;
             let is_rest = query.order == Order::Ascending && after.is_some_and(is_beyond);
@@ -134,7 +135,7 @@ impl View {
         };
         let At { index, value: left } = {
             let live = self.core.read()?;
-            let row = self.core.small_row(&live, &left_key(payment))?;
+            let row = self.core.auxiliary_row(&live, &left_key(payment))?;
             live.at(Left::of(row.as_deref(), paid).amount)
         };
         if left == paid {
@@ -206,10 +207,10 @@ impl Core {
         after: Option<Position>,
         limit: usize,
     ) -> Result<At<Vec<Position>>, Fault> {
-        let history = self.read()?.seed.history(pair);
-        let At { index, value } = self.positions_of(history, order, after, limit)?;
+        let list = self.read()?.seed.list(pair);
+        let At { index, value } = self.positions_of(list, order, after, limit)?;
         let is_reversed = order == Order::Descending;
-        // Transfers that got the pair after they were posted are not in its history.
+        // Transfers that got the pair after they were posted are not in its transfer list.
         let last = Position {
             index: u64::MAX,
             record: u32::MAX,
@@ -219,7 +220,7 @@ impl Core {
             (before, _) => (changed_pair_key(pair, FIRST), before.unwrap_or(last)),
         };
         let range = [&from[..], &changed_pair_key(pair, to)];
-        let changed = self.small_rows_in(&*self.read()?, range, is_reversed, limit)?;
+        let changed = self.auxiliary_rows_in(&*self.read()?, range, is_reversed, limit)?;
         let changed = changed
             .iter()
             .filter_map(|(key, _)| parse_changed_pair_key(key));
@@ -274,10 +275,10 @@ impl Core {
                 false => Ok(false),
             })
         };
-        // The closed entries come before those in the table.
-        let closed = first..=last.min(floor);
+        // The archived entries come before those in the table.
+        let archived = first..=last.min(floor);
         let mut has_room = match is_ascending {
-            true => self.add_closed(&mut posted, &closed)?,
+            true => self.add_archived(&mut posted, &archived)?,
             false => add_recent(&mut posted)?,
         };
 
@@ -325,7 +326,7 @@ impl Core {
         }
         match is_ascending {
             true if has_room => add_recent(&mut posted)?,
-            false if has_room => self.add_closed(&mut posted, &closed)?,
+            false if has_room => self.add_archived(&mut posted, &archived)?,
             _ => false,
         };
         let value = Part {
@@ -336,8 +337,8 @@ impl Core {
         Ok(At { index, value })
     }
 
-    /// Adds the posted transfers in the closed `entries`. Returns whether there is room for more.
-    fn add_closed(
+    /// Adds the posted transfers in the archived `entries`. Returns whether there is room for more.
+    fn add_archived(
         &self,
         posted: &mut Posted<'_>,
         entries: &RangeInclusive<u64>,
@@ -356,10 +357,10 @@ impl Core {
             return Ok(true);
         }
         // The row with the end of the range is stored under a later position.
-        let mut last = self.short_row(to)?;
+        let mut last = self.stub_row(to)?;
         let mut rows = match posted.is_ascending {
-            true => ShortRows::new(&self.db, [from, to], |from| Range::from(from)),
-            false => ShortRows::new(&self.db, [from, to], |from| Range::from(from).reversed()),
+            true => StubRows::new(&self.db, [from, to], |from| Range::from(from)),
+            false => StubRows::new(&self.db, [from, to], |from| Range::from(from).reversed()),
         };
         loop {
             let row = match posted.is_ascending {
@@ -368,14 +369,14 @@ impl Core {
                     .take()
                     .map_or_else(|| rows.next(), |row| Ok(Some(row)))?,
             };
-            let Some(ShortRow { mut items, .. }) = row else {
+            let Some(StubRow { mut items, .. }) = row else {
                 return Ok(true);
             };
             if !posted.is_ascending {
                 items.reverse();
             }
-            for (at, _, short) in items {
-                if let Some(past) = short.past().filter(|past| past.is_posted())
+            for (at, _, stub) in items {
+                if let Some(past) = stub.past().filter(|past| past.is_posted())
                     && (from..to).contains(&at)
                     && posted.after != Some(at)
                     && !posted.add_one(at, past.accounts[0])?

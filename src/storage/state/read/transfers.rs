@@ -14,7 +14,7 @@ use crate::state::archive::rows::Found;
 use crate::state::core::Core;
 use crate::state::db::journal::Chunk;
 use crate::state::db::layout::{
-    FIRST, history_key, is_pair_history, journal_key, parse_history, parse_history_key,
+    FIRST, is_pair_list, journal_key, list_key, parse_list, parse_list_key,
 };
 use crate::state::db::{Range, Table};
 use crate::state::memory::live::Live;
@@ -110,7 +110,10 @@ impl View {
         let (index, holds) = {
             let live = self.core.read()?;
             let to = holds_key(number + 1);
-            (live.index, self.core.small_rows(&live, &from, &to, limit)?)
+            (
+                live.index,
+                self.core.auxiliary_rows(&live, &from, &to, limit)?,
+            )
         };
         let positions = holds.iter().filter_map(|(key, _)| parse_hold_key(key));
         let rows = self.rows(&positions.collect::<Vec<_>>())?;
@@ -120,9 +123,9 @@ impl View {
         })
     }
 
-    /// Returns the log index of the first entry whose log time is at least `time_ns`, or `None` if no entry is that late yet. Log
-    /// time never goes back, so a binary search over the journal finds this entry. Of the closed entries, only those with ledger
-    /// records count.
+    /// Returns the log index of the first entry whose log time is at least `time_ns`, or `None` if
+    /// no entry is that late yet. Log time never goes back, so a binary search over the journal
+    /// finds this entry. Of the archived entries, only those with ledger records count.
     pub fn entry_since(&self, time_ns: u64) -> Result<At<Option<u64>>, Fault> {
         let last = self.index();
         let first = partition_point(last, |from| {
@@ -255,7 +258,9 @@ impl View {
     fn complete(&self, row: &mut TransferRow) -> Result<(), Fault> {
         if row.is_changed {
             let live = self.core.read()?;
-            let changed = self.core.small_row(&live, &metadata_key(row.position))?;
+            let changed = self
+                .core
+                .auxiliary_row(&live, &metadata_key(row.position))?;
             row.is_changed = changed.is_some();
             if let Some(metadata) = parse_metadata(changed)? {
                 (row.metadata, row.index, row.lacks_metadata) = (metadata, live.index, false);
@@ -281,7 +286,7 @@ impl View {
         }
         if matches!(step.step, Step::Hold { .. }) && row.refusal == 0 {
             let live = self.core.read()?;
-            let left = self.core.small_row(&live, &left_key(row.position))?;
+            let left = self.core.auxiliary_row(&live, &left_key(row.position))?;
             step.left = Some(Left::of(left.as_deref(), row.amount));
             row.index = live.index;
         }
@@ -330,12 +335,12 @@ pub fn partition_point(
 }
 
 impl Core {
-    /// Returns the log index and the log time of the first entry from log index `from` to `last`, or `None` if there is none. Of the
-    /// closed entries, only those with ledger records count.
+    /// Returns the log index and the log time of the first entry from log index `from` to `last`,
+    /// or `None` if there is none. Of the archived entries, only those with ledger records count.
     pub fn next_entry(&self, from: u64, last: u64) -> Result<Option<(u64, u64)>, Fault> {
         let floor = self.floor();
         if from <= floor {
-            let row = self.short_row(Position {
+            let row = self.stub_row(Position {
                 index: from,
                 ..FIRST
             })?;
@@ -344,16 +349,16 @@ impl Core {
                 return Ok((at.index <= last).then_some((at.index, time_ns)));
             }
         }
-        let open = from.max(floor + 1);
-        if open > last {
+        let retained = from.max(floor + 1);
+        if retained > last {
             return Ok(None);
         }
         let recent = {
             let live = self.read()?;
-            let mut entries = live.overlay.entries.range(open..=last);
+            let mut entries = live.overlay.entries.range(retained..=last);
             entries.next().map(|(&index, rows)| (index, rows.time_ns))
         };
-        let (begin, end) = (journal_key(open, 0), journal_key(last + 1, 0));
+        let (begin, end) = (journal_key(retained, 0), journal_key(last + 1, 0));
         let mut rows = self
             .db
             .rows(Table::Journal, Range::from(&begin).to(&end), None);
@@ -369,36 +374,38 @@ impl Core {
         Ok(Some((chunk.index, chunk.time_ns)))
     }
 
-    /// Returns the journal positions of up to `limit` posted transfers in a history, in the given order, beginning after the position
-    /// `after`. `history` is the number of an account or of a pair of metadata.
+    /// Returns the journal positions of up to `limit` posted transfers in a transfer list, in the
+    /// given order, beginning after the position `after`. `list` is the number of an account or of
+    /// a pair of metadata.
     pub fn positions_of(
         &self,
-        history: u64,
+        list: u64,
         order: Order,
         after: Option<Position>,
         limit: usize,
     ) -> Result<At<Vec<Position>>, Fault> {
         match order {
-            Order::Ascending => self.positions_ascending(history, after, limit),
+            Order::Ascending => self.positions_ascending(list, after, limit),
             Order::Descending => {
                 let (index, indexed, mut value) = {
                     let live = self.read()?;
-                    let recent = recent(&live, history, order, after, limit);
+                    let recent = recent(&live, list, order, after, limit);
                     (live.index, live.indexed, recent)
                 };
                 let left = limit - value.len();
                 let after = value.last().copied().or(after);
-                value.extend(self.indexed_positions(history, order, after, left, indexed)?);
+                value.extend(self.indexed_positions(list, order, after, left, indexed)?);
                 Ok(At { index, value })
             }
         }
     }
 
-    /// Returns the result of [`Core::positions_of`] for [`Order::Ascending`]. Reads the recent transfers only if the tables contain
-    /// too few, because finding the oldest recent transfer of a history can take milliseconds.
+    /// Returns the result of [`Core::positions_of`] for [`Order::Ascending`]. Reads the recent
+    /// transfers only if the tables contain too few, because finding the oldest recent transfer of
+    /// a transfer list can take milliseconds.
     fn positions_ascending(
         &self,
-        history: u64,
+        list: u64,
         after: Option<Position>,
         limit: usize,
     ) -> Result<At<Vec<Position>>, Fault> {
@@ -408,7 +415,7 @@ impl Core {
         };
         loop {
             let mut value =
-                self.indexed_positions(history, Order::Ascending, after, limit, indexed)?;
+                self.indexed_positions(list, Order::Ascending, after, limit, indexed)?;
             if value.len() == limit {
                 return Ok(At { index, value });
             }
@@ -418,7 +425,7 @@ impl Core {
             // were read.
             if live.indexed == indexed {
                 let left = limit - value.len();
-                value.extend(recent(&live, history, Order::Ascending, after, left));
+                value.extend(recent(&live, list, Order::Ascending, after, left));
                 return Ok(At { index, value });
             }
             indexed = live.indexed;
@@ -430,7 +437,7 @@ impl Core {
     /// in memory.
     fn indexed_positions(
         &self,
-        history: u64,
+        list: u64,
         order: Order,
         after: Option<Position>,
         limit: usize,
@@ -440,11 +447,11 @@ impl Core {
             index: indexed + 1,
             ..FIRST
         };
-        let (mut from, mut to) = (history_key(history, FIRST), history_key(history, end));
+        let (mut from, mut to) = (list_key(list, FIRST), list_key(list, end));
         let is_ascending = order == Order::Ascending;
         match after {
-            Some(after) if is_ascending => from = self.history_row_with(history, after)?,
-            Some(before) => to = to.min(history_key(history, before)),
+            Some(after) if is_ascending => from = self.list_row_with(list, after)?,
+            Some(before) => to = to.min(list_key(list, before)),
             None => {}
         }
         if from >= to {
@@ -461,7 +468,7 @@ impl Core {
         while positions.len() < limit
             && let Some((key, value)) = rows.next()?
         {
-            let mut row = self.history_row(key, value)?;
+            let mut row = self.list_row(key, value)?;
             if !is_ascending {
                 row.reverse();
             }
@@ -480,21 +487,21 @@ impl Core {
 
     /// Returns the key of the row that contains the position `at`, or would contain it. This is the last row that does not begin
     /// after `at`.
-    fn history_row_with(&self, history: u64, at: Position) -> Result<[u8; 20], Fault> {
-        let first = history_key(history, FIRST);
-        let mut next = history_key(history, at).to_vec();
+    fn list_row_with(&self, list: u64, at: Position) -> Result<[u8; 20], Fault> {
+        let first = list_key(list, FIRST);
+        let mut next = list_key(list, at).to_vec();
         next.push(0);
         let mut rows = self.db.rows(
             Table::History,
             Range::from(&first).to(&next).reversed(),
             None,
         );
-        let row = rows.next()?.and_then(|(key, _)| parse_history_key(key));
-        Ok(row.map_or(first, |(_, first)| history_key(history, first)))
+        let row = rows.next()?.and_then(|(key, _)| parse_list_key(key));
+        Ok(row.map_or(first, |(_, first)| list_key(list, first)))
     }
 
-    fn history_row(&self, key: &[u8], value: &[u8]) -> Result<Vec<Position>, Fault> {
-        let parsed = parse_history_key(key).and_then(|(_, first)| parse_history(first, value));
+    fn list_row(&self, key: &[u8], value: &[u8]) -> Result<Vec<Position>, Fault> {
+        let parsed = parse_list_key(key).and_then(|(_, first)| parse_list(first, value));
         self.db.intact(Table::History, key.escape_ascii(), parsed)
     }
 }
@@ -516,19 +523,20 @@ fn chain(live: &Live, from: u64) -> impl Iterator<Item = Position> {
     })
 }
 
-/// Returns journal positions of the recent transfers in a history in the given order, beginning after the position `after`.
+/// Returns journal positions of the recent transfers in a transfer list in the given order,
+/// beginning after the position `after`.
 fn recent(
     live: &Live,
-    history: u64,
+    list: u64,
     order: Order,
     after: Option<Position>,
     limit: usize,
 ) -> Vec<Position> {
     let chain = || -> Box<dyn Iterator<Item = Position>> {
         // An account with recent transfers is always in memory.
-        let head = || live.accounts.cached(history).map_or(0, |state| state.head);
-        match is_pair_history(history) {
-            true => Box::new(generations(live).flat_map(move |index| index.with_pair(history))),
+        let head = || live.accounts.cached(list).map_or(0, |state| state.head);
+        match is_pair_list(list) {
+            true => Box::new(generations(live).flat_map(move |index| index.with_pair(list))),
             false => Box::new(chain(live, head())),
         }
     };
@@ -542,7 +550,7 @@ fn recent(
         }
         let frozen = live.frozen.as_deref().into_iter();
         let oldest_first = frozen.chain([&live.transfer_index]);
-        let positions = oldest_first.flat_map(|index| index.scan(history, after, None));
+        let positions = oldest_first.flat_map(|index| index.scan(list, after, None));
         return positions.take(limit).collect();
     }
     if after.is_some_and(|after| after.index <= live.indexed) {
@@ -555,6 +563,6 @@ fn recent(
     if newer < CHAIN_MAX {
         return chain().skip(newer).take(limit).collect();
     }
-    let positions = generations(live).flat_map(|index| index.scan(history, None, after).rev());
+    let positions = generations(live).flat_map(|index| index.scan(list, None, after).rev());
     positions.take(limit).collect()
 }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use quorate_machine::{AccountRef, Command, entry, testing};
 
-use super::closing::{close_all, open_part, small, with_cuts};
+use super::archiving::{archive_all, open_part, small, with_truncations};
 use super::workload::Workload;
 use super::{memory, open, tuning, unsynced_dir, upto};
 use crate::LogEntry;
@@ -21,7 +21,7 @@ fn drive(state: &State, entries: &[LogEntry]) {
     let done = state.applied().log_id.map_or(0, |id| id.index + 1);
     let rest = &entries[upto(entries, done).len() - usize::from(done < entries.len() as u64)..];
     for (round, some) in rest.chunks(3).enumerate() {
-        let applied = state.apply(some).and_then(|_| close_all(state));
+        let applied = state.apply(some).and_then(|_| archive_all(state));
         if applied.is_err() || (round % 5 == 4 && state.flush().is_err()) {
             return;
         }
@@ -159,7 +159,7 @@ fn a_crash_amid_ingested_index_flushes_leaves_a_state_to_go_on_from() {
 }
 
 #[test]
-fn a_crash_while_the_journal_is_closed_leaves_a_state_to_go_on_from() {
+fn a_crash_while_the_journal_is_archived_leaves_a_state_to_go_on_from() {
     let points = [
         "close:file",
         "close:rows",
@@ -172,7 +172,7 @@ fn a_crash_while_the_journal_is_closed_leaves_a_state_to_go_on_from() {
             index_flush_journal_bytes: u64::MAX,
             ..small(ingest)
         };
-        crash_everywhere(&with_cuts(11, 24), tuning, crash, "close:", &points);
+        crash_everywhere(&with_truncations(11, 24), tuning, crash, "close:", &points);
     }
 }
 

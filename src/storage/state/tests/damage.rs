@@ -10,7 +10,7 @@ use super::workload::Workload;
 use super::{open, tuning};
 use crate::state::db::dirs::MARK;
 use crate::state::db::journal::EntryRows;
-use crate::state::db::layout::{history_key, push_history};
+use crate::state::db::layout::{list_key, push_list};
 use crate::state::db::{Access, Db, Range, Table, dirs};
 use crate::state::handle::State;
 use crate::state::{Journal, Order, Unusable};
@@ -141,7 +141,7 @@ fn balances_that_break_double_entry_are_refused_at_open() {
 }
 
 #[test]
-fn history_that_two_index_flushes_grouped_differently_is_counted_once() {
+fn a_list_that_two_index_flushes_grouped_differently_is_counted_once() {
     let (_dir, root) = made(40);
     let state = open(&root, tuning(false), None);
     let core = state.core();
@@ -157,8 +157,8 @@ fn history_that_two_index_flushes_grouped_differently_is_counted_once() {
     for some in [&indexed[10..20], &unindexed[..2], &both] {
         let mut row = Vec::new();
         some.windows(2)
-            .for_each(|pair| push_history(pair[0], pair[1], &mut row));
-        batch.put(Table::History, &history_key(1, some[0]), &row);
+            .for_each(|pair| push_list(pair[0], pair[1], &mut row));
+        batch.put(Table::History, &list_key(1, some[0]), &row);
     }
     core.db.write(batch).unwrap();
     assert_eq!(all(Order::Ascending), rising);

@@ -9,7 +9,7 @@ use quorate_machine::{
     Rejection, Relation, Target, entry,
 };
 
-use super::closing::{close_all, open_part, small};
+use super::archiving::{archive_all, open_part, small};
 use super::workload::Workload;
 use super::{Tuning, commands, open, unsynced_dir};
 use crate::state::memory::live::HELD_ROWS_MAX;
@@ -158,7 +158,7 @@ fn a_watch_begins_shortly_before_its_revision_however_far_the_mark_is() {
 }
 
 #[test]
-fn every_state_since_the_oldest_mark_can_be_read_through_cuts_and_restarts() {
+fn every_state_since_the_oldest_mark_can_be_read_through_truncations_and_restarts() {
     let mut reads = 0;
     // The copy of the leases is always complete, is given up at times, or is never used.
     for (seed, lease_cache_bytes) in [(0, 1 << 20), (1, 400), (2, 0)] {
@@ -189,9 +189,9 @@ fn every_state_since_the_oldest_mark_can_be_read_through_cuts_and_restarts() {
             }
             let counter = state.view().counter().unwrap().value.unwrap();
             let oldest = When::Index(counter.oldest_index);
-            // A node answers in the same way before and after it has closed a cut.
+            // A node answers in the same way before and after it has archived up to a truncation.
             let before = read(&state, &KeyRange::prefix(""), oldest);
-            close_all(&state).unwrap();
+            archive_all(&state).unwrap();
             if index % 60 == 0 {
                 state.close().unwrap();
                 drop(state);
@@ -278,6 +278,6 @@ fn a_large_value_that_has_left_the_journal_gives_an_error_and_no_other_value() {
         let old = |key| read(&state, &KeyRange::key(key), When::Index(3));
         assert_eq!(old("copied").unwrap()[0].value, values[0]);
         assert_eq!(old("large"), Err(Rejection::Compacted));
-        close_all(&state).unwrap();
+        archive_all(&state).unwrap();
     }
 }

@@ -17,8 +17,8 @@ use super::options::{StateOptions, Tuning};
 use crate::testing::commands;
 use crate::{Kind, LogEntry, directory};
 
+mod archiving;
 mod checkpoints;
-mod closing;
 mod crashes;
 mod damage;
 mod journal_reader;
@@ -37,7 +37,7 @@ fn tuning(ingest: bool) -> Tuning {
         balances_every: if ingest { 1 } else { 2 },
         batch_bytes_max: 4 << 10,
         held_bytes_max: 1 << 10,
-        history_row_max: 7,
+        list_row_max: 7,
         filter: Sizes {
             first: 64,
             largest: 256,
@@ -47,7 +47,7 @@ fn tuning(ingest: bool) -> Tuning {
         rewrite_pause: std::time::Duration::ZERO,
         key_cache_bytes: 2 << 10,
         cache_bytes: 1 << 20,
-        ingest_closed_min: if ingest { 0 } else { u64::MAX },
+        ingest_archived_min: if ingest { 0 } else { u64::MAX },
         ..Tuning::new(StateOptions::default())
     }
 }

@@ -5,7 +5,7 @@ use std::sync::mpsc;
 
 use quorate_machine::{Memory, entry};
 
-use super::closing::{close_all, with_cuts};
+use super::archiving::{archive_all, with_truncations};
 use super::workload::Workload;
 use super::{memory, open, tuning, unsynced_dir};
 use crate::export::{ExportPages, Exported, Line, export_of, page_of};
@@ -236,12 +236,12 @@ fn the_digest_of_an_index_that_is_purged_is_told_all_the_same() {
 }
 
 #[test]
-fn an_export_begins_after_the_closed_entries_and_says_so_if_more_are_closed() {
+fn an_export_begins_after_the_archived_entries_and_says_so_if_more_are_archived() {
     let dir = tempfile::tempdir().unwrap();
-    let entries = with_cuts(8, 120);
+    let entries = with_truncations(8, 120);
     let node = Node::new(dir.path());
     node.apply(&entries[..40]);
-    close_all(&node.state).unwrap();
+    archive_all(&node.state).unwrap();
     let floor = node.state.core().floor();
     node.apply(&entries[40..]);
     let (lines, end, _) = node.export(500, None).unwrap();
@@ -251,7 +251,7 @@ fn an_export_begins_after_the_closed_entries_and_says_so_if_more_are_closed() {
     assert!(early.0.contains("is closed up to"), "{early}");
     let mut pages = ExportPages::new(None);
     node.give(500, &mut pages, &mut Vec::new()).unwrap();
-    close_all(&node.state).unwrap();
+    archive_all(&node.state).unwrap();
     let error = node.give(500, &mut pages, &mut Vec::new()).unwrap_err();
     assert!(error.0.contains("purged meanwhile"), "{error}");
     let (online, ..) = node.export(500, None).unwrap();

@@ -27,14 +27,14 @@ struct Expected {
     accounts: Vec<String>,
     transfers: BTreeMap<String, Position>,
     /// By account number: positions.
-    history: BTreeMap<u64, Vec<Position>>,
+    list: BTreeMap<u64, Vec<Position>>,
 }
 
 fn expected(memory: &Memory) -> Expected {
     let mut expected = Expected {
         accounts: Vec::new(),
         transfers: BTreeMap::new(),
-        history: BTreeMap::new(),
+        list: BTreeMap::new(),
     };
     for (at, bytes) in memory.journal() {
         let record = Record::decode(bytes).unwrap();
@@ -45,7 +45,7 @@ fn expected(memory: &Memory) -> Expected {
             expected.transfers.insert(transfer.id.to_owned(), at);
         }
         for side in record.sides().into_iter().flatten() {
-            expected.history.entry(side.account).or_default().push(at);
+            expected.list.entry(side.account).or_default().push(at);
         }
     }
     expected
@@ -88,9 +88,9 @@ fn check_transfers(view: &View, memory: &Memory, expected: &Expected) {
     assert_eq!(view.transfer("never-posted").unwrap().value, None);
 }
 
-fn check_history(view: &View, expected: &Expected) {
+fn check_transfer_list(view: &View, expected: &Expected) {
     for (number, id) in (1..).zip(&expected.accounts) {
-        let wanted = expected.history.get(&number).cloned().unwrap_or_default();
+        let wanted = expected.list.get(&number).cloned().unwrap_or_default();
         for order in [Order::Ascending, Order::Descending] {
             let mut wanted = wanted.clone();
             if order == Order::Descending {
@@ -425,7 +425,7 @@ fn check_lists(view: &View, memory: &Memory, expected: &Expected) {
 pub(crate) fn check(state: &State, memory: &Memory) {
     let (view, expected) = (state.view(), expected(memory));
     check_transfers(&view, memory, &expected);
-    check_history(&view, &expected);
+    check_transfer_list(&view, &expected);
     check_lists(&view, memory, &expected);
     check_holds(&view, memory, &expected);
     check_metadata(&view, memory, &expected);
@@ -448,7 +448,7 @@ fn reads_give_what_was_applied_before_and_after_index_flushes_of_both_kinds() {
         let root = dir.path().join("state");
         let entries = Workload::new(seed).entries(70);
         let state = open(&root, tuning(ingest), None);
-        // The entry at index 9 lets searches use the histories of metadata.
+        // The entry at index 9 lets searches use the transfer lists of metadata.
         for some in [&entries[..9], &entries[9..35], &entries[35..]] {
             state.apply(some).unwrap();
             let last = some.last().unwrap().id.index;
@@ -516,21 +516,21 @@ fn a_hot_account_and_hot_metadata_are_listed_by_scanning() {
     let state = open(&dir.path().join("state"), unindexed, None);
     state.apply(&entries).unwrap();
     let expected = expected(&memory(&entries));
-    let wanted = &expected.history[&1];
+    let wanted = &expected.list[&1];
     assert_eq!(wanted.len(), 6000, "more than a chain is followed for");
     let core = state.core();
-    let pair = core.read().unwrap().seed.history(r#""hot":"yes""#);
-    for history in [1, pair] {
+    let pair = core.read().unwrap().seed.list(r#""hot":"yes""#);
+    for list in [1, pair] {
         for after in [None, Some(wanted[100])] {
             let from = after.map_or(0, |_| 101);
             let found = core
-                .positions_of(history, Order::Ascending, after, 300)
+                .positions_of(list, Order::Ascending, after, 300)
                 .unwrap()
                 .value;
             assert_eq!(found, wanted[from..from + 300]);
         }
         let found = core
-            .positions_of(history, Order::Descending, Some(wanted[500]), 300)
+            .positions_of(list, Order::Descending, Some(wanted[500]), 300)
             .unwrap()
             .value;
         assert!(found.iter().eq(wanted[200..500].iter().rev()));

@@ -16,13 +16,13 @@ pub(crate) struct Workload {
     random: u64,
     /// Maximum number of transfers in most batches. Some have ten times as many.
     pub(crate) batch_max: u64,
-    /// Set if every few entries begin with a cut.
-    pub(crate) has_cuts: bool,
+    /// Set if every few entries begin with a truncation.
+    pub(crate) has_truncations: bool,
     ledgers: u64,
     /// Ids of accounts.
     accounts: Vec<&'static str>,
     transfers: u64,
-    /// The commands so far, if there are cuts.
+    /// The commands so far, if there are truncations.
     sent: Vec<Command<'static>>,
     /// The state after the entries so far.
     memory: Memory,
@@ -40,7 +40,7 @@ impl Workload {
         Workload {
             random: seed,
             batch_max: 20,
-            has_cuts: false,
+            has_truncations: false,
             ledgers: 0,
             accounts: Vec::new(),
             transfers: 0,
@@ -103,7 +103,7 @@ impl Workload {
             ),
             _ => {
                 let mut commands: Vec<_> = (0..1 + self.below(4)).map(|_| self.command()).collect();
-                if self.has_cuts && index > 9 && self.below(4) == 0 {
+                if self.has_truncations && index > 9 && self.below(4) == 0 {
                     let last = index - 1 - self.below(3);
                     commands.insert(0, Command::Cut { last });
                 }
@@ -138,8 +138,8 @@ impl Workload {
     }
 
     fn command(&mut self) -> Command<'static> {
-        // A client repeats an earlier command unchanged, mostly one whose entry is closed.
-        if self.has_cuts && !self.sent.is_empty() && self.below(4) == 0 {
+        // A client repeats an earlier command unchanged, mostly one whose entry is archived.
+        if self.has_truncations && !self.sent.is_empty() && self.below(4) == 0 {
             let count = self.sent.len() as u64;
             let most = if self.below(2) == 0 {
                 count
@@ -150,7 +150,8 @@ impl Workload {
             return self.sent[self.sent.len() - 1 - back].clone();
         }
         let command = self.new_command();
-        self.sent.extend(self.has_cuts.then(|| command.clone()));
+        self.sent
+            .extend(self.has_truncations.then(|| command.clone()));
         command
     }
 
@@ -329,7 +330,7 @@ impl Workload {
 
     /// A number that was surely given out, or an id that may not exist.
     fn account_ref(&mut self) -> AccountRef<'static> {
-        // Half of all go to two accounts, whose histories so become long.
+        // Half of all go to two accounts, whose transfer lists so become long.
         let hot = self.below(2) == 0;
         let which = self.below(if hot { 2 } else { self.accounts.len() as u64 });
         match self.below(12) {

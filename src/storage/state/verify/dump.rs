@@ -16,8 +16,9 @@ use crate::state::db::{Range, Table};
 use crate::state::handle::State;
 
 impl State {
-    /// Returns the whole state as text. Each part is read from the same place as in normal operation: balances from memory, and
-    /// keys, ids and records from the tables. Closed records are left out. Only tests may use this function, because it needs memory for the whole state.
+    /// Returns the whole state as text. Each part is read from the same place as in normal
+    /// operation: balances from memory, and keys, ids and records from the tables. Archived records
+    /// are left out. Only tests may use this function, because it needs memory for the whole state.
     /// [`State::apply`] must not run at the same time.
     pub fn dump(&self) -> Result<String, Fault> {
         let core = self.core();
@@ -41,7 +42,7 @@ impl State {
             line(&mut out, format_args!("transfer {id} at {at}"));
         }
         dump_answers(&core, &mut out)?;
-        for (key, value) in core.small_rows(&*core.read()?, &[], &[u8::MAX], usize::MAX)? {
+        for (key, value) in core.auxiliary_rows(&*core.read()?, &[], &[u8::MAX], usize::MAX)? {
             let (key, value) = (key.escape_ascii(), value.escape_ascii());
             line(&mut out, format_args!("row {key} {value}"));
         }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_machine::{Fault, Record, text};
 use serde::{Deserialize, Serialize};
 
-use crate::state::archive::rows::{ShortRows, after};
+use crate::state::archive::rows::{StubRows, after};
 use crate::state::db::journal::{Chunk, Trail};
 use crate::state::db::layout::{
     AccountFixed, FIRST, LedgerFixed, as_index, journal_key, parse_journal_key,
@@ -115,7 +115,7 @@ impl Journal {
         Ok(Journal { db, applied, floor })
     }
 
-    /// Returns the end of the closed part.
+    /// Returns the end of the archived part.
     pub fn floor(&self) -> Floor {
         self.floor
     }
@@ -154,9 +154,11 @@ impl Journal {
 }
 
 impl State {
-    /// Returns the journal rows of the log entries from `from` to `to` (inclusive), the log index of the last entry that the
-    /// result covers, and the floor. Leaves out entries that are closed or not applied yet. Once the rows have reached `bytes_max` bytes,
-    /// the result ends with the current entry, so the rows of an entry are never split. This call blocks the thread.
+    /// Returns the journal rows of the log entries from `from` to `to` (inclusive), the log index
+    /// of the last entry that the result covers, and the floor. Leaves out entries that are
+    /// archived or not applied yet. Once the rows have reached `bytes_max` bytes, the result ends
+    /// with the current entry, so the rows of an entry are never split. This call blocks the
+    /// thread.
     ///
     /// # Errors
     /// If the database cannot be read.
@@ -290,15 +292,16 @@ impl Summary {
 }
 
 impl State {
-    /// Computes the summary of the checkpoint in `dir` by reading its short rows and its journal from beginning to end. This function
-    /// needs little memory: mainly four bytes for each account. This call blocks the thread.
+    /// Computes the summary of the checkpoint in `dir` by reading its stub rows and its journal
+    /// from beginning to end. This function needs little memory: mainly four bytes for each
+    /// account. This call blocks the thread.
     ///
     /// # Errors
     /// If the checkpoint cannot be read, or if the digest of its journal differs from the stored one.
     pub fn summarize(dir: &Path) -> Result<Summary, Fault> {
         let journal = Journal::of(Db::read_only(dir)?)?;
         let mut counting = Counting::default();
-        counting.closed(&journal)?;
+        counting.archived(&journal)?;
         let counted = journal.follow(|entry| counting.entry(entry));
         counted.map_err(|error| Fault::damage(error.0))?;
         let mut summary = counting.summary;
@@ -321,8 +324,8 @@ struct Counting {
 }
 
 impl Counting {
-    /// Counts the closed part of the journal, without reading a period file.
-    fn closed(&mut self, journal: &Journal) -> Result<(), Fault> {
+    /// Counts the archived part of the journal, without reading a period file.
+    fn archived(&mut self, journal: &Journal) -> Result<(), Fault> {
         let (
             db,
             Floor {
@@ -345,10 +348,10 @@ impl Counting {
                 fixed.and_then(|fixed| self.account(fixed.ledger)),
             )?;
         }
-        let mut rows = ShortRows::new(db, [FIRST, after(index)], |from| Range::whole(from));
+        let mut rows = StubRows::new(db, [FIRST, after(index)], |from| Range::whole(from));
         while let Some(row) = rows.next()? {
-            for (at, _, short) in row.items {
-                let counted = short
+            for (at, _, stub) in row.items {
+                let counted = stub
                     .past()
                     .map_or(Some(()), |past| self.record(&past.record()));
                 db.intact(Table::History, at, counted)?;

@@ -1,19 +1,22 @@
 //! Verifies the state of a stopped node: checks the journal against its checksums and digest, and all other data against the
 //! journal.
 //!
-//! The journal is the source of truth, and the period files for its closed part. The verification reads both from their beginning, and
-//! derives the state again in memory with the same code that applies entries. The result must equal the state in memory that a node loads when it opens the database.
-//! All other tables must contain exactly the rows that follow from the journal. Nothing on the disk is changed.
+//! The journal is the source of truth, and the period files for its archived part. The verification
+//! reads both from their beginning, and derives the state again in memory with the same code that
+//! applies entries. The result must equal the state in memory that a node loads when it opens the
+//! database. All other tables must contain exactly the rows that follow from the journal. Nothing
+//! on the disk is changed.
 //!
 //! | rows | comparison |
 //! |---|---|
 //! | ledgers, accounts and their ids, ids of transfers | these rows never change, so the checksum of all expected rows is enough |
-//! | keys, idempotency keys and small rows | with a short hash of each expected row |
-//! | histories of accounts, filters over transfer ids | with a hash over the expected content in its order |
-//! | histories of metadata | with the checksum of all expected positions, because there can be a history for each transfer |
+//! | keys, idempotency keys and auxiliary rows | with a short hash of each expected row |
+//! | transfer lists of accounts, filters over transfer ids | with a hash over the expected content in its order |
+//! | transfer lists of metadata | with the checksum of all expected positions, because there can be a transfer list for each transfer |
 //!
-//! Rows that follow from records which are gone are covered only by the table checksums. These are keys that were last written before the
-//! floor, and the ids and small rows of a period whose file is missing. The balances of such a period follow from its short rows.
+//! Rows that follow from records which are gone are covered only by the table checksums. These are
+//! keys that were last written before the floor, and the ids and auxiliary rows of a period whose
+//! file is missing. The balances of such a period follow from its stub rows.
 
 pub mod dump;
 pub mod journal_reader;
@@ -32,13 +35,13 @@ use quorate_machine::{
 };
 
 use super::archive::periods::{Folders, Period};
-use super::archive::rows::{Short, ShortRows, after, kept_answer};
+use super::archive::rows::{Stub, StubRows, after, kept_answer};
 use super::core::Loaded;
 use super::db::journal::{Chunk, Trail};
 use super::db::layout::{
-    AccountFixed, FIRST, IdKey, KEPT_ANSWERS, LedgerFixed, answer_order_key, as_index, history_key,
-    is_pair_history, journal_key, parse_history, parse_history_key, parse_old_answer,
-    parse_position, position, small_row_key,
+    AccountFixed, FIRST, IdKey, KEPT_ANSWERS, LedgerFixed, answer_order_key, as_index,
+    auxiliary_row_key, is_pair_list, journal_key, list_key, parse_list, parse_list_key,
+    parse_old_answer, parse_position, position,
 };
 use super::db::meta::Floor;
 use super::db::table_checksum::{Seed, TableChecksum};
@@ -86,7 +89,7 @@ pub struct VerifyReport {
     /// Number of finished index flushes. If the state came from another node as a snapshot, this
     /// includes the index flushes before the snapshot.
     pub seals: u64,
-    /// Log index of the last closed entry, or 0.
+    /// Log index of the last archived entry, or 0.
     pub floor: u64,
     /// Number of periods with a file.
     pub periods: u64,
@@ -180,7 +183,7 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     rebuilt.report.keys = rebuilt.compare_rows(Table::Kv)?;
     rebuilt.compare_rows(Table::KeyedCommand)?;
     rebuilt.compare_kept_answers()?;
-    rebuilt.compare_history()?;
+    rebuilt.compare_transfer_lists()?;
     rebuilt.compare_filter()?;
     // Wrong rows were already reported above. This check, which a scrub makes too, also finds a stored table checksum that is
     // wrong.
@@ -272,9 +275,10 @@ struct Rebuilt<'a> {
     report: VerifyReport,
     live: Live,
     expected: Expected<'a>,
-    /// Journal positions in the history of each account. The account with number `n` is at index `n - 1`.
-    history: Vec<Sequence>,
-    /// Checksum of the journal positions in the histories of metadata.
+    /// Journal positions in the transfer list of each account. The account with number `n` is at
+    /// index `n - 1`.
+    list: Vec<Sequence>,
+    /// Checksum of the journal positions in the transfer lists of metadata.
     pairs: TableChecksum,
     /// Expected filter segments over the ids of the transfers in the tables. Each segment has the same size as the stored one.
     segments: Vec<FilterSegment>,
@@ -306,7 +310,7 @@ impl<'a> Rebuilt<'a> {
                 is_partial: stamps.floor.index > 0,
                 look_up: false,
             },
-            history: Vec::new(),
+            list: Vec::new(),
             pairs: TableChecksum::default(),
             segments: Vec::new(),
             segment_ids: Sequence::default(),
@@ -367,14 +371,14 @@ impl<'a> Rebuilt<'a> {
         found
     }
 
-    /// Derives the changes of a period from its `file`, or from its short rows if there is none.
+    /// Derives the changes of a period from its `file`, or from its stub rows if there is none.
     fn follow_period(&mut self, period: &Period, file: Option<&File>) -> Result<(), Fault> {
         if file.is_none() {
             self.bridge(period)?;
         }
         let (db, transfers) = (self.db, self.report.transfers);
         let range = [period.after, period.last].map(after);
-        let mut rows = ShortRows::new(db, range, |from| Range::whole(from));
+        let mut rows = StubRows::new(db, range, |from| Range::whole(from));
         let mut entry = None;
         while let Some(row) = rows.next()? {
             let block = file.map(|file| row.place.read(file)).transpose();
@@ -383,7 +387,7 @@ impl<'a> Rebuilt<'a> {
                 .as_ref()
                 .map(|block| row.records(db, block))
                 .transpose()?;
-            for (place, (at, time_ns, short)) in row.items.iter().enumerate() {
+            for (place, (at, time_ns, stub)) in row.items.iter().enumerate() {
                 if let Some(ended) = entry
                     .replace((at.index, *time_ns))
                     .filter(|(index, _)| *index != at.index)
@@ -394,11 +398,11 @@ impl<'a> Rebuilt<'a> {
                     Some((same, same_ns, stored)) => stored
                         .record()
                         .filter(|record| {
-                            (same, same_ns, &Short::of(record)) == (*at, *time_ns, short)
+                            (same, same_ns, &Stub::of(record)) == (*at, *time_ns, stub)
                         })
                         .ok_or_else(|| format!("record {at} differs from its short row"))
                         .and_then(|record| self.record(&record, *at)),
-                    None => short.past().map_or(Ok(()), |past| self.past(&past, *at)),
+                    None => stub.past().map_or(Ok(()), |past| self.past(&past, *at)),
                 };
                 followed.map_err(Fault::new)?;
             }
@@ -413,7 +417,7 @@ impl<'a> Rebuilt<'a> {
     /// Takes the ledgers and accounts of a period without a file from their tables.
     fn bridge(&mut self, period: &Period) -> Result<(), Fault> {
         self.gaps.push(*period);
-        // The records of this period may have changed any small row.
+        // The records of this period may have changed any auxiliary row.
         self.expected.rows.clear();
         let db = self.db;
         for number in self.live.ledger_count() + 1..=period.ledgers {
@@ -445,7 +449,7 @@ impl<'a> Rebuilt<'a> {
         Ok(())
     }
 
-    /// Derives the changes of balances from a short row.
+    /// Derives the changes of balances from a stub row.
     fn past(&mut self, past: &Past, at: Position) -> Result<(), String> {
         let record = past.record();
         let mut transfer = *record.transfer().expect("it is a transfer");
@@ -557,7 +561,7 @@ impl<'a> Rebuilt<'a> {
         };
         self.live.changed_rows(&mut set);
         for (key, row) in &self.live.overlay.rows {
-            let (key, value) = (small_row_key(key), row.value.as_deref());
+            let (key, value) = (auxiliary_row_key(key), row.value.as_deref());
             set(Table::KeyedCommand, &key, value);
         }
         self.live.overlay = Overlay::default();
@@ -586,17 +590,16 @@ impl<'a> Rebuilt<'a> {
         }
         if is_posted {
             let accounts = as_index(self.live.account_count());
-            self.history.resize(accounts, Sequence::default());
+            self.list.resize(accounts, Sequence::default());
             for account in [transfer.debit, transfer.credit] {
-                self.history[slot(account)].push(seed, &position(at));
+                self.list[slot(account)].push(seed, &position(at));
             }
             let searchable = self.stamps.searchable;
             if searchable.is_some_and(|searchable| searchable.covers(at)) {
                 let pairs = metadata::pairs(transfer.metadata);
-                let histories: BTreeSet<u64> = pairs.map(|pair| seed.history(pair)).collect();
-                for history in histories {
-                    self.pairs
-                        .add(seed.row(&history.to_be_bytes(), &position(at)));
+                let lists: BTreeSet<u64> = pairs.map(|pair| seed.list(pair)).collect();
+                for list in lists {
+                    self.pairs.add(seed.row(&list.to_be_bytes(), &position(at)));
                 }
             }
         }
@@ -697,7 +700,7 @@ impl<'a> Rebuilt<'a> {
         Ok(count + older)
     }
 
-    /// Checks that each idempotency key whose answer is closed still has this answer.
+    /// Checks that each idempotency key whose answer is archived still has this answer.
     fn compare_kept_answers(&mut self) -> Result<(), Fault> {
         let [from, to] = [FIRST, after(self.stamps.floor.index)].map(answer_order_key);
         let mut rows = self
@@ -717,49 +720,46 @@ impl<'a> Rebuilt<'a> {
         Ok(())
     }
 
-    fn compare_history(&mut self) -> Result<(), Fault> {
+    fn compare_transfer_lists(&mut self) -> Result<(), Fault> {
         let (live, accounts) = (&self.live, as_index(self.live.account_count()));
         let mut found = vec![Sequence::default(); accounts];
         let mut found_pairs = TableChecksum::default();
         let mut last = None;
-        let end = history_key(KEPT_ANSWERS, FIRST);
+        let end = list_key(KEPT_ANSWERS, FIRST);
         let mut rows = self
             .db
             .rows(Table::History, Range::whole(&[]).to(&end), None);
         while let Some((key, value)) = rows.next()? {
-            let parsed = parse_history_key(key)
-                .filter(|(history, _)| {
-                    is_pair_history(*history) || live.accounts.cached(*history).is_some()
-                })
-                .and_then(|(history, first)| Some((history, parse_history(first, value)?)));
-            let Some((history, positions)) = parsed else {
+            let parsed = parse_list_key(key)
+                .filter(|(list, _)| is_pair_list(*list) || live.accounts.cached(*list).is_some())
+                .and_then(|(list, first)| Some((list, parse_list(first, value)?)));
+            let Some((list, positions)) = parsed else {
                 let what = format!("row of history {} is damaged", key.escape_ascii());
                 self.report.problem(what);
                 continue;
             };
             for at in positions {
-                // If two rows contain the same position, it counts only once, as it does when a node reads the history.
-                if last.is_some_and(|last| (history, at) <= last) {
+                // If two rows contain the same position, it counts only once, as it does when a
+                // node reads the transfer list.
+                if last.is_some_and(|last| (list, at) <= last) {
                     continue;
                 }
                 if at.index <= self.stamps.indexed.transfers.index {
-                    last = Some((history, at));
-                    match is_pair_history(history) {
+                    last = Some((list, at));
+                    match is_pair_list(list) {
                         true if self.is_in_gap(at) => {}
-                        true => {
-                            found_pairs.add(live.seed.row(&history.to_be_bytes(), &position(at)))
-                        }
-                        false => found[slot(history)].push(live.seed, &position(at)),
+                        true => found_pairs.add(live.seed.row(&list.to_be_bytes(), &position(at))),
+                        false => found[slot(list)].push(live.seed, &position(at)),
                     }
                 } else if !self.may_be(at.index) {
                     self.report.problem(format!(
-                        "history {history} contains {at:?}, which is after the last seal"
+                        "history {list} contains {at:?}, which is after the last seal"
                     ));
                 }
             }
         }
-        self.history.resize(accounts, Sequence::default());
-        for (number, (found, wanted)) in (1..).zip(found.into_iter().zip(&self.history)) {
+        self.list.resize(accounts, Sequence::default());
+        for (number, (found, wanted)) in (1..).zip(found.into_iter().zip(&self.list)) {
             let what = format_args!("history of account {number}");
             self.report.compare(what, found, *wanted);
         }
@@ -817,7 +817,7 @@ impl<'a> Rebuilt<'a> {
             .all_cached()
             .zip(wanted.accounts.all_cached());
         for ((number, opened), (_, wanted)) in accounts {
-            // Marks follow from small rows, which a missing file may have changed.
+            // Marks follow from auxiliary rows, which a missing file may have changed.
             let marks = if self.gaps.is_empty() {
                 wanted.marks
             } else {

@@ -357,7 +357,7 @@ impl Core {
 fn put_rows(batch: &mut DbBatch<'_>, live: &Live, tallies: &mut Tallies) -> Vec<u64> {
     let (seed, overlay) = (live.seed, &live.overlay);
     tallies.merge(&overlay.tallies);
-    overlay.put_small_rows(batch, seed, &mut tallies.answers);
+    overlay.put_auxiliary_rows(batch, seed, &mut tallies.answers);
     let mut hashes = Vec::with_capacity(overlay.kv.len());
     live.changed_rows(|table, key, value| {
         batch.set(table, key, value);
@@ -401,7 +401,7 @@ pub(in crate::state) struct Applier<'a> {
     pub(in crate::state) rows: EntryRows,
     /// Number of refused transfers in `rows`. This number never decreases, because refused transfers are never undone.
     refused: u64,
-    /// Small rows that this entry has changed, with the number of the record and the old value.
+    /// Auxiliary rows that this entry has changed, with the number of the record and the old value.
     old_rows: Vec<(u32, RowChange)>,
     ahead: Ahead,
     scanner: KeyScanner,
@@ -619,7 +619,7 @@ impl Store for Applier<'_> {
         if let Some(row) = self.live.overlay.rows.get(key) {
             return Ok(row.value.clone());
         }
-        let stored = self.core.small_row(self.live, key)?;
+        let stored = self.core.auxiliary_row(self.live, key)?;
         self.live.overlay.keep_row(key, stored.as_deref());
         Ok(stored)
     }
@@ -629,7 +629,7 @@ impl Store for Applier<'_> {
     }
 
     fn rows(&mut self, from: &[u8], to: &[u8], max: usize) -> Result<Vec<AuxiliaryRow>, Fault> {
-        let rows = self.core.small_rows(self.live, from, to, max)?;
+        let rows = self.core.auxiliary_rows(self.live, from, to, max)?;
         for (key, value) in &rows {
             self.live.overlay.keep_row(key, Some(value));
         }

@@ -13,9 +13,9 @@
 //! 3. If the index flush is large, flush all memtables. The index flush later ingests files, which
 //!    are on the disk immediately. The rows in these files refer to the journal, so the journal up
 //!    to the flush point must already be on the disk.
-//! 4. Write the transfer ids and the histories of accounts and metadata, in key order. These rows
-//!    depend only on the flush point. After a crash, the interrupted index flush is repeated with
-//!    the same flush point, so it overwrites the surviving rows with the same rows.
+//! 4. Write the transfer ids and the transfer lists of accounts and metadata, in key order. These
+//!    rows depend only on the flush point. After a crash, the interrupted index flush is repeated
+//!    with the same flush point, so it overwrites the surviving rows with the same rows.
 //! 5. Write the pages of balances that have changed. A page contains the balances at the time when
 //!    it is copied, not those at the flush point. The page may therefore include the effects of
 //!    later entries, up to some log index E. The page is written to the memtables only after the
@@ -40,7 +40,7 @@ use quorate_machine::{Fault, Position};
 
 use crate::state::core::{ApplierState, Core};
 use crate::state::db::layout::{
-    IdKey, PAGE_ACCOUNTS, history_key, page_key, position, push_history, push_page_row,
+    IdKey, PAGE_ACCOUNTS, list_key, page_key, position, push_list, push_page_row,
 };
 use crate::state::db::meta::{BalancesTally, FlushPoint, IdsTally, Indexed, Indexing};
 use crate::state::db::table_checksum::TableChecksum;
@@ -227,7 +227,7 @@ impl Flusher {
         let mut ids = flush_state.ids;
         ids.merge(write_ids(&self.core, &job.transfer_index, large)?);
         self.core.point("seal:ids")?;
-        write_history(&self.core, &job.transfer_index, large)?;
+        write_transfer_lists(&self.core, &job.transfer_index, large)?;
         self.core.point("seal:history")?;
         let mut indexed = Indexed {
             transfers: job.flush_point,
@@ -387,8 +387,8 @@ impl BalancePages {
     }
 }
 
-// Steps of an index flush that write the transfer ids and the histories of the accounts to their
-// tables, as sorted rows.
+// Steps of an index flush that write the transfer ids and the transfer lists of the accounts to
+// their tables, as sorted rows.
 
 /// Number of rows that are read from memory before they are written together. Rows that follow each other in key order are far
 /// apart in memory, so each read is a cache miss. The processor can handle several misses at the same time, but only if there is
@@ -535,9 +535,14 @@ fn common_prefix(transfer_index: &TransferIndex) -> usize {
     if has_long { common.min(8) } else { common }
 }
 
-/// Writes the histories of the accounts, and then those of the pairs of metadata. A history consists of the journal positions of its
-/// transfers. The key of a row contains the number of the history and the first position. The value contains the following positions.
-fn write_history(core: &Core, transfer_index: &TransferIndex, large: bool) -> Result<(), Fault> {
+/// Writes the transfer lists of the accounts, and then those of the pairs of metadata. A transfer
+/// list consists of the journal positions of its transfers. The key of a row contains the number of
+/// the transfer list and the first position. The value contains the following positions.
+fn write_transfer_lists(
+    core: &Core,
+    transfer_index: &TransferIndex,
+    large: bool,
+) -> Result<(), Fault> {
     // Each integer consists of an account number and a slot number. Sorting the integers groups the transfers by account and
     // keeps their order.
     let mut postings: Vec<u64> = transfer_index
@@ -552,15 +557,15 @@ fn write_history(core: &Core, transfer_index: &TransferIndex, large: bool) -> Re
     postings.sort_unstable();
     let mut sink = Sink::new(core, Table::History, "history", large);
     let (mut row, mut positions) = (Vec::new(), Vec::new());
-    let mut put = |history, positions: &[Position]| {
+    let mut put = |list, positions: &[Position]| {
         row.clear();
         for two in positions.windows(2) {
-            push_history(two[0], two[1], &mut row);
+            push_list(two[0], two[1], &mut row);
         }
-        let key = history_key(history, positions[0]);
+        let key = list_key(list, positions[0]);
         sink.put(&key, &row)
     };
-    let max = core.tuning.history_row_max;
+    let max = core.tuning.list_row_max;
     for account in postings.chunk_by(|a, b| a >> 32 == b >> 32) {
         for part in account.chunks(max) {
             let slots = part.iter().map(|posting| low((*posting).into()));

@@ -1,4 +1,5 @@
-//! A state that closes its journal and has few accounts in memory, against the machine's memory, which forgets nothing.
+//! A state that archives its journal and has few accounts in memory, against the machine's memory,
+//! which forgets nothing.
 
 use std::fs;
 use std::path::Path;
@@ -28,14 +29,14 @@ pub(super) fn small(ingest: bool) -> Tuning {
     }
 }
 
-pub(super) fn with_cuts(seed: u64, count: u64) -> Vec<LogEntry> {
+pub(super) fn with_truncations(seed: u64, count: u64) -> Vec<LogEntry> {
     let mut workload = Workload::new(seed);
-    workload.has_cuts = true;
+    workload.has_truncations = true;
     workload.entries(count)
 }
 
-/// Closes the entries up to the last cut.
-pub(super) fn close_all(state: &State) -> Result<(), Fault> {
+/// Archives the entries up to the last truncation.
+pub(super) fn archive_all(state: &State) -> Result<(), Fault> {
     while state.view().history()?.pending.is_some() {
         if !state.close_next(&|| true)? {
             state.engine().flusher.join()?;
@@ -44,21 +45,22 @@ pub(super) fn close_all(state: &State) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Returns the dump of a memory without the records that `state` has closed.
+/// Returns the dump of a memory without the records that `state` has archived.
 pub(super) fn open_part(dump: &str, state: &State) -> String {
     let floor = state.core().floor();
-    let is_closed = |line: &&str| {
+    let is_archived = |line: &&str| {
         let index = line
             .strip_prefix("record ")
             .and_then(|rest| rest.split_once('.'));
         index.is_some_and(|(index, _)| index.parse::<u64>().unwrap() <= floor)
     };
     dump.split_inclusive('\n')
-        .filter(|line| !is_closed(line))
+        .filter(|line| !is_archived(line))
         .collect()
 }
 
-/// Applies `entries` one by one, closes each cut, and compares the replies. Calls `after` after each entry.
+/// Applies `entries` one by one, archives up to each truncation, and compares the replies. Calls
+/// `after` after each entry.
 fn run(state: &State, entries: &[LogEntry], after: impl Fn()) -> Memory {
     let mut memory = Memory::new();
     for entry in entries {
@@ -70,17 +72,18 @@ fn run(state: &State, entries: &[LogEntry], after: impl Fn()) -> Memory {
                 .replies;
             assert_eq!(replies, wanted, "entry {}", entry.id.index);
         }
-        close_all(state).unwrap();
+        archive_all(state).unwrap();
         after();
     }
     assert_eq!(state.applied().digest, memory.digest());
     memory
 }
 
-/// Returns a state in `dir` after a workload with cuts, and the memory after the same entries.
-fn closed(dir: &Path, seed: u64, ingest: bool) -> (State, Memory) {
+/// Returns a state in `dir` after a workload with truncations, and the memory after the same
+/// entries.
+fn archived(dir: &Path, seed: u64, ingest: bool) -> (State, Memory) {
     let state = open(&dir.join("state"), small(ingest), None);
-    let memory = run(&state, &with_cuts(seed, 90), || ());
+    let memory = run(&state, &with_truncations(seed, 90), || ());
     assert!(state.view().periods().len() > 5);
     (state, memory)
 }
@@ -91,10 +94,10 @@ fn seeds() -> std::ops::Range<u64> {
 }
 
 #[test]
-fn closing_changes_no_reply_and_no_read() {
+fn archiving_changes_no_reply_and_no_read() {
     for seed in seeds() {
         let (dir, ingest) = (unsynced_dir(), seed % 2 == 0);
-        let (state, memory) = closed(dir.path(), seed, ingest);
+        let (state, memory) = archived(dir.path(), seed, ingest);
         assert!(!state.core().read().unwrap().accounts.is_complete());
         reads::check(&state, &memory);
         state.close().unwrap();
@@ -121,7 +124,7 @@ fn no_reply_needs_a_period_file() {
         let (root, periods) = (dir.path().join("state"), dir.path().join("periods"));
         let state = open(&root, small(seed % 2 == 0), None);
         let delete = || drop(fs::remove_dir_all(&periods));
-        let memory = run(&state, &with_cuts(seed, 150), delete);
+        let memory = run(&state, &with_truncations(seed, 150), delete);
         let (view, mut archived) = (state.view(), 0);
         for (at, bytes) in memory.journal() {
             let record = Record::decode(bytes).unwrap();
@@ -171,8 +174,10 @@ fn no_reply_needs_a_period_file() {
 #[test]
 fn files_have_the_same_bytes_on_every_node_and_are_found_where_they_were_moved() {
     let (one, other, archive) = (unsynced_dir(), unsynced_dir(), unsynced_dir());
-    let ((state, memory), (twin, _)) =
-        (closed(one.path(), 3, true), closed(other.path(), 3, false));
+    let ((state, memory), (twin, _)) = (
+        archived(one.path(), 3, true),
+        archived(other.path(), 3, false),
+    );
     let periods = state.view().periods();
     assert_eq!(periods, twin.view().periods());
     for period in periods.iter().step_by(2) {
@@ -198,8 +203,10 @@ fn files_have_the_same_bytes_on_every_node_and_are_found_where_they_were_moved()
 #[test]
 fn a_changed_or_exchanged_file_is_named_and_never_read() {
     let (dir, other) = (unsynced_dir(), unsynced_dir());
-    let ((state, memory), (stranger, _)) =
-        (closed(dir.path(), 3, true), closed(other.path(), 4, true));
+    let ((state, memory), (stranger, _)) = (
+        archived(dir.path(), 3, true),
+        archived(other.path(), 4, true),
+    );
     let period = state.view().periods()[0];
     let path = state.view().period_path(&period).unwrap();
     let good = fs::read(&path).unwrap();
@@ -251,10 +258,10 @@ fn a_changed_or_exchanged_file_is_named_and_never_read() {
 #[test]
 fn a_checkpoint_brings_its_files_and_takes_none_away() {
     let (dir, other) = (unsynced_dir(), unsynced_dir());
-    let (state, memory) = closed(dir.path(), 5, true);
+    let (state, memory) = archived(dir.path(), 5, true);
     let periods = state.view().periods();
     let behind = open(&other.path().join("state"), small(true), None);
-    run(&behind, &with_cuts(5, 90)[..45], || ());
+    run(&behind, &with_truncations(5, 90)[..45], || ());
     // Only the node that is behind has the first file.
     fs::remove_file(state.view().period_path(&periods[0]).unwrap()).unwrap();
     for (name, files) in [("live", PeriodFiles::None), ("whole", PeriodFiles::Local)] {
@@ -281,7 +288,7 @@ fn at(index: u64, time_ns: u64, commands: &[Command<'_>]) -> LogEntry {
 }
 
 #[test]
-fn a_cut_is_due_by_age_and_by_size_and_ends_with_a_month() {
+fn a_truncation_is_due_by_age_and_by_size_and_ends_with_a_month() {
     let dir = unsynced_dir();
     let state = open(&dir.path().join("state"), small(true), None);
     // One entry an hour, from 00:00 on the 30th of January.
@@ -293,7 +300,7 @@ fn a_cut_is_due_by_age_and_by_size_and_ends_with_a_month() {
             .unwrap();
     }
     state.flush().unwrap();
-    let next = |now_ns, is_short| state.next_cut(now_ns, HOUR_NS, is_short).unwrap();
+    let next = |now_ns, is_disk_low| state.next_cut(now_ns, HOUR_NS, is_disk_low).unwrap();
     assert_eq!(
         next(hour(48), false),
         None,
@@ -329,7 +336,7 @@ fn a_cut_is_due_by_age_and_by_size_and_ends_with_a_month() {
         None,
         "the last cut is not closed yet"
     );
-    close_all(&state).unwrap();
+    archive_all(&state).unwrap();
     assert_eq!(next(hour(5000), false), None, "a cut causes no other one");
 }
 
@@ -386,8 +393,8 @@ fn only_a_limited_part_of_the_last_minute_stays() {
         state.apply(&[entry]).unwrap();
     }
     state.flush().unwrap();
-    for is_short in [false, true] {
-        let next = state.next_cut(HOUR_NS, HOUR_NS, is_short).unwrap();
+    for is_disk_low in [false, true] {
+        let next = state.next_cut(HOUR_NS, HOUR_NS, is_disk_low).unwrap();
         assert!(
             matches!(next, Some(39..=41)),
             "twenty entries fit: {next:?}"
@@ -396,7 +403,7 @@ fn only_a_limited_part_of_the_last_minute_stays() {
 }
 
 #[test]
-fn a_journal_that_lacks_an_entry_is_not_closed() {
+fn a_journal_that_lacks_an_entry_is_not_archived() {
     // The large values leave marks, and a start forgets them.
     for (bytes, restarts) in [(1, false), (300_000, false), (300_000, true)] {
         let dir = unsynced_dir();
@@ -435,7 +442,7 @@ fn a_journal_that_lacks_an_entry_is_not_closed() {
 #[test]
 fn a_snapshot_knows_the_right_hash_of_a_damaged_file() {
     let dir = unsynced_dir();
-    let (state, _) = closed(dir.path(), 5, true);
+    let (state, _) = archived(dir.path(), 5, true);
     let paths = [0, 1].map(|place| {
         state
             .view()
@@ -473,7 +480,7 @@ fn a_snapshot_may_be_removed_while_it_is_scrubbed() {
 }
 
 #[test]
-fn closing_waits_for_the_index_flush() {
+fn archiving_waits_for_the_index_flush() {
     let (dir, gate) = (unsynced_dir(), Arc::new(Mutex::new(())));
     let (waits, held) = (Arc::clone(&gate), gate.lock());
     let hook: Hook = Arc::new(move |name| {
@@ -486,10 +493,10 @@ fn closing_waits_for_the_index_flush() {
         at(2, 2, &[Command::Cut { last: 1 }]),
     ];
     state.apply(&entries).unwrap();
-    let is_closed = state.close_next(&|| true).unwrap();
+    let is_archived = state.close_next(&|| true).unwrap();
     drop(held);
-    close_all(&state).unwrap();
-    assert_eq!((is_closed, state.core().floor()), (false, 1));
+    archive_all(&state).unwrap();
+    assert_eq!((is_archived, state.core().floor()), (false, 1));
 }
 
 #[test]
@@ -508,7 +515,7 @@ fn old_values_leave_the_disk() {
         at(42, 42, &[Command::Cut { last: 41 }]),
     ];
     state.apply(&last).unwrap();
-    close_all(&state).unwrap();
+    archive_all(&state).unwrap();
     state.settle().unwrap();
     let tables = state.table_bytes().unwrap();
     assert!(matches!(tables[0], ("journal", 1..10_000)), "{tables:?}");
@@ -534,7 +541,7 @@ fn a_rewrite_of_the_journal_waits_for_its_pause_and_is_not_forgotten() {
             at(last + 1, last + 1, &[Command::Cut { last }]),
         ];
         state.apply(&entries).unwrap();
-        close_all(&state).unwrap();
+        archive_all(&state).unwrap();
     }
     assert_eq!([1, 3].map(is_there), [false, true]);
     state.engine().archiver.end_rewrite_pause();
@@ -545,7 +552,7 @@ fn a_rewrite_of_the_journal_waits_for_its_pause_and_is_not_forgotten() {
 #[test]
 fn lines_from_records_alone_never_contradict_those_from_the_state() {
     let (mut memory, mut told) = (Memory::new(), 0);
-    for entry in with_cuts(6, 300)
+    for entry in with_truncations(6, 300)
         .iter()
         .filter(|entry| entry.kind == Kind::Commands)
     {
@@ -585,14 +592,14 @@ fn lines_from_records_alone_never_contradict_those_from_the_state() {
 fn readers_find_every_transfer_while_it_moves_to_a_file() {
     let dir = unsynced_dir();
     let state = open(&dir.path().join("state"), small(true), None);
-    let entries = with_cuts(8, 90);
+    let entries = with_truncations(8, 90);
     let memory = memory(&entries);
     state.apply(&entries).unwrap();
     std::thread::scope(|scope| {
-        let closing = scope.spawn(|| close_all(&state).unwrap());
+        let archiving = scope.spawn(|| archive_all(&state).unwrap());
         loop {
             reads::check(&state, &memory);
-            if closing.is_finished() {
+            if archiving.is_finished() {
                 break;
             }
         }
@@ -607,19 +614,19 @@ fn a_scan_with_low_priority_ends_when_the_journal_has_grown_much() {
         ..small(false)
     };
     let state = open(&dir.path().join("state"), tuning, None);
-    let entries = with_cuts(1, 90);
+    let entries = with_truncations(1, 90);
     let mut entries = entries.chunks(1);
     let pending = || state.view().history().unwrap().pending;
     while pending().is_none() {
         state.apply(entries.next().unwrap()).unwrap();
     }
     state.engine().flusher.run_now().unwrap();
-    let cut = pending();
+    let truncation = pending();
     let grow = || {
         state.core().counters.journal_bytes.add(1);
         true
     };
     assert!(!state.close_next(&grow).unwrap());
-    assert_eq!(pending(), cut);
+    assert_eq!(pending(), truncation);
     assert!(state.close_next(&|| true).unwrap());
 }
