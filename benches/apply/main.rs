@@ -3,12 +3,14 @@
 //! `cargo bench --bench apply -- [--transfers N] [--accounts N] [--ids random|ordered] [--metadata N] [--level N] [--keys N]
 //! [--rate N] [--snapshots N] [--dir PATH] [--json]`
 //!
-//! Entries of 8,190 transfers between uniformly drawn accounts, each with an id of 26 characters, one in 8,190 a retry of an old
-//! transfer. `random` ids are random, `ordered` ones begin with their time, as ULIDs do. With `--metadata` each has a pair with one of
-//! so many values. The state has `--level`, and indexes these pairs from level 3 on. With `--keys` there are as many writes of
-//! 100 bytes to so many keys in their place, and each counts as a transfer. With `--rate` entries are handed over
-//! at that many transfers a second, otherwise as fast as they are taken. With `--snapshots` one is made beside, as a node does,
-//! whenever so many entries were applied.
+//! Entries of 8,190 transfers between uniformly drawn accounts, each with an id of 26 characters,
+//! one in 8,190 a retry of an old transfer. `random` ids are random, `ordered` ones begin with
+//! their time, as ULIDs do. With `--metadata` each has a pair with one of so many values. The state
+//! has `--level`, and indexes these pairs from cluster version 3 on. With `--keys` there are as
+//! many writes of 100 bytes to so many keys in their place, and each counts as a transfer. With
+//! `--rate` entries are handed over at that many transfers a second, otherwise as fast as they are
+//! taken. With `--snapshots` one is made beside, as a node does, whenever so many entries were
+//! applied.
 //!
 //! CPU is that of the whole process, RocksDB's threads, index flushes and compaction included, up
 //! to when nothing is left to compact, less what the main thread used while it generated entries
@@ -43,7 +45,7 @@ struct Args {
     accounts: u64,
     ordered: bool,
     metadata: u64,
-    level: u8,
+    cluster_version: u8,
     keys: u64,
     rate: Option<u64>,
     snapshots: Option<u64>,
@@ -57,7 +59,7 @@ fn args() -> Args {
         accounts: 10_000,
         ordered: false,
         metadata: 0,
-        level: entry::RULES,
+        cluster_version: entry::RULES,
         keys: 0,
         rate: None,
         snapshots: None,
@@ -77,7 +79,7 @@ fn args() -> Args {
             "--accounts" => args.accounts = number(value()),
             "--ids" => args.ordered = value() == "ordered",
             "--metadata" => args.metadata = number(value()),
-            "--level" => args.level = value().parse().expect("a number"),
+            "--level" => args.cluster_version = value().parse().expect("a number"),
             "--keys" => args.keys = number(value()),
             "--rate" => args.rate = Some(number(value())),
             "--snapshots" => args.snapshots = Some(number(value())),
@@ -201,8 +203,9 @@ fn log_entry(index: u64, body: Vec<u8>) -> LogEntry {
     }
 }
 
-/// Raises the level, and creates the ledger and the accounts; returns the last index used.
-fn set_up(state: &State, level: u8, accounts: u64) -> u64 {
+/// Raises the cluster version, and creates the ledger and the accounts; returns the last index
+/// used.
+fn set_up(state: &State, cluster_version: u8, accounts: u64) -> u64 {
     let ledger = entry::assemble(
         &[Command::CreateLedger(NewLedger {
             id: "main",
@@ -211,7 +214,7 @@ fn set_up(state: &State, level: u8, accounts: u64) -> u64 {
         })],
         1,
     );
-    let first = [log_entry(1, entry::switch(level)), log_entry(2, ledger)];
+    let first = [log_entry(1, entry::switch(cluster_version)), log_entry(2, ledger)];
     state.apply(&first).unwrap();
     let (mut index, mut made) = (2, 0);
     while made < accounts {
@@ -325,7 +328,7 @@ fn run(args: &Args, dir: &Path) -> Run {
     std::fs::create_dir_all(dir).unwrap();
     let state = State::open(&dir.join("state"), StateOptions::default()).unwrap();
     let mut snapshots = Snapshots::new(state.clone(), dir);
-    let mut index = set_up(&state, args.level, args.accounts);
+    let mut index = set_up(&state, args.cluster_version, args.accounts);
     let mut generator = Generator {
         random: 42,
         accounts: args.accounts,

@@ -488,7 +488,7 @@ fn check_refused(path: &Path) -> Result<(), OpenError> {
 /// entries.
 fn check_log(path: &Path) -> Result<(), OpenError> {
     let log_dir = path.join(LOG);
-    if [log::FRESH, log::WITNESS]
+    if [log::FRESH, log::SYNC_MARK]
         .iter()
         .any(|name| log_dir.join(name).exists())
     {

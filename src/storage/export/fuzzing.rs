@@ -14,7 +14,7 @@ type Fields = (
     Vec<LogEntry>,
 );
 
-/// Reads the answer of a node as the first and as the second page of an export, with correct checksums of the journal rows.
+/// Reads the response of a node as the first and as the second page of an export, with correct checksums of the journal rows.
 pub(crate) fn export(bytes: &[u8]) {
     let Ok(mut page) = postcard::from_bytes::<Fields>(bytes) else {
         return;

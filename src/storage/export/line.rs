@@ -126,11 +126,11 @@ pub(crate) fn accounts(entry: &LogEntry) -> Result<Vec<u64>, Fault> {
 /// Applies `entry` to `state`, and returns the lines for its commands.
 pub(crate) fn apply(state: &mut Memory, entry: &LogEntry) -> Result<Vec<Line>, Fault> {
     let outcome = state.apply_in_term(entry.id.term, entry.id.index, &entry.body)?;
-    answered(state, entry, outcome.time_ns, &outcome.replies)
+    replied(state, entry, outcome.time_ns, &outcome.replies)
 }
 
 /// Returns the lines for the commands of `entry`, which `state` has just applied with these `replies`.
-pub(super) fn answered(
+pub(super) fn replied(
     state: &mut dyn Store,
     entry: &LogEntry,
     time_ns: u64,
@@ -152,13 +152,13 @@ pub(crate) fn pair(
     records: &[Record<'_>],
     name: &Name<'_>,
 ) -> Result<Vec<Line>, Fault> {
-    let mut answers = BTreeMap::new();
+    let mut stored_replies = BTreeMap::new();
     // The refusal in each record, by the type of its command and its object. A put is identified by its position instead.
     let mut recorded = BTreeMap::new();
     for record in records {
         let (f, object) = match record {
-            Record::Answered(answer) => {
-                answers.insert(answer.key, answer.reply);
+            Record::Answered(stored) => {
+                stored_replies.insert(stored.key, stored.reply);
                 continue;
             }
             Record::KvPut(put) => ("put", put.meta.modified.to_string()),
@@ -177,7 +177,7 @@ pub(crate) fn pair(
     let mut open = Vec::new();
     for (command, blank) in &commands(entry, time_ns)? {
         let (key, plain) = unwrap(command);
-        if let Some(reply) = key.and_then(|key| answers.remove(key)) {
+        if let Some(reply) = key.and_then(|key| stored_replies.remove(key)) {
             lines.add(
                 command,
                 &Reply::from_bytes(reply).map_err(Fault::new)?,

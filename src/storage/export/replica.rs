@@ -38,7 +38,7 @@ impl Replica for Scratch {
     fn apply(&mut self, entry: &LogEntry) -> Result<Vec<Line>, Fault> {
         let replies = self.execute(entry)?;
         let time_ns = self.applied().time_ns;
-        self.read(|state| line::answered(state, entry, time_ns, &replies))
+        self.read(|state| line::replied(state, entry, time_ns, &replies))
     }
 
     fn digest(&self) -> [u8; 32] {

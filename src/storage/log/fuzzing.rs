@@ -7,7 +7,7 @@ use super::record::{BLOCK, BLOCK_LEN, Chain, Encoder, Group, Head, Position, Rea
 use super::scan::{segment_name, verify_on};
 use super::shape::{LogOptions, LogState, Shape};
 use super::sync_mark;
-use super::sync_mark::{Witness, WitnessFile};
+use super::sync_mark::{SyncMark, SyncMarkFile};
 use super::wal::Wal;
 
 const UUID: &str = "fuzzing";
@@ -87,7 +87,7 @@ fn begin() -> Position {
 fn disk(head: &Head, segment: Vec<u8>) -> ModelDisk {
     let disk = ModelDisk::new();
     disk.replace(&segment_name(1), Some(segment));
-    let witness = Witness {
+    let mark = SyncMark {
         uuid: head.uuid.clone(),
         sequence: 0,
         epoch: 1,
@@ -99,7 +99,7 @@ fn disk(head: &Head, segment: Vec<u8>) -> ModelDisk {
             ..head.shape.state
         },
     };
-    WitnessFile::create(&disk, &witness).expect("the disk is intact");
+    SyncMarkFile::create(&disk, &mark).expect("the disk is intact");
     disk
 }
 

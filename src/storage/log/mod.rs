@@ -6,14 +6,14 @@
 //!
 //! **Data flow.** [`Log`] puts each operation in a queue and each entry in a cache ([`shared`]), so the consensus core never waits
 //! for the disk when it writes. The [`writer`] takes the whole queue. [`wal`] writes the operations as one group to the current
-//! segment, syncs the segment once, and then writes the [`witness`]. After that, the writer notifies the waiting callers. The
+//! segment, syncs the segment once, and then writes the [`sync_mark`]. After that, the writer notifies the waiting callers. The
 //! format is described in [`record`]. When the log is opened, [`scan`] checks that nothing is missing, and [`wal`] makes the
 //! entries durable. All file access goes through [`disk`]. Tests replace the disk with [`model`], which simulates crashes.
 //!
 //! | file | content |
 //! |---|---|
 //! | `0000000001.log` ... | segments; the oldest are deleted once all their entries are purged |
-//! | `witness` | position up to which the log is known to be durable |
+//! | `witness` | the sync mark: the position up to which the log is known to be durable |
 //! | `fresh` | mark of a directory in which no log was opened yet; created with the data directory |
 //! | `spare`, `next`, `tail` | unfinished files, deleted when the log is opened |
 //! | `torn-...` | copies of the last two torn tails that were cut off, for diagnosis |
@@ -57,8 +57,9 @@ use super::LogEntry;
 use super::histogram::Counted;
 use crate::OpenError;
 
-/// Name of the witness file. This file exists in every directory where a log was ever opened.
-pub(crate) const WITNESS: &str = sync_mark::NAME;
+/// Name of the file of the sync mark. This file exists in every directory where a log was ever
+/// opened.
+pub(crate) const SYNC_MARK: &str = sync_mark::NAME;
 
 /// Handle to the log. All clones refer to the same log. Dropping the last clone closes the log, as [`Log::close`] does.
 #[derive(Clone)]

@@ -471,9 +471,10 @@ impl<'a> Reader<'a> {
     }
 }
 
-// The header block of a segment, and the encoding of such blocks. The witness file uses the same encoding.
+// The header block of a segment, and the encoding of such blocks. The sync mark uses the same
+// encoding.
 
-/// Version of the format of segments and of the witness file.
+/// Version of the format of segments and of the sync mark.
 pub const FORMAT: u32 = 1;
 
 /// Maximum length of a node uuid, in bytes.

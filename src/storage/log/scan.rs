@@ -1,8 +1,9 @@
 //! Reads the whole log without changing it, and checks that no acknowledged operation is missing.
 //!
-//! The segments form one stream of records. In an intact log, this stream has no break before the position in the witness file.
-//! If the stream ends at that position or later, data after its end is a torn tail: an incomplete write that was never
-//! acknowledged. Any other damage is an error, which is reported with file and offset.
+//! The segments form one stream of records. In an intact log, this stream has no break before the
+//! position in the sync mark. If the stream ends at that position or later, data after its end is a
+//! torn tail: an incomplete write that was never acknowledged. Any other damage is an error, which
+//! is reported with file and offset.
 
 use std::collections::VecDeque;
 use std::fmt::Display;
@@ -17,7 +18,7 @@ use super::record::{
 };
 use super::shape::{LogState, Op, Shape};
 use super::sync_mark;
-use super::sync_mark::Witness;
+use super::sync_mark::SyncMark;
 use crate::OpenError;
 
 /// Name of the file that marks a log as fresh: no log was ever opened in the directory. All other files in such a directory may
@@ -93,8 +94,8 @@ pub struct Scan {
     /// Position where the stream of records ends.
     pub end: Position,
     pub tail: Tail,
-    pub witness: Witness,
-    /// Number of the slot in the witness file for the next write.
+    pub mark: SyncMark,
+    /// Number of the slot in the sync mark for the next write.
     pub slot: usize,
     seen: bool,
     tag: [u8; 16],
@@ -103,13 +104,13 @@ pub struct Scan {
 /// Reads the log on `disk`. If `uuid` is given, the log must belong to that node.
 pub fn scan<D: Disk>(disk: &D, uuid: Option<&str>) -> Result<Scan, OpenError> {
     let numbers = segment_numbers(disk)?;
-    let (witness, slot) = sync_mark::load(disk)
+    let (mark, slot) = sync_mark::load(disk)
         .map_err(|reason| refusal(format_args!("file {}: {reason}", sync_mark::NAME)))?;
-    let uuid = uuid.unwrap_or(&witness.uuid).to_owned();
-    if witness.uuid != uuid {
-        return Err(foreign(sync_mark::NAME, &witness.uuid, &uuid));
+    let uuid = uuid.unwrap_or(&mark.uuid).to_owned();
+    if mark.uuid != uuid {
+        return Err(foreign(sync_mark::NAME, &mark.uuid, &uuid));
     }
-    check_present(&numbers, &witness)?;
+    check_present(&numbers, &mark)?;
     let mut scan = Scan {
         segments: Vec::new(),
         index: Index::default(),
@@ -120,7 +121,7 @@ pub fn scan<D: Disk>(disk: &D, uuid: Option<&str>) -> Result<Scan, OpenError> {
             offset: 0,
         },
         tail: Tail::default(),
-        witness,
+        mark,
         slot,
         seen: false,
         tag: tag(&uuid),
@@ -142,13 +143,13 @@ fn segment_numbers<D: Disk>(disk: &D) -> Result<Vec<u32>, OpenError> {
     Ok(numbers)
 }
 
-/// Fails if a segment is missing. `numbers` are the numbers of the segments in the directory. The numbers must not have a gap,
-/// and must include the segment that the witness file refers to.
-fn check_present(numbers: &[u32], witness: &Witness) -> Result<(), OpenError> {
+/// Fails if a segment is missing. `numbers` are the numbers of the segments in the directory. The
+/// numbers must not have a gap, and must include the segment that the sync mark refers to.
+fn check_present(numbers: &[u32], mark: &SyncMark) -> Result<(), OpenError> {
     let (Some(first), Some(last)) = (numbers.first(), numbers.last()) else {
         return Err(refusal("the witness file exists, but no log segment does"));
     };
-    let named = witness.position.segment;
+    let named = mark.position.segment;
     let missing =
         (*first..=*last.max(&named)).find(|number| numbers.binary_search(number).is_err());
     match missing {
@@ -226,7 +227,7 @@ impl Scan {
                 segment: number,
                 offset: at as u64,
             };
-            self.compare_witness()?;
+            self.compare_sync_mark()?;
             match read_record(&bytes, at, self.chain) {
                 Err(reason) => break reason,
                 Ok((record, end, chain)) => {
@@ -252,11 +253,11 @@ impl Scan {
         Ok(())
     }
 
-    fn compare_witness(&mut self) -> Result<(), OpenError> {
-        if self.end != self.witness.position {
+    fn compare_sync_mark(&mut self) -> Result<(), OpenError> {
+        if self.end != self.mark.position {
             return Ok(());
         }
-        if !self.witness.agrees(self.chain, &self.shape) {
+        if !self.mark.agrees(self.chain, &self.shape) {
             let Position { segment, offset } = self.end;
             let name = segment_name(segment);
             return Err(refusal(format_args!(
@@ -318,10 +319,11 @@ impl Scan {
         Ok(())
     }
 
-    /// Fails if the stream ends before the position in the witness file, or if entries are missing at the beginning of the log.
+    /// Fails if the stream ends before the position in the sync mark, or if entries are missing at
+    /// the beginning of the log.
     fn check_end(&self) -> Result<(), OpenError> {
         if !self.seen && !mutants::on(Mutant::LogDamageSkipped) {
-            let Position { segment, offset } = self.witness.position;
+            let Position { segment, offset } = self.mark.position;
             return Err(refusal(format_args!(
                 "{}, but the log was acknowledged up to file {}, offset {offset}",
                 self.end_text(),
@@ -341,8 +343,8 @@ impl Scan {
 
     /// Returns whether the log was closed cleanly and has not been written since.
     pub fn is_clean(&self) -> bool {
-        self.witness.clean
-            && self.witness.position == self.end
+        self.mark.clean
+            && self.mark.position == self.end
             && self.tail.torn.is_empty()
             && self.end.offset.is_multiple_of(BLOCK)
     }
@@ -503,6 +505,6 @@ pub fn verify_on<D: Disk>(disk: &D) -> Result<Report, OpenError> {
         state: scan.shape.state,
         is_clean: scan.is_clean(),
         torn_bytes: scan.tail.torn.len() as u64,
-        node_uuid: Some(scan.witness.uuid),
+        node_uuid: Some(scan.mark.uuid),
     })
 }

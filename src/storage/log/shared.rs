@@ -88,8 +88,8 @@ pub struct QueuedWork {
 pub enum Wake {
     /// An operation must be written immediately.
     Work,
-    /// No operation must be written immediately, but an operation without a waiting caller has been queued long enough, or a sync
-    /// of the witness file is due.
+    /// No operation must be written immediately, but an operation without a waiting caller has been
+    /// queued long enough, or a sync of the sync mark is due.
     Idle,
     /// The log was closed.
     Stop,
@@ -171,9 +171,9 @@ impl Shared {
         self.wake.notify_one();
     }
 
-    /// Waits until the writer has something to do. An operation without a waiting caller is due once it has been queued for
-    /// `patience`. The next sync of the witness file is due at `witness_due`.
-    pub fn wait(&self, witness_due: Option<Instant>, patience: Duration) -> Wake {
+    /// Waits until the writer has something to do. An operation without a waiting caller is due
+    /// once it has been queued for `patience`. The next sync of the sync mark is due at `mark_due`.
+    pub fn wait(&self, mark_due: Option<Instant>, patience: Duration) -> Wake {
         let mut inner = self.lock();
         loop {
             if inner.queue.since.is_some() {
@@ -183,7 +183,7 @@ impl Shared {
                 return Wake::Stop;
             }
             let queue_due = inner.queue.riding_since.map(|since| since + patience);
-            let Some(due) = queue_due.into_iter().chain(witness_due).min() else {
+            let Some(due) = queue_due.into_iter().chain(mark_due).min() else {
                 inner = self
                     .wake
                     .wait(inner)
@@ -199,8 +199,8 @@ impl Shared {
         }
     }
 
-    /// Returns whether an operation is due, by the same rules as in [`Shared::wait`]. Syncs of the witness file are not
-    /// considered.
+    /// Returns whether an operation is due, by the same rules as in [`Shared::wait`]. Syncs of the
+    /// sync mark are not considered.
     pub fn is_due(&self, patience: Duration) -> bool {
         let inner = self.lock();
         let riding = inner.queue.riding_since;

@@ -1,11 +1,13 @@
-//! The witness file of the log. This small file records the end of the durable part of the log.
+//! The sync mark of the log. This small file records the end of the durable part of the log.
 //!
-//! After a power cut, the end of the log may be damaged. The log alone does not show whether this is a torn tail, which was never
-//! acknowledged, or whether acknowledged records are lost. With the witness, the node can distinguish the two cases. The witness
-//! is written after each sync of the log and before the acknowledgement, but it is not synced immediately. If only the process
-//! was killed, the witness is therefore up to date. The witness is synced a few times per second, so it can be slightly out of
-//! date after a power cut. The witness is never ahead of the log. The position in the witness never decreases, because the stream
-//! of records only grows: even a truncation is written as a record.
+//! After a power cut, the end of the log may be damaged. The log alone does not show whether this
+//! is a torn tail, which was never acknowledged, or whether acknowledged records are lost. With the
+//! sync mark, the node can distinguish the two cases. The sync mark is written after each sync of
+//! the log and before the acknowledgement, but it is not synced immediately. If only the process
+//! was killed, the sync mark is therefore up to date. The sync mark is synced a few times per
+//! second, so it can be slightly out of date after a power cut. The sync mark is never ahead of the
+//! log. The position in the sync mark never decreases, because the stream of records only grows:
+//! even a truncation is written as a record.
 //!
 //! The file has two slots of 4 KiB. All writes between two syncs of the file go to the same slot. After each sync, the writes go
 //! to the other slot. At least one slot is therefore intact after a power cut. For the same reason, the first write after the log
@@ -25,7 +27,7 @@ use super::shape::{LogState, Shape};
 #[cfg(test)]
 mod tests;
 
-/// Name of the witness file.
+/// Name of the file of the sync mark.
 pub const NAME: &str = "witness";
 
 /// Maximum length of the content of a slot, including its checksum. This is one sector, which a disk writes either completely or
@@ -34,12 +36,12 @@ const SECTOR_LEN: usize = 512;
 
 const MAGIC: [u8; 8] = *b"QUORWIT\0";
 
-/// Content of the witness file: the state of the log when the witness was written.
+/// Content of the sync mark: the state of the log when the mark was written.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Witness {
+pub struct SyncMark {
     /// Uuid of the node that the log belongs to.
     pub uuid: String,
-    /// Number of times that the witness has been written. This number shows which slot is newer.
+    /// Number of times that the sync mark has been written. This number shows which slot is newer.
     pub sequence: u64,
     /// Number of times that the log has been opened.
     pub epoch: u64,
@@ -53,9 +55,9 @@ pub struct Witness {
     pub state: LogState,
 }
 
-impl Witness {
-    /// Returns whether the log matches the witness. `chain` and `shape` are the chain hash and the state of the log at
-    /// [`Witness::position`].
+impl SyncMark {
+    /// Returns whether the log matches the sync mark. `chain` and `shape` are the chain hash and
+    /// the state of the log at [`SyncMark::position`].
     pub fn agrees(&self, chain: Chain, shape: &Shape) -> bool {
         let state = LogState {
             committed: None,
@@ -81,12 +83,12 @@ impl Witness {
         slot
     }
 
-    fn decode(slot: &[u8]) -> Result<Witness, BlockError> {
+    fn decode(slot: &[u8]) -> Result<SyncMark, BlockError> {
         let mut reader = open_block(MAGIC, slot, SECTOR_LEN)?;
         // Both numbers grow by one when the log is opened.
         let number = |reader: &mut Reader<'_>| reader.u64().filter(|number| *number < u64::MAX);
-        let witness = (|| {
-            Some(Witness {
+        let mark = (|| {
+            Some(SyncMark {
                 sequence: number(&mut reader)?,
                 epoch: number(&mut reader)?,
                 clean: reader.flag()?,
@@ -104,16 +106,17 @@ impl Witness {
                 uuid: reader.text()?.to_owned(),
             })
         })();
-        witness.ok_or(BlockError::Unreadable)
+        mark.ok_or(BlockError::Unreadable)
     }
 }
 
-/// Returns the newest intact witness, and the number of the slot for the next write. This is the slot that may not be durable:
-/// the damaged slot if there is one, and otherwise the newer slot. If no slot can be used, `Err` holds the reason.
-pub fn load<D: Disk>(disk: &D) -> Result<(Witness, usize), String> {
+/// Returns the newest intact sync mark, and the number of the slot for the next write. This is the
+/// slot that may not be durable: the damaged slot if there is one, and otherwise the newer slot. If
+/// no slot can be used, `Err` holds the reason.
+pub fn load<D: Disk>(disk: &D) -> Result<(SyncMark, usize), String> {
     let file = disk.open(NAME).map_err(|error| error.to_string())?;
     let bytes = read_all(&*file).map_err(|error| error.to_string())?;
-    let slot = |at: usize| Witness::decode(bytes.get(at * BLOCK_LEN..).unwrap_or_default());
+    let slot = |at: usize| SyncMark::decode(bytes.get(at * BLOCK_LEN..).unwrap_or_default());
     match (slot(0), slot(1)) {
         (Err(newer @ BlockError::Newer(_)), _) | (_, Err(newer @ BlockError::Newer(_))) => {
             Err(newer.to_string())
@@ -126,48 +129,48 @@ pub fn load<D: Disk>(disk: &D) -> Result<(Witness, usize), String> {
     }
 }
 
-/// The witness file, open for writing.
-pub struct WitnessFile {
+/// The file of the sync mark, open for writing.
+pub struct SyncMarkFile {
     file: Arc<dyn File>,
-    /// Number of the slot for the next write. The other slot is synced and holds an older witness.
+    /// Number of the slot for the next write. The other slot is synced and holds an older sync
+    /// mark.
     hot: usize,
     dirty: bool,
 }
 
-impl WitnessFile {
-    /// Creates the file with `witness` in both slots and syncs it. The caller must sync the directory.
-    pub fn create<D: Disk>(disk: &D, witness: &Witness) -> io::Result<()> {
+impl SyncMarkFile {
+    /// Creates the file with `mark` in both slots and syncs it. The caller must sync the directory.
+    pub fn create<D: Disk>(disk: &D, mark: &SyncMark) -> io::Result<()> {
         let file = disk.create(NAME)?;
         preallocate(&*file, 2 * BLOCK)?;
-        let slot = witness.encode();
+        let slot = mark.encode();
         file.write(0, &[IoSlice::new(&slot), IoSlice::new(&slot)])?;
         file.sync()
     }
 
     /// Opens the file for writing. The next write goes to slot `hot`.
-    pub fn open<D: Disk>(disk: &D, hot: usize) -> io::Result<WitnessFile> {
-        Ok(WitnessFile {
+    pub fn open<D: Disk>(disk: &D, hot: usize) -> io::Result<SyncMarkFile> {
+        Ok(SyncMarkFile {
             file: disk.open_to_write(NAME)?,
             hot,
             dirty: false,
         })
     }
 
-    /// Writes `witness` to the file, but does not sync the file.
-    pub fn write(&mut self, witness: &Witness) -> io::Result<()> {
+    /// Writes `mark` to the file, but does not sync the file.
+    pub fn write(&mut self, mark: &SyncMark) -> io::Result<()> {
         let offset = BLOCK * u64::from(self.hot == 1);
-        self.file
-            .write(offset, &[IoSlice::new(&witness.encode())])?;
+        self.file.write(offset, &[IoSlice::new(&mark.encode())])?;
         self.dirty = true;
         Ok(())
     }
 
-    /// Returns whether the newest witness is not synced yet.
+    /// Returns whether the newest sync mark is not synced yet.
     pub fn is_dirty(&self) -> bool {
         self.dirty
     }
 
-    /// Syncs the newest witness and switches to the other slot.
+    /// Syncs the newest sync mark and switches to the other slot.
     pub fn sync(&mut self) -> io::Result<()> {
         if self.dirty {
             self.file.sync()?;

@@ -19,7 +19,7 @@ use super::scan::{
 };
 use super::shape::{LogOptions, LogState, Op, Shape};
 use super::sync_mark;
-use super::sync_mark::{Witness, WitnessFile};
+use super::sync_mark::{SyncMark, SyncMarkFile};
 use crate::{OpenError, crash};
 
 /// The log, open for writing.
@@ -36,8 +36,8 @@ pub struct Wal<D: Disk> {
     pub chain: Chain,
     /// State of the log after all durable operations.
     pub shape: Shape,
-    pub witness: WitnessFile,
-    pub witness_sequence: u64,
+    pub mark: SyncMarkFile,
+    pub mark_sequence: u64,
     /// State of the spare file that will become the next segment.
     pub next: Next,
     /// Numbers of the segments that are no longer needed. The segments must be removed in this order.
@@ -60,7 +60,7 @@ pub struct WrittenGroup {
 }
 
 impl<D: Disk> Wal<D> {
-    /// Writes `ops` in order. On return, they are durable, and the witness file records this.
+    /// Writes `ops` in order. On return, they are durable, and the sync mark records this.
     ///
     /// # Errors
     /// If the disk fails. Some of the operations may then be written, so every later call fails.
@@ -87,13 +87,13 @@ impl<D: Disk> Wal<D> {
         })
     }
 
-    /// Syncs the witness file.
+    /// Syncs the sync mark.
     ///
     /// # Errors
     /// If the disk fails. Every later call then fails, too.
-    pub fn sync_witness(&mut self) -> io::Result<()> {
+    pub fn persist_mark(&mut self) -> io::Result<()> {
         crash::at("witness:begin");
-        self.guarded(|wal| wal.witness.sync())
+        self.guarded(|wal| wal.mark.sync())
     }
 
     /// Closes the log, and records durably that it was closed cleanly. The tail then need not be rewritten when the log is opened
@@ -103,9 +103,9 @@ impl<D: Disk> Wal<D> {
     /// If the disk fails.
     pub fn close(mut self) -> io::Result<()> {
         self.guarded(|wal| {
-            let witness = wal.witnessed(true);
-            wal.witness.write(&witness)?;
-            wal.witness.sync()
+            let mark = wal.next_mark(true);
+            wal.mark.write(&mark)?;
+            wal.mark.sync()
         })
     }
 
@@ -212,7 +212,7 @@ impl<D: Disk> Wal<D> {
         for op in ops {
             self.shape.apply(op);
         }
-        self.witness_now()?;
+        self.mark_now()?;
         crash::at("log:witnessed");
         if ops.iter().any(|op| matches!(op, Op::Purge(_))) {
             self.release_segments()?;
@@ -220,16 +220,16 @@ impl<D: Disk> Wal<D> {
         Ok(())
     }
 
-    fn witness_now(&mut self) -> io::Result<()> {
-        let witness = self.witnessed(false);
-        self.witness.write(&witness)
+    fn mark_now(&mut self) -> io::Result<()> {
+        let mark = self.next_mark(false);
+        self.mark.write(&mark)
     }
 
-    pub fn witnessed(&mut self, clean: bool) -> Witness {
-        self.witness_sequence += 1;
-        Witness {
+    pub fn next_mark(&mut self, clean: bool) -> SyncMark {
+        self.mark_sequence += 1;
+        SyncMark {
             uuid: self.uuid.clone(),
-            sequence: self.witness_sequence,
+            sequence: self.mark_sequence,
             epoch: self.epoch,
             clean,
             position: self.end,
@@ -277,9 +277,10 @@ impl<D: Disk> Wal<D> {
             segment: number,
             offset: BLOCK,
         };
-        // The witness file is synced immediately, so that the loss of the new segment is detected even after a power cut.
-        self.witness_now()?;
-        self.witness.sync()
+        // The sync mark is synced immediately, so that the loss of the new segment is detected even
+        // after a power cut.
+        self.mark_now()?;
+        self.mark.sync()
     }
 
     /// Marks the oldest segments for removal if they have no entries left.
@@ -296,8 +297,9 @@ impl<D: Disk> Wal<D> {
         }
         if self.unneeded.len() > before {
             crash::at("purge:released");
-            // The witness file is synced before the removal, because its copy on the disk must not refer to a removed segment.
-            self.witness.sync()?;
+            // The sync mark is synced before the removal, because its copy on the disk must not
+            // refer to a removed segment.
+            self.mark.sync()?;
         }
         Ok(())
     }
@@ -562,7 +564,7 @@ fn create<D: Disk>(disk: &D, uuid: &str, options: &LogOptions) -> io::Result<()>
     preallocate(&*file, options.segment_bytes)?;
     file.write(0, &[IoSlice::new(&head.encode())])?;
     file.sync()?;
-    let witness = Witness {
+    let mark = SyncMark {
         uuid: uuid.to_owned(),
         sequence: 0,
         epoch: 0,
@@ -574,7 +576,7 @@ fn create<D: Disk>(disk: &D, uuid: &str, options: &LogOptions) -> io::Result<()>
         chain: head.chain,
         state: LogState::default(),
     };
-    WitnessFile::create(disk, &witness)?;
+    SyncMarkFile::create(disk, &mark)?;
     disk.sync_dir()?;
     disk.remove(FRESH)?;
     disk.sync_dir()
@@ -612,26 +614,27 @@ fn recover<D: Disk>(
         files,
     };
     let mut wal = Wal {
-        witness: WitnessFile::open(&disk, scan.slot)?,
+        mark: SyncMarkFile::open(&disk, scan.slot)?,
         disk,
         options,
         uuid: uuid.to_owned(),
         tag: tag(uuid),
-        epoch: scan.witness.epoch + 1,
+        epoch: scan.mark.epoch + 1,
         segments: scan.segments.into(),
         end: scan.end,
         chain: scan.chain,
         shape: scan.shape,
-        witness_sequence: scan.witness.sequence,
+        mark_sequence: scan.mark.sequence,
         next: Next::Missing,
         unneeded: Vec::new(),
         made: Vec::new(),
         failed: false,
     };
-    // From now on, the recovered operations count as acknowledged, so the position in the witness file must include them.
-    let witness = wal.witnessed(false);
-    wal.witness.write(&witness)?;
-    wal.witness.sync()?;
+    // From now on, the recovered operations count as acknowledged, so the position in the sync mark
+    // must include them.
+    let mark = wal.next_mark(false);
+    wal.mark.write(&mark)?;
+    wal.mark.sync()?;
     wal.release_segments()?;
     Ok((wal, recovered))
 }
@@ -647,7 +650,7 @@ fn keep_torn<D: Disk>(disk: &D, scan: &Scan) -> io::Result<()> {
         return Ok(());
     }
     let Position { segment, offset } = scan.end;
-    let name = format!("{TORN}{segment}-{offset}-{}", scan.witness.epoch);
+    let name = format!("{TORN}{segment}-{offset}-{}", scan.mark.epoch);
     // If an earlier attempt to open the log was interrupted, it may have left a file with this name.
     disk.remove(&name)?;
     let file = disk.create(&name)?;

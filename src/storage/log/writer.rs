@@ -25,7 +25,7 @@ pub struct LogWriter<D: Disk> {
     chores: Option<ChoreThread<D>>,
     /// Operations that were taken from the queue but are not written yet.
     begun: Option<QueuedWork>,
-    witness_synced: Instant,
+    mark_synced: Instant,
     witness_sync: Duration,
 }
 
@@ -37,7 +37,7 @@ impl<D: Disk> LogWriter<D> {
             shared,
             chores: None,
             begun: None,
-            witness_synced: now(),
+            mark_synced: now(),
         }
     }
 
@@ -94,17 +94,17 @@ impl<D: Disk> LogWriter<D> {
 
     /// Returns whether [`LogWriter::sync_witness`] is due.
     pub fn is_witness_due(&self) -> bool {
-        self.wal.witness.is_dirty() && now() - self.witness_synced >= self.witness_sync
+        self.wal.mark.is_dirty() && now() - self.mark_synced >= self.witness_sync
     }
 
-    /// Syncs the witness file. The interval between two syncs is
+    /// Syncs the sync mark. The interval between two syncs is
     /// [`witness_sync`](super::shape::LogOptions::witness_sync).
     ///
     /// # Errors
     /// If the log has failed.
     pub fn sync_witness(&mut self) -> io::Result<()> {
-        self.witness_synced = now();
-        let result = self.wal.sync_witness();
+        self.mark_synced = now();
+        let result = self.wal.persist_mark();
         self.checked(result)
     }
 
@@ -209,9 +209,9 @@ impl<D: Disk> LogWriter<D> {
 
     fn run_until_closed(&mut self) -> io::Result<()> {
         loop {
-            let dirty = self.wal.witness.is_dirty();
-            let witness_due = dirty.then(|| self.witness_synced + self.witness_sync);
-            match self.shared.wait(witness_due, self.witness_sync) {
+            let dirty = self.wal.mark.is_dirty();
+            let mark_due = dirty.then(|| self.mark_synced + self.witness_sync);
+            match self.shared.wait(mark_due, self.witness_sync) {
                 Wake::Work => self.step()?,
                 Wake::Idle => {
                     self.step()?;

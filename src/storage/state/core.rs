@@ -45,8 +45,8 @@ pub struct ApplierState {
     pub tallies: Tallies,
     /// Set if the membership has changed since the results were last written to the tables.
     pub membership_changed: bool,
-    /// Set if the level has risen since the results were last written to the tables.
-    pub level_raised: bool,
+    /// Set if the cluster version has risen since the results were last written to the tables.
+    pub version_raised: bool,
 }
 
 /// An open database, together with the state that is kept in memory.
@@ -59,8 +59,8 @@ pub struct Core {
     live: RwLock<Live>,
     /// Log index of the last applied entry. It can be read without the lock on `live`, which a reader may hold for long.
     pub index: AtomicU64,
-    /// Level of the cluster as of the last applied entry.
-    pub level: AtomicU8,
+    /// Cluster version as of the last applied entry.
+    pub cluster_version: AtomicU8,
     /// Last applied entry, with the membership, log time and digest as of that entry.
     pub applied: Mutex<Applied>,
     /// Held while entries are applied, or their results are written to the tables.
@@ -94,8 +94,8 @@ impl std::fmt::Debug for Core {
 /// The state in memory, as it was loaded from a database.
 pub struct Loaded {
     pub live: Live,
-    /// Level of the cluster.
-    pub level: u8,
+    /// Cluster version.
+    pub cluster_version: u8,
     pub applied: Applied,
     pub writer: ApplierState,
     /// Size of the part of the journal that was replayed when the database was opened, in bytes.
@@ -125,7 +125,7 @@ impl Core {
             shown: Mutex::default(),
             written: Mutex::new(log_id),
             index: AtomicU64::new(loaded.live.index),
-            level: AtomicU8::new(loaded.level),
+            cluster_version: AtomicU8::new(loaded.cluster_version),
             live: RwLock::new(loaded.live),
             applied: Mutex::new(loaded.applied),
             writer: Mutex::new(loaded.writer),

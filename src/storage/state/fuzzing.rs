@@ -9,9 +9,9 @@ use super::archive::rows::{Stub, StubRow, checksummed};
 use super::db::dirs::strange;
 use super::db::journal::Chunk;
 use super::db::layout::{
-    AccountFixed, KvCell, LedgerFixed, answer_order_key, answer_row, journal_key, old_answer_row,
-    parse_answer, parse_journal_key, parse_list, parse_list_key, parse_old_answer, parse_page,
-    parse_position, position, push_list, push_page_row,
+    AccountFixed, KvCell, LedgerFixed, journal_key, old_reply_row, parse_journal_key, parse_list,
+    parse_list_key, parse_old_reply, parse_page, parse_position, parse_reply, position, push_list,
+    push_page_row, reply_order_key, reply_row,
 };
 use super::db::meta::{
     AnswersRow, AppliedRow, Indexed, MembershipRow, MetaRow, Origin, Tallies, decode,
@@ -71,8 +71,8 @@ pub(crate) fn rows(bytes: &[u8]) {
     if let Some(at) = parse_position(bytes) {
         assert_eq!(position(at), bytes);
     }
-    if let Some(answer) = parse_answer(bytes) {
-        assert_eq!(answer_row(&answer), bytes);
+    if let Some(reply) = parse_reply(bytes) {
+        assert_eq!(reply_row(&reply), bytes);
     }
     if let Some(account) = AccountFixed::decode(bytes) {
         assert_eq!(account.encode(), bytes);
@@ -104,10 +104,10 @@ pub(crate) fn rows(bytes: &[u8]) {
 /// Reads rows whose value depends on their key.
 fn pair(bytes: &[u8]) {
     if let Some((key, row)) = bytes.split_at_checked(13)
-        && let Some(answer) = parse_old_answer(key, row)
+        && let Some(reply) = parse_old_reply(key, row)
     {
-        assert_eq!(answer_order_key(answer.at), key);
-        assert_eq!(old_answer_row(&answer), row);
+        assert_eq!(reply_order_key(reply.at), key);
+        assert_eq!(old_reply_row(&reply), row);
     }
     let Some((key, row)) = bytes.split_at_checked(20) else {
         return;

@@ -12,7 +12,7 @@ use quorate_machine::mutants::{self, Mutant};
 use super::archive::periods::{Folders, Period, PeriodFiles};
 use super::core::{Core, Hook};
 use super::db::dirs::{Alarm, Unusable};
-use super::db::layout::ANSWERS_END;
+use super::db::layout::REPLIES_END;
 use super::db::{Access, Db, SCAN_CACHE_BYTES, Table, dirs, meta, table_checksum};
 use super::engine::Engine;
 use super::load::Stamps;
@@ -140,17 +140,18 @@ impl State {
         self.core().catalog.folders.set_others(folders);
     }
 
-    /// Returns the level of the cluster as of the last applied entry: see [`quorate_machine::entry::CLUSTER_VERSION`].
+    /// Returns the cluster version as of the last applied entry: see
+    /// [`quorate_machine::entry::CLUSTER_VERSION`].
     pub fn level(&self) -> u8 {
-        self.core().level.load(Ordering::Acquire)
+        self.core().cluster_version.load(Ordering::Acquire)
     }
 
-    /// Returns the number of idempotency keys with a stored answer.
+    /// Returns the number of idempotency keys with a stored reply.
     ///
     /// # Errors
     /// If an earlier entry failed while it was being applied.
     pub fn answers_held(&self) -> Result<u64, Fault> {
-        Ok(self.core().read()?.answers.row.count)
+        Ok(self.core().read()?.replies.row.count)
     }
 
     /// Returns the number of accounts.
@@ -381,7 +382,7 @@ impl State {
 fn forget_keys(path: &Path) -> Result<(), Fault> {
     let db = Db::open(path, Access::Existing, SCAN_CACHE_BYTES)?;
     let mut batch = db.batch();
-    batch.delete_range(Table::KeyedCommand, &[], ANSWERS_END);
+    batch.delete_range(Table::KeyedCommand, &[], REPLIES_END);
     meta::put(&mut batch, &meta::AnswersRow::default());
     db.write(batch)?;
     db.flush()

@@ -31,11 +31,11 @@ use crate::Applied;
 #[derive(Clone, Debug)]
 pub struct Stamps {
     pub origin: Origin,
-    /// Level of the cluster, which follows from the format version.
-    pub level: u8,
+    /// Cluster version, which follows from the format version.
+    pub cluster_version: u8,
     pub applied: AppliedRow,
     pub membership: Option<MembershipRow>,
-    pub answers: AnswersRow,
+    pub replies: AnswersRow,
     pub searchable: Option<Searchable>,
     pub indexed: Indexed,
     pub indexing: Option<Indexing>,
@@ -46,14 +46,14 @@ impl Stamps {
     /// Reads these rows from `db`. Fails if the database has another format version.
     pub fn read(db: &Db) -> Result<Stamps, Fault> {
         let origin: Origin = db.intact(Table::Meta, "origin", meta::get(db)?)?;
-        let level = meta::level(origin.format)
+        let cluster_version = meta::cluster_version(origin.format)
             .ok_or_else(|| db.fault("open", meta::refusal(origin.format)))?;
         Ok(Stamps {
             origin,
-            level,
+            cluster_version,
             applied: meta::get(db)?.unwrap_or_default(),
             membership: meta::get(db)?,
-            answers: meta::get(db)?.unwrap_or_default(),
+            replies: meta::get(db)?.unwrap_or_default(),
             searchable: meta::get(db)?,
             indexed: meta::get(db)?.unwrap_or_default(),
             indexing: meta::get(db)?,
@@ -77,7 +77,7 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
     let stamps = Stamps::read(db)?;
     let mut live = Live::new(stamps.origin.seed, tuning.accounts_bytes);
     live.balanced = stamps.indexed.balances.index;
-    live.answers.row = stamps.answers;
+    live.replies.row = stamps.replies;
     live.searchable = stamps.searchable;
     load_ledgers(db, &stamps.indexed.balances, &mut live)?;
     let pages = load_balances(db, &stamps.indexed.balances, &mut live)?;
@@ -88,7 +88,7 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
     let mut flush_state = FlushState::new(stamps.indexed, filter, pages, ids);
     let mut loaded = Loaded {
         live,
-        level: stamps.level,
+        cluster_version: stamps.cluster_version,
         applied: stamps.applied(),
         writer: ApplierState {
             tallies: meta::get(db)?.unwrap_or_default(),

@@ -11,9 +11,9 @@ use quorate_machine::{AuxiliaryRow, Fault, OldReply, Position, StoredReply};
 use super::core::Core;
 use super::db::journal::{Chunk, chunk_of};
 use super::db::layout::{
-    ANSWERS_END, AccountFixed, FIRST, IdKey, KvCell, account_id_key, answer_key, answer_order_key,
-    as_index, auxiliary_row_key, journal_key, parse_answer, parse_auxiliary_row_key,
-    parse_old_answer, parse_position,
+    AccountFixed, FIRST, IdKey, KvCell, REPLIES_END, account_id_key, as_index, auxiliary_row_key,
+    journal_key, parse_auxiliary_row_key, parse_old_reply, parse_position, parse_reply, reply_key,
+    reply_order_key,
 };
 use super::db::{Db, Range, Table};
 use super::memory::filter::Filter;
@@ -123,28 +123,28 @@ impl Core {
         AccountFixed::read(&self.db, number)
     }
 
-    /// Returns the stored answer for the idempotency key `key`, from `live` or the tables.
-    pub fn find_answer(&self, live: &Live, key: &str) -> Result<Option<StoredReply>, Fault> {
-        if let Some(answer) = live.overlay.answers.by_key.get(key) {
-            return Ok(*answer);
+    /// Returns the stored reply for the idempotency key `key`, from `live` or the tables.
+    pub fn find_reply(&self, live: &Live, key: &str) -> Result<Option<StoredReply>, Fault> {
+        if let Some(reply) = live.overlay.replies.by_key.get(key) {
+            return Ok(*reply);
         }
-        if live.answers.row.count == 0 {
+        if live.replies.row.count == 0 {
             return Ok(None);
         }
-        let row = self.db.get(Table::KeyedCommand, &answer_key(key))?;
-        row.map(|row| self.parse_answer(key, &row)).transpose()
+        let row = self.db.get(Table::KeyedCommand, &reply_key(key))?;
+        row.map(|row| self.parse_reply(key, &row)).transpose()
     }
 
-    pub fn parse_answer(&self, key: &str, row: &[u8]) -> Result<StoredReply, Fault> {
-        let parsed = parse_answer(row);
+    pub fn parse_reply(&self, key: &str, row: &[u8]) -> Result<StoredReply, Fault> {
+        let parsed = parse_reply(row);
         self.db
             .intact(Table::KeyedCommand, format_args!("of {key:?}"), parsed)
     }
 
-    /// Returns the oldest stored answers that were given at or before log time `until_ns`. Returns at most `max` answers, the
-    /// oldest first. The scan of the table begins after the answer that was removed last. Otherwise, RocksDB would have to skip
-    /// all deleted rows one by one.
-    pub fn oldest_answers(
+    /// Returns the oldest stored replies that were given at or before log time `until_ns`. Returns
+    /// at most `max` replies, the oldest first. The scan of the table begins after the reply that
+    /// was removed last. Otherwise, RocksDB would have to skip all deleted rows one by one.
+    pub fn oldest_replies(
         &self,
         live: &Live,
         until_ns: u64,
@@ -152,15 +152,15 @@ impl Core {
     ) -> Result<Vec<OldReply>, Fault> {
         let max = as_index(max);
         let mut oldest = Vec::new();
-        let forgotten = live.answers.row.forgotten;
-        let from = answer_order_key(forgotten.map_or(FIRST, next));
-        let range = Range::from(&from).to(ANSWERS_END);
+        let forgotten = live.replies.row.forgotten;
+        let from = reply_order_key(forgotten.map_or(FIRST, next));
+        let range = Range::from(&from).to(REPLIES_END);
         let mut rows = self.db.rows(Table::KeyedCommand, range, None);
         while oldest.len() < max {
             let Some((key, value)) = rows.next()? else {
                 break;
             };
-            let old = parse_old_answer(key, value);
+            let old = parse_old_reply(key, value);
             let row = key.escape_ascii();
             let old = self.db.intact(Table::KeyedCommand, row, old)?;
             if old.time_ns > until_ns {
@@ -168,7 +168,7 @@ impl Core {
             }
             oldest.push(old);
         }
-        let newer = live.overlay.answers.in_order.values().flatten();
+        let newer = live.overlay.replies.in_order.values().flatten();
         let newer = newer
             .filter(|newer| forgotten.is_none_or(|forgotten| newer.at > forgotten))
             .take_while(|newer| newer.time_ns <= until_ns);

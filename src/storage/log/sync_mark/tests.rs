@@ -3,8 +3,8 @@
 use super::*;
 
 #[test]
-fn a_witness_that_could_not_be_written_again_is_refused() {
-    let witness = Witness {
+fn a_sync_mark_that_could_not_be_written_again_is_refused() {
+    let mark = SyncMark {
         uuid: "a".to_owned(),
         sequence: 1,
         epoch: 1,
@@ -16,15 +16,15 @@ fn a_witness_that_could_not_be_written_again_is_refused() {
         chain: Chain::seed("a"),
         state: LogState::default(),
     };
-    assert_eq!(Witness::decode(&witness.encode()), Ok(witness.clone()));
-    let last = Witness {
+    assert_eq!(SyncMark::decode(&mark.encode()), Ok(mark.clone()));
+    let last = SyncMark {
         sequence: u64::MAX,
-        ..witness.clone()
+        ..mark.clone()
     };
-    assert!(Witness::decode(&last.encode()).is_err());
-    let last = Witness {
+    assert!(SyncMark::decode(&last.encode()).is_err());
+    let last = SyncMark {
         epoch: u64::MAX,
-        ..witness
+        ..mark
     };
-    assert!(Witness::decode(&last.encode()).is_err());
+    assert!(SyncMark::decode(&last.encode()).is_err());
 }

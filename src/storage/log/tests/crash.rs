@@ -48,7 +48,7 @@ fn a_power_cut_anywhere_takes_nothing_acknowledged() {
 }
 
 #[test]
-fn a_kill_anywhere_takes_nothing_acknowledged_and_the_witness_is_exact() {
+fn a_kill_anywhere_takes_nothing_acknowledged_and_the_sync_mark_is_exact() {
     let mut point = 0;
     loop {
         let disk = ModelDisk::new();
@@ -137,11 +137,11 @@ fn an_acknowledgement_comes_after_the_sync() {
 }
 
 #[test]
-fn a_torn_tail_beyond_the_witness_is_cut_and_a_copy_kept() {
+fn a_torn_tail_beyond_the_sync_mark_is_cut_and_a_copy_kept() {
     let disk = ModelDisk::new();
     let steps = [
         Step::Group(vec![append(1, 0, 100)]),
-        Step::SyncWitness,
+        Step::PersistMark,
         Step::Group(vec![append(1, 1, 9000)]),
     ];
     // Dies after the write of the second group, before its sync.

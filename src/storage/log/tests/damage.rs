@@ -82,7 +82,7 @@ fn a_head_that_restates_anything_else_than_what_came_before_is_refused() {
 }
 
 #[test]
-fn a_segment_or_witness_of_another_node_is_refused() {
+fn a_segment_or_sync_mark_of_another_node_is_refused() {
     let (disk, segments) = killed();
     let other = ModelDisk::new();
     let (mut wal, _) = Wal::open(other.clone(), "another", small()).unwrap();
@@ -125,7 +125,7 @@ fn a_newer_format_is_refused_and_named() {
 }
 
 #[test]
-fn a_lost_witness_is_refused() {
+fn a_lost_sync_mark_is_refused() {
     let (disk, _) = killed();
     disk.replace("witness", None);
     assert_refused(&disk, &["witness"]);
@@ -145,7 +145,7 @@ fn a_log_whose_segments_are_all_gone_is_refused() {
 }
 
 #[test]
-fn a_log_shorter_than_its_witness_is_refused() {
+fn a_log_shorter_than_its_sync_mark_is_refused() {
     for cut in [Vec::clear as fn(&mut Vec<u8>), |bytes| bytes.fill(0)] {
         let disk = ModelDisk::new();
         live(
@@ -215,9 +215,9 @@ fn a_group_of_an_earlier_life_is_not_believed() {
     assert_refused(&put(3..4), &["offset 12288", "does not continue this log"]);
     assert_refused(&put(2..3), &["offset 12288", "does not continue this log"]);
     assert_refused(&put(2..4), &["does not match the witness file"]);
-    // Beyond the witness it is cut.
+    // Beyond the sync mark it is cut.
     let disk = put(3..4);
-    disk.replace("witness", Some(witness_after(&lives[0], 1)));
+    disk.replace("witness", Some(sync_mark_after(&lives[0], 1)));
     let (.., found) = open(&disk).unwrap();
     assert_eq!(found.1, [entry(1, 0, 10), entry(1, 1, 20)]);
 }
@@ -254,10 +254,10 @@ fn a_group_of_another_place_in_a_torn_tail_proves_nothing() {
     let disk = ModelDisk::new();
     let (mut wal, _) = Wal::open(disk.clone(), UUID, small()).unwrap();
     wal.write_group(&[append(1, 0, 10)]).unwrap();
-    let witness = disk.content("witness");
+    let mark = disk.content("witness");
     wal.write_group(&[append(1, 1, 9000)]).unwrap();
     let disk = disk.after_kill();
-    disk.replace("witness", Some(witness));
+    disk.replace("witness", Some(mark));
     // The group in the tail is torn, and where it should go on stands a whole block from before it.
     disk.damage("0000000001.log", |bytes| {
         bytes.copy_within(4096..8192, 3 * 4096);
@@ -266,9 +266,9 @@ fn a_group_of_another_place_in_a_torn_tail_proves_nothing() {
     assert_eq!(found.1, [entry(1, 0, 10)]);
 }
 
-/// The witness of `life` as it was one write earlier: the newer slot made unreadable twice over would be too old, so the
-/// log is written again up to there.
-fn witness_after(life: &ModelDisk, entries: u64) -> Vec<u8> {
+/// The sync mark of `life` as it was one write earlier: the newer slot made unreadable twice over
+/// would be too old, so the log is written again up to there.
+fn sync_mark_after(life: &ModelDisk, entries: u64) -> Vec<u8> {
     let disk = ModelDisk::new();
     live(&disk, &[Step::Group(vec![append(1, 0, 10)])]);
     let disk = disk.after_kill();
@@ -298,7 +298,7 @@ fn an_unfinished_creation_is_begun_again_but_a_used_log_is_not_fresh() {
 }
 
 #[test]
-fn old_slots_of_the_witness_never_name_a_segment_that_was_removed() {
+fn old_slots_of_the_sync_mark_never_name_a_segment_that_was_removed() {
     let disk = ModelDisk::new();
     live(&disk, &life());
     let named = crate::log::sync_mark::load(&disk.after_power_cut(&[], &[]))

@@ -78,7 +78,7 @@ fn all_callbacks_learn_of_a_failure() {
 }
 
 #[test]
-fn a_witness_that_cannot_be_synced_fails_the_log_as_a_write_would() {
+fn a_sync_mark_that_cannot_be_synced_fails_the_log_as_a_write_would() {
     let disk = ModelDisk::new();
     let (log, mut writer) = Log::with_writer(disk.clone(), UUID, small()).unwrap();
     log.append(vec![entry(1, 0, 10)], done());

@@ -1,4 +1,4 @@
-//! Every bit of a small log and of its witness, flipped.
+//! Every bit of a small log and of its sync mark, flipped.
 
 use super::*;
 use crate::log::disk::Disk;
@@ -9,7 +9,7 @@ use crate::log::sync_mark;
 fn short_life() -> Vec<Step> {
     vec![
         Step::Group(vec![Op::Vote(vote(1)), append(1, 0, 60), append(1, 1, 90)]),
-        Step::SyncWitness,
+        Step::PersistMark,
         Step::Group(vec![append(1, 2, 4300), Op::Committed(Some(id(1, 1)))]),
         Step::Group(vec![Op::Truncate(Some(id(1, 1))), append(2, 2, 33)]),
         Step::Group(vec![Op::Purge(id(1, 0)), Op::Vote(vote(2))]),
@@ -61,9 +61,10 @@ fn a_flipped_bit_of_a_closed_log_is_refused_or_does_no_harm() {
 }
 
 #[test]
-fn after_a_power_cut_a_flipped_bit_before_the_last_group_is_refused_though_the_witness_is_older() {
+fn after_a_power_cut_a_flipped_bit_before_the_last_group_is_refused_though_the_sync_mark_is_older()
+{
     let disk = ModelDisk::new();
-    // The witness is not synced after the first two groups: the power cut sets it back.
+    // The sync mark is not synced after the first two groups: the power cut sets it back.
     let steps: Vec<Step> = (0..4)
         .map(|index| Step::Group(vec![append(1, index, 60)]))
         .collect();

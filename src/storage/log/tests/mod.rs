@@ -75,24 +75,24 @@ fn vote(term: u64) -> Vote {
 /// One thing that is done to a [`Wal`].
 enum Step {
     Group(Vec<Op>),
-    SyncWitness,
+    PersistMark,
     Chores,
 }
 
 /// A life of a log in which everything happens: votes, entries smaller and larger than a block, truncations of entries on
 /// the disk and in the same group, purges within and beyond the log, segments that roll and are removed.
 fn life() -> Vec<Step> {
-    use Step::{Chores, Group, SyncWitness};
+    use Step::{Chores, Group, PersistMark};
     vec![
         Group(vec![Op::Vote(vote(1))]),
         Group(vec![append(1, 0, 0), append(1, 1, 40)]),
         Group(vec![append(1, 2, 700), Op::Committed(Some(id(1, 1)))]),
-        SyncWitness,
+        PersistMark,
         Group(vec![append(1, 3, 900), append(1, 4, 3500)]),
         Group(vec![Op::Truncate(Some(id(1, 2))), append(2, 3, 30)]),
         Chores,
         Group(vec![Op::Vote(vote(2)), append(2, 4, 6000)]),
-        SyncWitness,
+        PersistMark,
         Group(vec![
             append(2, 5, 10),
             Op::Truncate(Some(id(2, 4))),
@@ -168,7 +168,7 @@ fn live(disk: &ModelDisk, steps: &[Step]) -> Truth {
                 wal.write_group(ops)
                     .map(|_| truth.acknowledged += ops.len())
             }
-            Step::SyncWitness => wal.sync_witness(),
+            Step::PersistMark => wal.persist_mark(),
             Step::Chores => match wal.take_chores() {
                 Some(chores) => wal.chores_done(chores.run()),
                 None => Ok(()),

@@ -103,12 +103,12 @@ fn changes_without_a_waiter_are_written_while_nothing_else_happens() {
     let disk = ModelDisk::new();
     let log = Log::start(disk.clone(), UUID, options()).unwrap();
     log.append(vec![entry(1, 0, 10), entry(1, 1, 10)], done());
-    let witness = || {
+    let mark = || {
         crate::log::sync_mark::load(&disk.after_power_cut(&[], &[]))
             .unwrap()
             .0
     };
-    wait_until(|| witness().state.last == Some(id(1, 1)));
+    wait_until(|| mark().state.last == Some(id(1, 1)));
     log.save_committed(Some(id(1, 0)));
     wait_until(|| {
         verify_on(&disk.after_power_cut(&[], &[]))
@@ -118,7 +118,7 @@ fn changes_without_a_waiter_are_written_while_nothing_else_happens() {
             == Some(id(1, 0))
     });
     log.truncate_after(Some(id(1, 0)));
-    wait_until(|| witness().state.last == Some(id(1, 0)));
+    wait_until(|| mark().state.last == Some(id(1, 0)));
 }
 
 #[test]

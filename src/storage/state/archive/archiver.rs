@@ -8,7 +8,7 @@
 //! 1. Wait for an index flush beyond the truncation, because a start replays the journal from the
 //!    last index flush.
 //! 2. Scan the entries and check their digests. Write the period file, the stub rows and the kept
-//!    answers. Nothing reads these while the floor is below them. After a crash, they are written
+//!    replies. Nothing reads these while the floor is below them. After a crash, they are written
 //!    again with the same bytes.
 //! 3. Write the rows of the period and of the floor, and flush the memtables. Flushes of RocksDB
 //!    are atomic, so if the floor is on the disk, the index flush and the rows of step 2 are on the
@@ -30,7 +30,7 @@ use super::periods::{Block, Period, Stored, Writer};
 use super::rows::{Stub, StubRow, after, checksummed};
 use crate::state::core::Core;
 use crate::state::db::journal::{Chunk, Trail};
-use crate::state::db::layout::{FIRST, KEPT_ANSWERS, journal_key, list_key};
+use crate::state::db::layout::{FIRST, KEPT_REPLIES, journal_key, list_key};
 use crate::state::db::meta::{AppliedRow, Floor};
 use crate::state::db::{Range, Table, meta};
 use crate::state::options::MARK_BYTES;
@@ -165,8 +165,9 @@ impl Archiver {
         goes_on: &(dyn Fn() -> bool + Sync),
     ) -> Result<bool, Fault> {
         let core = &*self.core;
-        // The removal of these answers must reach the tables before the floor does. Otherwise, a crash could bring their keys back.
-        let mut forgotten = core.read()?.answers.row.forgotten;
+        // The removal of these replies must reach the tables before the floor does. Otherwise, a
+        // crash could bring their keys back.
+        let mut forgotten = core.read()?.replies.row.forgotten;
         core.write_held()?;
         if mutants::on(Mutant::AnswerNotKept) {
             forgotten = Some(after(last));
@@ -200,12 +201,13 @@ impl Archiver {
         if let Some((key, value)) = period.as_ref().map(Period::row) {
             batch.put(Table::Meta, &key, &value);
         }
-        // Most of these answers were never kept. The removal is skipped unless some can be, because it slows down later reads.
-        let oldest_kept = before.answers.forgotten.unwrap_or(FIRST);
+        // Most of these replies were never kept. The removal is skipped unless some can be, because
+        // it slows down later reads.
+        let oldest_kept = before.replies.forgotten.unwrap_or(FIRST);
         if let Some(forgotten) =
-            forgotten.filter(|at| before.answers.count > 0 && *at > oldest_kept)
+            forgotten.filter(|at| before.replies.count > 0 && *at > oldest_kept)
         {
-            let [from, to] = [FIRST, forgotten].map(|at| list_key(KEPT_ANSWERS, at));
+            let [from, to] = [FIRST, forgotten].map(|at| list_key(KEPT_REPLIES, at));
             batch.delete_range(Table::History, &from, &[&to[..], &[0]].concat());
         }
         core.db.write(batch)?;
@@ -310,7 +312,7 @@ struct PeriodScan<'a> {
     /// The new floor. Its counts include the records so far.
     floor: Floor,
     period: Period,
-    /// Answers up to this position have expired.
+    /// Replies up to this position have expired.
     forgotten: Option<Position>,
     /// The file, from the first block on.
     file: Option<Writer>,
@@ -319,7 +321,7 @@ struct PeriodScan<'a> {
     /// Number of records in this block, and their bytes in the journal.
     originals: (usize, Vec<u8>),
     stub_rows: Sink<'a>,
-    answers: Sink<'a>,
+    replies: Sink<'a>,
 }
 
 impl<'a> PeriodScan<'a> {
@@ -349,7 +351,7 @@ impl<'a> PeriodScan<'a> {
             blocks: Default::default(),
             originals: Default::default(),
             stub_rows: Sink::new(core, Table::History, "short-rows", many),
-            answers: Sink::new(core, Table::History, "answers", many),
+            replies: Sink::new(core, Table::History, "answers", many),
         }
     }
 
@@ -395,7 +397,7 @@ impl<'a> PeriodScan<'a> {
             core.point("close:file")?;
         }
         self.stub_rows.end()?;
-        self.answers.end()?;
+        self.replies.end()?;
         Ok(Some((floor, has_file.then_some(period))))
     }
 
@@ -408,19 +410,19 @@ impl<'a> PeriodScan<'a> {
         bytes: &[u8],
     ) -> Result<(), Fault> {
         let Floor {
-            progress, answers, ..
+            progress, replies, ..
         } = &mut self.floor;
         match record {
             Record::Answered(_) => {
-                answers.count += 1;
+                replies.count += 1;
                 if self.forgotten < Some(at) {
-                    let key = list_key(KEPT_ANSWERS, at);
-                    self.answers.put(&key, &checksummed(&key, &[bytes]))?;
+                    let key = list_key(KEPT_REPLIES, at);
+                    self.replies.put(&key, &checksummed(&key, &[bytes]))?;
                 }
             }
             Record::AnswerForgotten(old) => {
-                (answers.count, answers.forgotten) =
-                    (answers.count.saturating_sub(1), Some(old.at));
+                (replies.count, replies.forgotten) =
+                    (replies.count.saturating_sub(1), Some(old.at));
             }
             Record::LedgerCreated(new) => progress.ledgers = new.number,
             Record::AccountCreated(new) => progress.accounts = new.number,

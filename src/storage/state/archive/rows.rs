@@ -3,7 +3,8 @@
 //! - A *stub row* has an item for each record in one block of a period file: the [`Past`] of a
 //!   transfer, and nothing for other records. Before them is the place of the block. Stub rows stay
 //!   for ever.
-//! - A *kept answer* is the record of an answer to a command with an idempotency key. It stays until the key expires.
+//! - A *kept reply* is the record of a reply to a command with an idempotency key. It stays until
+//!   the key expires.
 //!
 //! The value of each row ends with a CRC-32C of key and value. Rows beyond the floor are left from
 //! interrupted archiving, and are ignored.
@@ -14,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::periods::{Block, BlockAt, Item, Period, Stored};
 use crate::state::core::Core;
-use crate::state::db::layout::{FIRST, KEPT_ANSWERS, STUB_ROWS, list_key};
+use crate::state::db::layout::{FIRST, KEPT_REPLIES, STUB_ROWS, list_key};
 use crate::state::db::{Cursor, Db, Range, Table, wait_for_disk};
 
 /// An item of a stub row.
@@ -148,9 +149,9 @@ impl<'a> StubRows<'a> {
     }
 }
 
-/// Reads the answer at `at`, which is archived. Returns `None` if it is not kept.
-pub fn kept_answer(db: &Db, at: Position) -> Result<Option<Vec<u8>>, Fault> {
-    let key = list_key(KEPT_ANSWERS, at);
+/// Reads the reply at `at`, which is archived. Returns `None` if it is not kept.
+pub fn kept_reply(db: &Db, at: Position) -> Result<Option<Vec<u8>>, Fault> {
+    let key = list_key(KEPT_REPLIES, at);
     let Some(value) = db.get(Table::History, &key)? else {
         return Ok(None);
     };
@@ -186,12 +187,12 @@ impl Core {
             .intact(Table::History, format_args!("of transfer {at}"), past)
     }
 
-    /// Returns the record of the answer at `at`, which is in the tables. Returns `None` if its key
+    /// Returns the record of the reply at `at`, which is in the tables. Returns `None` if its key
     /// has expired and it is archived.
-    pub fn answer_record(&self, at: Position) -> Result<Option<Vec<u8>>, Fault> {
+    pub fn reply_record(&self, at: Position) -> Result<Option<Vec<u8>>, Fault> {
         match self.journal_record(at)? {
             Some(record) => Ok(Some(record)),
-            None => kept_answer(&self.db, at),
+            None => kept_reply(&self.db, at),
         }
     }
 

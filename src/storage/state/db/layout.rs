@@ -120,44 +120,47 @@ fn take_position(rest: &mut &[u8]) -> Option<Position> {
     })
 }
 
-/// Returns the key of the row that stores an answer under its idempotency key.
-pub fn answer_key(key: &str) -> Vec<u8> {
+/// Returns the key of the row that stores a reply under its idempotency key.
+pub fn reply_key(key: &str) -> Vec<u8> {
     [b"k", key.as_bytes()].concat()
 }
 
-/// Encodes the value of the row at [`answer_key`]: journal position, log time (u64), and fingerprint of the request.
-pub fn answer_row(answer: &StoredReply) -> [u8; 52] {
-    let time = answer.time_ns.to_le_bytes();
-    join([&position(answer.at), &time, &answer.fingerprint])
+/// Encodes the value of the row at [`reply_key`]: journal position, log time (u64), and fingerprint
+/// of the request.
+pub fn reply_row(reply: &StoredReply) -> [u8; 52] {
+    let time = reply.time_ns.to_le_bytes();
+    join([&position(reply.at), &time, &reply.fingerprint])
 }
 
-/// Parses a value that [`answer_row`] has encoded.
-pub fn parse_answer(row: &[u8]) -> Option<StoredReply> {
+/// Parses a value that [`reply_row`] has encoded.
+pub fn parse_reply(row: &[u8]) -> Option<StoredReply> {
     let mut rest = row;
-    let answer = StoredReply {
+    let reply = StoredReply {
         at: take_position(&mut rest)?,
         time_ns: take_u64(&mut rest)?,
         fingerprint: *take(&mut rest)?,
     };
-    rest.is_empty().then_some(answer)
+    rest.is_empty().then_some(reply)
 }
 
-/// Returns the key of the row that stores an answer under its journal position. These rows are sorted from the oldest answer to
-/// the newest. In the table, they come after all rows with an [`answer_key`].
-pub fn answer_order_key(at: Position) -> [u8; 13] {
+/// Returns the key of the row that stores a reply under its journal position. These rows are sorted
+/// from the oldest reply to the newest. In the table, they come after all rows with an
+/// [`reply_key`].
+pub fn reply_order_key(at: Position) -> [u8; 13] {
     join([b"o", &at.index.to_be_bytes(), &at.record.to_be_bytes()])
 }
 
-/// Encodes the value of the row at [`answer_order_key`]: log time (u64) and idempotency key.
-pub fn old_answer_row(answer: &OldReply) -> Vec<u8> {
-    [&answer.time_ns.to_le_bytes(), answer.key.as_bytes()].concat()
+/// Encodes the value of the row at [`reply_order_key`]: log time (u64) and idempotency key.
+pub fn old_reply_row(reply: &OldReply) -> Vec<u8> {
+    [&reply.time_ns.to_le_bytes(), reply.key.as_bytes()].concat()
 }
 
-/// Parses a key that [`answer_order_key`] has encoded, and a value that [`old_answer_row`] has encoded.
-pub fn parse_old_answer(key: &[u8], row: &[u8]) -> Option<OldReply> {
+/// Parses a key that [`reply_order_key`] has encoded, and a value that [`old_reply_row`] has
+/// encoded.
+pub fn parse_old_reply(key: &[u8], row: &[u8]) -> Option<OldReply> {
     let mut at = key.strip_prefix(b"o")?;
     let mut rest = row;
-    let answer = OldReply {
+    let reply = OldReply {
         at: Position {
             index: u64::from_be_bytes(*take(&mut at)?),
             record: u32::from_be_bytes(*take(&mut at)?),
@@ -165,11 +168,11 @@ pub fn parse_old_answer(key: &[u8], row: &[u8]) -> Option<OldReply> {
         time_ns: take_u64(&mut rest)?,
         key: std::str::from_utf8(rest).ok()?.to_owned(),
     };
-    at.is_empty().then_some(answer)
+    at.is_empty().then_some(reply)
 }
 
-/// First key after all rows of answers. Auxiliary rows come later in the same table.
-pub const ANSWERS_END: &[u8] = b"p";
+/// First key after all rows of replies. Auxiliary rows come later in the same table.
+pub const REPLIES_END: &[u8] = b"p";
 /// First byte of the key of an auxiliary row in the table of idempotency keys.
 const AUXILIARY_ROW: u8 = b's';
 
@@ -179,7 +182,7 @@ pub fn auxiliary_row_key(key: &[u8]) -> Vec<u8> {
 }
 
 /// Returns the key of the auxiliary row that is stored under `key` in the table of idempotency
-/// keys. Returns `None` for the row of an answer.
+/// keys. Returns `None` for the row of a reply.
 pub fn parse_auxiliary_row_key(key: &[u8]) -> Option<&[u8]> {
     key.strip_prefix(&[AUXILIARY_ROW])
 }
@@ -431,10 +434,10 @@ pub fn parse_list_key(key: &[u8]) -> Option<(u64, Position)> {
         .then_some((list, Position { index, record }))
 }
 
-/// Number of the list whose rows are stored answers that have left the journal. This number and the
+/// Number of the list whose rows are stored replies that have left the journal. This number and the
 /// next one are higher than those of all accounts and pairs, so RocksDB hardly ever merges their
 /// files with others.
-pub const KEPT_ANSWERS: u64 = 0xe0 << 56;
+pub const KEPT_REPLIES: u64 = 0xe0 << 56;
 /// Number of the list whose rows are the stub rows of archived transfers. The key of such a row has
 /// the *last* position in the row.
 pub const STUB_ROWS: u64 = 0xf0 << 56;

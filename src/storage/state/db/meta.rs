@@ -10,18 +10,21 @@ use super::table_checksum::{Seed, TableChecksum};
 use super::{Db, DbBatch, Table};
 use crate::LogId;
 
-/// Newest version of the format of the tables that this program can read. The version is one more than the level of the cluster
-/// ([`entry::CLUSTER_VERSION`]), so a program that does not know this level refuses the database.
+/// Newest version of the format of the tables that this program can read. The version is one more
+/// than the cluster version ([`entry::CLUSTER_VERSION`]), so a program that does not know this
+/// cluster version refuses the database.
 pub const FORMAT: u32 = format(entry::CLUSTER_VERSION);
 
-/// Returns the version of the format at this level of the cluster. The first release wrote version 3, at level 2.
-pub const fn format(level: u8) -> u32 {
-    level as u32 + 1
+/// Returns the version of the format at this cluster version. The first release wrote version 3, at
+/// cluster version 2.
+pub const fn format(cluster_version: u8) -> u32 {
+    cluster_version as u32 + 1
 }
 
-/// Returns the level of a cluster whose state has this version of the format, or `None` if this program cannot read it.
-pub fn level(format: u32) -> Option<u8> {
-    (entry::RULES..=entry::CLUSTER_VERSION).find(|level| self::format(*level) == format)
+/// Returns the cluster version of a state in this format, or `None` if this program cannot read it.
+pub fn cluster_version(format: u32) -> Option<u8> {
+    (entry::RULES..=entry::CLUSTER_VERSION)
+        .find(|cluster_version| self::format(*cluster_version) == format)
 }
 
 /// Returns the reason why a database of version `format` is refused, and the remedy.
@@ -43,8 +46,9 @@ pub trait MetaRow: Serialize + DeserializeOwned {
     const KEY: &'static str;
 }
 
-/// Format version and hash key of the database. This row is written when the database is created, and when the level of the
-/// cluster rises. In the second case, it is in the same batch as the results of the entry that raises the level.
+/// Format version and hash key of the database. This row is written when the database is created,
+/// and when the cluster version rises. In the second case, it is in the same batch as the results
+/// of the entry that raises the cluster version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
     /// Version of the database format: see [`format()`].
@@ -76,13 +80,16 @@ pub struct AppliedRow {
     pub progress: Progress,
 }
 
-/// Summary of the stored answers to commands with idempotency keys. This row is written in the same batch as the journal records
-/// that change the summary.
+/// Summary of the stored replies to commands with idempotency keys. This row is written in the same
+/// batch as the journal records that change the summary.
+///
+/// `quorate verify` prints the name of this type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AnswersRow {
-    /// Number of stored answers.
+    /// Number of stored replies.
     pub count: u64,
-    /// Journal position of the answer that was removed last. All earlier answers were removed before it.
+    /// Journal position of the reply that was removed last. All earlier replies were removed before
+    /// it.
     pub forgotten: Option<Position>,
 }
 
@@ -99,7 +106,7 @@ pub struct Tallies {
     /// Checksum of [`Table::Kv`].
     pub keys: TableChecksum,
     /// Checksum of [`Table::KeyedCommand`].
-    pub answers: TableChecksum,
+    pub replies: TableChecksum,
 }
 
 /// Checksum of [`Table::Balances`]. This row is written in the same batch as the changed pages of balances.
@@ -111,11 +118,12 @@ pub struct BalancesTally(pub(crate) TableChecksum);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IdsTally(pub(crate) TableChecksum);
 
-/// Transfers that can be found by their metadata. This row is written in the same batch as the format version of the level that has
-/// this search.
+/// Transfers that can be found by their metadata. This row is written in the same batch as the
+/// format version of the cluster version that has this search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Searchable {
-    /// Log index of the entry that raised the level. The pairs of all later transfers are in [`Table::History`].
+    /// Log index of the entry that raised the cluster version. The pairs of all later transfers are
+    /// in [`Table::History`].
     pub after: u64,
     /// Log time of this entry, or 0 if there was no transfer before it. A search for later times is complete.
     pub complete_ns: u64,
@@ -178,8 +186,8 @@ pub struct Floor {
     pub index: u64,
     /// Progress after this entry.
     pub progress: Progress,
-    /// Summary of the stored answers after this entry.
-    pub answers: AnswersRow,
+    /// Summary of the stored replies after this entry.
+    pub replies: AnswersRow,
 }
 
 impl MetaRow for Floor {

@@ -815,9 +815,9 @@ pub enum Table {
     Filter,
     /// Value and metadata of each key in the key-value store.
     Kv,
-    /// Two rows for each stored answer to a command with an idempotency key: its journal position
-    /// by idempotency key, and its idempotency key by journal position. The auxiliary rows of the
-    /// state machine follow after the answers. They have no table of their own, because an older
+    /// Two rows for each stored reply to a command with an idempotency key: its journal position by
+    /// idempotency key, and its idempotency key by journal position. The auxiliary rows of the
+    /// state machine follow after the replies. They have no table of their own, because an older
     /// release refuses a database with a table that it does not know.
     KeyedCommand,
 }

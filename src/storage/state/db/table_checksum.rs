@@ -10,7 +10,7 @@
 //! |---|---|
 //! | ledgers, accounts and their ids | with the rows, which are never removed |
 //! | keys | with the rows. The old row is known without a read, because each write to a key looks it up before |
-//! | idempotency keys | with the rows. Only the key and the answer's position count: answers are removed without reading them |
+//! | idempotency keys | with the rows. Only the key and the reply's position count: replies are removed without reading them |
 //! | auxiliary rows | with the rows, in the checksum of the same table. The old row is known, because a change looks it up before |
 //! | balances | with each batch of pages that an index flush writes |
 //! | ids of transfers | at the end of an index flush, with the row `Indexed`: rows for later entries do not count |
@@ -31,7 +31,7 @@ use quorate_machine::{Fault, Position};
 use rocksdb::Snapshot;
 use serde::{Deserialize, Serialize};
 
-use super::layout::{answer_key, answer_order_key, pair_list, parse_position, position};
+use super::layout::{pair_list, parse_position, position, reply_key, reply_order_key};
 use super::meta::{BalancesTally, IdsTally, Indexed, Origin, Tallies};
 use super::{Db, Range, Table, meta};
 use crate::Pace;
@@ -91,7 +91,7 @@ impl Tallies {
             Table::Accounts => &mut self.accounts,
             Table::AccountIds => &mut self.account_ids,
             Table::Kv => &mut self.keys,
-            Table::KeyedCommand => &mut self.answers,
+            Table::KeyedCommand => &mut self.replies,
             _ => return None,
         })
     }
@@ -102,21 +102,22 @@ impl Tallies {
         self.accounts.merge(change.accounts);
         self.account_ids.merge(change.account_ids);
         self.keys.merge(change.keys);
-        self.answers.merge(change.answers);
+        self.replies.merge(change.replies);
     }
 }
 
-/// Returns the hashes of the two rows that are stored for an answer. `key` is the idempotency key, and `at` is the journal
-/// position of the answer.
-pub fn answer(seed: Seed, key: &str, at: Position) -> [u64; 2] {
+/// Returns the hashes of the two rows that are stored for a reply. `key` is the idempotency key,
+/// and `at` is the journal position of the reply.
+pub fn reply(seed: Seed, key: &str, at: Position) -> [u64; 2] {
     [
-        seed.row(&answer_key(key), &position(at)),
-        seed.row(&answer_order_key(at), key.as_bytes()),
+        seed.row(&reply_key(key), &position(at)),
+        seed.row(&reply_order_key(at), key.as_bytes()),
     ]
 }
 
-/// Returns the part of a row's value that the table checksum covers. This is the whole value, except in the two rows of an answer.
-/// In these rows, the log time and the fingerprint of the request are not covered.
+/// Returns the part of a row's value that the table checksum covers. This is the whole value,
+/// except in the two rows of a reply. In these rows, the log time and the fingerprint of the
+/// request are not covered.
 fn counted<'a>(table: Table, key: &[u8], value: &'a [u8]) -> &'a [u8] {
     let part = match (table, key.first()) {
         (Table::KeyedCommand, Some(b'k')) => value.get(..position_len()),

@@ -21,8 +21,8 @@ use super::lease_rows::LeaseRows;
 use super::transfer_index::TransferIndex;
 use crate::state::db::journal::EntryRows;
 use crate::state::db::layout::{
-    AccountFixed, KvCell, LedgerFixed, account_id_key, answer_key, answer_order_key, answer_row,
-    as_index, auxiliary_row_key, ledger_account_key, old_answer_row,
+    AccountFixed, KvCell, LedgerFixed, account_id_key, as_index, auxiliary_row_key,
+    ledger_account_key, old_reply_row, reply_key, reply_order_key, reply_row,
 };
 use crate::state::db::meta::{AnswersRow, Progress, Searchable, Tallies};
 use crate::state::db::table_checksum::{Seed, TableChecksum};
@@ -65,8 +65,8 @@ pub struct Overlay {
     pub account_rows: BTreeMap<u64, AccountFixed>,
     /// Number of the first new ledger, if any.
     pub ledgers_from: Option<u32>,
-    /// Added and removed answers to commands with idempotency keys.
-    pub answers: AnswersOverlay,
+    /// Added and removed replies to commands with idempotency keys.
+    pub replies: RepliesOverlay,
     /// Auxiliary rows that were changed or looked up.
     pub rows: BTreeMap<Vec<u8>, AuxiliaryRowState>,
     /// Changes of the table checksums that are already known before the results are written. New rows of accounts, ledgers and
@@ -88,8 +88,8 @@ pub struct AuxiliaryRowState {
 /// Selects the parts of the state that [`Live::derive`] updates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reach {
-    /// Set if changed rows of accounts, ledgers, keys and answers are collected for the tables. Not set if the tables already
-    /// contain them.
+    /// Set if changed rows of accounts, ledgers, keys and replies are collected for the tables. Not
+    /// set if the tables already contain them.
     pub rows: bool,
     /// Set if transfers are added to the index of recent transfers. Not set if the tables already contain them.
     pub transfer_index: bool,
@@ -123,7 +123,8 @@ pub struct Live {
     pub transfer_index: TransferIndex,
     /// Index of the transfers that a running index flush is writing to the tables.
     pub frozen: Option<Arc<TransferIndex>>,
-    /// Transfers that can be found by their metadata. `None` until the cluster has the level for this search.
+    /// Transfers that can be found by their metadata. `None` until the cluster has the version for
+    /// this search.
     pub searchable: Option<Searchable>,
     /// Log index of the last entry whose transfers are all in the tables.
     pub indexed: u64,
@@ -131,8 +132,8 @@ pub struct Live {
     pub filter: Filter,
     /// Log index of the last entry whose balances are all in the tables. A start replays the journal from there.
     pub balanced: u64,
-    /// Summary of the stored answers to commands with idempotency keys.
-    pub answers: Answers,
+    /// Summary of the stored replies to commands with idempotency keys.
+    pub replies: StoredReplies,
     pub overlay: Overlay,
     /// Times before which no timer is due.
     pub upcoming: Upcoming,
@@ -162,7 +163,7 @@ impl Live {
             indexed: 0,
             filter: Filter::default(),
             balanced: 0,
-            answers: Answers::default(),
+            replies: StoredReplies::default(),
             overlay: Overlay::default(),
             upcoming: Upcoming::unread(),
             keys: BoundedCache::new(seed, 0, Held::size),
@@ -239,8 +240,8 @@ impl Live {
                 self.overlay.bytes += key.len();
                 self.overlay.kv.insert(key.to_owned(), None);
             }
-            Record::Answered(answer) if reach.rows => self.add_answer(answer, at),
-            Record::AnswerForgotten(old) if reach.rows => self.forget_answer(old),
+            Record::Answered(reply) if reach.rows => self.add_reply(reply, at),
+            Record::AnswerForgotten(old) if reach.rows => self.forget_reply(old),
             // All other records only change auxiliary rows.
             _ if reach.rows => self.set_rows(record.rows(at)),
             _ => {}
@@ -475,78 +476,80 @@ fn held<'a>(
     (account, ledger)
 }
 
-// Stored answers to commands with idempotency keys. The answers themselves are in the journal. The table of idempotency keys has
-// two rows for each answer. The key of the first row is the idempotency key. The key of the second row is the journal position
-// of the answer. In the order of their positions, the oldest answers come first. The oldest answers are also the first to
-// expire. Both rows are written in the same batch as the journal records.
+// Stored replies to commands with idempotency keys. The replies themselves are in the journal. The
+// table of idempotency keys has two rows for each reply. The key of the first row is the
+// idempotency key. The key of the second row is the journal position of the reply. In the order of
+// their positions, the oldest replies come first. The oldest replies are also the first to expire.
+// Both rows are written in the same batch as the journal records.
 //
-// Memory contains only three values: the number of answers, the position of the answer that was removed last, and the log time
-// of the oldest answer.
+// Memory contains only three values: the number of replies, the position of the reply that was
+// removed last, and the log time of the oldest reply.
 
-/// In-memory summary of the stored answers.
+/// In-memory summary of the stored replies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Answers {
+pub struct StoredReplies {
     /// Part of the summary that is stored in the table `meta`.
     pub row: AnswersRow,
-    /// Log time of the oldest answer. `None` if there is no answer, or if an answer was removed and the oldest remaining answer
-    /// has not been looked up since then.
+    /// Log time of the oldest reply. `None` if there is no reply, or if a reply was removed and the
+    /// oldest remaining reply has not been looked up since then.
     pub oldest_ns: Option<u64>,
 }
 
-/// Added and removed answers that are not written to the tables yet.
+/// Added and removed replies that are not written to the tables yet.
 #[derive(Debug, Default)]
-pub struct AnswersOverlay {
-    /// Answers by idempotency key. `None` if the answer was removed.
+pub struct RepliesOverlay {
+    /// Replies by idempotency key. `None` if the reply was removed.
     pub by_key: BTreeMap<String, Option<StoredReply>>,
-    /// Answers by journal position. `None` if the answer was removed.
+    /// Replies by journal position. `None` if the reply was removed.
     pub in_order: BTreeMap<Position, Option<OldReply>>,
 }
 
-impl AnswersOverlay {
-    /// Approximate memory that one answer takes in the overlay, in bytes, without its idempotency key.
-    const ANSWER_BYTES: usize = 2 * (size_of::<OldReply>() + size_of::<StoredReply>());
+impl RepliesOverlay {
+    /// Approximate memory that one reply takes in the overlay, in bytes, without its idempotency
+    /// key.
+    const REPLY_BYTES: usize = 2 * (size_of::<OldReply>() + size_of::<StoredReply>());
 }
 
 impl Live {
-    fn add_answer(&mut self, answer: &ReplyRecord<'_>, at: Position) {
-        let (answers, overlay) = (&mut self.answers, &mut self.overlay);
-        let (key, time_ns) = (answer.key.to_owned(), answer.time_ns);
-        if answers.row.count == 0 {
-            answers.oldest_ns = Some(time_ns);
+    fn add_reply(&mut self, reply: &ReplyRecord<'_>, at: Position) {
+        let (replies, overlay) = (&mut self.replies, &mut self.overlay);
+        let (key, time_ns) = (reply.key.to_owned(), reply.time_ns);
+        if replies.row.count == 0 {
+            replies.oldest_ns = Some(time_ns);
         }
-        answers.row.count += 1;
-        for row in table_checksum::answer(self.seed, &key, at) {
-            overlay.tallies.answers.add(row);
+        replies.row.count += 1;
+        for row in table_checksum::reply(self.seed, &key, at) {
+            overlay.tallies.replies.add(row);
         }
-        overlay.bytes += 2 * key.len() + AnswersOverlay::ANSWER_BYTES;
-        let answer = StoredReply {
+        overlay.bytes += 2 * key.len() + RepliesOverlay::REPLY_BYTES;
+        let reply = StoredReply {
             at,
             time_ns,
-            fingerprint: answer.fingerprint,
+            fingerprint: reply.fingerprint,
         };
-        overlay.answers.by_key.insert(key.clone(), Some(answer));
+        overlay.replies.by_key.insert(key.clone(), Some(reply));
         let old = OldReply { at, time_ns, key };
-        overlay.answers.in_order.insert(at, Some(old));
+        overlay.replies.in_order.insert(at, Some(old));
     }
 
-    fn forget_answer(&mut self, &ForgottenRecord { key, at }: &ForgottenRecord<'_>) {
-        let (answers, overlay) = (&mut self.answers, &mut self.overlay);
-        let left = answers.row.count.checked_sub(1);
-        answers.row = AnswersRow {
+    fn forget_reply(&mut self, &ForgottenRecord { key, at }: &ForgottenRecord<'_>) {
+        let (replies, overlay) = (&mut self.replies, &mut self.overlay);
+        let left = replies.row.count.checked_sub(1);
+        replies.row = AnswersRow {
             count: left.expect("only stored answers are deleted"),
             forgotten: Some(at),
         };
-        answers.oldest_ns = None;
-        for row in table_checksum::answer(self.seed, key, at) {
-            overlay.tallies.answers.remove(row);
+        replies.oldest_ns = None;
+        for row in table_checksum::reply(self.seed, key, at) {
+            overlay.tallies.replies.remove(row);
         }
-        overlay.bytes += 2 * key.len() + AnswersOverlay::ANSWER_BYTES;
-        overlay.answers.by_key.insert(key.to_owned(), None);
-        overlay.answers.in_order.insert(at, None);
+        overlay.bytes += 2 * key.len() + RepliesOverlay::REPLY_BYTES;
+        overlay.replies.by_key.insert(key.to_owned(), None);
+        overlay.replies.in_order.insert(at, None);
     }
 
-    /// Calls `each` with every row of accounts, ledgers, keys and answers that the results in the overlay change: its table, its key,
-    /// and its new value, or `None` if the row is removed.
+    /// Calls `each` with every row of accounts, ledgers, keys and replies that the results in the
+    /// overlay change: its table, its key, and its new value, or `None` if the row is removed.
     pub fn changed_rows(&self, mut each: impl FnMut(Table, &[u8], Option<&[u8]>)) {
         let overlay = &self.overlay;
         for (number, row) in &overlay.account_rows {
@@ -567,23 +570,23 @@ impl Live {
             let row = cell.as_ref().map(|cell| cell.encode(&mut buffer));
             each(Table::Kv, key.as_bytes(), row);
         }
-        for (key, answer) in &overlay.answers.by_key {
-            let row = answer.as_ref().map(answer_row);
+        for (key, reply) in &overlay.replies.by_key {
+            let row = reply.as_ref().map(reply_row);
             each(
                 Table::KeyedCommand,
-                &answer_key(key),
+                &reply_key(key),
                 row.as_ref().map(|row| &row[..]),
             );
         }
-        for (at, old) in &overlay.answers.in_order {
-            let row = old.as_ref().map(old_answer_row);
-            each(Table::KeyedCommand, &answer_order_key(*at), row.as_deref());
+        for (at, old) in &overlay.replies.in_order {
+            let row = old.as_ref().map(old_reply_row);
+            each(Table::KeyedCommand, &reply_order_key(*at), row.as_deref());
         }
     }
 }
 
 // Auxiliary rows: the ordered map of the state machine for everything that needs no structure of
-// its own. They are stored in the table of idempotency keys, after the answers, and are written in
+// its own. They are stored in the table of idempotency keys, after the replies, and are written in
 // the same batch as the journal records that change them.
 
 impl Overlay {

@@ -221,7 +221,7 @@ impl View {
             }
             let row = match state {
                 Newer::Is(cell) => cell.map(|cell| KvRow::new(&key, cell.meta, cell.value)),
-                // The limit gives the same answer on all nodes, whether they have archived the old
+                // The limit gives the same result on all nodes, whether they have archived the old
                 // write yet or not.
                 Newer::Before(change) => {
                     match self.previous(&change, counter.map_or(0, |all| all.oldest_index))? {

@@ -28,8 +28,8 @@ use super::archive::rows::{EachRecord, Found};
 use super::core::Core;
 use super::db::journal::chunk_of;
 use super::db::layout::{
-    AccountFixed, PAGE_ACCOUNTS, account_id_key, after_prefix, answer_key, as_index,
-    ledger_account_key, page_key, parse_page,
+    AccountFixed, PAGE_ACCOUNTS, account_id_key, after_prefix, as_index, ledger_account_key,
+    page_key, parse_page, reply_key,
 };
 use super::db::{Range, Table};
 use super::handle::State;
@@ -173,7 +173,7 @@ impl Core {
     pub fn fixed(&self, number: u64) -> Result<AccountFixed, Fault> {
         /// The cache of these fields has one account for this many in the cache of ids.
         const SHARE: usize = 32;
-        // The answer to each single transfer needs both of its accounts.
+        // The response to each single transfer needs both of its accounts.
         if let Some(fixed) = self.shown.lock().get(&number) {
             return Ok(fixed.clone());
         }
@@ -360,12 +360,12 @@ impl TransferRow {
     }
 }
 
-/// Stored answer to a command with an idempotency key.
+/// Stored reply to a command with an idempotency key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplyRow {
-    /// Log index of the entry with the answered command.
+    /// Log index of the entry with the command.
     pub index: u64,
-    /// Log time of the entry with the answered command, in nanoseconds since 1970.
+    /// Log time of the entry with the command, in nanoseconds since 1970.
     pub time_ns: u64,
     /// Fingerprint of the request.
     pub fingerprint: [u8; FINGERPRINT_LEN],
@@ -671,16 +671,16 @@ fn list_tables(core: &Core, wanted: Wanted<'_>) -> Result<Listed, Fault> {
     Ok(listed)
 }
 
-// Reads of stored answers to commands with idempotency keys.
+// Reads of stored replies to commands with idempotency keys.
 
 impl View {
-    /// Returns the stored answer for an idempotency key.
+    /// Returns the stored reply for an idempotency key.
     pub fn answer(&self, key: &str) -> Result<At<Option<ReplyRow>>, Fault> {
         let core = &self.core;
         let (index, found) = {
             let live = core.read()?;
-            match live.overlay.answers.by_key.get(key) {
-                Some(answer) => (live.index, Ok(*answer)),
+            match live.overlay.replies.by_key.get(key) {
+                Some(stored) => (live.index, Ok(*stored)),
                 // While the lock is held, the tables contain nothing newer than `live.index`.
                 None => (live.index, Err(core.db.snapshot())),
             }
@@ -690,23 +690,23 @@ impl View {
             Err(snapshot) => {
                 let row = core
                     .db
-                    .get_at(&snapshot, Table::KeyedCommand, &answer_key(key))?;
-                row.map(|row| core.parse_answer(key, &row)).transpose()?
+                    .get_at(&snapshot, Table::KeyedCommand, &reply_key(key))?;
+                row.map(|row| core.parse_reply(key, &row)).transpose()?
             }
         };
-        let Some(answer) = found else {
+        let Some(stored) = found else {
             return Ok(At { index, value: None });
         };
-        let (at, damaged) = (answer.at, |what: String| {
+        let (at, damaged) = (stored.at, |what: String| {
             core.db.damaged(Table::Journal, what)
         });
         let recent = core.read()?.overlay.entries.get(&at.index).map(Arc::clone);
         let record = match recent {
             Some(rows) => rows.record(at.record).map(<[u8]>::to_vec),
-            None => core.answer_record(at)?,
+            None => core.reply_record(at)?,
         };
-        // The key may have expired since it was looked up, and its answer may be gone.
-        if record.is_none() && core.read()?.answers.row.forgotten >= Some(at) {
+        // The key may have expired since it was looked up, and its reply may be gone.
+        if record.is_none() && core.read()?.replies.row.forgotten >= Some(at) {
             return self.answer(key);
         }
         let record = record.unwrap_or_default();
@@ -715,8 +715,8 @@ impl View {
         };
         let value = Some(ReplyRow {
             index: at.index,
-            time_ns: answer.time_ns,
-            fingerprint: answer.fingerprint,
+            time_ns: stored.time_ns,
+            fingerprint: stored.fingerprint,
             reply: Reply::from_bytes(reply).map_err(damaged)?,
         });
         Ok(At { index, value })

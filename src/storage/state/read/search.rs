@@ -394,7 +394,7 @@ struct OfLedger<'a> {
     number: Option<LedgerNumber>,
     /// Log index of the entry that created the ledger, or 0. No earlier entry has one of its transfers.
     created: u64,
-    /// The answers so far. Each other answer needs the lock of the state.
+    /// The results so far. Each other result needs the lock of the state.
     known: BTreeMap<AccountNumber, bool>,
 }
 

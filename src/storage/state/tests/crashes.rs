@@ -91,11 +91,11 @@ fn check_restart(root: &Path, tuning: Tuning, entries: &[LogEntry], last: &str, 
     let applied = state.applied().log_id.map(|id| id.index);
     assert_eq!(report.applied.map(|id| id.index), applied, "{what}");
     let is_raised = applied.is_some_and(|applied| applied >= 9);
-    let level = match is_raised {
+    let cluster_version = match is_raised {
         true => entry::CLUSTER_VERSION,
         false => entry::RULES,
     };
-    assert_eq!(state.level(), level, "{what}");
+    assert_eq!(state.level(), cluster_version, "{what}");
     let expected = memory(applied.map_or(&[], |applied| upto(entries, applied)));
     assert_eq!(
         state.dump().unwrap(),

@@ -9,7 +9,7 @@ use crate::export::{Line, line};
 use crate::state::Journal;
 use crate::{Kind, LogEntry, LogId};
 
-/// Result and dup as an answer has them; `None` for what is not told.
+/// Result and dup as a reply has them; `None` for what is not told.
 type Told = (Option<bool>, Option<bool>, Option<&'static str>);
 
 fn told(reply: &Reply, keyed: bool) -> Vec<Told> {
@@ -49,7 +49,7 @@ fn transfer_told(result: &TransferResult) -> Told {
     match result {
         TransferResult::Created(_) => (Some(true), Some(false), None),
         TransferResult::Exists(_) => (Some(true), Some(true), None),
-        // Whether it was remembered from before, the answer does not say.
+        // Whether it was remembered from before, the reply does not say.
         TransferResult::Refused(_) => (Some(false), None, None),
     }
 }
@@ -59,7 +59,7 @@ fn check(line: &Line, told: Told) {
     // That a ledger or an account was not made, the journal does not say, unless under a key.
     let silent = line.op.is_none() && ["ledger", "account"].contains(&line.f);
     let result = result.filter(|done| *done || !silent);
-    // Nor what is answered for a transfer posted before whose chain failed now.
+    // Nor the reply to a transfer posted before whose chain failed now.
     let transfers = ["transfer", "hold", "capture", "void", "refund"];
     if transfers.contains(&line.f) && line.result.is_none() {
         return;
@@ -94,7 +94,7 @@ fn state_of(entries: &[LogEntry], root: &std::path::Path) {
 }
 
 #[test]
-fn lines_tell_the_outcomes_that_were_answered() {
+fn lines_tell_the_outcomes_of_the_replies() {
     let (mut dups, mut told_transfers) = (0, 0);
     for seed in 0..20 {
         let entries = sent_again(Workload::new(seed).entries(120));

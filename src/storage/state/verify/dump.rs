@@ -41,7 +41,7 @@ impl State {
         for (id, at) in transfers(&core)? {
             line(&mut out, format_args!("transfer {id} at {at}"));
         }
-        dump_answers(&core, &mut out)?;
+        dump_replies(&core, &mut out)?;
         for (key, value) in core.auxiliary_rows(&*core.read()?, &[], &[u8::MAX], usize::MAX)? {
             let (key, value) = (key.escape_ascii(), value.escape_ascii());
             line(&mut out, format_args!("row {key} {value}"));
@@ -123,19 +123,19 @@ fn dump_keys(core: &Core, out: &mut String) -> Result<(), Fault> {
     Ok(())
 }
 
-fn dump_answers(core: &Core, out: &mut String) -> Result<(), Fault> {
+fn dump_replies(core: &Core, out: &mut String) -> Result<(), Fault> {
     let live = core.read()?;
-    let old = core.oldest_answers(&live, u64::MAX, u32::MAX)?;
+    let old = core.oldest_replies(&live, u64::MAX, u32::MAX)?;
     assert_eq!(
         old.len() as u64,
-        live.answers.row.count,
+        live.replies.row.count,
         "answers are counted"
     );
     for old in old {
-        let answer = core.find_answer(&live, &old.key)?;
-        let answer = answer.ok_or_else(|| core.db.damaged(Table::KeyedCommand, &old.key))?;
+        let reply = core.find_reply(&live, &old.key)?;
+        let reply = reply.ok_or_else(|| core.db.damaged(Table::KeyedCommand, &old.key))?;
         assert_eq!(
-            (answer.at, answer.time_ns),
+            (reply.at, reply.time_ns),
             (old.at, old.time_ns),
             "an answer stands where its order says"
         );
@@ -144,10 +144,10 @@ fn dump_answers(core: &Core, out: &mut String) -> Result<(), Fault> {
             format_args!(
                 "answer {:?} at {}.{} time {} to {}",
                 old.key,
-                answer.at.index,
-                answer.at.record,
-                answer.time_ns,
-                blake3::Hash::from_bytes(answer.fingerprint)
+                reply.at.index,
+                reply.at.record,
+                reply.time_ns,
+                blake3::Hash::from_bytes(reply.fingerprint)
             ),
         );
     }

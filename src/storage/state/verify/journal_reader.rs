@@ -232,7 +232,7 @@ pub struct Summary {
     /// Number of keys in the key-value store.
     #[serde(with = "text")]
     pub keys: u64,
-    /// Number of idempotency keys with a stored answer.
+    /// Number of idempotency keys with a stored reply.
     #[serde(with = "text")]
     pub idempotency_keys: u64,
     /// All ledgers, in the order of their creation.
@@ -305,8 +305,8 @@ impl State {
         let counted = journal.follow(|entry| counting.entry(entry));
         counted.map_err(|error| Fault::damage(error.0))?;
         let mut summary = counting.summary;
-        let answers: AnswersRow = meta::get(&journal.db)?.unwrap_or_default();
-        summary.idempotency_keys = answers.count;
+        let replies: AnswersRow = meta::get(&journal.db)?.unwrap_or_default();
+        summary.idempotency_keys = replies.count;
         let mut rows = journal.db.all(Table::Kv);
         while rows.next()?.is_some() {
             summary.keys += 1;

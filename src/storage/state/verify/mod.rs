@@ -35,13 +35,13 @@ use quorate_machine::{
 };
 
 use super::archive::periods::{Folders, Period};
-use super::archive::rows::{Stub, StubRows, after, kept_answer};
+use super::archive::rows::{Stub, StubRows, after, kept_reply};
 use super::core::Loaded;
 use super::db::journal::{Chunk, Trail};
 use super::db::layout::{
-    AccountFixed, FIRST, IdKey, KEPT_ANSWERS, LedgerFixed, answer_order_key, as_index,
-    auxiliary_row_key, is_pair_list, journal_key, list_key, parse_list, parse_list_key,
-    parse_old_answer, parse_position, position,
+    AccountFixed, FIRST, IdKey, KEPT_REPLIES, LedgerFixed, as_index, auxiliary_row_key,
+    is_pair_list, journal_key, list_key, parse_list, parse_list_key, parse_old_reply,
+    parse_position, position, reply_order_key,
 };
 use super::db::meta::Floor;
 use super::db::table_checksum::{Seed, TableChecksum};
@@ -84,7 +84,7 @@ pub struct VerifyReport {
     pub trial: Vec<LedgerSummary>,
     /// Number of keys in the key-value store.
     pub keys: u64,
-    /// Number of idempotency keys with a stored answer.
+    /// Number of idempotency keys with a stored reply.
     pub idempotency_keys: u64,
     /// Number of finished index flushes. If the state came from another node as a snapshot, this
     /// includes the index flushes before the snapshot.
@@ -182,7 +182,7 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     let is_sum_wrong = rebuilt.report.problem_count > found;
     rebuilt.report.keys = rebuilt.compare_rows(Table::Kv)?;
     rebuilt.compare_rows(Table::KeyedCommand)?;
-    rebuilt.compare_kept_answers()?;
+    rebuilt.compare_kept_replies()?;
     rebuilt.compare_transfer_lists()?;
     rebuilt.compare_filter()?;
     // Wrong rows were already reported above. This check, which a scrub makes too, also finds a stored table checksum that is
@@ -483,11 +483,11 @@ impl<'a> Rebuilt<'a> {
         let Floor {
             index,
             progress,
-            answers,
+            replies,
         } = self.stamps.floor;
         let found = self.live.progress(progress.time_ns, progress.digest);
         self.report.compare("last closed entry", progress, found);
-        self.live.answers.row = answers;
+        self.live.replies.row = replies;
         let mut trail = Trail::after(progress.time_ns, progress.digest);
         let from = journal_key(index + 1, 0);
         let mut rows = self.db.rows(Table::Journal, Range::whole(&from), None);
@@ -513,11 +513,11 @@ impl<'a> Rebuilt<'a> {
         let progress = self.live.progress(trail.time_ns, trail.digest);
         let report = &mut self.report;
         report.compare("last entry", self.stamps.applied.progress, progress);
-        report.compare("answers", self.stamps.answers, self.live.answers.row);
+        report.compare("answers", self.stamps.replies, self.live.replies.row);
         report.digest = trail.digest;
         report.accounts = progress.accounts;
         report.ledgers = progress.ledgers.into();
-        report.idempotency_keys = self.live.answers.row.count;
+        report.idempotency_keys = self.live.replies.row.count;
     }
 
     fn chunk(&mut self, chunk: &Chunk<'_>) -> Result<(), String> {
@@ -700,18 +700,18 @@ impl<'a> Rebuilt<'a> {
         Ok(count + older)
     }
 
-    /// Checks that each idempotency key whose answer is archived still has this answer.
-    fn compare_kept_answers(&mut self) -> Result<(), Fault> {
-        let [from, to] = [FIRST, after(self.stamps.floor.index)].map(answer_order_key);
+    /// Checks that each idempotency key whose reply is archived still has this reply.
+    fn compare_kept_replies(&mut self) -> Result<(), Fault> {
+        let [from, to] = [FIRST, after(self.stamps.floor.index)].map(reply_order_key);
         let mut rows = self
             .db
             .rows(Table::KeyedCommand, Range::whole(&from).to(&to), None);
         while let Some((key, value)) = rows.next()? {
-            let Some(OldReply { at, key, .. }) = parse_old_answer(key, value) else {
+            let Some(OldReply { at, key, .. }) = parse_old_reply(key, value) else {
                 // The table checksum reports this row.
                 continue;
             };
-            let kept = kept_answer(self.db, at).ok().flatten().unwrap_or_default();
+            let kept = kept_reply(self.db, at).ok().flatten().unwrap_or_default();
             if !matches!(Record::decode(&kept), Ok(Record::Answered(kept)) if kept.key == key) {
                 self.report
                     .problem(format!("the answer for key {key:?} is lost"));
@@ -725,7 +725,7 @@ impl<'a> Rebuilt<'a> {
         let mut found = vec![Sequence::default(); accounts];
         let mut found_pairs = TableChecksum::default();
         let mut last = None;
-        let end = list_key(KEPT_ANSWERS, FIRST);
+        let end = list_key(KEPT_REPLIES, FIRST);
         let mut rows = self
             .db
             .rows(Table::History, Range::whole(&[]).to(&end), None);
@@ -861,7 +861,7 @@ fn check(live: &Live, record: &Record<'_>) -> Result<(), String> {
             step.check(|number| live.accounts.cached(number).map(|state| state.account))
         }
         Record::AnswerForgotten(old) => {
-            (live.answers.row.count > 0).then_some(()).ok_or_else(|| {
+            (live.replies.row.count > 0).then_some(()).ok_or_else(|| {
                 format!(
                     "deletes the answer for {:?}, but no answer is stored",
                     old.key

@@ -125,7 +125,7 @@ fn fits(store: &mut impl Store, record: &Record<'_>) -> Result<bool, Fault> {
         Record::Answered(new) => store.find_answer(new.key)?.is_none(),
         Record::AnswerForgotten(old) => store
             .find_answer(old.key)?
-            .is_some_and(|answer| answer.at == old.at),
+            .is_some_and(|reply| reply.at == old.at),
         _ => true,
     })
 }

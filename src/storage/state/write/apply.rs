@@ -20,7 +20,7 @@ use quorate_machine::store::KeyVisitor;
 use quorate_machine::timers::Upcoming;
 use quorate_machine::{
     Account, AccountRef, AuxiliaryRow, Fault, KeyRange, KvMeta, Ledger, NewTransfer, OldReply,
-    Outcome, Past, Position, Record, Reply, RowChange, Store, StoredReply, timers,
+    Outcome, Past, Position, Record, Reply, RowChange, Store, StoredReply, since, timers,
 };
 
 use super::index_flush::Flusher;
@@ -38,9 +38,6 @@ use crate::{Kind, LogEntry};
 
 /// Approximate memory that an entry takes in the overlay in addition to its records, in bytes. Entries without records must count, too.
 const ENTRY_BYTES: usize = 128;
-
-/// Level of the cluster from which on transfers can be found by their metadata: see [`entry::CLUSTER_VERSION`](quorate_machine::entry::CLUSTER_VERSION).
-const SEARCH_LEVEL: u8 = 3;
 
 impl State {
     /// Applies `entries` in order, and writes the results to the database once enough of them have accumulated. Returns one `Vec<Reply>` for each entry, which contains
@@ -185,9 +182,9 @@ impl Core {
                 let start = Instant::now();
                 let (outcome, rows) = self.decide(entry, rows, last_time_ns)?;
                 let decided = self.counters.decide_ns.since(start);
-                if outcome.level > self.level.load(Ordering::Acquire) {
-                    self.level.store(outcome.level, Ordering::Release);
-                    writer.level_raised = true;
+                if outcome.level > self.cluster_version.load(Ordering::Acquire) {
+                    self.cluster_version.store(outcome.level, Ordering::Release);
+                    writer.version_raised = true;
                 }
                 replies = outcome.replies;
                 progress = Some((outcome.time_ns, rows.digest(&digest)));
@@ -240,7 +237,7 @@ impl Core {
                 self.counters.posted.add(transfers - refused);
                 self.counters.refused.add(refused);
                 live.end_entry(index, outcome.time_ns);
-                if outcome.level >= SEARCH_LEVEL {
+                if outcome.level >= since::METADATA_SEARCH {
                     live.begin_searches(index, outcome.time_ns);
                 }
                 self.index.store(index, Ordering::Release);
@@ -260,7 +257,7 @@ impl Core {
         // After a failed write, the checksums in memory already include these results. They must not be written again.
         self.check()?;
         let membership_changed = std::mem::take(&mut writer.membership_changed);
-        let level_raised = std::mem::take(&mut writer.level_raised);
+        let version_raised = std::mem::take(&mut writer.version_raised);
         let start = Instant::now();
         // The overlay counts each value twice, as the batch stores it: in the journal and in its row.
         let mut batch = self.db.batch_for(self.read()?.overlay.bytes);
@@ -273,8 +270,8 @@ impl Core {
                 meta::put(&mut batch, &writer.tallies);
             }
             let journal_bytes = put_journal(&mut batch, &live.overlay);
-            if !live.overlay.answers.in_order.is_empty() {
-                meta::put(&mut batch, &live.answers.row);
+            if !live.overlay.replies.in_order.is_empty() {
+                meta::put(&mut batch, &live.replies.row);
             }
             let applied = self.applied.lock();
             let row = AppliedRow {
@@ -291,8 +288,8 @@ impl Core {
             if let (true, Some(membership)) = (membership_changed, &applied.membership) {
                 meta::put(&mut batch, &MembershipRow(membership.to_vec()));
             }
-            if level_raised {
-                let format = meta::format(self.level.load(Ordering::Acquire));
+            if version_raised {
+                let format = meta::format(self.cluster_version.load(Ordering::Acquire));
                 let seed = live.seed;
                 meta::put(&mut batch, &Origin { format, seed });
                 if let Some(searchable) = &live.searchable {
@@ -357,11 +354,11 @@ impl Core {
 fn put_rows(batch: &mut DbBatch<'_>, live: &Live, tallies: &mut Tallies) -> Vec<u64> {
     let (seed, overlay) = (live.seed, &live.overlay);
     tallies.merge(&overlay.tallies);
-    overlay.put_auxiliary_rows(batch, seed, &mut tallies.answers);
+    overlay.put_auxiliary_rows(batch, seed, &mut tallies.replies);
     let mut hashes = Vec::with_capacity(overlay.kv.len());
     live.changed_rows(|table, key, value| {
         batch.set(table, key, value);
-        // The checksum changes of answers are already in the overlay.
+        // The checksum changes of replies are already in the overlay.
         if table == Table::KeyedCommand {
             return;
         }
@@ -530,7 +527,7 @@ impl Store for Applier<'_> {
     fn record(&mut self, at: Position) -> Result<Vec<u8>, Fault> {
         let found = match self.recent(at) {
             Some(record) => Some(record.to_vec()),
-            None => self.core.answer_record(at)?,
+            None => self.core.reply_record(at)?,
         };
         let row = format_args!("of the answer at {at}");
         self.core.db.intact(Table::History, row, found)
@@ -595,24 +592,24 @@ impl Store for Applier<'_> {
     }
 
     fn find_answer(&mut self, key: &str) -> Result<Option<StoredReply>, Fault> {
-        self.core.find_answer(self.live, key)
+        self.core.find_reply(self.live, key)
     }
 
     fn answer_count(&self) -> u64 {
-        self.live.answers.row.count
+        self.live.replies.row.count
     }
 
     fn oldest_answer_ns(&mut self) -> Result<Option<u64>, Fault> {
         let live = &mut *self.live;
-        if live.answers.row.count > 0 && live.answers.oldest_ns.is_none() {
-            let oldest = wait_for_disk(|| self.core.oldest_answers(live, u64::MAX, 1))?;
-            live.answers.oldest_ns = oldest.first().map(|oldest| oldest.time_ns);
+        if live.replies.row.count > 0 && live.replies.oldest_ns.is_none() {
+            let oldest = wait_for_disk(|| self.core.oldest_replies(live, u64::MAX, 1))?;
+            live.replies.oldest_ns = oldest.first().map(|oldest| oldest.time_ns);
         }
-        Ok(live.answers.oldest_ns)
+        Ok(live.replies.oldest_ns)
     }
 
     fn oldest_answers(&mut self, until_ns: u64, max: u32) -> Result<Vec<OldReply>, Fault> {
-        wait_for_disk(|| self.core.oldest_answers(self.live, until_ns, max))
+        wait_for_disk(|| self.core.oldest_replies(self.live, until_ns, max))
     }
 
     fn row(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
