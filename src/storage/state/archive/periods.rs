@@ -13,7 +13,9 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write as _};
 use std::os::unix::fs::{FileExt as _, symlink};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
+use chrono::{DateTime, Datelike as _, Months, NaiveTime};
 use parking_lot::Mutex;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Archived, Balance, Fault, Position, Record, TransferRecord};
@@ -131,8 +133,8 @@ impl Period {
 /// A month of the calendar, in UTC.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Month {
-    year: u64,
-    month: u64,
+    year: i32,
+    month: u32,
     /// Beginning of the next month, in nanoseconds since 1970.
     pub end_ns: u64,
 }
@@ -140,24 +142,14 @@ pub struct Month {
 impl Month {
     /// Returns the month that contains `time_ns`.
     pub fn of(time_ns: u64) -> Month {
-        const DAY_NS: u64 = 24 * 3600 * 1_000_000_000;
-        let (mut year, mut month, mut days) = (1970, 1, 0);
-        loop {
-            let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-            days += match month {
-                2 => 28 + u64::from(is_leap),
-                4 | 6 | 9 | 11 => 30,
-                _ => 31,
-            };
-            if days > time_ns / DAY_NS {
-                let end_ns = days.saturating_mul(DAY_NS);
-                return Month {
-                    year,
-                    month,
-                    end_ns,
-                };
-            }
-            (year, month) = (year + month / 12, month % 12 + 1);
+        let date = (DateTime::UNIX_EPOCH + Duration::from_nanos(time_ns)).date_naive();
+        let next = date.with_day(1).expect("each month has a first day") + Months::new(1);
+        let end_seconds = next.and_time(NaiveTime::MIN).and_utc().timestamp();
+        Month {
+            year: date.year(),
+            month: date.month(),
+            // Log time ends in the middle of July 2554.
+            end_ns: end_seconds.unsigned_abs().saturating_mul(1_000_000_000),
         }
     }
 }
@@ -502,6 +494,7 @@ mod tests {
             };
             assert_eq!(Month::of(seconds * 1_000_000_000), wanted);
         }
-        assert_eq!(Month::of(u64::MAX).end_ns, u64::MAX);
+        let last = Month::of(u64::MAX);
+        assert_eq!((last.year, last.month, last.end_ns), (2554, 7, u64::MAX));
     }
 }
