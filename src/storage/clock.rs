@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
+pub use quorate_machine::units::{millis, nanos};
 use rustix::time::{ClockId, clock_gettime};
 
 /// Returns the current time of the monotonic clock. To measure the time since an earlier instant, callers must use
@@ -14,16 +15,6 @@ pub fn now() -> Instant {
 pub fn now_ns() -> u64 {
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     since.map_or(0, nanos)
-}
-
-/// Returns `duration` in nanoseconds. The largest number stands for longer durations.
-pub fn nanos(duration: Duration) -> u64 {
-    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
-}
-
-/// Returns `duration` in milliseconds. The largest number stands for longer durations.
-pub fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// A point in time whose age must never be underestimated. The age includes the time while the machine was suspended.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use parking_lot::{Mutex, RwLock};
-use quorate_machine::Fault;
 use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::{Fault, FaultKind};
 
 use super::archive::periods::{Folders, Period, PeriodFiles};
 use super::core::{Core, Hook};
@@ -254,9 +254,9 @@ impl Drop for Root {
 
 impl From<Fault> for Unusable {
     fn from(fault: Fault) -> Unusable {
-        match fault.is_damage {
-            true => Unusable::Damaged(fault.what),
-            false => Unusable::Refused(fault.into()),
+        match fault.kind() {
+            FaultKind::Corrupt => Unusable::Damaged(fault.what),
+            FaultKind::Fatal | FaultKind::Archived(_) => Unusable::Refused(fault.into()),
         }
     }
 }
@@ -292,9 +292,9 @@ impl State {
         core.point("checkpoint:linked")?;
         let inspected =
             Db::read_only(dir).and_then(|db| Ok((Stamps::read(&db)?.applied(), Period::all(&db)?)));
-        let (applied, periods) = inspected.map_err(|fault| match fault.is_damage {
-            true => core.db.damaged_file(fault.what),
-            false => fault,
+        let (applied, periods) = inspected.map_err(|fault| match fault.kind() {
+            FaultKind::Corrupt => core.db.damaged_file(fault.what),
+            FaultKind::Fatal | FaultKind::Archived(_) => fault,
         })?;
         let linked = core.catalog.folders.link(dir, &periods, files);
         linked.map_err(|error| core.db.fault("links to period files", error.to_string()))?;

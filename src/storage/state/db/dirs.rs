@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::{fs, io};
 
-use quorate_machine::Fault;
+use quorate_machine::{Fault, FaultKind};
 use rocksdb::ErrorKind;
 
 use crate::directory::{found, sync as sync_dir};
@@ -382,7 +382,7 @@ impl Alarm {
     /// Sends `fault` to all receivers, unless an earlier fault was sent. If `fault` is the first one that reports damage, also
     /// writes the file [`MARK`].
     pub fn raise(&self, fault: &Fault) {
-        if fault.is_damage
+        if fault.kind() == FaultKind::Corrupt
             && self.marked.set(()).is_ok()
             && let Err(error) = mark(&self.root, &fault.what)
         {

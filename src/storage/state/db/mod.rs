@@ -21,8 +21,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use quorate_machine::Fault;
 use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::{Fault, FaultKind};
 use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB,
     DBPinnableSlice, DBRawIterator, ErrorKind, FlushOptions, IngestExternalFileOptions, Options,
@@ -152,7 +152,7 @@ impl Db {
 
     /// Raises the alarm if `fault` reports damage. Returns `fault` unchanged.
     fn note(&self, fault: Fault) -> Fault {
-        if fault.is_damage {
+        if fault.kind() == FaultKind::Corrupt {
             self.raise(&fault);
         }
         fault

@@ -30,8 +30,8 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use quorate_machine::{
-    Account, AccountRecord, Fault, LedgerRecord, OldReply, Past, Position, Record, TransferRecord,
-    metadata,
+    Account, AccountRecord, Fault, FaultKind, LedgerRecord, OldReply, Past, Position, Record,
+    TransferRecord, metadata,
 };
 
 use super::archive::periods::{Folders, Period};
@@ -188,7 +188,7 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     // Wrong rows were already reported above. This check, which a scrub makes too, also finds a stored table checksum that is
     // wrong.
     match table_checksum::check_all(db) {
-        Err(fault) if fault.is_damage => rebuilt.report.problem(fault.what),
+        Err(fault) if fault.kind() == FaultKind::Corrupt => rebuilt.report.problem(fault.what),
         counted => counted?,
     }
     rebuilt.compare_memory();
