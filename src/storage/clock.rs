@@ -7,11 +7,13 @@ use rustix::time::{ClockId, clock_gettime};
 
 /// Returns the current time of the monotonic clock. To measure the time since an earlier instant, callers must use
 /// `now().duration_since(earlier)`. They must not use [`Instant::elapsed`], because it reads the real clock even in a simulation.
+#[inline]
 pub fn now() -> Instant {
     tokio::time::Instant::now().into_std()
 }
 
 /// Returns the current time on this machine's clock, in nanoseconds since 1970.
+#[inline]
 pub fn now_ns() -> u64 {
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     since.map_or(0, nanos)
@@ -27,6 +29,7 @@ pub struct Moment {
 
 impl Moment {
     /// Returns the current time.
+    #[inline]
     pub fn now() -> Moment {
         Moment {
             monotonic: now(),
@@ -38,6 +41,7 @@ impl Moment {
     }
 
     /// Returns the time that has passed since this moment.
+    #[inline]
     pub fn age(self) -> Duration {
         let now = Moment::now();
         let monotonic = now.monotonic.saturating_duration_since(self.monotonic);
@@ -70,10 +74,12 @@ impl Wakes {
 
     /// Returns the time when the last suspension was detected, or `None` if there was no suspension. If the machine was suspended
     /// since the previous call, returns the current time.
+    #[inline]
     pub fn last(&mut self) -> Option<Instant> {
         self.look(asleep())
     }
 
+    #[inline]
     fn look(&mut self, asleep: Duration) -> Option<Instant> {
         if asleep > self.asleep + TOLERANCE {
             self.last = Some(now());

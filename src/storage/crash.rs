@@ -10,6 +10,7 @@ use quorate_machine::mutants::{self, Strike};
 /// the process ends when it passes this place for the n-th time. Nothing is flushed and no caller is notified, as with `kill -9`.
 /// If the test has requested a pause instead, the thread sleeps, so this function may be called only on threads that may block.
 /// In a build without the feature `mutants`, the function does nothing.
+#[inline]
 pub fn at(point: &str) {
     match mutants::strikes(point) {
         None => {}

@@ -142,11 +142,13 @@ impl Log {
         Ok((Log { handle }, writer))
     }
 
+    #[inline]
     fn shared(&self) -> &Shared {
         &self.handle.shared
     }
 
     /// Returns the current state of the log, including operations that are not yet durable.
+    #[inline]
     pub fn state(&self) -> LogState {
         self.shared().lock().view.state
     }
@@ -163,6 +165,7 @@ impl Log {
     }
 
     /// Returns whether [`Log::read`] can read the entries of `range` from memory.
+    #[inline]
     pub fn is_cached(&self, range: Range<u64>) -> bool {
         read::is_cached(&self.shared().lock(), &range)
     }

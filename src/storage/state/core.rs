@@ -140,6 +140,7 @@ impl Core {
     }
 
     /// Locks the state in memory for reading.
+    #[inline]
     pub fn read(&self) -> Result<RwLockReadGuard<'_, Live>, Fault> {
         let live = self.live.read().map_err(|_| broken())?;
         if live.broken { Err(broken()) } else { Ok(live) }
@@ -221,6 +222,7 @@ impl Core {
     }
 
     /// Returns the id of the last log entry whose results are known to be durable in the database.
+    #[inline]
     pub fn durable(&self) -> Option<LogId> {
         *self.durable.lock()
     }

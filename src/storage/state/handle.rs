@@ -99,6 +99,7 @@ impl State {
     }
 
     /// Returns the id of the last applied log entry, with the membership, log time and digest as of that entry.
+    #[inline]
     pub fn applied(&self) -> Applied {
         self.core().applied.lock().clone()
     }
@@ -142,6 +143,7 @@ impl State {
 
     /// Returns the cluster version as of the last applied entry: see
     /// [`quorate_machine::entry::CLUSTER_VERSION`].
+    #[inline]
     pub fn level(&self) -> u8 {
         self.core().cluster_version.load(Ordering::Acquire)
     }
@@ -177,6 +179,7 @@ impl State {
 
     /// Returns the id of the last log entry whose results are known to be durable in the database. Later entries must stay in the
     /// Raft log. This id advances at each call of [`State::flush`], and when the state flushes its tables in the background.
+    #[inline]
     pub fn durable(&self) -> Option<LogId> {
         self.core().durable()
     }
@@ -224,11 +227,13 @@ impl State {
     }
 
     /// Returns the open database with its data in memory.
+    #[inline]
     pub(crate) fn core(&self) -> Arc<Core> {
         Arc::clone(&self.root.engine.read().core)
     }
 
     /// Returns the open database with its background work.
+    #[inline]
     pub(super) fn engine(&self) -> Arc<Engine> {
         self.root.engine.read().clone()
     }

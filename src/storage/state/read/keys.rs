@@ -118,6 +118,7 @@ impl View {
 
     /// Returns the modification index of the access list, if there is one. It changes with every change of the list, so a caller
     /// can keep a copy of the list until then.
+    #[inline]
     pub fn access(&self) -> Result<Option<ModIndex>, Fault> {
         Ok(self.core.read()?.access)
     }

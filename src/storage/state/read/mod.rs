@@ -38,6 +38,7 @@ use super::memory::live::{LedgerState, Live};
 
 impl View {
     /// Returns the log index of the last applied entry.
+    #[inline]
     pub fn index(&self) -> u64 {
         self.core.index.load(Ordering::Acquire)
     }
@@ -103,6 +104,7 @@ impl Live {
 impl State {
     /// Returns a view for reading the applied state. Installing a snapshot replaces the database, but an existing view continues
     /// to read the old one. Callers must therefore take a new view for each request.
+    #[inline]
     pub fn view(&self) -> View {
         View { core: self.core() }
     }
@@ -352,6 +354,7 @@ pub struct StepRow {
 
 impl TransferRow {
     /// Returns the balance of `account` right after the transfer. `account` must be one of the transfer's two accounts.
+    #[inline]
     pub fn balance_of(&self, account: &str) -> &Balance {
         match self.debit_account == account {
             true => &self.debit_after,
