@@ -1,21 +1,8 @@
-//! Storage layer: reads and writes all files that a node keeps on its disk. No other module uses RocksDB.
+//! Reads and writes all files that a node keeps on its disk. No other crate uses RocksDB.
 //!
-//! A data directory holds:
-//!
-//! | name | content |
-//! |---|---|
-//! | `lock` | held while a process uses the directory |
-//! | `identity` | cluster id and node id |
-//! | `boot`, `starts` | number of starts of this node, and the latest known starts of the others |
-//! | `moved` | new addresses of members that the cluster could not record |
-//! | `refused`, `restoring` | marks of a directory that no node may start on |
-//! | `log/` | the write-ahead log and its witness file: [`log`] |
-//! | `state/` | the journal and the tables derived from it: [`state`] |
-//! | `periods/` | the ledger records that have left the journal, in one folder for each month |
-//! | `snapshots/` | states as of earlier entries, to be sent to other nodes: [`snapshot`] |
-//! | `audit.jsonl` | administrative requests and their outcomes: [`audit`] |
-//!
-//! If the state is damaged, its directory is kept beside the new one as `state.damaged-N`.
+//! The main parts are the write-ahead [`log`], the [`state`] that follows from its entries, and
+//! copies of that state ([`snapshot`], [`backup`]). `docs/formats.md` lists the files of a data
+//! directory, and describes their formats.
 
 pub mod audit;
 pub mod backup;
@@ -102,7 +89,7 @@ pub enum Kind {
     Blank = 0,
     /// Client commands, encoded by [`quorate_machine::entry`].
     Commands = 1,
-    /// Cluster membership. Only the `raft` module encodes and decodes it.
+    /// Cluster membership. Only `quorate_raft` encodes and decodes it.
     Membership = 2,
 }
 
@@ -123,7 +110,7 @@ pub struct LogEntry {
 pub struct Applied {
     /// Id of the last applied entry.
     pub log_id: Option<LogId>,
-    /// Last applied cluster membership, encoded by the `raft` module together with the log id of its entry.
+    /// Last applied cluster membership, encoded by `quorate_raft` together with the log id of its entry.
     pub membership: Option<Bytes>,
     /// Log time of the last applied entry of the type [`Kind::Commands`], in nanoseconds since 1970.
     pub time_ns: u64,

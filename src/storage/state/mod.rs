@@ -7,22 +7,29 @@
 //! transfer ids, transfer lists of accounts and metadata, pages of balances, and filters over the
 //! transfer ids. The index flush also records the last log entry that these tables include. When a
 //! database is opened, the changes after that entry are derived from the journal, by the same code
-//! that applies entries. The journal is only a window: its old part is *archived*, which moves the
-//! ledger records to period files. The command `quorate verify` derives the tables from these files
-//! and the journal, and compares the result with the stored tables.
+//! that applies entries. The journal has retention limits: its old part is *archived*, which moves
+//! the ledger records to period files. The command `quorate verify` derives the tables from these
+//! files and the journal, and compares the result with the stored tables.
 //!
 //! [`State::apply`] runs the state machine on the data in memory, and writes the results to the tables in batches. [`View`] reads
 //! the state: it looks for recent data in memory first, and then for older data in the tables.
 //!
-//! | files | content |
+//! Each module imports only from those above it in this table, with two exceptions: `core` holds
+//! the catalog of `archive`, and `write` adds [`State::apply`] to the handle.
+//!
+//! | module | content |
 //! |---|---|
-//! | `db` | RocksDB: tables, layout of rows, checksums, and marks of damage |
-//! | `core`, `live`, `accounts`, `cache`, `lease_rows`, `journal`, `transfer_index`, `filter` | data in memory, and how the journal is encoded |
-//! | `handle`, `load` | opening the state, and replacing it with a snapshot |
-//! | `apply`, `key_scan`, `seal` | applying entries, and writing recent transfers to the tables |
-//! | `close`, `closed`, `periods` | archiving the old part of the journal, the rows that stay of it, and its files |
-//! | `read`, `keys`, `transfers`, `search`, `follow` | reads |
-//! | `scrub`, `verify`, `journal_reader`, `scratch` | checks and sums; the journal and a temporary state for tools |
+//! | `db` | RocksDB: tables, layout of rows and of the journal, checksums, and marks of damage |
+//! | `memory` | the live state: balances, recent transfers, caches and filters |
+//! | `options`, `stats` | settings and statistics |
+//! | `core`, `lookup` | the database with the live state, and look-ups of rows |
+//! | `write` | applying entries, and index flushes |
+//! | `archive` | moving the old part of the journal to period files |
+//! | `load` | restoring the live state when a database is opened |
+//! | `engine` | the core with its flusher and its archiver; the order of all locks |
+//! | `handle` | [`State`]: opening, checkpoints, and installing a snapshot |
+//! | `read` | [`View`] and all its reads |
+//! | `verify` | checks, and access to the journal for tools |
 
 mod archive;
 mod core;
@@ -37,11 +44,10 @@ mod memory;
 mod options;
 mod read;
 mod stats;
-mod verify;
-mod write;
-
 #[cfg(test)]
 mod tests;
+mod verify;
+mod write;
 
 pub use archive::archiver::Retention;
 pub use archive::periods::{Period, PeriodFiles};
@@ -57,11 +63,10 @@ pub use read::{
 pub use stats::Stats;
 pub use verify::VerifyReport;
 pub use verify::journal_reader::{LedgerSummary, Summary};
+pub use verify::scratch::Scratch;
 
 pub use crate::{Applied, Pace};
 pub use quorate_machine::KvRow;
-
-pub use verify::scratch::Scratch;
 
 pub(crate) use db::meta::Floor;
 pub(crate) use verify::journal_reader::{

@@ -1,4 +1,11 @@
 //! The old part of the journal, which moves to period files, and the rows that stay of it.
+//!
+//! | file | content |
+//! |---|---|
+//! | `archiver.rs` | the steps of archiving, and why a crash between them is harmless |
+//! | `catalog.rs` | the floor and the periods, as readers see them |
+//! | `periods.rs` | format and folders of the period files |
+//! | `rows.rs` | the transfer stubs and stored replies that stay in the database |
 
 pub mod archiver;
 pub mod catalog;

@@ -4,7 +4,7 @@
 //! whole database when a snapshot is installed, it is therefore enough to rename a single file. While a state directory is being
 //! created, it also contains the file `CREATING`, which is written before any other file and removed after `CURRENT` exists. If a
 //! directory has other files but neither `CURRENT` nor `CREATING`, the file `CURRENT` was lost. Such a directory is refused, and
-//! never treated as an empty state. A directory that was marked as damaged (see [`super::Alarm`]) is refused,
+//! never treated as an empty state. A directory that was marked as damaged (see [`Alarm`]) is refused,
 //! too.
 
 use std::fmt::Display;

@@ -136,7 +136,7 @@ impl Searchable {
     }
 }
 
-/// Last applied membership of the cluster, encoded by the `raft` module. This row is written when the membership changes.
+/// Last applied membership of the cluster, encoded by `quorate_raft`. This row is written when the membership changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MembershipRow(pub(crate) Vec<u8>);
 

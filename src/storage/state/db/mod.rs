@@ -6,6 +6,14 @@
 //! write is on the disk, every earlier write is therefore on the disk, too. The crash safety of the state relies on this rule.
 //! Ingested files are the only exception. These files are on the disk immediately, so the data that they refer to must be flushed
 //! first.
+//!
+//! | file | content |
+//! |---|---|
+//! | `dirs.rs` | the directories of databases, the pointer to the current one, and marks of damage |
+//! | `journal.rs` | the chunks in which the journal is stored |
+//! | `layout.rs` | keys and values of the rows |
+//! | `meta.rs` | the rows that describe the database itself |
+//! | `table_checksum.rs` | checksums over all rows of a table |
 
 pub mod dirs;
 pub mod journal;

@@ -1,4 +1,13 @@
 //! The part of the state that is in memory: balances, recent transfers, caches and filters.
+//!
+//! | file | content |
+//! |---|---|
+//! | `live.rs` | the live state, and how each record changes it |
+//! | `accounts.rs` | the cache of balances |
+//! | `transfer_index.rs` | the transfers since the last index flush |
+//! | `filter.rs` | Bloom filters over the ids of older transfers |
+//! | `cache.rs` | the bounded cache for keys and account ids |
+//! | `lease_rows.rs` | a copy of the auxiliary rows of leases |
 
 pub mod accounts;
 pub mod cache;

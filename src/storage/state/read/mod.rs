@@ -5,6 +5,15 @@
 //!
 //! Readers must search the overlay before the tables. The overlay contains results that are not in the tables yet. The overlay is
 //! emptied only after its results are written to the tables. A row that is in neither place therefore does not exist.
+//!
+//! | file | content |
+//! |---|---|
+//! | `mod.rs` | ledgers, accounts, stored replies, and the types of the results |
+//! | `transfers.rs` | single transfers, and the transfer lists of accounts |
+//! | `search.rs` | transfers by ledger, time and metadata |
+//! | `keys.rs` | keys and leases, now and in the past |
+//! | `changes.rs` | changes in the order of the log, for watches and the feed |
+//! | `retention.rs` | retention limits, periods, and the next truncation |
 
 pub mod changes;
 pub mod keys;
@@ -318,7 +327,7 @@ pub struct TransferRow {
     pub is_changed: bool,
     /// Log index of the state in which the fields that can change were read. It is 0 if the transfer has only its first values.
     pub index: u64,
-    /// 0 if the transfer was posted. Otherwise, the reason for the refusal, as a number from `machine::refusal`.
+    /// 0 if the transfer was posted. Otherwise, the reason for the refusal, as a number from `quorate_machine::refusal`.
     pub refusal: u16,
     /// Balance of the debit account right after the transfer.
     pub debit_after: Balance,

@@ -17,6 +17,14 @@
 //! Rows that follow from records which are gone are covered only by the table checksums. These are
 //! keys that were last written before the floor, and the ids and auxiliary rows of a period whose
 //! file is missing. The balances of such a period follow from its stub rows.
+//!
+//! | file | content |
+//! |---|---|
+//! | `mod.rs` | the verification of a stopped node |
+//! | `scrub.rs` | the checks of a running node |
+//! | `dump.rs` | the whole state as text, for comparisons in tests |
+//! | `journal_reader.rs` | the journal and its summary, for exports and backups |
+//! | `scratch.rs` | a temporary state for tools |
 
 pub mod dump;
 pub mod journal_reader;
