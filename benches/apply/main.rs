@@ -214,7 +214,10 @@ fn set_up(state: &State, cluster_version: u8, accounts: u64) -> u64 {
         })],
         1,
     );
-    let first = [log_entry(1, entry::switch(cluster_version)), log_entry(2, ledger)];
+    let first = [
+        log_entry(1, entry::switch(cluster_version)),
+        log_entry(2, ledger),
+    ];
     state.apply(&first).unwrap();
     let (mut index, mut made) = (2, 0);
     while made < accounts {

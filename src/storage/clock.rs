@@ -63,6 +63,12 @@ pub struct Wakes {
 /// the two clocks.
 const TOLERANCE: Duration = Duration::from_millis(10);
 
+impl Default for Wakes {
+    fn default() -> Wakes {
+        Wakes::new()
+    }
+}
+
 impl Wakes {
     /// Starts to detect suspensions. Suspensions before this call are ignored.
     pub fn new() -> Wakes {

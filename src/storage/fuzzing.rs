@@ -7,6 +7,7 @@ use crate::snapshot::SnapshotManifest;
 use crate::state::Summary;
 use crate::{backup, export, identity, log, state};
 
+/// The readers of this crate, by name.
 pub const READERS: &[Reader] = &[
     Reader::new("backup", backup::fuzzing::backup),
     Reader::new("database-manifest", state::fuzzing::database_manifest),

@@ -135,7 +135,7 @@ pub struct LogOptions {
     /// Maximum size of the entry cache in bytes. An entry counts as the length of its body plus 64 bytes. Entries that are not
     /// yet on the disk stay in the cache even beyond this limit.
     pub cache_bytes: u64,
-    /// Interval between two syncs of the sync mark in the background. This file records up to which
+    /// Interval between two syncs of the sync mark in the background. The mark records up to which
     /// position the log is durable. After a power cut, the file can be out of date by about this
     /// interval. The interval is also the maximum delay of an operation that no caller waits for.
     pub witness_sync: Duration,

@@ -49,7 +49,8 @@ use crate::state::memory::filter::Filter;
 use crate::state::memory::live::Live;
 use crate::state::memory::transfer_index::TransferIndex;
 
-/// Runs the index flushes of one database, one at a time.
+/// Runs the index flushes of one database, one at a time. Its thread, its crash points and its
+/// messages have the released name "seal".
 pub struct Flusher {
     core: Arc<Core>,
     /// Held during a whole index flush.
@@ -95,18 +96,12 @@ impl Flusher {
     /// for an index flush.
     fn has_accumulated(&self, writer: &ApplierState, live: &Live, times: usize) -> bool {
         let (journal, recents) = (writer.journal_bytes, live.transfer_index.bytes());
-        journal
-            >= self
-                .core
-                .tuning
-                .index_flush_journal_bytes
-                .saturating_mul(times as u64)
-            || recents
-                >= self
-                    .core
-                    .tuning
-                    .index_flush_recents_bytes
-                    .saturating_mul(times)
+        let tuning = &self.core.tuning;
+        let journal_max = tuning
+            .index_flush_journal_bytes
+            .saturating_mul(times as u64);
+        let recents_max = tuning.index_flush_recents_bytes.saturating_mul(times);
+        journal >= journal_max || recents >= recents_max
     }
 
     /// Returns whether no start of the node will need the journal up to `index`, once the tables
