@@ -207,13 +207,16 @@ fn results_stay_only_in_memory_until_they_fill_a_batch_or_are_needed() {
     let dir = tempfile::tempdir().unwrap();
     let state = open(&dir.path().join("state"), tuning(false), None);
     let core = state.core();
-    let mut held = 0;
     for some in Workload::new(7).entries(80).chunks(3) {
         state.apply(some).unwrap();
         let bytes = core.read().unwrap().overlay.bytes;
         assert!(bytes < core.tuning.held_bytes_max, "{bytes}");
-        held += usize::from(bytes > 0);
     }
+    // Three random entries rarely fit, so a small one follows while no index flush is due.
+    state.seal().unwrap();
+    let small = commands(state.view().index() + 1, &[testing::put("k", b"v")]);
+    state.apply(&[small]).unwrap();
+    let held = core.read().unwrap().overlay.bytes;
     assert!(held > 0, "no result stayed in memory");
     state.flush().unwrap();
     let (live, nothing) = (core.read().unwrap(), live::Overlay::default());
