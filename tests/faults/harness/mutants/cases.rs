@@ -279,7 +279,7 @@ pub(super) const CASES: &[Case] = &[
     case(
         Mutant::OldPairFound,
         By::Test(
-            "storage::state::tests::reads::reads_give_what_was_applied_before_and_after_seals_of_both_kinds",
+            "storage::state::tests::reads::reads_give_what_was_applied_before_and_after_index_flushes_of_both_kinds",
         ),
         &[FAILED],
     ),
@@ -309,28 +309,28 @@ pub(super) const CASES: &[Case] = &[
     ),
     case(
         Mutant::ChangedEvicted,
-        By::Test("storage::state::tests::closing::closing_changes_no_reply_and_no_read"),
+        By::Test("storage::state::tests::archiving::archiving_changes_no_reply_and_no_read"),
         &[FAILED],
     ),
     case(
         Mutant::FloorBeforeSeal,
-        By::Test("storage::state::tests::closing::closing_waits_for_the_seal"),
+        By::Test("storage::state::tests::archiving::archiving_waits_for_the_index_flush"),
         &[FAILED],
     ),
     case(
         Mutant::RefusalNotKept,
-        By::Test("storage::state::tests::closing::no_reply_needs_a_period_file"),
+        By::Test("storage::state::tests::archiving::no_reply_needs_a_period_file"),
         &[FAILED],
     ),
     case(
         Mutant::AnswerNotKept,
-        By::Test("storage::state::tests::closing::no_reply_needs_a_period_file"),
+        By::Test("storage::state::tests::archiving::no_reply_needs_a_period_file"),
         &[FAILED],
     ),
     case(
         Mutant::FileUnchecked,
         By::Test(
-            "storage::state::tests::closing::a_changed_or_exchanged_file_is_named_and_never_read",
+            "storage::state::tests::archiving::a_changed_or_exchanged_file_is_named_and_never_read",
         ),
         &[FAILED],
     ),
