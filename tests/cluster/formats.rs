@@ -1,8 +1,10 @@
-//! What earlier versions wrote can be read for ever: a data directory of each is kept (`tests/formats`), and a node that starts on a
-//! copy of it has all that was answered then.
+//! The files of every release stay readable. `tests/formats` has a data directory and a backup of
+//! each state format, with the responses of the release that wrote them. A node must give the same
+//! responses on a copy of the directory, and after a restore of the backup.
 //!
-//! `QUORATE_RENEW=1` makes one more, of the version that runs, called as the environment variable `QUORATE_FORMATS` says. Those that
-//! are there are never made anew: that would only prove that a version can read what it writes itself.
+//! `QUORATE_RENEW=1` adds a folder with the name in `QUORATE_FORMATS`. `QUORATE_BIN` selects the
+//! release that writes it. A folder is never written again: that would only prove that a version
+//! can read its own files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,16 +12,27 @@ use std::process::Command;
 
 use quorate_test_support::cluster::{Cluster, PATIENCE, metric};
 use quorate_test_support::http::{Connection, Response};
+use quorate_test_support::process::program;
 use quorate_test_support::wait::wait_for;
 use serde_json::{Value, json};
 
 use crate::write_until_done;
 
-/// Small files, and a snapshot soon.
-const TINY: &[&str] = &["--log-segment-bytes", "16KiB", "--snapshot-every", "1s"];
+/// Small files, and a snapshot and a truncation soon.
+const TINY: &[&str] = &[
+    "--log-segment-bytes",
+    "16KiB",
+    "--snapshot-every",
+    "1s",
+    "--cut-every",
+    "1s",
+];
 
-/// The questions to the directory. The answers are kept beside it.
-const QUESTIONS: [&str; 9] = [
+/// A hundred years, so that no hold or lease expires before a run of this test.
+const CENTURY: &str = "876000h";
+
+/// The requests whose responses are kept beside a new directory.
+const QUESTIONS: &[&str] = &[
     "/v1/ledgers",
     "/v1/ledgers/usd/trial-balance",
     "/v1/accounts/bank",
@@ -29,6 +42,18 @@ const QUESTIONS: [&str; 9] = [
     "/v1/transfers?account=alice",
     "/v1/kv/kept",
     "/v1/kv/deleted",
+    "/v1/accounts/closed",
+    "/v1/accounts?metadata.customer=9",
+    "/v1/transfers/t2",
+    "/v1/transfers/open",
+    "/v1/transfers/voided",
+    "/v1/transfers/capture",
+    "/v1/transfers?account=alice&status=held",
+    "/v1/transfers?metadata.invoice=A1",
+    "/v1/transactions/order",
+    "/v1/kv",
+    "/v1/kv-history/changed",
+    "/v1/periods",
 ];
 
 /// The name of the backup beside its directory.
@@ -53,7 +78,8 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// A write under an idempotency key. It is not asked for later: a key is kept for a day of log time.
+/// A write under an idempotency key. Such a key expires after a day, so no node is asked for it
+/// later. The summary of the backup counts it.
 fn once(cluster: &Cluster, key: &str, path: &str) -> Response {
     wait_for("a write under a key", PATIENCE, || {
         let mut connection = Connection::open(cluster.addr(1)).ok()?;
@@ -64,7 +90,7 @@ fn once(cluster: &Cluster, key: &str, path: &str) -> Response {
 
 /// The output of a command about a path; it must succeed.
 fn quorate(args: &[&str], path: &Path) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    let mut command = Command::new(program());
     let output = command.args(args).arg(path).output().expect("it runs");
     let told = String::from_utf8_lossy(&output.stdout).into_owned();
     let errors = String::from_utf8_lossy(&output.stderr);
@@ -74,24 +100,86 @@ fn quorate(args: &[&str], path: &Path) -> String {
 
 /// The output of `quorate verify` for a directory.
 fn verified(dir: &Path) -> Value {
-    serde_json::from_str(&quorate(&["verify", "--output", "json"], dir)).expect("JSON")
+    serde_json::from_str(&quorate(&["verify", "--complete", "--output", "json"], dir))
+        .expect("JSON")
 }
 
-/// The answers of the node. Of the headers, the version of a key.
-fn answers(cluster: &Cluster) -> Value {
-    let asked = QUESTIONS.map(|path| {
-        let answer = cluster.ask(1, "GET", path, "").expect("an answer");
-        // Fields about the request, and those that grow with the log, do not describe the stored data.
-        let mut body = answer.json();
-        if let Some(body) = body.as_object_mut() {
-            for volatile in ["request_id", "raft", "index"] {
-                body.remove(volatile);
-            }
+/// The output of `quorate backup verify` for the backup in a folder.
+fn verified_backup(dir: &Path) -> Value {
+    let output = quorate(&["backup", "verify", "--output", "json"], &dir.join(BACKUP));
+    serde_json::from_str(&output).expect("JSON")
+}
+
+/// The response of the node to a `GET`. Of the headers, it has the version of a key.
+fn response(cluster: &Cluster, path: &str) -> Value {
+    let response = cluster.ask(1, "GET", path, "").expect("a response");
+    // These fields depend on the request, the length of the log, the time or the directory.
+    let mut body = response.json();
+    if let Some(body) = body.as_object_mut() {
+        for volatile in ["request_id", "raft", "index", "left"] {
+            body.remove(volatile);
         }
-        let etag = answer.header("etag");
-        json!({ "path": path, "status": answer.status, "etag": etag, "body": body, "text": answer.text().starts_with("value") })
+    }
+    if let Some(Value::Array(periods)) = body.get_mut("periods") {
+        for period in periods {
+            period["path"] = period["path"].is_string().into();
+        }
+    }
+    let etag = response.header("etag");
+    json!({ "path": path, "status": response.status, "etag": etag, "body": body, "text": response.text().starts_with("value") })
+}
+
+/// Adds holds, metadata and a closed account, and a key with a lease. Returns the path of the lease.
+fn add_auxiliary_rows(cluster: &Cluster) -> String {
+    let write = |method: &str, path: &str, body: Value| {
+        write_until_done(cluster, method, path, &body.to_string())
+    };
+    for id in ["open", "voided"] {
+        let hold = json!({ "id": id, "kind": "hold", "debit_account": "alice", "credit_account": "bank", "amount": "500", "expires_in": CENTURY });
+        write("POST", "/v1/transfers", hold);
+    }
+    for transfer in [
+        json!({ "id": "void", "kind": "void", "of": "voided" }),
+        json!({ "id": "capture", "kind": "capture", "of": "open", "amount": "200", "keep": true, "metadata": { "invoice": "A1" } }),
+    ] {
+        write("POST", "/v1/transfers", transfer);
+    }
+    write(
+        "PATCH",
+        "/v1/transfers/t2",
+        json!({ "metadata": { "invoice": "A1" } }),
+    );
+    write(
+        "POST",
+        "/v1/accounts",
+        json!({ "id": "closed", "ledger": "usd", "metadata": { "customer": "9" } }),
+    );
+    write("PATCH", "/v1/accounts/closed", json!({ "closed": true }));
+    let lease = write("POST", "/v1/leases", json!({ "ttl": CENTURY })).field("id");
+    write_until_done(
+        cluster,
+        "PUT",
+        &format!("/v1/kv/leased?lease={lease}"),
+        "value",
+    );
+    format!("/v1/leases/{lease}")
+}
+
+/// Moves all transfers to period files. The retention then becomes unlimited, so that later entries
+/// stay in the journal on any date.
+fn archive(cluster: &Cluster) {
+    let index = |name: &str| -> u64 {
+        let retention = cluster
+            .ask(1, "GET", "/v1/history", "")
+            .expect("a response");
+        retention.field(name).parse().expect("a log index")
+    };
+    let last = index("index");
+    write_until_done(cluster, "PUT", "/v1/history", r#"{"age":"1s"}"#);
+    wait_for("a period file", PATIENCE, || {
+        (index("closed_index") >= last).then_some(())
     });
-    json!(asked)
+    write_until_done(cluster, "PUT", "/v1/history", r#"{"age":"forever"}"#);
 }
 
 /// Fills a new cluster, has it make a snapshot, goes on, and is killed: so the directory has a log to be applied, too.
@@ -130,6 +218,8 @@ fn make(name: &str) {
         .expect("an answer");
     assert_eq!(answer.status, 422, "{}", answer.text());
     assert_eq!(once(&cluster, "key-1", "/v1/kv/deleted").status, 201);
+    let lease = add_auxiliary_rows(&cluster);
+    archive(&cluster);
     wait_for("a snapshot", PATIENCE, || {
         metric(&cluster, 1, "quorate_snapshot_index").filter(|index| *index > 25.0)
     });
@@ -141,7 +231,19 @@ fn make(name: &str) {
         "/v1/transfers/batch",
         json!({ "transfers": [transfer("b1", "alice", "bank", "1"), transfer("b2", "bank", "alice", "2")] }),
     );
-    let answers = answers(&cluster);
+    let postings = json!([
+        { "kind": "refund", "of": "capture", "amount": "50" },
+        { "debit_account": "bank", "credit_account": "alice", "amount": "3" },
+    ]);
+    post(
+        "/v1/transactions",
+        json!({ "id": "order", "postings": postings }),
+    );
+    for value in ["first", "second"] {
+        write_until_done(&cluster, "PUT", "/v1/kv/changed", value);
+    }
+    let paths = QUESTIONS.iter().copied().chain([lease.as_str()]);
+    let answers: Vec<Value> = paths.map(|path| response(&cluster, path)).collect();
     let to = kept().join(name);
     assert!(!to.exists(), "{} is kept for ever", to.display());
     fs::create_dir_all(&to).expect("a directory");
@@ -154,8 +256,7 @@ fn make(name: &str) {
     cluster.wait_ready(1);
     assert!(cluster.terminate(1).success());
     let state = verified(&cluster.data_dir(1))["state"].clone();
-    let expected =
-        json!({ "answers": answers, "transfers": state["transfers"], "keys": state["keys"] });
+    let expected = json!({ "answers": answers, "transfers": state["transfers"], "keys": state["keys"], "backup": verified_backup(&to) });
     let text = serde_json::to_string_pretty(&expected).expect("JSON");
     fs::write(to.join("expected.json"), text + "\n").expect("written");
 }
@@ -178,20 +279,46 @@ fn remove_new(answer: &mut Value, earlier: &Value) {
     }
 }
 
-/// Starts a node on a copy of an earlier version's directory.
-fn check(dir: &Path) {
-    quorate(&["backup", "verify"], &dir.join(BACKUP));
-    let expected = fs::read_to_string(dir.join("expected.json")).expect("what to expect");
-    let expected: Value = serde_json::from_str(&expected).expect("JSON");
-    let mut cluster = Cluster::unformed(0);
+/// Compares the responses of the node with those of the earlier version.
+fn check_responses(cluster: &Cluster, dir: &Path, expected: &Value) {
+    for earlier in expected["answers"].as_array().expect("responses") {
+        let mut found = response(cluster, earlier["path"].as_str().expect("a path"));
+        remove_new(&mut found, earlier);
+        assert_eq!(&found, earlier, "{}", dir.display());
+    }
+}
+
+/// Verifies the backup of an earlier version, restores it, and starts a node on the result.
+fn check_backup(dir: &Path, expected: &Value) {
+    let mut found = verified_backup(dir);
+    // The folder of format 3 has no summary of its backup.
+    if let Some(earlier) = expected.get("backup") {
+        remove_new(&mut found, earlier);
+        assert_eq!(&found, earlier, "{}", dir.display());
+    }
+    let mut cluster = Cluster::empty();
+    let own = cluster.data_dir(1);
+    let (to, member) = (own.to_str().expect("UTF-8"), cluster.member(1));
+    quorate(
+        &["restore", "--data-dir", to, "--member", &member],
+        &dir.join(BACKUP),
+    );
+    cluster.join(1);
+    cluster.wait_ready(1);
+    check_responses(&cluster, dir, expected);
+    assert!(cluster.terminate(1).success());
+    verified(&own);
+}
+
+/// Starts a node on a copy of an earlier version's directory, and then finishes the upgrade.
+fn check_directory(dir: &Path, expected: &Value) {
+    let mut cluster = Cluster::empty();
     let own = cluster.data_dir(1);
     copy(&dir.join("node"), &own);
     verified(&own);
     cluster.join(1);
     cluster.wait_ready(1);
-    let mut found = answers(&cluster);
-    remove_new(&mut found, &expected["answers"]);
-    assert_eq!(found, expected["answers"], "{}", dir.display());
+    check_responses(&cluster, dir, expected);
     let exists = json!({ "id": "t1", "debit_account": "bank", "credit_account": "alice", "amount": "1250", "code": 1 });
     let exists = write_until_done(&cluster, "POST", "/v1/transfers", &exists.to_string());
     assert_eq!(exists.field("result"), "exists");
@@ -200,14 +327,21 @@ fn check(dir: &Path) {
     for count in ["transfers", "keys"] {
         assert_eq!(state[count], expected[count], "{}: {count}", dir.display());
     }
-    check_search(&mut cluster);
+    cluster.start(1);
+    cluster.wait_ready(1);
+    if dir.ends_with("3") {
+        check_search(&cluster);
+    } else {
+        write_until_done(&cluster, "POST", "/v1/cluster/upgrade", "{}");
+        check_responses(&cluster, dir, expected);
+    }
+    assert!(cluster.terminate(1).success());
     verified(&own);
 }
 
-/// Finishes the upgrade of a node. Later transfers can then be found by their metadata.
-fn check_search(cluster: &mut Cluster) {
-    cluster.start(1);
-    cluster.wait_ready(1);
+/// Finishes the upgrade from format 3, which has no index of metadata. Later transfers can then be
+/// found in that index.
+fn check_search(cluster: &Cluster) {
     let search = |from: &str| {
         let target = format!("/v1/transfers?metadata.order=77{from}");
         let found = cluster.ask(1, "GET", &target, "").expect("an answer");
@@ -235,7 +369,6 @@ fn check_search(cluster: &mut Cluster) {
         (2, Value::Null),
         "the list of an account is complete"
     );
-    assert!(cluster.terminate(1).success());
 }
 
 #[test]
@@ -248,5 +381,10 @@ fn data_of_earlier_versions_can_be_read() {
     let kept = fs::read_dir(kept()).expect("tests/formats");
     let dirs: Vec<PathBuf> = kept.map(|entry| entry.expect("an entry").path()).collect();
     assert!(!dirs.is_empty(), "nothing is kept");
-    dirs.iter().for_each(|dir| check(dir));
+    for dir in dirs {
+        let expected = fs::read_to_string(dir.join("expected.json")).expect("what to expect");
+        let expected: Value = serde_json::from_str(&expected).expect("JSON");
+        check_directory(&dir, &expected);
+        check_backup(&dir, &expected);
+    }
 }
