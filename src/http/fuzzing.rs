@@ -15,7 +15,7 @@ use crate::admin::cluster::{read_addition, read_replacement};
 use crate::admin::{cluster, faults, tokens};
 use crate::core::time::parse_time;
 use crate::core::{
-    BYTES, ClientRequest, JSON, LIMIT_MAX, READ_PARAMS, Range, choose_media, list_params,
+    Answer, BYTES, ClientRequest, JSON, LIMIT_MAX, READ_PARAMS, Range, choose_media, list_params,
     parse_duration, rfc3339, session_index_of,
 };
 use crate::input::check_content;
@@ -28,6 +28,7 @@ use crate::service::request_id;
 use crate::service::site::check_host;
 use crate::{Limits, etcd, grpc};
 
+/// The fuzz targets of this crate.
 pub const READERS: &[Reader] = &[
     Reader::new("access", access),
     Reader::new("batch", batch),

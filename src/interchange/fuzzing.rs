@@ -4,6 +4,7 @@ use quorate_machine::fuzzing::Reader;
 
 use super::{Format, Options, Transfer, metadata_json, read, record};
 
+/// The fuzz targets of this crate.
 pub const READERS: &[Reader] = &[
     Reader::new("csv", csv),
     Reader::new("json-lines", json_lines),

@@ -22,6 +22,7 @@ impl Reader {
     }
 }
 
+/// The fuzz targets of this crate.
 pub const READERS: &[Reader] = &[
     Reader::new("apply", apply),
     Reader::new("entry", entry),

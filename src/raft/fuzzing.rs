@@ -14,6 +14,7 @@ use crate::wire::{
     rare, translate,
 };
 
+/// The fuzz targets of this crate.
 pub const READERS: &[Reader] = &[
     Reader::new("handshake", handshake),
     Reader::new("membership", membership),

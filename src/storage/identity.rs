@@ -301,7 +301,8 @@ impl DataDir {
 
     /// Creates the data directory of a simulated node. It uses `identity` and `boot` instead of reading files.
     #[cfg(feature = "simulation")]
-    pub(crate) fn simulated(path: PathBuf, identity: Identity, boot: Boot) -> DataDir {
+    #[doc(hidden)]
+    pub fn simulated(path: PathBuf, identity: Identity, boot: Boot) -> DataDir {
         DataDir {
             audit: Audit::of(&path),
             path,

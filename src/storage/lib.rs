@@ -19,7 +19,7 @@ pub mod identity;
 pub mod log;
 pub mod metrics;
 #[cfg(feature = "simulation")]
-pub(crate) mod sim;
+pub mod sim;
 pub mod snapshot;
 pub mod state;
 #[cfg(any(test, feature = "testing"))]

@@ -166,7 +166,7 @@ impl<T> Clone for Receiver<T> {
 ///
 /// # Errors
 /// If the entries have other results than those of the node.
-pub(crate) fn export(entries: &[LogEntry], digest: [u8; 32]) -> Result<String, String> {
+pub fn export(entries: &[LogEntry], digest: [u8; 32]) -> Result<String, String> {
     let (mut state, mut text) = (Memory::new(), String::new());
     for entry in entries.iter().filter(|entry| entry.kind == Kind::Commands) {
         for line in line::apply(&mut state, entry).map_err(|fault| fault.what)? {

@@ -8,6 +8,7 @@ use tokio_rustls::rustls::pki_types::CertificateDer;
 use super::names::Expiry;
 use crate::tls::{files, names};
 
+/// The fuzz targets of this crate.
 pub const READERS: &[Reader] = &[
     Reader::new("certificate", certificate),
     Reader::new("pem", pem),
