@@ -8,14 +8,16 @@
 //! To add a reader, add a function to the file `fuzzing.rs` of its layer, and a file with example inputs to
 //! `tests/fuzz/corpus`.
 
-pub use quorate_machine::fuzzing::Reader;
+#[doc(hidden)]
+pub use crate::released::Reader;
+pub use quorate_machine::fuzzing::FuzzTarget;
 
 use quorate_net::tls;
 
 use crate::config;
 
 /// Returns all readers.
-pub fn readers() -> Vec<Reader> {
+pub fn readers() -> Vec<FuzzTarget> {
     let layers = [
         config::fuzzing::READERS,
         quorate_server::fuzzing::READERS,

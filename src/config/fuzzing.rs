@@ -1,10 +1,10 @@
 //! The reader of configuration files, for the fuzzer.
 
-use quorate_machine::fuzzing::Reader;
+use quorate_machine::fuzzing::FuzzTarget;
 
 use crate::config::sources::Given;
 
-pub(crate) const READERS: &[Reader] = &[Reader::new("config", settings)];
+pub(crate) const READERS: &[FuzzTarget] = &[FuzzTarget::new("config", settings)];
 
 fn settings(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else {

@@ -2,7 +2,7 @@
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, Version};
 use quorate_machine::entry::{Entry, assemble};
-use quorate_machine::fuzzing::Reader;
+use quorate_machine::fuzzing::FuzzTarget;
 use quorate_machine::{
     BATCH_LEN_MAX, Change, ChangeOf, Command, KEY_LEN_MAX, KeyCommand, KvPut, ModIndex, NewAccount,
     NewLedger, Op, metadata,
@@ -29,13 +29,13 @@ use crate::service::site::check_host;
 use crate::{Limits, etcd, grpc};
 
 /// The fuzz targets of this crate.
-pub const READERS: &[Reader] = &[
-    Reader::new("access", access),
-    Reader::new("batch", batch),
-    Reader::new("cursor", cursor),
-    Reader::new("json", json),
-    Reader::new("request", request),
-    Reader::new("time", moment),
+pub const READERS: &[FuzzTarget] = &[
+    FuzzTarget::new("access", access),
+    FuzzTarget::new("batch", batch),
+    FuzzTarget::new("cursor", cursor),
+    FuzzTarget::new("json", json),
+    FuzzTarget::new("request", request),
+    FuzzTarget::new("time", moment),
 ];
 
 /// Reads a scope, and the access list.

@@ -1,13 +1,13 @@
 //! The reader of files with transfers, for the fuzzer.
 
-use quorate_machine::fuzzing::Reader;
+use quorate_machine::fuzzing::FuzzTarget;
 
 use super::{Format, Options, Transfer, metadata_json, read, record};
 
 /// The fuzz targets of this crate.
-pub const READERS: &[Reader] = &[
-    Reader::new("csv", csv),
-    Reader::new("json-lines", json_lines),
+pub const READERS: &[FuzzTarget] = &[
+    FuzzTarget::new("csv", csv),
+    FuzzTarget::new("json-lines", json_lines),
 ];
 
 /// Encodings that the first byte of an input selects.

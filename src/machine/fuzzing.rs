@@ -8,26 +8,26 @@ use super::reply::Reply;
 
 /// A function that reads untrusted bytes.
 #[derive(Clone, Copy, Debug)]
-pub struct Reader {
+pub struct FuzzTarget {
     /// Name of the reader, and of the file with its example inputs.
     pub name: &'static str,
     /// Reads any bytes.
     pub read: fn(&[u8]),
 }
 
-impl Reader {
+impl FuzzTarget {
     /// Creates a reader.
-    pub const fn new(name: &'static str, read: fn(&[u8])) -> Reader {
-        Reader { name, read }
+    pub const fn new(name: &'static str, read: fn(&[u8])) -> FuzzTarget {
+        FuzzTarget { name, read }
     }
 }
 
 /// The fuzz targets of this crate.
-pub const READERS: &[Reader] = &[
-    Reader::new("apply", apply),
-    Reader::new("entry", entry),
-    Reader::new("record", record),
-    Reader::new("reply", reply),
+pub const READERS: &[FuzzTarget] = &[
+    FuzzTarget::new("apply", apply),
+    FuzzTarget::new("entry", entry),
+    FuzzTarget::new("record", record),
+    FuzzTarget::new("reply", reply),
 ];
 
 /// Decodes a log entry. Each entry has exactly one encoding.

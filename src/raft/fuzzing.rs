@@ -1,7 +1,7 @@
 //! The readers of messages between nodes, for the fuzzer.
 
 use bytes::{Bytes, BytesMut};
-use quorate_machine::fuzzing::Reader;
+use quorate_machine::fuzzing::FuzzTarget;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio_util::codec::Decoder;
@@ -15,12 +15,12 @@ use crate::wire::{
 };
 
 /// The fuzz targets of this crate.
-pub const READERS: &[Reader] = &[
-    Reader::new("handshake", handshake),
-    Reader::new("membership", membership),
-    Reader::new("peer-answer", response),
-    Reader::new("peer-request", request),
-    Reader::new("peer-stream", stream),
+pub const READERS: &[FuzzTarget] = &[
+    FuzzTarget::new("handshake", handshake),
+    FuzzTarget::new("membership", membership),
+    FuzzTarget::new("peer-answer", response),
+    FuzzTarget::new("peer-request", request),
+    FuzzTarget::new("peer-stream", stream),
 ];
 
 /// Reads the frames of a stream.

@@ -17,3 +17,7 @@ pub mod mutants;
 pub mod raft;
 pub mod storage;
 pub mod tls;
+
+#[cfg(feature = "fuzzing")]
+#[deprecated(note = "renamed to `FuzzTarget`")]
+pub use quorate_machine::fuzzing::FuzzTarget as Reader;

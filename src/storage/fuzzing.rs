@@ -1,6 +1,6 @@
 //! The readers of files, for the fuzzer.
 
-use quorate_machine::fuzzing::Reader;
+use quorate_machine::fuzzing::FuzzTarget;
 
 use crate::backup::BackupManifest;
 use crate::snapshot::SnapshotManifest;
@@ -8,18 +8,18 @@ use crate::state::Summary;
 use crate::{backup, export, identity, log, state};
 
 /// The readers of this crate, by name.
-pub const READERS: &[Reader] = &[
-    Reader::new("backup", backup::fuzzing::backup),
-    Reader::new("database-manifest", state::fuzzing::database_manifest),
-    Reader::new("export", export::fuzzing::export),
-    Reader::new("identity", identity::fuzzing::identity),
-    Reader::new("journal", state::fuzzing::journal),
-    Reader::new("log", log::fuzzing::log),
-    Reader::new("log-blocks", log::fuzzing::blocks),
-    Reader::new("manifest", manifest),
-    Reader::new("period", state::fuzzing::period),
-    Reader::new("rows", state::fuzzing::rows),
-    Reader::new("summary", summary),
+pub const READERS: &[FuzzTarget] = &[
+    FuzzTarget::new("backup", backup::fuzzing::backup),
+    FuzzTarget::new("database-manifest", state::fuzzing::database_manifest),
+    FuzzTarget::new("export", export::fuzzing::export),
+    FuzzTarget::new("identity", identity::fuzzing::identity),
+    FuzzTarget::new("journal", state::fuzzing::journal),
+    FuzzTarget::new("log", log::fuzzing::log),
+    FuzzTarget::new("log-blocks", log::fuzzing::blocks),
+    FuzzTarget::new("manifest", manifest),
+    FuzzTarget::new("period", state::fuzzing::period),
+    FuzzTarget::new("rows", state::fuzzing::rows),
+    FuzzTarget::new("summary", summary),
 ];
 
 /// Reads the manifest of a snapshot and of a backup.

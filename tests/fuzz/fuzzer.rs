@@ -10,7 +10,7 @@ use std::sync::OnceLock;
 
 use cap::Cap;
 use libfuzzer_sys::fuzz_target;
-use quorate::fuzzing::{Reader, readers};
+use quorate::fuzzing::{FuzzTarget, readers};
 
 /// Memory that a reader may allocate for any input, in bytes.
 const SPARE_BYTES: usize = 16 << 20;
@@ -21,7 +21,7 @@ const BYTES_PER_BYTE: usize = 256;
 #[global_allocator]
 static MEMORY: Cap<System> = Cap::new(System, usize::MAX);
 
-static READER: OnceLock<Reader> = OnceLock::new();
+static READER: OnceLock<FuzzTarget> = OnceLock::new();
 
 fuzz_target!(init: start(), |bytes: &[u8]| {
     let reader = READER.get().expect("the program has started");

@@ -2,16 +2,16 @@
 
 use std::path::Path;
 
-use quorate_machine::fuzzing::Reader;
+use quorate_machine::fuzzing::FuzzTarget;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 
 use super::names::Expiry;
 use crate::tls::{files, names};
 
 /// The fuzz targets of this crate.
-pub const READERS: &[Reader] = &[
-    Reader::new("certificate", certificate),
-    Reader::new("pem", pem),
+pub const READERS: &[FuzzTarget] = &[
+    FuzzTarget::new("certificate", certificate),
+    FuzzTarget::new("pem", pem),
 ];
 
 /// Reads a certificate as a node receives it from a peer.
