@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use quorate_machine::text::Text;
-use quorate_server::rfc3339_now;
 use quorate_storage::audit::Audit;
+use quorate_storage::clock::rfc3339_now;
 use serde::Serialize;
 use serde_json::json;
 

@@ -1,6 +1,7 @@
 //! The readers of requests, for the fuzzer.
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, Version};
+use quorate_machine::calendar::{parse_time, rfc3339};
 use quorate_machine::entry::{Entry, assemble};
 use quorate_machine::fuzzing::FuzzTarget;
 use quorate_machine::{
@@ -13,10 +14,9 @@ use quorate_raft::Lineage;
 use crate::access::{AccessList, Grant, Tokens};
 use crate::admin::cluster::{read_addition, read_replacement};
 use crate::admin::{cluster, faults, tokens};
-use crate::core::time::parse_time;
 use crate::core::{
     Answer, BYTES, ClientRequest, JSON, LIMIT_MAX, READ_PARAMS, Range, choose_media, list_params,
-    parse_duration, rfc3339, session_index_of,
+    parse_duration, session_index_of,
 };
 use crate::input::check_content;
 use crate::input::json::read_object;

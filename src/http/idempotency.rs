@@ -26,6 +26,7 @@ use quorate_client::api::answer::Indexed;
 use quorate_client::api::schema;
 use quorate_client::api::schema::key_schema;
 use quorate_client::api::text::Text;
+use quorate_machine::calendar::rfc3339;
 use quorate_machine::id::{KEY_LEN_MAX, is_key};
 use quorate_machine::idempotency::{RETENTION_NS, fingerprint};
 use quorate_machine::{Command, KeyedCommand, Rejection, Reply, TransferResult};
@@ -41,7 +42,7 @@ use crate::app::{Served, Shared, blocking};
 use crate::core::request::{IDEMPOTENCY_KEY, without_quotes};
 use crate::core::{
     ACKS, Answer, ApiError, ClientRequest, Code, Params, Place, Problems, READ_PARAMS, Result,
-    Rules, created_status, describe_refusal, rfc3339,
+    Rules, created_status, describe_refusal,
 };
 use crate::openapi::Operation;
 use crate::routes::Routes;

@@ -66,6 +66,5 @@ pub use access::AccessRules;
 pub use app::App;
 pub use core::limits::Limits;
 pub use core::request::parse_duration;
-pub use core::time::rfc3339_now;
 pub use grpc::answer_etcd;
 pub use service::{ClientService, Starting};

@@ -32,6 +32,7 @@ use http_body_util::BodyExt;
 use hyper::body::Body as HttpBody;
 use quorate_client::Pool;
 use quorate_client::request::new_key;
+use quorate_machine::calendar::http_date;
 use quorate_net::tls::names::Owner;
 use quorate_raft::Standing;
 use quorate_storage::millis;
@@ -44,7 +45,7 @@ use crate::app::{App, Served, Shared};
 use crate::core::{
     ACKNOWLEDGED_BY, APPLIED, Answer, ApiError, Bound, Budget, ClientRequest, Code, Headers,
     LENGTH_HEADER, Limits, NODE, Problem, REQUEST_ID, Repeat, Result, SERVED_BY, SERVER_TIMING,
-    SESSION, Share, Turn, http_date, session_index_of, session_token, values,
+    SESSION, Share, Turn, session_index_of, session_token, values,
 };
 use crate::input::{discard_body, read_body};
 use crate::listener::{Endless, Phase, Refused, Remote};
@@ -468,7 +469,7 @@ pub fn wire_bytes(response: Response) -> Bytes {
         put(value.as_bytes());
         put(b"\r\n");
     }
-    let (date, length) = (http_date(), body.len());
+    let (date, length) = (http_date(quorate_storage::now_ns()), body.len());
     put(
         format!("date: {date}\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n").as_bytes(),
     );

@@ -21,7 +21,9 @@
 
 mod apply;
 mod bytes;
+pub mod calendar;
 pub mod commands;
+pub mod rows;
 pub mod decimal;
 pub mod digest;
 pub mod entry;

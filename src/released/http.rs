@@ -1,8 +1,9 @@
 //! The released paths below `quorate::http`.
 
 pub use quorate_server::{
-    AccessRules, App, ClientService, Limits, Starting, answer_etcd, parse_duration, rfc3339_now,
+    AccessRules, App, ClientService, Limits, Starting, answer_etcd, parse_duration,
 };
+pub use quorate_storage::clock::rfc3339_now;
 
 pub mod listener {
     pub use quorate_server::listener::{

@@ -19,6 +19,11 @@ pub fn now_ns() -> u64 {
     since.map_or(0, nanos)
 }
 
+/// Returns the current time on this machine's clock. The text is only for display, and no decision may depend on it.
+pub fn rfc3339_now() -> String {
+    quorate_machine::calendar::rfc3339(now_ns())
+}
+
 /// A point in time whose age must never be underestimated. The age includes the time while the machine was suspended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use quorate_client::api::retention::{PeriodFile, PeriodsBody, RetentionBody, ages, sizes};
 use quorate_client::api::schema;
+use quorate_machine::calendar::rfc3339;
 use quorate_machine::units::{self, Units};
 use quorate_machine::{Command, Fault, Window};
 use quorate_storage::state::{Period, Retention};
@@ -17,7 +18,7 @@ use serde_json::json;
 
 use crate::access::{BACKUP, CHANGE_CLUSTER, READ_CLUSTER};
 use crate::app::{Shared, blocking};
-use crate::core::{Answer, ApiError, BYTES, ClientRequest, Code, Repeat, Result, Rules, rfc3339};
+use crate::core::{Answer, ApiError, BYTES, ClientRequest, Code, Repeat, Result, Rules};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::openapi::Operation;

@@ -10,6 +10,7 @@ use axum::http::StatusCode;
 use quorate_client::api::answer::Indexed;
 use quorate_client::api::schema;
 use quorate_client::api::tokens::{NewToken, Token, Tokens};
+use quorate_machine::calendar::rfc3339;
 use quorate_machine::units::nanos;
 use quorate_machine::{ACCESS_KEY, Command, Expect, KvPut, Rejection, Reply, VALUE_LEN_MAX};
 use quorate_raft::ReadLevel;
@@ -20,7 +21,7 @@ use crate::access;
 use crate::access::{AccessList, AccessToken, Grant, Need, new_secret, scope_names};
 use crate::app::{Served, Shared};
 use crate::core::{
-    Answer, ApiError, ClientRequest, Code, Problem, Repeat, Result, Rules, location, rfc3339,
+    Answer, ApiError, ClientRequest, Code, Problem, Repeat, Result, Rules, location,
 };
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;

@@ -9,6 +9,7 @@ pub use crate::core::code::{Code, Outcome};
 use axum::http::{HeaderName, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use quorate_client::api::problem::{InvalidPart, ProblemBody};
+use quorate_machine::calendar::rfc3339;
 use quorate_machine::reply::fields;
 use quorate_machine::{
     Archived, Exceeded, Fault, FaultKind, Rejection, Reply, TXN_BYTES_MAX, TXN_KEYS_MAX,
@@ -22,7 +23,6 @@ use crate::core::answer::{Answer, Permitted, read_headers};
 use crate::core::budget::Budget;
 use crate::core::headers::{INDEX, REPLAYED, SERVER_TIMING, Timing, mod_index_value};
 use crate::core::request::ClientRequest;
-use crate::core::time::rfc3339;
 
 /// The content of an error response.
 #[derive(Clone, Debug)]

@@ -9,7 +9,6 @@ pub mod limits;
 pub mod page;
 pub mod read_terms;
 pub mod request;
-pub mod time;
 
 pub use answer::{Answer, Permitted, created_status, location};
 pub use budget::{Budget, Purpose, Share, Turn};
@@ -31,4 +30,3 @@ pub use request::{
     BYTES, ClientRequest, Credential, DURATION_UNITS, JSON, METADATA, Matched, Params, TEXT,
     choose_media, deadline, parse_duration, values,
 };
-pub use time::{http_date, rfc3339, rfc3339_now};

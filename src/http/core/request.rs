@@ -15,6 +15,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use quorate_interchange::metadata_json;
+use quorate_machine::calendar::parse_time;
 use quorate_machine::metadata::SEARCHED_LEN_MAX;
 use quorate_machine::{METADATA_KEY_LEN_MAX, ModIndex, id, units};
 use quorate_net::tls::names::Owner;
@@ -27,7 +28,6 @@ use crate::core::headers::{
     CONSISTENCY_HEADER, FORWARDED_HEADER, LEVELS, REQUEST_ID, SENDER_HEADER, TIMEOUT_HEADER, Timing,
 };
 use crate::core::limits::{Limits, Repeat, Rules};
-use crate::core::time::parse_time;
 
 /// Part of the remaining time that the leader must not use, so that its answer reaches this node before the deadline.
 const RESERVE: Duration = Duration::from_millis(20);

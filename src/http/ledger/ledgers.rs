@@ -7,6 +7,7 @@ use std::convert::identity;
 use quorate_client::api::answer::{Created, Indexed, Page};
 use quorate_client::api::ledgers::{AccountBody, Ledger, TrialBalance};
 use quorate_client::api::{ledgers, schema};
+use quorate_machine::calendar::rfc3339;
 use quorate_machine::metadata::pairs;
 use quorate_machine::mutants::Mutant;
 use quorate_machine::{
@@ -20,7 +21,7 @@ use crate::access::{Access, Need, READ_ALL_LEDGERS, READ_LEDGER, Scope, WRITE_LE
 use crate::app::{Shared, blocking};
 use crate::core::{
     Answer, ApiError, ClientRequest, Code, METADATA, Params, Permitted, READ_PARAMS, Range, Repeat,
-    Result, Rules, list_params, rfc3339,
+    Result, Rules, list_params,
 };
 use crate::idempotency::write;
 use crate::input::fields::{Fields, describe};

@@ -3,11 +3,12 @@
 use std::slice;
 
 use axum::http::{HeaderName, HeaderValue};
+use quorate_machine::calendar::rfc3339;
 use quorate_machine::{Rejection, TransferResult};
 use quorate_raft::Written;
 
 use crate::app::{Shared, blocking};
-use crate::core::{ApiError, ClientRequest, Problem, Result, rfc3339};
+use crate::core::{ApiError, ClientRequest, Problem, Result};
 use crate::ledger::draft::{Draft, find_units};
 use crate::ledger::transfer_row::check_seen;
 

@@ -5,13 +5,13 @@ use quorate_client::api::answer::Page;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::StatementLine;
 use quorate_interchange::record;
+use quorate_machine::calendar::{is_date, rfc3339};
 use quorate_machine::{Balance, Fault, Position, decimal};
 use quorate_storage::state::{AccountRow, Order, TransferRow};
 
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::{Shared, blocking};
-use crate::core::time::is_date;
-use crate::core::{Answer, ApiError, ClientRequest, Code, JSON, Params, Result, Rules, rfc3339};
+use crate::core::{Answer, ApiError, ClientRequest, Code, JSON, Params, Result, Rules};
 use crate::ledger::ledgers::{ACCOUNTS, balance_text};
 use crate::ledger::metadata::metadata_pairs;
 use crate::ledger::past::{self, Moment};

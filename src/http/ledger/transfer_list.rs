@@ -16,6 +16,7 @@ use quorate_client::api::answer::SearchPage;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::TransferBody;
 use quorate_interchange::record;
+use quorate_machine::calendar::rfc3339;
 use quorate_machine::{Balance, Fault, FaultKind, Position, metadata, position};
 use quorate_storage::state::{At, Order, Part, Query, TransferRow, View};
 
@@ -23,7 +24,7 @@ use crate::access::{Access, Caller, READ_LEDGER, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::{
     Answer, ApiError, ClientRequest, Code, JSON, METADATA, Params, Permitted, Place, READ_PARAMS,
-    Range, ReadTerms, Result, Rules, choose_media, list_params, rfc3339,
+    Range, ReadTerms, Result, Rules, choose_media, list_params,
 };
 use crate::ledger::ledgers::{ACCOUNTS, check_ledger};
 use crate::ledger::transfer_row::{is_seen, transfer_body};

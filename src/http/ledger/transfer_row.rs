@@ -3,11 +3,12 @@
 use std::borrow::Cow;
 
 use quorate_client::api::transfers::{ArchivedIn, BalancesAfter, TransferBody};
+use quorate_machine::calendar::rfc3339;
 use quorate_machine::{Ending, refusal};
 use quorate_storage::state::TransferRow;
 
 use crate::access::{Access, Caller, Scope};
-use crate::core::{ApiError, ClientRequest, Code, Result, rfc3339};
+use crate::core::{ApiError, ClientRequest, Code, Result};
 use crate::ledger::metadata::metadata_pairs;
 
 /// Returns a transfer as responses show it.

@@ -14,9 +14,10 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use http_body_util::BodyExt;
 use quorate_client::answer::parsed;
+use quorate_storage::clock::rfc3339_now;
 use serde_json::{Map, Value, json};
 
-use crate::core::{ClientRequest, INDEX, SERVED_BY, rfc3339_now};
+use crate::core::{ClientRequest, INDEX, SERVED_BY};
 
 /// Maximum length of a request body that is copied to the audit log, in bytes.
 const BODY_LEN_MAX: usize = 4 << 10;

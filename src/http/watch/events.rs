@@ -16,6 +16,7 @@ use futures_util::{Stream, StreamExt, stream};
 use quorate_client::api::events::{EventBody, EventPage, KeyLog, KeyState, WithPrevious};
 use quorate_client::api::kv::Record;
 use quorate_client::api::schema;
+use quorate_machine::calendar::parse_time;
 use quorate_machine::position::{end_of, parse_event_id};
 use quorate_machine::{Fault, KeyRange, KvRow, Position, Step};
 use quorate_raft::ReadLevel;
@@ -27,7 +28,6 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::access::{Access, READ_ALL_LEDGERS, READ_KEYS, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::budget::SMALL_BYTES_MAX;
-use crate::core::time::parse_time;
 use crate::core::{
     Answer, ApiError, ClientRequest, Code, JSON, Params, Place, Problem, Purpose, READ_PARAMS,
     Result, Rules, Turn, choose_media,

@@ -13,10 +13,9 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write as _};
 use std::os::unix::fs::{FileExt as _, symlink};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use chrono::{DateTime, Datelike as _, Months, NaiveTime};
 use parking_lot::Mutex;
+use quorate_machine::calendar::Month;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Archived, Balance, Fault, Position, Record, TransferRecord};
 use serde::{Deserialize, Serialize};
@@ -127,30 +126,6 @@ impl Period {
     /// Returns true if `path` is the file of this period.
     pub(in crate::state) fn is_at(&self, path: &Path) -> bool {
         self.check(path, &mut |_| true).is_ok()
-    }
-}
-
-/// A month of the calendar, in UTC.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Month {
-    year: i32,
-    month: u32,
-    /// Beginning of the next month, in nanoseconds since 1970.
-    pub end_ns: u64,
-}
-
-impl Month {
-    /// Returns the month that contains `time_ns`.
-    pub fn of(time_ns: u64) -> Month {
-        let date = (DateTime::UNIX_EPOCH + Duration::from_nanos(time_ns)).date_naive();
-        let next = date.with_day(1).expect("each month has a first day") + Months::new(1);
-        let end_seconds = next.and_time(NaiveTime::MIN).and_utc().timestamp();
-        Month {
-            year: date.year(),
-            month: date.month(),
-            // Log time ends in the middle of July 2554.
-            end_ns: end_seconds.unsigned_abs().saturating_mul(1_000_000_000),
-        }
     }
 }
 

@@ -4,12 +4,13 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use quorate_machine::calendar::Month;
 use quorate_machine::{Fault, Position, Record, Window};
 
 use super::View;
 use super::transfers::partition_point;
 use crate::state::archive::archiver::{Retention, TRUNCATION_BYTES};
-use crate::state::archive::periods::{Month, Period};
+use crate::state::archive::periods::Period;
 use crate::state::core::Core;
 use crate::state::db::Table;
 use crate::state::db::journal::Chunk;
