@@ -90,8 +90,8 @@ pub fn format_signed(minor: i128, scale: u8) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use super::DecimalError::{Malformed, TooLarge, TooManyPlaces};
+    use super::*;
 
     #[test]
     fn an_amount_is_parsed_as_it_is_formatted() {

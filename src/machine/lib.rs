@@ -23,7 +23,6 @@ mod apply;
 mod bytes;
 pub mod calendar;
 pub mod commands;
-pub mod rows;
 pub mod decimal;
 pub mod digest;
 pub mod entry;
@@ -37,6 +36,7 @@ pub mod mutants;
 pub mod position;
 pub mod record;
 pub mod reply;
+pub mod rows;
 pub mod since;
 pub mod store;
 #[cfg(any(test, feature = "testing"))]

@@ -86,8 +86,8 @@ pub fn millis(duration: Duration) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use super::UnitError::{NoNumber, TooLarge, UnknownUnit};
+    use super::*;
 
     #[test]
     fn a_duration_is_digits_and_a_unit() {

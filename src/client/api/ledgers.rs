@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_machine::calendar::rfc3339;
+use quorate_machine::rows::{self, LedgerRow};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -52,6 +54,19 @@ pub struct Ledger {
     pub created_index: u64,
 }
 
+impl From<LedgerRow> for Ledger {
+    fn from(row: LedgerRow) -> Ledger {
+        Ledger {
+            id: row.id,
+            asset: row.asset,
+            scale: row.scale,
+            totals: row.totals.into(),
+            created_at: rfc3339(row.created_ns),
+            created_index: row.created.index,
+        }
+    }
+}
+
 /// The trial balance of a ledger: its stored totals, and the sums over its accounts.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Trial)]
@@ -75,6 +90,21 @@ pub struct TrialBalance {
     pub summed: Sums,
     /// Whether `totals` equals `summed`, and the debits equal the credits.
     pub balanced: bool,
+}
+
+impl From<rows::TrialBalance> for TrialBalance {
+    fn from(trial: rows::TrialBalance) -> TrialBalance {
+        let (totals, summed) = (trial.ledger.totals, trial.summed);
+        TrialBalance {
+            ledger: trial.ledger.id,
+            asset: trial.ledger.asset,
+            scale: trial.ledger.scale,
+            accounts: trial.accounts,
+            totals: totals.into(),
+            summed: summed.into(),
+            balanced: totals == summed && summed.debits == summed.credits,
+        }
+    }
 }
 
 /// The balance limits of an account.

@@ -147,18 +147,6 @@ fn account_routes() -> Routes {
         )
 }
 
-/// Returns a ledger as answers show it.
-pub fn ledger_body(row: LedgerRow) -> Ledger {
-    Ledger {
-        id: row.id,
-        asset: row.asset,
-        scale: row.scale,
-        totals: row.totals.into(),
-        created_at: rfc3339(row.created_ns),
-        created_index: row.created.index,
-    }
-}
-
 async fn create_ledger(app: &Shared, call: &ClientRequest) -> Result {
     call.expect_json()?;
     let terms = call.terms("POST /v1/ledgers")?;
@@ -180,7 +168,12 @@ async fn create_ledger(app: &Shared, call: &ClientRequest) -> Result {
             // fields of a ledger never change.
             let row = LedgerRow { totals, ..row };
             let url = format!("{LEDGERS}{id}");
-            Ok(Answer::created(existence, &written, &url, ledger_body(row)))
+            Ok(Answer::created(
+                existence,
+                &written,
+                &url,
+                Ledger::from(row),
+            ))
         }
         Reply::Rejected(Rejection::ExistsWithDifferentFields { .. }) => {
             let refused = ApiError::refused(&written);
@@ -227,7 +220,7 @@ async fn list_ledgers(app: &Shared, call: &ClientRequest) -> Result {
     app.take_turn(call).await?;
     let (view, after, limit) = (app.raft.view(), range.after.clone(), range.limit + 1);
     let rows = blocking(move || view.ledgers(after.as_deref(), limit)).await?;
-    let page = range.page(rows.index, rows.value, |row| row.id.clone(), ledger_body);
+    let page = range.page(rows.index, rows.value, |row| row.id.clone(), Ledger::from);
     Ok(Answer::page(call, &page).read(rows.index, &permit))
 }
 
@@ -236,20 +229,7 @@ async fn show_ledger(app: &Shared, call: &ClientRequest) -> Result {
     let terms = call.only_read_terms()?;
     let permit = app.permit(terms).await?;
     let found = app.raft.view().ledger(&id)?;
-    Answer::found(found, ledger_body, Code::LedgerNotFound, &id, &permit)
-}
-
-fn trial_balance_body(trial: quorate_storage::state::TrialBalance) -> TrialBalance {
-    let (totals, summed) = (trial.ledger.totals, trial.summed);
-    TrialBalance {
-        ledger: trial.ledger.id,
-        asset: trial.ledger.asset,
-        scale: trial.ledger.scale,
-        accounts: trial.accounts,
-        totals: totals.into(),
-        summed: summed.into(),
-        balanced: totals == summed && summed.debits == summed.credits,
-    }
+    Answer::found(found, Ledger::from, Code::LedgerNotFound, &id, &permit)
 }
 
 async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
@@ -262,7 +242,7 @@ async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
     let found = blocking(move || view.trial_balance(&wanted)).await?;
     Answer::found(
         found,
-        trial_balance_body,
+        TrialBalance::from,
         Code::LedgerNotFound,
         &id,
         &permit,
@@ -724,7 +704,7 @@ mod tests {
                 created_ns: 0,
                 totals,
             };
-            trial_balance_body(quorate_storage::state::TrialBalance {
+            TrialBalance::from(quorate_storage::state::TrialBalance {
                 ledger,
                 summed,
                 accounts: 2,

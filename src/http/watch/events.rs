@@ -15,6 +15,7 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use quorate_client::api::events::{EventBody, EventPage, KeyLog, KeyState, WithPrevious};
 use quorate_client::api::kv::Record;
+use quorate_client::api::ledgers::Ledger;
 use quorate_client::api::schema;
 use quorate_machine::calendar::parse_time;
 use quorate_machine::position::{end_of, parse_event_id};
@@ -33,7 +34,7 @@ use crate::core::{
     Result, Rules, Turn, choose_media,
 };
 use crate::kv::keys;
-use crate::ledger::ledgers::{account_body, ledger_body};
+use crate::ledger::ledgers::account_body;
 use crate::ledger::transfer_row::transfer_body;
 use crate::listener::{Endless, Phase};
 use crate::openapi::Operation;
@@ -554,7 +555,7 @@ fn event_of((at, state_change): (Position, StateChange)) -> Event {
             let of_key = change.insert(Arc::new(of_key));
             (name, of_key.key.clone(), key_data(of_key, None))
         }
-        StateChange::Ledger(row) => ("ledger", row.id.clone(), to_raw_value(&ledger_body(row))),
+        StateChange::Ledger(row) => ("ledger", row.id.clone(), to_raw_value(&Ledger::from(row))),
         StateChange::Account(row) => (
             "account",
             row.ledger.clone(),

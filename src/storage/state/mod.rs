@@ -57,9 +57,7 @@ pub use options::StateOptions;
 pub use read::changes::{StateChange, StateChanges};
 pub use read::keys::{KeyChange, KeyLog, KvPage, LeaseRow, Recalled, When};
 pub use read::search::{Part, Query};
-pub use read::{
-    AccountRow, At, LedgerRow, Order, ReplyRow, StepRow, TransferRow, TrialBalance, View,
-};
+pub use read::{AccountRow, At, Order, ReplyRow, StepRow, TransferRow, View};
 pub use stats::Stats;
 pub use verify::VerifyReport;
 pub use verify::journal_reader::{LedgerSummary, Summary};
@@ -67,6 +65,7 @@ pub use verify::scratch::Scratch;
 
 pub use crate::{Applied, Pace};
 pub use quorate_machine::KvRow;
+pub use quorate_machine::rows::{LedgerRow, TrialBalance};
 
 pub(crate) use db::meta::Floor;
 pub(crate) use verify::journal_reader::{

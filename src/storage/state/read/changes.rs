@@ -7,10 +7,11 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
+use quorate_machine::rows::LedgerRow;
 use quorate_machine::{Changed, Fault, KeyRange, Position, Record};
 
 use super::keys::KeyChange;
-use super::{AccountRow, At, LedgerRow, TransferRow, View};
+use super::{AccountRow, At, TransferRow, View};
 use crate::state::archive::rows::{StubRows, after};
 use crate::state::core::Core;
 use crate::state::db::journal::Chunk;

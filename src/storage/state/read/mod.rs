@@ -27,6 +27,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use quorate_machine::id::FINGERPRINT_LEN;
+use quorate_machine::rows::{LedgerRow, TrialBalance};
 use quorate_machine::store::{CLOSED, HAS_METADATA, HELD, mark_key};
 use quorate_machine::{
     Account, Archived, Balance, Fault, Left, Limits, Position, Record, Reply, ReplyRecord, Step,
@@ -258,23 +259,6 @@ pub struct At<T> {
     pub value: T,
 }
 
-/// A ledger with its totals.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LedgerRow {
-    /// Id, chosen by the client.
-    pub id: String,
-    /// Asset code.
-    pub asset: String,
-    /// Number of decimal places of an amount, such as 2 if the minor unit is a cent.
-    pub scale: u8,
-    /// Journal position of the record that created the ledger.
-    pub created: Position,
-    /// Log time when the ledger was created, in nanoseconds since 1970.
-    pub created_ns: u64,
-    /// Total debits and total credits of all accounts in the ledger.
-    pub totals: Balance,
-}
-
 /// An account with its current balance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccountRow {
@@ -383,17 +367,6 @@ pub struct ReplyRow {
     pub fingerprint: [u8; FINGERPRINT_LEN],
     /// Reply to the command.
     pub reply: Reply,
-}
-
-/// Trial balance of a ledger. Total debits and total credits must be equal.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TrialBalance {
-    /// The ledger, with the totals that are updated at each transfer.
-    pub ledger: LedgerRow,
-    /// Total debits and total credits, computed by adding up the balances of all accounts in the ledger.
-    pub summed: Balance,
-    /// Number of accounts that were added up.
-    pub accounts: u64,
 }
 
 /// Direction of a list of transfers.
