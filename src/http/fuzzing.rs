@@ -15,7 +15,7 @@ use crate::access::{AccessList, Grant, Tokens};
 use crate::admin::cluster::{read_addition, read_replacement};
 use crate::admin::{cluster, faults, tokens};
 use crate::core::{
-    Answer, BYTES, ClientRequest, JSON, LIMIT_MAX, READ_PARAMS, Range, choose_media, list_params,
+    BYTES, ClientRequest, JSON, LIMIT_MAX, READ_PARAMS, Range, Response, choose_media, list_params,
     parse_duration, session_index_of,
 };
 use crate::input::check_content;
@@ -244,7 +244,7 @@ fn read(call: &ClientRequest) {
     let range = Range::read(&mut params, "transfers", &[&format!("{filter:?}")]);
     assert!((1..=LIMIT_MAX).contains(&range.limit));
     let page = range.page_to(1, vec![1], Some("1".to_owned()));
-    Answer::page(call, &page);
+    Response::page(call, &page);
     let at = ModIndex {
         index: 1,
         command: 0,

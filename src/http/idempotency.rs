@@ -41,7 +41,7 @@ use crate::access::{Access, Need, Scope};
 use crate::app::{Served, Shared, blocking};
 use crate::core::request::{IDEMPOTENCY_KEY, without_quotes};
 use crate::core::{
-    ACKS, Answer, ApiError, ClientRequest, Code, Params, Place, Problems, READ_PARAMS, Result,
+    ACKS, ApiError, ClientRequest, Code, Params, Place, Problems, READ_PARAMS, Response, Result,
     Rules, created_status, describe_refusal,
 };
 use crate::openapi::Operation;
@@ -206,7 +206,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         ApiError::absent(Code::IdempotencyKeyNotFound, &key, found.index, &permit)
     })?;
     let held = held(key, &stored);
-    Ok(Answer::at(found.index, held).read(found.index, &permit))
+    Ok(Response::at(found.index, held).read(found.index, &permit))
 }
 
 fn held(key: String, stored: &ReplyRow) -> Held {

@@ -34,7 +34,7 @@
 //! 3. [`service`] gives the request an id, finds its route, applies the rules of the route, and reads the whole body.
 //! 4. [`mod@routes`] checks that the client accepts one of the media types of the endpoint, and calls its handler.
 //! 5. The handler decodes the request ([`core::request`], [`input::json`]), calls [`quorate_raft::RaftHandle`] and creates a response
-//!    ([`core::answer`]).
+//!    ([`core::response`]).
 //! 6. If only the leader can serve the request, [`service`] forwards the request to the leader ([`quorate_client::Pool`]). The
 //!    node that receives a forwarded request never forwards it again.
 //! 7. If the request fails, [`service`] creates an error response ([`core::error`]).

@@ -24,7 +24,7 @@ use axum::body::Body;
 use axum::http::{
     HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode, Uri, Version, header,
 };
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Response as HttpResponse};
 use bytes::{Bytes, BytesMut};
 use futures_util::future::Either;
 use futures_util::{FutureExt, StreamExt};
@@ -43,9 +43,9 @@ use tokio::time::timeout_at;
 use crate::admin::pages::{lines, render};
 use crate::app::{App, Served, Shared};
 use crate::core::{
-    ACKNOWLEDGED_BY, APPLIED, Answer, ApiError, Bound, Budget, ClientRequest, Code, Headers,
-    LENGTH_HEADER, Limits, NODE, Problem, REQUEST_ID, Repeat, Result, SERVED_BY, SERVER_TIMING,
-    SESSION, Share, Turn, session_index_of, session_token, values,
+    ACKNOWLEDGED_BY, APPLIED, ApiError, Bound, Budget, ClientRequest, Code, Headers, LENGTH_HEADER,
+    Limits, NODE, Problem, REQUEST_ID, Repeat, Response, Result, SERVED_BY, SERVER_TIMING, SESSION,
+    Share, Turn, session_index_of, session_token, values,
 };
 use crate::input::{discard_body, read_body};
 use crate::listener::{Endless, Phase, Refused, Remote};
@@ -143,7 +143,7 @@ impl ClientService {
         &self,
         request: Request<impl HttpBody<Data = Bytes, Error: Display>>,
         remote: Option<Remote>,
-    ) -> impl Future<Output = Response> {
+    ) -> impl Future<Output = HttpResponse> {
         let (mut head, body) = request.into_parts();
         let is_old = head.version < Version::HTTP_11;
         let request_id = request_id(&head.headers);
@@ -185,7 +185,7 @@ impl ClientService {
         mut call: Box<ClientRequest>,
         version: Version,
         body: impl HttpBody<Data = Bytes, Error: Display>,
-    ) -> Response {
+    ) -> HttpResponse {
         let _in_flight = self.app.meter.begin();
         let limits = &self.app.limits;
         let bound = limits.body(call.rules().body);
@@ -241,7 +241,7 @@ impl ClientService {
         call: &ClientRequest,
         refused: ApiError,
         body: impl HttpBody<Data = Bytes, Error: Display>,
-    ) -> Response {
+    ) -> HttpResponse {
         // If the request has an `Expect` header, the client waits for permission and has not sent the body yet.
         if !call.headers.contains_key(header::EXPECT) {
             discard_body(body, &self.app.limits).await;
@@ -255,7 +255,7 @@ impl ClientService {
 
     /// Serves a request that the audit log may record, and writes the line for the audit log (see [`audit`]). Both happen in a
     /// separate task, so that the line is written even if the client disconnects.
-    async fn act(&self, call: Box<ClientRequest>, turn: Option<Turn>) -> Response {
+    async fn act(&self, call: Box<ClientRequest>, turn: Option<Turn>) -> HttpResponse {
         let edge = self.clone();
         let acting = tokio::spawn(async move {
             let response = edge.serve_in_budget(&call, turn).await;
@@ -291,7 +291,7 @@ impl ClientService {
 
     /// Ends an endless answer as soon as the sender of `call` has lost a permission. The check follows the read of each piece, so the access
     /// list is never older than the piece.
-    fn guard(&self, call: &ClientRequest, mut answer: Answer) -> Answer {
+    fn guard(&self, call: &ClientRequest, mut answer: Response) -> Response {
         let call = ClientRequest {
             certificate: call.certificate.clone(),
             caller: call.caller.clone(),
@@ -312,7 +312,7 @@ impl ClientService {
     }
 
     /// Converts an error to an error response, and adds the headers that every answer has.
-    fn finish(&self, call: &ClientRequest, answer: Result) -> Response {
+    fn finish(&self, call: &ClientRequest, answer: Result) -> HttpResponse {
         let standing = self.app.raft.standing();
         let stopping = self.app.phase();
         let applied = self.app.raft.view().index();
@@ -321,7 +321,7 @@ impl ClientService {
             let raft = raft_json(&standing, applied);
             self.count_error(self.render(call, error, is_stopping, &raft))
         });
-        let Answer {
+        let Response {
             mut response,
             mut headers,
             index,
@@ -372,7 +372,7 @@ impl ClientService {
         error: ApiError,
         is_stopping: bool,
         raft: &Value,
-    ) -> Answer {
+    ) -> Response {
         let mut problem = match error {
             ApiError::Problem(problem) => *problem,
             // [`ClientService::serve`] should already have handled this error. If it has not, the client still gets an error response.
@@ -445,7 +445,7 @@ pub fn refusal(refused: Refused) -> Problem {
 }
 
 /// Encodes a complete answer as an HTTP/1.1 message, after which the connection is closed.
-pub fn wire_bytes(response: Response) -> Bytes {
+pub fn wire_bytes(response: HttpResponse) -> Bytes {
     let (head, body) = response.into_parts();
     let body = body.collect().now_or_never();
     let body = body
@@ -659,7 +659,7 @@ impl Starting {
         &self,
         request: Request<impl HttpBody<Data = Bytes, Error: Display>>,
         remote: Option<Remote>,
-    ) -> impl Future<Output = Response> {
+    ) -> impl Future<Output = HttpResponse> {
         match self.edge.get() {
             Some(edge) => Either::Left(edge.answer(request, remote)),
             None => Either::Right(Box::pin(self.answer_early(request, remote))),
@@ -671,7 +671,7 @@ impl Starting {
         &self,
         request: Request<impl HttpBody<Data = Bytes, Error: Display>>,
         remote: Option<Remote>,
-    ) -> Response {
+    ) -> HttpResponse {
         if let Some(answer) = self.probe(&request) {
             return self.mark(answer, &request_id(request.headers()));
         }
@@ -704,7 +704,7 @@ impl Starting {
     }
 
     /// Returns the answer if the request is a health check. Returns `None` for any other request.
-    fn probe(&self, request: &Request<impl HttpBody>) -> Option<Response> {
+    fn probe(&self, request: &Request<impl HttpBody>) -> Option<HttpResponse> {
         let is_probe = [Method::GET, Method::HEAD].contains(request.method());
         let answer = match request.uri().path() {
             "/livez" if is_probe => lines(&[("core", None)]),
@@ -717,12 +717,12 @@ impl Starting {
         Some(answer.into_response())
     }
 
-    fn refused(&self, call: &ClientRequest, problem: &Problem) -> Response {
+    fn refused(&self, call: &ClientRequest, problem: &Problem) -> HttpResponse {
         let raft = json!({"node": self.node, "leader": null, "term": "0", "index": "0"});
         self.mark(problem.render(call, &raft), &call.request_id)
     }
 
-    fn mark(&self, mut answer: Response, id: &str) -> Response {
+    fn mark(&self, mut answer: HttpResponse, id: &str) -> HttpResponse {
         let headers = answer.headers_mut();
         headers.insert(NODE, self.node.into());
         headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));

@@ -23,8 +23,8 @@ use tokio::sync::mpsc;
 use crate::access::BACKUP;
 use crate::app::{Served, Shared, blocking};
 use crate::core::{
-    Answer, ApiError, BYTES, ClientRequest, Code, INDEX, Permitted, Problem, READ_PARAMS,
-    ReadTerms, Result, Rules,
+    ApiError, BYTES, ClientRequest, Code, INDEX, Permitted, Problem, READ_PARAMS, ReadTerms,
+    Response, Result, Rules,
 };
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -112,7 +112,7 @@ async fn send(app: &Shared, call: &ClientRequest) -> Result {
         .await?;
     let (index, len) = (backup.index(), backup.size());
     tracing::info!(index, bytes = len, "sending a backup");
-    let answer = Answer::stream(TAR, body(backup)).header(header::CONTENT_LENGTH, len.into());
+    let answer = Response::stream(TAR, body(backup)).header(header::CONTENT_LENGTH, len.into());
     Ok(answer.read(index, &permit))
 }
 
@@ -259,5 +259,5 @@ async fn applied_log(app: &Shared, call: &ClientRequest) -> Result {
     let index = app.raft.view().index();
     let raft = app.raft.clone();
     let page = blocking(move || raft.applied_page(from, to)).await?;
-    Ok(Answer::bytes(BYTES, page.into()).read(index, &permit))
+    Ok(Response::bytes(BYTES, page.into()).read(index, &permit))
 }

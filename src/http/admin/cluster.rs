@@ -22,7 +22,7 @@ use utoipa::openapi::Object;
 
 use crate::access::{CHANGE_CLUSTER, Need};
 use crate::app::Shared;
-use crate::core::{Answer, ApiError, ClientRequest, Code, Place, Problem, Repeat, Result, Rules};
+use crate::core::{ApiError, ClientRequest, Code, Place, Problem, Repeat, Response, Result, Rules};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::openapi::Operation;
@@ -110,7 +110,7 @@ async fn upgrade(app: &Shared, call: &ClientRequest) -> Result {
     let deadline = call.body_deadline()?;
     read_object(&call.body, |_| ())?;
     let level = app.raft.finish_upgrade(deadline).await?;
-    Ok(Answer::json(&Upgraded { level }))
+    Ok(Response::json(&Upgraded { level }))
 }
 
 fn peer_addr() -> Object {
@@ -210,7 +210,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     };
     let expiring = app.tls.iter().filter_map(NodeTls::warning);
     cluster.warnings.extend(expiring);
-    Ok(Answer::json(&cluster).index(index))
+    Ok(Response::json(&cluster).index(index))
 }
 
 async fn init(app: &Shared, call: &ClientRequest) -> Result {
@@ -240,7 +240,7 @@ async fn init(app: &Shared, call: &ClientRequest) -> Result {
         requires_tokens: app.access.requires_tokens,
         cluster: cluster_body(app.raft.status(), index, app.silence_max),
     };
-    Ok(Answer::json(&body).status(status).index(index))
+    Ok(Response::json(&body).status(status).index(index))
 }
 
 /// Reads the members of a new cluster.
@@ -523,7 +523,7 @@ async fn change_members(app: &Shared, change: MemberChange, deadline: Instant) -
         membership_index: at,
         cluster: cluster_body(app.raft.status(), index, app.silence_max),
     };
-    Ok(Answer::json(&body).status(status).index(index))
+    Ok(Response::json(&body).status(status).index(index))
 }
 
 fn heir(fields: &mut Fields<'_, '_>) -> Option<u64> {
@@ -543,7 +543,7 @@ async fn transfer_leader(app: &Shared, call: &ClientRequest) -> Result {
         term,
         moved,
     } = moving.await.expect("a transfer does not panic")?;
-    Ok(Answer::json(&MovedBody {
+    Ok(Response::json(&MovedBody {
         result: if moved {
             Effect::Moved
         } else {

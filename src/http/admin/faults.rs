@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::access::{ADMIN, READ_CLUSTER};
 use crate::app::Shared;
-use crate::core::{Answer, ApiError, ClientRequest, Code, Place, Repeat, Result, Rules};
+use crate::core::{ApiError, ClientRequest, Code, Place, Repeat, Response, Result, Rules};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_long_object;
 use crate::openapi::Operation;
@@ -170,7 +170,7 @@ async fn order(app: &Shared, order: Order) -> Result {
         ApiError::new(Code::Internal, detail)
     })?;
     match answer {
-        Ok(faults) => Ok(Answer::json(&faults)),
+        Ok(faults) => Ok(Response::json(&faults)),
         Err(Refusal::Invalid { pointer, detail }) => {
             Err(ApiError::invalid(Place::Pointer(pointer), detail))
         }

@@ -20,7 +20,7 @@ use utoipa::openapi::{InfoBuilder, LicenseBuilder, OpenApi, OpenApiBuilder, RefO
 use crate::access::{Access, Need, Scope};
 use crate::app::{App, Shared, blocking};
 use crate::core::{
-    Answer, ApiError, ClientRequest, Code, JSON, Limits, Outcome, Params, Place, Result, Rules,
+    ApiError, ClientRequest, Code, JSON, Limits, Outcome, Params, Place, Response, Result, Rules,
     TEXT, choose_media,
 };
 use crate::listener::Phase;
@@ -160,7 +160,7 @@ const OPTIONAL: [&str; 4] = ["serving", "member", "recovered", "leader"];
 pub type Check = (&'static str, Option<String>);
 
 /// Creates the answer to a health check, with one line for each element of `checks`.
-pub fn lines(checks: &[Check]) -> Answer {
+pub fn lines(checks: &[Check]) -> Response {
     let mut text = String::new();
     for (name, wrong) in checks {
         match wrong {
@@ -251,7 +251,7 @@ struct Version {
 
 async fn version(_: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
-    Ok(Answer::json(&Version {
+    Ok(Response::json(&Version {
         version: env!("CARGO_PKG_VERSION"),
         api: ["v1"],
         entry_format: entry::FORMAT,
@@ -294,7 +294,7 @@ async fn metrics(app: &Shared, call: &ClientRequest) -> Result {
         app.meter.show(&mut page);
         Ok(page.text())
     });
-    Ok(Answer::bytes(FORMAT, text.await?.into()))
+    Ok(Response::bytes(FORMAT, text.await?.into()))
 }
 
 /// Returns the resident memory of a process, in bytes. `process` is the text of its file `/proc/PID/status`. The file `statm`
@@ -336,8 +336,8 @@ async fn explain_error(_: &Shared, call: &ClientRequest) -> Result {
     Ok(plain_text(page))
 }
 
-fn plain_text(body: String) -> Answer {
-    Answer::bytes("text/plain; charset=utf-8", body.into())
+fn plain_text(body: String) -> Response {
+    Response::bytes("text/plain; charset=utf-8", body.into())
 }
 
 /// Returns the page for the error code `name`. Two codes can have the same name but different HTTP statuses: 404 if the path
@@ -398,12 +398,12 @@ struct Welcome {
 async fn start_page(_: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
     if choose_media(&call.headers, START_PAGE_MEDIA)? == HTML {
-        return Ok(Answer::bytes(
+        return Ok(Response::bytes(
             "text/html; charset=utf-8",
             start_page_html().into(),
         ));
     }
-    Ok(Answer::json(&Welcome {
+    Ok(Response::json(&Welcome {
         name: "Quorate",
         version: env!("CARGO_PKG_VERSION"),
         api: "/openapi.json",
@@ -437,7 +437,7 @@ endpoint also accepts HEAD, and OPTIONS lists the methods of a path.";
 
 async fn openapi(app: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
-    Ok(Answer::bytes(JSON, app.description.clone()))
+    Ok(Response::bytes(JSON, app.description.clone()))
 }
 
 /// Creates the OpenAPI document for `routes`.

@@ -14,7 +14,7 @@ use utoipa::openapi::Object;
 use crate::access::READ_CLUSTER;
 use crate::admin::cluster::percent;
 use crate::app::{Shared, blocking};
-use crate::core::{Answer, ApiError, ClientRequest, Result, Rules};
+use crate::core::{ApiError, ClientRequest, Response, Result, Rules};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -78,7 +78,7 @@ async fn show_replication(app: &Shared, call: &ClientRequest) -> Result {
             members: members.collect(),
             index,
         };
-        Ok(Answer::json(&replication).index(index))
+        Ok(Response::json(&replication).index(index))
     })
     .await
 }
@@ -200,7 +200,7 @@ async fn show_consistency(app: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
     let index = app.raft.view().index();
     let view = ConsistencyView::new(app.raft.consistency(), Instant::now(), index);
-    Ok(Answer::json(&view).index(index))
+    Ok(Response::json(&view).index(index))
 }
 
 #[cfg(test)]

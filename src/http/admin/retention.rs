@@ -18,7 +18,7 @@ use serde_json::json;
 
 use crate::access::{BACKUP, CHANGE_CLUSTER, READ_CLUSTER};
 use crate::app::{Shared, blocking};
-use crate::core::{Answer, ApiError, BYTES, ClientRequest, Code, Repeat, Result, Rules};
+use crate::core::{ApiError, BYTES, ClientRequest, Code, Repeat, Response, Result, Rules};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::openapi::Operation;
@@ -161,7 +161,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let permit = app.permit(call.only_read_terms()?).await?;
     let view = app.raft.view();
     let retention = blocking(move || view.history()).await?;
-    Ok(Answer::json(&retention_body(retention)).read(retention.index, &permit))
+    Ok(Response::json(&retention_body(retention)).read(retention.index, &permit))
 }
 
 async fn set(app: &Shared, call: &ClientRequest) -> Result {
@@ -175,7 +175,7 @@ async fn set(app: &Shared, call: &ClientRequest) -> Result {
         index,
         ..retention
     };
-    Ok(Answer::json(&retention_body(retention)))
+    Ok(Response::json(&retention_body(retention)))
 }
 
 async fn list(app: &Shared, call: &ClientRequest) -> Result {
@@ -197,7 +197,7 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
         Ok(view.periods().into_iter().map(described).collect())
     });
     let periods = periods.await?;
-    Ok(Answer::json(&PeriodsBody { periods }))
+    Ok(Response::json(&PeriodsBody { periods }))
 }
 
 async fn send(app: &Shared, call: &ClientRequest) -> Result {
@@ -227,6 +227,6 @@ async fn send(app: &Shared, call: &ClientRequest) -> Result {
         };
         tokio::task::spawn_blocking(read).await?
     });
-    let answer = Answer::stream(BYTES, Body::from_stream(pieces));
+    let answer = Response::stream(BYTES, Body::from_stream(pieces));
     Ok(answer.header(header::CONTENT_LENGTH, period.bytes.into()))
 }

@@ -21,7 +21,7 @@ use crate::access;
 use crate::access::{AccessList, AccessToken, Grant, Need, new_secret, scope_names};
 use crate::app::{Served, Shared};
 use crate::core::{
-    Answer, ApiError, ClientRequest, Code, Problem, Repeat, Result, Rules, location,
+    ApiError, ClientRequest, Code, Problem, Repeat, Response, Result, Rules, location,
 };
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
@@ -151,7 +151,7 @@ async fn all(app: &Shared, call: &ClientRequest) -> Result {
     let tokens = Tokens {
         tokens: tokens.collect(),
     };
-    Ok(Answer::at(found.index, tokens).read(found.index, &permit))
+    Ok(Response::at(found.index, tokens).read(found.index, &permit))
 }
 
 async fn create(app: &Shared, call: &ClientRequest) -> Result {
@@ -176,7 +176,7 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
     })
     .await?;
     let url = format!("{TOKENS}{}", draft.name);
-    let answer = Answer::json(&NewToken { about, secret }).status(StatusCode::CREATED);
+    let answer = Response::json(&NewToken { about, secret }).status(StatusCode::CREATED);
     Ok(location(answer.index(index), &url))
 }
 
@@ -200,7 +200,7 @@ async fn rotate(app: &Shared, call: &ClientRequest) -> Result {
         Ok(shown(&name, token))
     })
     .await?;
-    Ok(Answer::json(&NewToken { about, secret }).index(index))
+    Ok(Response::json(&NewToken { about, secret }).index(index))
 }
 
 async fn revoke(app: &Shared, call: &ClientRequest) -> Result {
@@ -213,7 +213,7 @@ async fn revoke(app: &Shared, call: &ClientRequest) -> Result {
             .ok_or_else(|| absent(&name))
     };
     let (revoked, index) = change(app, call, deadline, revoke).await?;
-    Ok(Answer::json(&revoked).index(index))
+    Ok(Response::json(&revoked).index(index))
 }
 
 /// Changes the access list with `edit`, and returns the result of `edit` and the log index of the write. If another request

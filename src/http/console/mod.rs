@@ -18,7 +18,7 @@ use axum::http::{HeaderValue, header};
 use quorate_client::api::schema;
 
 use crate::app::Shared;
-use crate::core::{Answer, ApiError, ClientRequest, Code, Result, Rules};
+use crate::core::{ApiError, ClientRequest, Code, Response, Result, Rules};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -142,11 +142,11 @@ async fn show_file(_: &Shared, call: &ClientRequest) -> Result {
         let detail = format!("the console has no file with the name {name:?}");
         ApiError::new(Code::NotFound, detail)
     })?;
-    Ok(Answer::bytes(file.media, file.text.into()))
+    Ok(Response::bytes(file.media, file.text.into()))
 }
 
 /// Returns an answer with a page that can run only the scripts of this node, and send requests only to the nodes of the cluster.
-fn page(app: &Shared, text: String) -> Answer {
+fn page(app: &Shared, text: String) -> Response {
     let members = app.raft.status().members;
     let urls: String = members
         .iter()
@@ -159,7 +159,7 @@ fn page(app: &Shared, text: String) -> Answer {
          base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
     );
     let policy = HeaderValue::from_str(&policy).expect("the URLs have only visible ASCII");
-    Answer::bytes("text/html; charset=utf-8", text.into())
+    Response::bytes("text/html; charset=utf-8", text.into())
         .header(header::CONTENT_SECURITY_POLICY, policy)
         .header(
             header::REFERRER_POLICY,

@@ -7,7 +7,7 @@
 pub use crate::core::code::{Code, Outcome};
 
 use axum::http::{HeaderName, HeaderValue, header};
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Response as HttpResponse};
 use quorate_client::api::problem::{InvalidPart, ProblemBody};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::reply::fields;
@@ -19,10 +19,10 @@ use quorate_raft::{Member, MemberError, ReadError, WriteError, Written};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use crate::core::answer::{Answer, Permitted, read_headers};
 use crate::core::budget::Budget;
 use crate::core::headers::{INDEX, REPLAYED, SERVER_TIMING, Timing, mod_index_value};
 use crate::core::request::ClientRequest;
+use crate::core::response::{Permitted, Response, read_headers};
 
 /// The content of an error response.
 #[derive(Clone, Debug)]
@@ -114,7 +114,7 @@ impl Problem {
 
     /// Creates the HTTP response to the request `call`. `raft` is a JSON object with this node's id, the current leader, the term and the
     /// applied log index.
-    pub fn render(&self, call: &ClientRequest, raft: &Value) -> Response {
+    pub fn render(&self, call: &ClientRequest, raft: &Value) -> HttpResponse {
         let code = self.code;
         // A read never changes anything, even if it fails.
         let outcome = if call.is_safe() {
@@ -157,7 +157,7 @@ impl Problem {
 }
 
 /// The result of a request handler, or of a part of it.
-pub type Result<T = Answer, E = ApiError> = std::result::Result<T, E>;
+pub type Result<T = Response, E = ApiError> = std::result::Result<T, E>;
 
 /// The error of a request handler.
 #[derive(Clone, Debug)]

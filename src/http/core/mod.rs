@@ -1,6 +1,5 @@
 //! Requests, answers and errors, and the rules that each endpoint declares. All endpoints use these types.
 
-pub mod answer;
 pub mod budget;
 pub mod code;
 pub mod error;
@@ -9,8 +8,8 @@ pub mod limits;
 pub mod page;
 pub mod read_terms;
 pub mod request;
+pub mod response;
 
-pub use answer::{Answer, Permitted, created_status, location};
 pub use budget::{Budget, Purpose, Share, Turn};
 pub use code::{Code, Outcome};
 pub use error::{
@@ -30,3 +29,4 @@ pub use request::{
     BYTES, ClientRequest, Credential, DURATION_UNITS, JSON, METADATA, Matched, Params, TEXT,
     choose_media, deadline, parse_duration, values,
 };
+pub use response::{Permitted, Response, created_status, location};

@@ -10,10 +10,10 @@ use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use quorate_client::api::answer::Page;
 use serde::Serialize;
 
-use crate::core::answer::Answer;
 use crate::core::error::{Code, Place};
 use crate::core::read_terms::READ_PARAMS;
 use crate::core::request::{ClientRequest, Params};
+use crate::core::response::Response;
 
 /// Maximum number of rows in a page if the request does not set `limit`.
 pub const LIMIT_DEFAULT: usize = 100;
@@ -25,14 +25,14 @@ pub fn list_params(filters: &[&'static str]) -> Vec<&'static str> {
     [&["limit", "cursor"], READ_PARAMS, filters].concat()
 }
 
-impl Answer {
+impl Response {
     /// Creates the answer to the request `call`. If there is a next page, the `Link` header contains its URL.
-    pub fn page<T: Serialize>(call: &ClientRequest, page: &Page<T>) -> Answer {
-        Answer::json(page).link_next(call, page)
+    pub fn page<T: Serialize>(call: &ClientRequest, page: &Page<T>) -> Response {
+        Response::json(page).link_next(call, page)
     }
 
     /// Adds the `Link` header with the URL of the page after `page`, if there is one.
-    pub fn link_next<T>(self, call: &ClientRequest, page: &Page<T>) -> Answer {
+    pub fn link_next<T>(self, call: &ClientRequest, page: &Page<T>) -> Response {
         match &page.next_cursor {
             Some(cursor) => self.header(header::LINK, next_link(&call.uri, cursor)),
             None => self,

@@ -18,7 +18,7 @@ use super::message::{
 use crate::access::{Access, AccessList, Scope, Tokens};
 use crate::app::{Shared, blocking};
 use crate::core::headers::FORWARDED_HEADER;
-use crate::core::{Answer, ClientRequest, Result, deadline};
+use crate::core::{ClientRequest, Response, Result, deadline};
 
 /// The version of etcd whose behaviour the gateway has. Clients choose their calls by it.
 const VERSION: &str = "3.5.21";
@@ -26,22 +26,22 @@ const VERSION: &str = "3.5.21";
 const ASKING: Duration = Duration::from_millis(500);
 
 pub async fn version(_: &Shared, _: &ClientRequest) -> Result {
-    Ok(Answer::json(
+    Ok(Response::json(
         &json!({ "etcdserver": VERSION, "etcdcluster": "3.5.0" }),
     ))
 }
 
 pub async fn health(app: &Shared, call: &ClientRequest) -> Result {
     Ok(match catch_up(app, call, false).await {
-        Ok(_) => Answer::json(&json!({ "health": "true", "reason": "" })),
-        Err(_) => Answer::json(&json!({ "health": "false", "reason": "RAFT NO LEADER" }))
+        Ok(_) => Response::json(&json!({ "health": "true", "reason": "" })),
+        Err(_) => Response::json(&json!({ "health": "false", "reason": "RAFT NO LEADER" }))
             .status(StatusCode::SERVICE_UNAVAILABLE),
     })
 }
 
 /// Tells another node the URL of the gateway of this one. It is null if there is none.
 pub async fn url(app: &Shared, _: &ClientRequest) -> Result {
-    Ok(Answer::json(&app.etcd_url))
+    Ok(Response::json(&app.etcd_url))
 }
 
 /// Returns the URL of the gateway of a member. For a member that does not answer, this is the last known one.
@@ -104,7 +104,7 @@ pub async fn status(app: &Shared, call: &ClientRequest) -> Result {
 
 /// Does nothing, because a node returns space by itself.
 pub async fn defragment(_: &Shared, _: &ClientRequest) -> Result {
-    Ok(Answer::json(&object([])))
+    Ok(Response::json(&object([])))
 }
 
 /// Returns a checksum of all keys at a revision, with which clients compare the nodes.
@@ -144,7 +144,7 @@ pub async fn move_leader(app: &Shared, call: &ClientRequest) -> Result {
         Err(MemberError::NoSuchMember(_) | MemberError::NoVoter(_)) => {
             Err(error(PRECONDITION, "bad leader transferee"))
         }
-        moved => Ok(moved.map(|_| Answer::json(&object([])))?),
+        moved => Ok(moved.map(|_| Response::json(&object([])))?),
     }
 }
 

@@ -13,7 +13,7 @@ use quorate_storage::state::{View, When};
 use super::message::{
     INVALID, Message, answer, body, catch_up, error, execute, header, object, refusal, too_large,
 };
-use super::response::{Content, OpResponse, Response, json_len_max};
+use super::response::{Content, KvResponse, OpResponse, json_len_max};
 use crate::access::{Access, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::budget::SMALL_BYTES_MAX;
@@ -222,7 +222,7 @@ pub async fn range(app: &Shared, call: &ClientRequest) -> Result {
     catch_up(app, call, accepts_stale).await?;
     let (revision, content) = read_range(app, call, range).await?;
     let header = header(app, revision);
-    Ok(Response { header, content }.into_answer())
+    Ok(KvResponse { header, content }.into_response())
 }
 
 /// Reads `range` from the state of this node. Returns the present revision and the answer.
@@ -419,7 +419,7 @@ impl Request {
                     let content = request.response(view, left, revision, results)?;
                     let is_txn = matches!(content, Content::Txn { .. });
                     let header = object([("revision", (!is_txn).then_some(revision[0]).into())]);
-                    Ok(OpResponse(Response { header, content }))
+                    Ok(OpResponse(KvResponse { header, content }))
                 });
                 let responses = responses.collect::<Result<_>>()?;
                 Content::Txn {
@@ -450,7 +450,7 @@ impl Request {
             let revisions = &mut [revision - u64::from(has_changed), revision];
             let content = self.response(&view, left, revisions, &mut results.into_iter())?;
             let header = header(app, revision);
-            Ok(Response { header, content }.into_answer().index(index))
+            Ok(KvResponse { header, content }.into_response().index(index))
         };
         match app.budget.run_if(is_heavy, answer).await {
             // A refusal would tell the client that nothing has changed.

@@ -11,7 +11,7 @@ use super::message::{
 };
 use crate::access::{Access, Scope};
 use crate::app::{Shared, blocking};
-use crate::core::{Answer, ClientRequest, Result};
+use crate::core::{ClientRequest, Response, Result};
 use crate::kv::leases::{Keys, find_lease};
 
 /// Shortest time to live that etcd grants with its default settings, in seconds.
@@ -52,7 +52,7 @@ pub async fn renew(app: &Shared, call: &ClientRequest) -> Result {
         Err(_) => (catch_up(app, call, true).await?.revision, Vec::new()),
     };
     let result = with_header(app, revision, granted(id, &results));
-    Ok(Answer::json(&json!({ "result": result })).index(index))
+    Ok(Response::json(&json!({ "result": result })).index(index))
 }
 
 pub async fn revoke(app: &Shared, call: &ClientRequest) -> Result {
@@ -122,5 +122,5 @@ pub async fn list(app: &Shared, call: &ClientRequest) -> Result {
         return Err(too_large(&format!("a list can have {LEASES_MAX} leases")));
     }
     let header = header(app, counter.revision);
-    Ok(Answer::json(&LeaseList { header, leases }))
+    Ok(Response::json(&LeaseList { header, leases }))
 }

@@ -14,7 +14,7 @@ use serde_json::{Map, Value, json};
 use super::response::KeyValue;
 use crate::app::{Served, Shared, blocking};
 use crate::core::{
-    Answer, ApiError, BodyLimit, ClientRequest, Code, Problem, Result, deadline, describe_refusal,
+    ApiError, BodyLimit, ClientRequest, Code, Problem, Response, Result, deadline, describe_refusal,
 };
 use crate::idempotency::Terms;
 use crate::input::json::{VALUES_MAX, check_limits, too_deep};
@@ -70,7 +70,7 @@ pub fn refusal(rejection: Rejection) -> ApiError {
 }
 
 /// Returns the answer to `call` for an error of any step of the service.
-pub fn render(call: &ClientRequest, problem: &Problem) -> Answer {
+pub fn render(call: &ClientRequest, problem: &Problem) -> Response {
     let has_token = call.headers.contains_key(header::AUTHORIZATION);
     let groups = [
         "/v3/auth/",
@@ -125,7 +125,7 @@ pub fn render(call: &ClientRequest, problem: &Problem) -> Answer {
         UNAUTHENTICATED => StatusCode::UNAUTHORIZED,
         _ => StatusCode::BAD_REQUEST,
     };
-    Answer::json(&json!({ "error": text, "code": code, "message": text })).status(status)
+    Response::json(&json!({ "error": text, "code": code, "message": text })).status(status)
 }
 
 /// Returns the message in the body of `call`.
@@ -310,8 +310,8 @@ pub fn header(app: &Served, revision: u64) -> Value {
     ])
 }
 
-pub fn answer(app: &Served, revision: u64, message: Value) -> Answer {
-    Answer::json(&with_header(app, revision, message))
+pub fn answer(app: &Served, revision: u64, message: Value) -> Response {
+    Response::json(&with_header(app, revision, message))
 }
 
 /// Waits until this node has applied all acknowledged writes, unless the client accepts stale data. Returns the counter of revisions.

@@ -10,17 +10,17 @@ use quorate_machine::KvRow;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-use crate::core::{Answer, JSON};
+use crate::core::{JSON, Response};
 
 /// An answer, or the answer to one operation of a transaction.
 #[derive(Debug, Serialize)]
-pub struct Response {
+pub struct KvResponse {
     pub header: Value,
     #[serde(flatten)]
     pub content: Content,
 }
 
-/// The fields of a [`Response`] beside its header.
+/// The fields of a [`KvResponse`] beside its header.
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 pub enum Content {
@@ -62,7 +62,7 @@ impl Content {
 
 /// A response within a transaction, where it is the only field of an object.
 #[derive(Debug)]
-pub struct OpResponse(pub Response);
+pub struct OpResponse(pub KvResponse);
 
 impl Serialize for OpResponse {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -76,8 +76,8 @@ impl Serialize for OpResponse {
     }
 }
 
-impl Response {
-    pub fn into_answer(self) -> Answer {
+impl KvResponse {
+    pub fn into_response(self) -> Response {
         /// Room for the fields beside the keys, in bytes.
         const OTHER_LEN: usize = 256;
         // A buffer that doubles could take twice the memory that a range has drawn.
@@ -86,7 +86,7 @@ impl Response {
         serde_json::to_writer(&mut json, &self).expect("our own types are JSON");
         json.push(b'\n');
         json.shrink_to_fit();
-        Answer::bytes(JSON, json.into())
+        Response::bytes(JSON, json.into())
     }
 }
 

@@ -14,7 +14,7 @@ use super::message::{
 };
 use crate::access::{Access, Scope};
 use crate::app::{Shared, blocking};
-use crate::core::{Answer, ClientRequest, JSON, Result};
+use crate::core::{ClientRequest, JSON, Response, Result};
 use crate::streams::Holder;
 use crate::watch::events::{Changes, Subscriber, Topic, endless};
 use crate::watch::hub::Batch;
@@ -58,7 +58,7 @@ pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
         let why = "mvcc: watcher range is empty";
         let refused =
             json!({ "watch_id": "-1", "created": true, "canceled": true, "cancel_reason": why });
-        return Ok(Answer::json(
+        return Ok(Response::json(
             &json!({ "result": with_header(app, counter.revision, refused) }),
         ));
     }
@@ -119,7 +119,7 @@ pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
         .to_vec();
     if start < compacted {
         first.extend(watch.cancelled(compacted));
-        return Ok(Answer::bytes(JSON, first.into()));
+        return Ok(Response::bytes(JSON, first.into()));
     }
     if !puts.is_empty() && !watch.form.skips[0] {
         let events = puts.iter().map(|row| object([("kv", key_value(row))]));

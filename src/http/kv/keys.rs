@@ -23,9 +23,9 @@ use crate::access::{Access, READ_KEYS, Scope, WRITE_KEYS};
 use crate::app::{Shared, blocking};
 use crate::core::budget::SMALL_BYTES_MAX;
 use crate::core::{
-    Answer, ApiError, BYTES, BodyLimit, ClientRequest, Code, JSON, Limits, Params, Permitted,
-    Place, Problem, Problems, READ_PARAMS, Range, ReadTerms, Repeat, Result, Rules, choose_media,
-    list_params, mod_index_value,
+    ApiError, BYTES, BodyLimit, ClientRequest, Code, JSON, Limits, Params, Permitted, Place,
+    Problem, Problems, READ_PARAMS, Range, ReadTerms, Repeat, Response, Result, Rules,
+    choose_media, list_params, mod_index_value,
 };
 use crate::idempotency::{Terms, WRITE_PARAMS, write};
 use crate::kv::key_commands::execute;
@@ -132,9 +132,9 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let tag = etag(row.modified, is_json);
     let (version, created) = (row.version, mod_index_value("", row.created, ""));
     let answer = match read_condition(&call.headers, row.modified, &tag) {
-        ReadCondition::Holds if is_json => Answer::at(found.index, Record::from(row)),
-        ReadCondition::Holds => Answer::bytes(BYTES, row.value),
-        ReadCondition::NotModified => Answer::not_modified(),
+        ReadCondition::Holds if is_json => Response::at(found.index, Record::from(row)),
+        ReadCondition::Holds => Response::bytes(BYTES, row.value),
+        ReadCondition::NotModified => Response::not_modified(),
         ReadCondition::Fails => {
             let current = Some(row.modified);
             let problem = Problem::from(Rejection::PreconditionFailed { current });
@@ -167,7 +167,7 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
     let next = rows.last().filter(|_| has_more).map(|row| row.key.clone());
     let rows = rows.into_iter().map(Record::from).collect();
     let page = range.page_to(found.index, rows, next);
-    Ok(Answer::page(call, &page).read(found.index, &permit))
+    Ok(Response::page(call, &page).read(found.index, &permit))
 }
 
 async fn put(app: &Shared, call: &ClientRequest) -> Result {
@@ -207,7 +207,7 @@ async fn put(app: &Shared, call: &ClientRequest) -> Result {
         1 => StatusCode::CREATED,
         _ => StatusCode::OK,
     };
-    let answer = Answer::json(&body).status(status).written(&written);
+    let answer = Response::json(&body).status(status).written(&written);
     Ok(answer
         .header(header::ETAG, etag(modified, false))
         .header(VERSION, version.into()))
@@ -284,7 +284,7 @@ async fn delete(app: &Shared, call: &ClientRequest) -> Result {
                 was: was.into(),
                 index: written.index,
             };
-            Ok(Answer::json(&body).written(&written))
+            Ok(Response::json(&body).written(&written))
         }
         _ => Err(ApiError::refused(&written)),
     }

@@ -21,7 +21,9 @@ use utoipa::openapi::Object;
 use crate::access::{READ_KEYS, WRITE_KEYS};
 use crate::app::Shared;
 use crate::core::budget::SMALL_BYTES_MAX;
-use crate::core::{Answer, ApiError, BodyLimit, ClientRequest, Code, Place, Repeat, Result, Rules};
+use crate::core::{
+    ApiError, BodyLimit, ClientRequest, Code, Place, Repeat, Response, Result, Rules,
+};
 use crate::idempotency::Terms;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
@@ -168,7 +170,7 @@ fn txn_answer(written: &Written) -> Result {
         revision,
         index: written.index,
     };
-    Ok(Answer::json(&body).written(written))
+    Ok(Response::json(&body).written(written))
 }
 
 pub fn read_txn(fields: &mut Fields<'_, '_>) -> Vec<Op> {
@@ -345,7 +347,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         left: Some(format!("{}s", row.left)),
         keys: Some(row.keys),
     };
-    Ok(Answer::at(found.index, lease).read(found.index, &permit))
+    Ok(Response::at(found.index, lease).read(found.index, &permit))
 }
 
 async fn grant(app: &Shared, call: &ClientRequest) -> Result {
@@ -383,5 +385,5 @@ async fn change(
         left: None,
         keys: None,
     };
-    Ok(Answer::at(written.index, lease).written(&written))
+    Ok(Response::at(written.index, lease).written(&written))
 }

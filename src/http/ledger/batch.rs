@@ -19,7 +19,7 @@ use utoipa::openapi::schema::{AdditionalProperties, ArrayBuilder, Object, Object
 use crate::access::{Access, Scope, WRITE_LEDGER};
 use crate::app::{Shared, blocking};
 use crate::core::{
-    Answer, ApiError, BodyLimit, ClientRequest, Code, Limits, Place, Problem, Problems, Repeat,
+    ApiError, BodyLimit, ClientRequest, Code, Limits, Place, Problem, Problems, Repeat, Response,
     Result, Rules, ValidationErrors, too_many,
 };
 use crate::idempotency::{Terms, WRITE_PARAMS, write};
@@ -391,12 +391,12 @@ fn conclude(results: &Results<'_>, must_post: bool, written: &Written) -> Result
 }
 
 /// Creates the answer to a batch, without its log index.
-fn answer(results: &Results<'_>) -> Answer {
+fn answer(results: &Results<'_>) -> Response {
     let status = match results.summary.refused {
         0 => StatusCode::OK,
         _ => StatusCode::MULTI_STATUS,
     };
-    let answer = Answer::json(results).status(status);
+    let answer = Response::json(results).status(status);
     if is_repeated(results) {
         answer.header(REFUSED_EARLIER, HeaderValue::from_static("true"))
     } else {

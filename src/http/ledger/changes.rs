@@ -16,7 +16,7 @@ use serde_json::json;
 
 use crate::access::WRITE_LEDGER;
 use crate::app::{Shared, blocking};
-use crate::core::{Answer, ApiError, ClientRequest, Code, Repeat, Result, Rules};
+use crate::core::{ApiError, ClientRequest, Code, Repeat, Response, Result, Rules};
 use crate::idempotency::{Terms, write};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
@@ -112,7 +112,7 @@ async fn change_account(app: &Shared, call: &ClientRequest) -> Result {
     let written = change(app, call, &terms, Change { of, metadata }).await?;
     let account = app.raft.view().account(&id)?.value;
     let account = account.ok_or_else(|| ApiError::lost("account"))?;
-    Ok(Answer::at(written.index, account_body(account)).written(&written))
+    Ok(Response::at(written.index, account_body(account)).written(&written))
 }
 
 async fn change_transfer(app: &Shared, call: &ClientRequest) -> Result {
@@ -127,7 +127,7 @@ async fn change_transfer(app: &Shared, call: &ClientRequest) -> Result {
     let row = blocking(move || view.transfer_at(at, &first)).await?;
     let mut transfer = transfer_body(row.value);
     transfer.index = Some(written.index);
-    Ok(Answer::json(&transfer).written(&written))
+    Ok(Response::json(&transfer).written(&written))
 }
 
 async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
@@ -148,7 +148,7 @@ async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
         let view = app.raft.view();
         let rows = blocking(move || postings(&view, &id)).await?;
         let transaction = transaction_body(rows.value, written.index);
-        Ok(Answer::json(&transaction).written(&written))
+        Ok(Response::json(&transaction).written(&written))
     };
     app.budget.run_if(is_large, answer).await
 }

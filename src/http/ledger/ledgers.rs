@@ -20,8 +20,8 @@ use serde_json::json;
 use crate::access::{Access, Need, READ_ALL_LEDGERS, READ_LEDGER, Scope, WRITE_LEDGER};
 use crate::app::{Shared, blocking};
 use crate::core::{
-    Answer, ApiError, ClientRequest, Code, METADATA, Params, Permitted, READ_PARAMS, Range, Repeat,
-    Result, Rules, list_params,
+    ApiError, ClientRequest, Code, METADATA, Params, Permitted, READ_PARAMS, Range, Repeat,
+    Response, Result, Rules, list_params,
 };
 use crate::idempotency::write;
 use crate::input::fields::{Fields, describe};
@@ -168,7 +168,7 @@ async fn create_ledger(app: &Shared, call: &ClientRequest) -> Result {
             // fields of a ledger never change.
             let row = LedgerRow { totals, ..row };
             let url = format!("{LEDGERS}{id}");
-            Ok(Answer::created(
+            Ok(Response::created(
                 existence,
                 &written,
                 &url,
@@ -221,7 +221,7 @@ async fn list_ledgers(app: &Shared, call: &ClientRequest) -> Result {
     let (view, after, limit) = (app.raft.view(), range.after.clone(), range.limit + 1);
     let rows = blocking(move || view.ledgers(after.as_deref(), limit)).await?;
     let page = range.page(rows.index, rows.value, |row| row.id.clone(), Ledger::from);
-    Ok(Answer::page(call, &page).read(rows.index, &permit))
+    Ok(Response::page(call, &page).read(rows.index, &permit))
 }
 
 async fn show_ledger(app: &Shared, call: &ClientRequest) -> Result {
@@ -229,7 +229,7 @@ async fn show_ledger(app: &Shared, call: &ClientRequest) -> Result {
     let terms = call.only_read_terms()?;
     let permit = app.permit(terms).await?;
     let found = app.raft.view().ledger(&id)?;
-    Answer::found(found, Ledger::from, Code::LedgerNotFound, &id, &permit)
+    Response::found(found, Ledger::from, Code::LedgerNotFound, &id, &permit)
 }
 
 async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
@@ -240,7 +240,7 @@ async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
     let view = app.raft.view();
     let wanted = id.clone();
     let found = blocking(move || view.trial_balance(&wanted)).await?;
-    Answer::found(
+    Response::found(
         found,
         TrialBalance::from,
         Code::LedgerNotFound,
@@ -372,7 +372,7 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
                 (row.pending, row.is_closed) = (Balance::default(), false);
             }
             let url = format!("{ACCOUNTS}{id}");
-            Ok(Answer::created(
+            Ok(Response::created(
                 existence,
                 &written,
                 &url,
@@ -514,7 +514,7 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
         None => (index, more),
     };
     let page = range.page_to(index, rows, more);
-    Ok(Answer::page(call, &page).read(index, &permit))
+    Ok(Response::page(call, &page).read(index, &permit))
 }
 
 /// Checks that the ledger in the filter of a list exists. A misspelt id must not look like an empty ledger.
@@ -664,7 +664,7 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
     let view = app.raft.view();
     let found = view.account(&id)?;
     let Some(past) = past else {
-        return Answer::found(found, account_body, Code::AccountNotFound, &id, &permit);
+        return Response::found(found, account_body, Code::AccountNotFound, &id, &permit);
     };
     app.take_turn(call).await?;
     let exists = found.value.is_some();
@@ -676,7 +676,7 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
         index: past.index,
         value: blocking(account).await?,
     };
-    let answer = Answer::found(found, identity, Code::AccountNotFound, &id, &permit);
+    let answer = Response::found(found, identity, Code::AccountNotFound, &id, &permit);
     answer.map_err(|absent| match exists {
         true => absent.explained(format!("{id:?} did not exist yet at that moment")),
         false => absent,

@@ -11,7 +11,7 @@ use quorate_storage::state::{AccountRow, Order, TransferRow};
 
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::{Shared, blocking};
-use crate::core::{Answer, ApiError, ClientRequest, Code, JSON, Params, Result, Rules};
+use crate::core::{ApiError, ClientRequest, Code, JSON, Params, Response, Result, Rules};
 use crate::ledger::ledgers::{ACCOUNTS, balance_text};
 use crate::ledger::metadata::metadata_pairs;
 use crate::ledger::past::{self, Moment};
@@ -146,7 +146,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let lines = opening.into_iter().chain(transfers).chain(closing);
     let next = more.map(|after| cursor(end.index, after));
     let page = asked.range.page_to(end.index, lines.collect(), next);
-    Ok(Answer::page(call, &page).read(end.index, &permit))
+    Ok(Response::page(call, &page).read(end.index, &permit))
 }
 
 /// Returns a line with a balance of `account`.

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use crate::access::{READ_LEDGER, WRITE_LEDGER};
 use crate::app::{Shared, blocking};
 use crate::core::{
-    Answer, ApiError, BodyLimit, ClientRequest, Code, Place, Repeat, Result, Rules,
+    ApiError, BodyLimit, ClientRequest, Code, Place, Repeat, Response, Result, Rules,
     ValidationErrors, created_status, location,
 };
 use crate::idempotency::{Terms, write};
@@ -218,7 +218,7 @@ async fn posted(
     let mut transaction = transaction_body(postings, written.index);
     let (status, result) = created_status(existence);
     transaction.result = Some(result);
-    Ok(Answer::json(&transaction).status(status).written(written))
+    Ok(Response::json(&transaction).status(status).written(written))
 }
 
 /// Adds to the error for a transaction which posting was refused. `field` is the part of the request that describes the postings, and
@@ -279,5 +279,5 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         return Err(absent().explained(detail));
     }
     let transaction = transaction_body(value, index);
-    Ok(Answer::json(&transaction).read(index, &permit))
+    Ok(Response::json(&transaction).read(index, &permit))
 }

@@ -23,8 +23,8 @@ use quorate_storage::state::{At, Order, Part, Query, TransferRow, View};
 use crate::access::{Access, Caller, READ_LEDGER, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::{
-    Answer, ApiError, ClientRequest, Code, JSON, METADATA, Params, Permitted, Place, READ_PARAMS,
-    Range, ReadTerms, Result, Rules, choose_media, list_params,
+    ApiError, ClientRequest, Code, JSON, METADATA, Params, Permitted, Place, READ_PARAMS, Range,
+    ReadTerms, Response, Result, Rules, choose_media, list_params,
 };
 use crate::ledger::ledgers::{ACCOUNTS, check_ledger};
 use crate::ledger::transfer_row::{is_seen, transfer_body};
@@ -250,14 +250,14 @@ async fn answer_page(
         page: range.page_to(pin, rows, next),
         complete_from: scan.complete_from(),
     };
-    let answer = Answer::json(&page)
+    let answer = Response::json(&page)
         .link_next(call, &page.page)
         .read(pin, permit);
     Ok(with_start(answer, page.complete_from))
 }
 
 /// Adds the header with the time from which on the list is complete, if it does not have all older transfers.
-fn with_start(answer: Answer, complete_from: Option<String>) -> Answer {
+fn with_start(answer: Response, complete_from: Option<String>) -> Response {
     let time = complete_from.and_then(|time| HeaderValue::try_from(time).ok());
     match time {
         Some(time) => answer.header(COMPLETE_FROM, time),
@@ -808,7 +808,7 @@ pub async fn answer_stream(
         Ok::<_, std::io::Error>(chunk)
     });
     let body = stream::iter([Ok(beginning)]).chain(chunks);
-    let answer = Answer::stream(content_type, Body::from_stream(body)).read(pin, &permit);
+    let answer = Response::stream(content_type, Body::from_stream(body)).read(pin, &permit);
     let answer = with_start(answer, complete_from);
     Ok(match length {
         Some(length) => answer.header(header::CONTENT_LENGTH, length.into()),

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::access::{READ_LEDGER, WRITE_LEDGER};
 use crate::app::{Shared, blocking};
 use crate::core::{
-    Answer, ApiError, BodyLimit, ClientRequest, Code, Repeat, Result, Rules, created_status,
+    ApiError, BodyLimit, ClientRequest, Code, Repeat, Response, Result, Rules, created_status,
     location,
 };
 use crate::idempotency::{Terms, write};
@@ -162,7 +162,7 @@ async fn post(
     let (status, result) = created_status(existence);
     transfer.result = Some(result);
     transfer.index = Some(written.index);
-    let answer = Answer::json(&transfer).status(status).written(&written);
+    let answer = Response::json(&transfer).status(status).written(&written);
     Ok(location(answer, &format!("{TRANSFERS}{}", draft.id)))
 }
 
@@ -183,5 +183,5 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     check_seen(call, &found)?;
     let mut transfer = transfer_body(found);
     transfer.index = Some(row.index);
-    Ok(Answer::json(&transfer).read(row.index, &permit))
+    Ok(Response::json(&transfer).read(row.index, &permit))
 }

@@ -16,7 +16,7 @@ use tokio::time::timeout_at;
 use crate::core::budget::SMALL_BYTES_MAX;
 use crate::core::error::no_turn;
 use crate::core::{
-    Answer, ApiError, Budget, ClientRequest, Code, Purpose, Repeat, Result, Turn, deadline,
+    ApiError, Budget, ClientRequest, Code, Purpose, Repeat, Response, Result, Turn, deadline,
 };
 use crate::listener::Endless;
 use crate::service::ClientService;
@@ -98,7 +98,12 @@ impl ClientService {
     }
 
     /// Counts `answer` until it has been sent. Otherwise, clients that do not read their answers could exhaust the memory.
-    async fn count(&self, call: &ClientRequest, mut answer: Answer, turn: Option<&Turn>) -> Result {
+    async fn count(
+        &self,
+        call: &ClientRequest,
+        mut answer: Response,
+        turn: Option<&Turn>,
+    ) -> Result {
         let budget = self.app.budget.clone();
         let body = std::mem::take(answer.response.body_mut());
         let body = if body.size_hint().exact().is_some() {
@@ -144,7 +149,7 @@ impl ClientService {
     }
 
     /// Counts an error response, which can list thousands of results. If it does not fit, only its status and headers are sent.
-    pub(super) fn count_error(&self, mut answer: Answer) -> Answer {
+    pub(super) fn count_error(&self, mut answer: Response) -> Response {
         if !is_small(&answer) {
             let bytes = in_memory(std::mem::take(answer.response.body_mut()));
             let held = self.app.budget.hold(bytes, Purpose::Finished);
@@ -154,7 +159,7 @@ impl ClientService {
     }
 }
 
-fn is_small(answer: &Answer) -> bool {
+fn is_small(answer: &Response) -> bool {
     let len = answer.response.body().size_hint().exact();
     len.is_some_and(|len| len <= SMALL_BYTES_MAX as u64)
 }

@@ -30,7 +30,7 @@ use crate::access::{Access, READ_ALL_LEDGERS, READ_KEYS, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::budget::SMALL_BYTES_MAX;
 use crate::core::{
-    Answer, ApiError, ClientRequest, Code, JSON, Params, Place, Problem, Purpose, READ_PARAMS,
+    ApiError, ClientRequest, Code, JSON, Params, Place, Problem, Purpose, READ_PARAMS, Response,
     Result, Rules, Turn, choose_media,
 };
 use crate::kv::keys;
@@ -245,7 +245,7 @@ async fn follow(
             since: batch.last.to_string(),
             has_more: batch.last < index,
         };
-        return Ok(Answer::json(&page).read(index, &permit));
+        return Ok(Response::json(&page).read(index, &permit));
     }
     let first = event_text(&events, batch.last);
     let rest = stream::unfold(subscriber, |mut subscriber| async move {
@@ -265,14 +265,14 @@ pub fn endless(
     media: &'static str,
     first: Bytes,
     rest: impl Stream<Item = Bytes> + Send + 'static,
-) -> Answer {
+) -> Response {
     let mut phase = app.phase.clone();
     let stops = async move {
         drop(phase.wait_for(|phase| *phase > Phase::Serving).await);
         drop(lot);
     };
     let pieces = stream::iter([first]).chain(rest.take_until(stops));
-    let mut answer = Answer::stream(media, Body::from_stream(pieces.map(Ok::<_, Infallible>)));
+    let mut answer = Response::stream(media, Body::from_stream(pieces.map(Ok::<_, Infallible>)));
     answer.response.extensions_mut().insert(Endless);
     answer.header(BUFFERING, HeaderValue::from_static("no"))
 }
@@ -510,7 +510,7 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
         events: changes.into_iter().map(event).collect(),
         since: since.to_string(),
     };
-    Ok(Answer::json(&log).read(found.index, &permit))
+    Ok(Response::json(&log).read(found.index, &permit))
 }
 
 /// Reads the changes of keys, or else those of the ledgers in `subjects`, after the entry at `after`.

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Response as HttpResponse};
 use bytes::Bytes;
 use hyper::body::Body as _;
 use quorate_client::answer::parsed;
@@ -22,9 +22,9 @@ use crate::core::headers::{
 
 /// An answer without the headers that every answer has.
 #[derive(Debug)]
-pub struct Answer {
+pub struct Response {
     /// Status and body. If the response comes from another node, it also has headers.
-    pub response: Response,
+    pub response: HttpResponse,
     /// Further headers.
     pub headers: Headers,
     /// Log index of the write, or of the state that was read. It is also in the headers.
@@ -33,9 +33,9 @@ pub struct Answer {
     pub timing: Timing,
 }
 
-impl Answer {
-    fn new(response: Response) -> Answer {
-        Answer {
+impl Response {
+    fn new(response: HttpResponse) -> Response {
+        Response {
             response,
             headers: Headers::new(),
             index: None,
@@ -45,54 +45,54 @@ impl Answer {
 
     /// Creates an answer with a JSON body and status 200. The body ends with a newline, because terminals and text tools expect
     /// one.
-    pub fn json(body: &impl Serialize) -> Answer {
+    pub fn json(body: &impl Serialize) -> Response {
         let mut text = serde_json::to_vec(body).expect("our own types are JSON");
         text.push(b'\n');
-        Answer::bytes("application/json", text.into())
+        Response::bytes("application/json", text.into())
     }
 
     /// Creates an answer with status 304 and no body. The answer has no `Content-Type`, because a cache would apply this header
     /// to the body that it has stored.
-    pub fn not_modified() -> Answer {
-        let mut response = Response::new(Body::empty());
+    pub fn not_modified() -> Response {
+        let mut response = HttpResponse::new(Body::empty());
         *response.status_mut() = StatusCode::NOT_MODIFIED;
-        Answer::new(response)
+        Response::new(response)
     }
 
     /// Creates an answer with status 200 and the given media type and body.
-    pub fn bytes(content_type: &'static str, body: Bytes) -> Answer {
+    pub fn bytes(content_type: &'static str, body: Bytes) -> Response {
         let content_type = HeaderValue::from_static(content_type);
-        Answer::new(Response::new(body.into())).header(header::CONTENT_TYPE, content_type)
+        Response::new(HttpResponse::new(body.into())).header(header::CONTENT_TYPE, content_type)
     }
 
     /// Creates an answer whose body is sent while it is still being produced.
-    pub fn stream(content_type: &'static str, body: Body) -> Answer {
-        let mut answer = Answer::bytes(content_type, Bytes::new());
+    pub fn stream(content_type: &'static str, body: Body) -> Response {
+        let mut answer = Response::bytes(content_type, Bytes::new());
         *answer.response.body_mut() = body;
         answer
     }
 
     /// Replaces the status of the answer, which is 200 by default.
-    pub fn status(mut self, status: StatusCode) -> Answer {
+    pub fn status(mut self, status: StatusCode) -> Response {
         *self.response.status_mut() = status;
         self
     }
 
     /// Sets a header.
-    pub fn header(mut self, name: HeaderName, value: HeaderValue) -> Answer {
+    pub fn header(mut self, name: HeaderName, value: HeaderValue) -> Response {
         self.headers.set(name, value);
         self
     }
 
     /// Sets the header with the log index of the write, or of the state that was read.
-    pub fn index(mut self, index: u64) -> Answer {
+    pub fn index(mut self, index: u64) -> Response {
         self.index = Some(index);
         self.header(INDEX, index.into())
     }
 
     /// Adds the log index of a write. If the answer repeats that to an earlier request with the same idempotency key, marks it as
     /// such.
-    pub fn written(self, written: &Written) -> Answer {
+    pub fn written(self, written: &Written) -> Response {
         let answer = self.index(written.index);
         match written.replayed {
             true => answer.header(REPLAYED, HeaderValue::from_static("true")),
@@ -101,7 +101,7 @@ impl Answer {
     }
 
     /// Adds the headers that every answer to a read has ([`read_headers`]).
-    pub fn read(mut self, index: u64, permit: &Permitted) -> Answer {
+    pub fn read(mut self, index: u64, permit: &Permitted) -> Response {
         self.timing.add(&permit.stages());
         let (index, headers) = read_headers(index, permit);
         headers
@@ -112,7 +112,7 @@ impl Answer {
     }
 
     /// Removes the body, for the answer to a HEAD request. The answer keeps the length of the body, if it is known.
-    pub fn without_body(mut self) -> Answer {
+    pub fn without_body(mut self) -> Response {
         let body = std::mem::take(self.response.body_mut());
         match body.size_hint().exact() {
             Some(length) if !self.headers.has(&header::CONTENT_LENGTH) => {
@@ -124,10 +124,10 @@ impl Answer {
 }
 
 /// Completes a response that already has its log index and its timing in the headers.
-impl From<Response> for Answer {
-    fn from(mut response: Response) -> Answer {
+impl From<HttpResponse> for Response {
+    fn from(mut response: HttpResponse) -> Response {
         let headers = response.headers_mut();
-        Answer {
+        Response {
             index: parsed(headers, INDEX),
             timing: Timing::take(headers),
             headers: Headers::new(),
@@ -158,10 +158,10 @@ pub fn read_headers(index: u64, permit: &Permitted) -> (u64, [(HeaderName, Heade
     (index, headers)
 }
 
-impl Answer {
+impl Response {
     /// Creates an answer whose JSON body has the fields of `row` and the log index of the state that it shows.
-    pub fn at(index: u64, row: impl Serialize) -> Answer {
-        Answer::json(&Indexed { row, index })
+    pub fn at(index: u64, row: impl Serialize) -> Response {
+        Response::json(&Indexed { row, index })
     }
 
     /// Creates the answer to a read of the object `id`. If there is none, the error has the code `absent`.
@@ -174,7 +174,7 @@ impl Answer {
     ) -> Result {
         let row = found.value;
         let row = row.ok_or_else(|| ApiError::absent(absent, id, found.index, permit))?;
-        Ok(Answer::at(found.index, body(row)).read(found.index, permit))
+        Ok(Response::at(found.index, body(row)).read(found.index, permit))
     }
 
     /// Creates the answer to a request to create an object. `existence` tells whether the object already existed, and `url` is the
@@ -184,9 +184,9 @@ impl Answer {
         written: &Written,
         url: &str,
         row: impl Serialize,
-    ) -> Answer {
+    ) -> Response {
         let (status, existence) = created_status(existence);
-        let answer = Answer::at(written.index, Created { existence, row });
+        let answer = Response::at(written.index, Created { existence, row });
         location(answer.status(status).written(written), url)
     }
 }
@@ -200,13 +200,13 @@ pub fn created_status(existence: reply::Existence) -> (StatusCode, Existence) {
 }
 
 /// Adds the `Location` header with the path of the object. Ids contain only characters that need no percent-encoding in a path.
-pub fn location(answer: Answer, url: &str) -> Answer {
+pub fn location(answer: Response, url: &str) -> Response {
     let url = HeaderValue::from_str(url).expect("ids are visible ASCII");
     answer.header(header::LOCATION, url)
 }
 
-impl IntoResponse for Answer {
-    fn into_response(mut self) -> Response {
+impl IntoResponse for Response {
+    fn into_response(mut self) -> HttpResponse {
         self.headers.add_to(self.response.headers_mut());
         self.response
     }
