@@ -3,6 +3,8 @@
 //!
 //! The usual place for this setting is `.cargo/config.toml`, but each checkout generates that file.
 
+#![expect(clippy::print_stdout, reason = "cargo reads the output")]
+
 use std::thread::available_parallelism;
 
 const THREADS_MIN: usize = 4;
