@@ -20,7 +20,7 @@ QUICK=format,scripts,lints,units,demo
 # Without the name of the package, the features that only unit tests need would reach the program.
 OPTIMIZED="--release --locked --package quorate"
 # Cargo locks its folder, so the steps in the background have another one.
-APART=$(printf 'export CARGO_INCREMENTAL=0 CARGO_TARGET_DIR=%q' "${CARGO_TARGET_DIR:-target}/lints")
+APART=$(printf 'export CARGO_TARGET_DIR=%q' "${CARGO_TARGET_DIR:-target}/lints")
 
 step setup 60 '' "the tools for the build and the checks, and RocksDB, which is compiled once per machine" \
   'scripts/setup.sh checks'
@@ -53,7 +53,7 @@ step protoc 10 '' "the compiler for Protocol Buffers, which the load generators 
   'source scripts/lib/lib.sh; install_protoc'
 background_step lints 240 setup "the lints of the compiler and of Clippy" \
   "$APART; cargo clippy --release --locked --all-targets -- --deny warnings
-   cargo clippy --release --locked --test cluster --test model -- --deny warnings"
+   cargo clippy $OPTIMIZED --lib --bins --test cluster --test model --test faults -- --deny warnings"
 background_step fault-lints 90 setup "the lints of the code that only the fault tests build" \
   "$APART; scripts/faults.sh lint"
 background_step bench-lints 60 'setup protoc' "the lints of the load generators, which are packages of their own" \

@@ -87,7 +87,7 @@ fn args() -> Args {
             "--json" => args.json = true,
             // What cargo itself passes.
             "--bench" => {}
-            other => panic!("unknown argument {other}; see the head of benches/apply.rs"),
+            other => panic!("unknown argument {other}; see the head of benches/apply/main.rs"),
         }
     }
     args
