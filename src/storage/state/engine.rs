@@ -7,7 +7,8 @@
 //! 1. `Root::installing`, `Archiver::swept` or [`Engine::scanned`], for a whole installation,
 //!    archiving step or scan of the tables. No thread holds two of them.
 //! 2. [`Core::writer`].
-//! 3. `Flusher::flush_state`. Joining the thread of an index flush counts as taking this lock.
+//! 3. `Flusher::joining`, and then `Flusher::flush_state`. Joining the thread of an index flush counts
+//!    as taking the latter.
 //! 4. `Core::live`. A reader must not take it twice: a waiting writer would block the second read.
 //! 5. [`Core::applied`] or [`Core::names`].
 //! 6. Locks under which no other lock of the state is taken: `Root::engine`, [`Core::written`],

@@ -399,3 +399,17 @@ fn a_flush_promises_only_what_was_written_before_it() {
         );
     }
 }
+
+#[test]
+fn index_flushes_of_several_callers_take_turns() {
+    let dir = unsynced_dir();
+    let state = open(&dir.path().join("state"), tuning(false), None);
+    let entries = Workload::new(1).entries(20);
+    state.apply(&entries).unwrap();
+    std::thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| (0..200).for_each(|_| state.seal().unwrap()));
+        }
+    });
+    assert_eq!(state.dump().unwrap(), memory(&entries).dump());
+}

@@ -57,6 +57,9 @@ pub struct Flusher {
     flush_state: Mutex<FlushState>,
     /// Thread of the running index flush, or of the last one.
     thread: Mutex<Option<JoinHandle<()>>>,
+    /// Held while a caller waits for the thread. A second caller would otherwise find no thread, and
+    /// go on while the index flush still runs.
+    joining: Mutex<()>,
 }
 
 impl Flusher {
@@ -66,6 +69,7 @@ impl Flusher {
             core,
             flush_state: Mutex::new(flush_state),
             thread: Mutex::new(None),
+            joining: Mutex::new(()),
         }
     }
 
@@ -142,6 +146,7 @@ impl Flusher {
 
     /// Waits until the running index flush has finished, if there is one.
     pub fn join(&self) -> Result<(), Fault> {
+        let _joining = self.joining.lock();
         let thread = self.thread.lock().take();
         if let Some(thread) = thread
             && thread.join().is_err()
@@ -153,6 +158,7 @@ impl Flusher {
 
     /// Waits for the thread after [`Core::halt`], which stops it at its next crash point.
     pub fn join_halted(&self) {
+        let _joining = self.joining.lock();
         let thread = self.thread.lock().take();
         // A panic of the thread no longer matters, because nothing is written afterwards.
         let _ = thread.map(JoinHandle::join);
