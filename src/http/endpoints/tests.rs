@@ -52,7 +52,7 @@ fn the_manual_has_the_permissions_of_every_endpoint() {
     assert!(
         shown == table,
         "the permissions differ from docs/security.md. If that is meant, renew the table and review it:\n  \
-             QUORATE_RENEW=1 cargo test --release --lib the_manual_has_the_permissions"
+             QUORATE_RENEW=1 cargo test -p quorate-server --lib the_manual_has_the_permissions"
     );
 }
 

@@ -51,7 +51,7 @@ fn the_document_is_the_one_that_was_reviewed() {
     assert!(
         reviewed == text,
         "the API differs from tests/openapi.json, first at line {}. If that is meant, renew the file and review it:\n  \
-         QUORATE_RENEW=1 cargo test --release --lib the_document_is_the_one",
+         QUORATE_RENEW=1 cargo test -p quorate-server --lib the_document_is_the_one",
         differs.map_or(reviewed.lines().count().min(text.lines().count()), |at| at) + 1
     );
 }
