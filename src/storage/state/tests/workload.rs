@@ -190,10 +190,13 @@ impl Workload {
 
     fn lease(&mut self) -> Command<'static> {
         let (id, ttl) = (1 + self.below(12), [1, 2, 3600][self.place(3)]);
-        Command::Keys(match self.below(6) {
-            0 => KeyCommand::Renew(id),
-            1 => KeyCommand::Revoke(id),
-            _ => KeyCommand::Grant { id, ttl },
+        let (is_grant, ends) = (self.below(3) > 0, self.below(2) == 0);
+        Command::Keys(if is_grant {
+            KeyCommand::Grant { id, ttl }
+        } else if ends {
+            KeyCommand::Revoke(id)
+        } else {
+            KeyCommand::Renew(id)
         })
     }
 
