@@ -131,7 +131,7 @@ impl<'a> Record<'a> {
             }
             Record::KvWas(old) => old.encode_revised(push(WAS, out)),
             Record::Row(key, Some(value)) => {
-                let len = u16::try_from(key.len()).expect("the key of a small row is short");
+                let len = u16::try_from(key.len()).expect("the key of an auxiliary row is short");
                 push(ROW_SET, out).extend_from_slice(&len.to_le_bytes());
                 out.extend_from_slice(key);
                 out.extend_from_slice(value);

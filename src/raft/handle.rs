@@ -171,6 +171,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
     }
 
     /// Returns the cluster version as of the last entry that this node has applied: see [`entry::CLUSTER_VERSION`].
+    #[doc(hidden)]
     pub fn level(&self) -> u8 {
         self.node.state.level()
     }

@@ -416,6 +416,7 @@ impl ExportPages {
     }
 
     /// Processes a page as [`ExportPages::take`] does, but applies its entries to `replica`, which must be the same for all pages.
+    #[doc(hidden)]
     pub fn take_into(
         &mut self,
         replica: &mut dyn Replica,

@@ -53,12 +53,14 @@ impl LogId {
     /// Returns the id, or `None` if its index is the largest number. No entry could follow such an entry, so an id from a file or
     /// from a peer is valid only if this function returns it.
     #[inline]
+    #[doc(hidden)]
     pub fn checked(self) -> Option<LogId> {
         (self.index < u64::MAX).then_some(self)
     }
 
     /// Returns the vote that made the node the leader which proposed the entry.
     #[inline]
+    #[doc(hidden)]
     pub fn vote(self) -> Vote {
         Vote {
             term: self.term,

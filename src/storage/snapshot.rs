@@ -109,12 +109,14 @@ impl SnapshotManifest {
     }
 
     /// Returns the file with the index `file`, if it has `offset` bytes or more.
+    #[doc(hidden)]
     pub fn file_from(&self, file: u32, offset: u64) -> Option<&FileEntry> {
         let entry = self.files.get(usize::try_from(file).ok()?)?;
         (offset <= entry.size).then_some(entry)
     }
 
     /// Returns the number of bytes that a node with the missing files `missing` lacks.
+    #[doc(hidden)]
     pub fn lacks(&self, missing: &[Missing]) -> u64 {
         let lacks = |missing: &Missing| self.files[missing.file].size - missing.offset;
         missing.iter().map(lacks).sum()

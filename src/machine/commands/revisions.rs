@@ -89,6 +89,7 @@ impl Counter {
 
     /// Returns true if `revision` is known to have removed no key. The keys at this revision then show all its changes, even after these
     /// have left the journal.
+    #[doc(hidden)]
     pub fn only_wrote(&self, revision: u64) -> bool {
         revision <= 1
             || self

@@ -221,6 +221,7 @@ impl Op {
     }
 
     /// Does the same as [`Op::collide`] for two operations, without sorting.
+    #[doc(hidden)]
     pub fn collides_with(&self, other: &Op) -> bool {
         match (self, other) {
             (Op::Put { key, .. }, Op::Put { key: other, .. }) => key == other,

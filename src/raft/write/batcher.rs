@@ -33,7 +33,7 @@ use crate::store::Raft;
 use crate::write::queue::{Backlog, Limits, Queue, Ticket, Waiting, full_bytes};
 
 /// Maximum number of entries in flight that are not full, while answers arrive within [`SOON`]. Two are enough to keep the
-/// processors busy while the disks sync, and fewer entries cost less processor time for each command.
+/// processors busy while the disks sync, and fewer entries cost less CPU time for each command.
 const ENTRIES_SOON: usize = 2;
 
 /// A command that has waited this long is probably waiting for a distant node or a slow disk. More entries then make the commands

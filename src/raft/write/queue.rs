@@ -201,7 +201,7 @@ impl Queue {
     }
 
     /// Waits until the queue is short and all earlier callers have had their turn. A caller does this before it spends much
-    /// processor time on a large command of about `weight` bytes.
+    /// CPU time on a large command of about `weight` bytes.
     ///
     /// Without turns, a burst of large requests would be parsed all at once. Heartbeats would wait for a thread meanwhile, and the
     /// last commands of the burst would reach their deadline after they were proposed, so their outcome would be unknown.

@@ -111,6 +111,7 @@ impl State {
     }
 
     /// Notifies the receivers of [`State::fault`] if the database has failed in the background. This call blocks the thread.
+    #[doc(hidden)]
     pub fn probe(&self) {
         self.core().db.probe();
     }
@@ -124,6 +125,7 @@ impl State {
 
     /// Moves the stored log time forward by an hour, so that this node computes wrong results for all further entries.
     #[cfg(any(test, feature = "testing"))]
+    #[doc(hidden)]
     pub fn falsify(&self) {
         self.core().applied.lock().time_ns += 3600 * 1_000_000_000;
     }

@@ -229,7 +229,8 @@ impl Core {
             let range = Range::from(&from).to(&to);
             let range = if is_reversed { range.reversed() } else { range };
             let take = |(key, value): (&[u8], &[u8])| {
-                let key = parse_auxiliary_row_key(key).expect("the range contains only small rows");
+                let key =
+                    parse_auxiliary_row_key(key).expect("the range contains only auxiliary rows");
                 current((key, value))
             };
             found.extend(self.db.first_rows(Table::KeyedCommand, range, max, take)?);

@@ -47,7 +47,8 @@ impl LeaseRows {
             while copy.rows.is_some()
                 && let Some((key, value)) = rows.next()?
             {
-                let key = parse_auxiliary_row_key(key).expect("the range contains only small rows");
+                let key =
+                    parse_auxiliary_row_key(key).expect("the range contains only auxiliary rows");
                 copy.set(key, Some(value));
             }
         }

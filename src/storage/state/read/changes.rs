@@ -65,6 +65,7 @@ impl View {
     }
 
     /// Does the same as [`View::ledger_changes`]. If `only` names ledgers, it leaves out the new accounts and transfers of the others.
+    #[doc(hidden)]
     pub fn changes_of_ledgers(
         &self,
         index: u64,

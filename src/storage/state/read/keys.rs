@@ -391,6 +391,7 @@ impl View {
     }
 
     /// Returns the lease `id` without its keys. A lease that has ended is found until its last key is removed.
+    #[doc(hidden)]
     pub fn stored_lease(&self, id: u64) -> Result<At<Option<Lease>>, Fault> {
         let live = self.core.read()?;
         Ok(live.at(Lease::of(self.core.auxiliary_row(&live, &lease_key(id))?)?))
@@ -408,6 +409,7 @@ impl View {
     }
 
     /// Returns the lease `id`, unless it has ended. Instead of returning its keys, calls `each` with them until it returns false.
+    #[doc(hidden)]
     pub fn scan_lease(
         &self,
         id: u64,
@@ -447,6 +449,7 @@ impl View {
     }
 
     /// Calls `each` with the ids of the leases that have not ended, until it returns false.
+    #[doc(hidden)]
     pub fn scan_leases(&self, each: &mut dyn FnMut(u64) -> bool) -> Result<(), Fault> {
         let end = [lease_key(u64::MAX), vec![0]].concat();
         self.scan_auxiliary_rows(self.core.read()?, [&lease_key(0), &end], |key, row| {

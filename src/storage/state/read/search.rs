@@ -70,6 +70,7 @@ impl View {
     }
 
     /// Searches as [`View::search`] does, for a caller that needs only the transfers of `ledger`.
+    #[doc(hidden)]
     pub fn search_in(
         &self,
         ledger: Option<&str>,
@@ -120,6 +121,7 @@ impl View {
     /// Returns how much was left to refund of a payment of `paid` minor units when the state refused the refund `id`. The state has only
     /// the present remainder, so the later refunds are added to it. Returns `None` if they are not among the next `limit` transfers of an
     /// account.
+    #[doc(hidden)]
     pub fn left_at_refusal(
         &self,
         id: &str,
