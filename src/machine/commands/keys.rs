@@ -24,7 +24,7 @@ use crate::{Fault, Rejection, Reply, Store};
 pub const KEY_LEN_MAX: usize = 1024;
 /// Maximum length of a value in the key-value store, in bytes (1 MiB).
 pub const VALUE_LEN_MAX: usize = 1 << 20;
-/// The key under which the cluster keeps its access list (see [`quorate_server`]). Clients cannot read or write this key. Because it
+/// The key under which the cluster keeps its access list (see `quorate_server`). Clients cannot read or write this key. Because it
 /// is an ordinary key for the state machine, every release can replicate it.
 pub const ACCESS_KEY: &str = "\0quorate.access";
 

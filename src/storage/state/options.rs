@@ -54,7 +54,7 @@ pub struct Tuning {
     pub held_bytes_max: usize,
     /// Maximum number of journal positions in one row of an account's transfer list.
     pub list_row_max: usize,
-    /// Sizes of the filters over the transfer ids in [`Table::Ids`].
+    /// Sizes of the filters over the transfer ids in `Table::Ids`.
     pub filter: Sizes,
     /// Maximum number of cached account ids.
     pub names_max: usize,
