@@ -3,7 +3,7 @@
 use super::disk::Disk;
 use super::model::ModelDisk;
 use super::read::read_at;
-use super::record::{BLOCK, BLOCK_LEN, Chain, Encoder, FuzzTarget, Group, Head, Position, tag};
+use super::record::{BLOCK, BLOCK_LEN, Chain, Encoder, Group, Head, Position, Reader, tag};
 use super::scan::{segment_name, verify_on};
 use super::shape::{LogOptions, LogState, Shape};
 use super::sync_mark;
@@ -15,7 +15,7 @@ const UUID: &str = "fuzzing";
 /// Reads a log of intact records. The first bytes are the state at its beginning. Each record follows as its kind, the length of its
 /// payload, and the payload.
 pub(crate) fn log(bytes: &[u8]) {
-    let mut rest = FuzzTarget(bytes);
+    let mut rest = Reader(bytes);
     let state = LogState {
         purged: rest.log_id().flatten(),
         last: rest.log_id().flatten(),
