@@ -3,8 +3,8 @@
 # each step, and the file with the output of a failed one.
 #
 #   scripts/test.sh check             format, all lints, documentation and rules of the source
-#   scripts/test.sh quick             format, lints, `cargo test` and a small cluster: six minutes after the build
-#   scripts/test.sh                   everything that must succeed before a change is merged: an hour on two cores
+#   scripts/test.sh quick             format, lints, `cargo test` and a small cluster: eight minutes after the build
+#   scripts/test.sh                   everything that must succeed before a change is merged: 70 minutes on two cores
 #   scripts/test.sh --list            lists the steps with their usual duration
 #   scripts/test.sh --only STEP,...   runs these steps, and the steps that they need
 #   scripts/test.sh --from STEP       the same for STEP and all steps after it
@@ -75,7 +75,7 @@ step etcd 90 'build test-tools' "a real etcd gives the same answers, as JSON and
   'tests/compat/etcd.sh; tests/compat/etcdctl.sh'
 step grpc 120 'build test-tools' "long calls, many calls and silent calls of gRPC, and 2,000 leases on one call" \
   'tests/clients/grpc.sh'
-step limits 45 'build test-tools' "some of the most expensive requests neither end nor stall a node; tests/limits/limits.sh sends all" \
+exclusive_step limits 45 'build test-tools' "some of the most expensive requests neither end nor stall a node; tests/limits/limits.sh sends all" \
   "tests/limits/limits.sh /v3/kv/txn /v3/auth 'kv/range: largest' 'kv-txn: above' Watch/Watch"
 step postgres 30 'build test-tools' "the copy of the ledger in PostgreSQL" \
   'tests/postgres/postgres.sh'
@@ -86,7 +86,7 @@ step simulation 180 build "a simulated cluster, from fixed seeds and from those 
    status=0
    QUORATE_MUTANT=no-vote-gate scripts/faults.sh sim --scenario bridge-restart --seeds 20 || status=$?
    ((status == 1))'
-step faults 600 'build test-tools' "nodes are killed, frozen and cut off under load, and the answers to their clients are checked" \
+exclusive_step faults 600 'build test-tools' "nodes are killed, frozen and cut off under load, and the answers to their clients are checked" \
   'scripts/faults.sh ci'
 step kills 30 'build test-tools' "nodes are killed while clients post transfers, and the books must hold every acknowledged one" \
   'scripts/faults.sh kills --seed 7 --hits 8 --transfers 5000'

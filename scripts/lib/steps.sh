@@ -10,7 +10,7 @@ LOGS=${CARGO_TARGET_DIR:-$ROOT/target}/test
 
 # The names in their order, then the parts of each step by its name.
 STEPS=()
-declare -A ABOUT=() EXPECTED=() NEEDS=() COMMAND=() CHOSEN=() RESULT=() TOOK=() NOTE=() IN_BACKGROUND=() JOB=()
+declare -A ABOUT=() EXPECTED=() NEEDS=() COMMAND=() CHOSEN=() RESULT=() TOOK=() NOTE=() IN_BACKGROUND=() ALONE=() JOB=()
 INTERRUPTED=
 
 # step NAME SECONDS 'NEEDS' ABOUT COMMAND: adds a step. NEEDS are the names of earlier steps that must succeed first. SECONDS is the
@@ -25,6 +25,12 @@ step() {
 background_step() {
   step "$@"
   IN_BACKGROUND[$1]=yes
+}
+
+# exclusive_step NAME ...: adds a step that depends on short times. It begins when the steps in the background have ended.
+exclusive_step() {
+  step "$@"
+  ALONE[$1]=yes
 }
 
 check_name() { [[ " ${STEPS[*]} " == *" $1 "* && -n $1 ]] || die "no step is called '$1'. The steps are: ${STEPS[*]}"; }
@@ -71,6 +77,7 @@ obstacle() {
 
 run_step() {
   local name=$1 began status=0 need
+  [[ -z ${ALONE[$name]:-} ]] || await_all
   for need in ${NEEDS[$name]}; do await "$need"; done
   NOTE[$name]=$(obstacle "$name")
   if [[ -n ${NOTE[$name]} ]]; then
@@ -101,6 +108,11 @@ await() {
   unset "JOB[$1]"
   TOOK[$1]=$(duration "$((SECONDS - began))")
   judge "$1" "$status"
+}
+
+await_all() {
+  local name
+  for name in "${STEPS[@]}"; do await "$name"; done
 }
 
 # end_jobs: ends the steps in the background, which Ctrl-C does not reach.
@@ -168,7 +180,7 @@ run_steps() {
   for name in "${STEPS[@]}"; do
     [[ -z ${CHOSEN[$name]:-} ]] || run_step "$name"
   done
-  for name in "${STEPS[@]}"; do await "$name"; done
+  await_all
   report || status=1
   [[ -z $INTERRUPTED ]] || status=130
   exit "$status"

@@ -29,6 +29,8 @@ background_step early 1 '' 'waits' 'touch "$CARGO_TARGET_DIR/early"; source scri
 step go 1 '' 'lets it end' 'source scripts/lib/lib.sh; wait_until 60 test -e "$CARGO_TARGET_DIR/early"
   echo begun; [[ -z $WAIT ]] || sleep 1000; touch "$CARGO_TARGET_DIR/go"'
 step after 1 early 'needs it' 'true'
+background_step busy 1 '' 'works' 'seq 300000 | sort >/dev/null; touch "$CARGO_TARGET_DIR/idle"'
+exclusive_step alone 1 '' 'begins after it' 'test -e "$CARGO_TARGET_DIR/idle"'
 background_step broken 1 '' 'a failure that no step waits for' 'false; true'
 run_steps
 "#;
@@ -167,6 +169,8 @@ fn steps_in_the_background_count_like_others() {
         ("early", "passed"),
         ("go", "passed"),
         ("after", "passed"),
+        ("busy", "passed"),
+        ("alone", "passed"),
         ("broken", "failed"),
     ];
     assert_eq!(table(&text), expected);
