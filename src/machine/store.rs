@@ -26,7 +26,7 @@ pub struct Fault {
     pub archived: Option<Box<Archived>>,
 }
 
-/// What a [`Fault`] requires of the caller.
+/// The kind of a [`Fault`], which tells the caller how to react.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultKind<'a> {
     /// The node must stop. Its data may be intact, so the next start can succeed.

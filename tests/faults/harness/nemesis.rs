@@ -275,9 +275,9 @@ pub(crate) struct Turns {
     faults: Vec<&'static Fault>,
     /// The rest of this turn.
     left: Vec<&'static Fault>,
-    /// By class, how often it must be installed.
+    /// The required number of faults of each class.
     due: BTreeMap<String, Installs>,
-    /// By class, how often it was installed.
+    /// The number of installed faults of each class.
     done: BTreeMap<&'static str, Installs>,
     /// How often a fault was put off, in a row.
     put_off: u32,

@@ -1,4 +1,4 @@
-//! What a node knows about its archive. Readers look here, and the archiver publishes its results
+//! The catalog of the archive of a node. Readers look here, and the archiver publishes its results
 //! here. No method holds two locks at once, or returns a guard.
 
 use std::collections::BTreeMap;

@@ -817,7 +817,7 @@ pub enum Table {
     /// Journal position of each transfer, by transfer id. The rows of recent transfers are added later, in the background.
     Ids,
     /// Journal positions of the transfers of each account, by account number and first position.
-    /// What stays of the archived part of the journal follows after them.
+    /// The rows that archiving leaves behind come after these positions.
     History,
     /// Bloom filters over the transfer ids in [`Table::Ids`].
     Filter,

@@ -149,8 +149,8 @@ fn a_list_that_two_index_flushes_grouped_differently_is_counted_once() {
     let (rising, falling) = (all(Order::Ascending), all(Order::Descending));
     let indexed: Vec<Position> = rising.iter().copied().filter(|at| at.index < 40).collect();
     assert!(indexed.len() > 30);
-    // Another row over the second half of one and the first of the next; one of what is not
-    // indexed; and one of both.
+    // The first added row overlaps two stored rows. The second has positions that are not indexed.
+    // The third has positions of both kinds.
     let unindexed: Vec<Position> = rising.iter().copied().filter(|at| at.index >= 40).collect();
     let both = [&indexed[indexed.len() - 2..], &unindexed[..2]].concat();
     let mut batch = core.db.batch();

@@ -9,7 +9,7 @@ use crate::export::{Line, line};
 use crate::state::Journal;
 use crate::{Kind, LogEntry, LogId};
 
-/// Result and dup as a reply has them; `None` for what is not told.
+/// The outcome of a command according to its reply. A part is `None` if the reply omits it.
 type Told = (Option<bool>, Option<bool>, Option<&'static str>);
 
 fn told(reply: &Reply, keyed: bool) -> Vec<Told> {
