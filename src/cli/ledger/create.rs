@@ -48,13 +48,13 @@ pub async fn create(
         unknown.idempotency_key = None;
         remedy = Some(&*repeat);
     }
-    Err(match differences.is_empty() {
-        true => Failure::of(error, &client)
-            .within(&format!("{kind} {id}"))
-            .with_remedy(remedy),
-        false => Failure::of(error, &client).saying(format!(
+    let failure = Failure::of(error, &client);
+    Err(if differences.is_empty() {
+        failure.within(&format!("{kind} {id}")).with_remedy(remedy)
+    } else {
+        failure.saying(format!(
             "{kind} {id} already exists with different values: {differences}"
-        )),
+        ))
     })
 }
 

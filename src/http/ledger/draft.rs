@@ -57,11 +57,12 @@ impl<'a> Draft<'a> {
 
     #[inline]
     fn read_fields(fields: &mut Fields<'_, 'a>, is_transfer: bool) -> Draft<'a> {
-        let id = match is_transfer {
-            true => fields
+        let id = if is_transfer {
+            fields
                 .about("The id, chosen by the client. One id stands for one transfer forever.")
-                .id("id"),
-            false => Cow::default(),
+                .id("id")
+        } else {
+            Cow::default()
         };
         let debit = fields
             .about("The account that the amount leaves. Required unless there is an `of`.")
