@@ -6,6 +6,8 @@
 #
 #   --against LIST    also measure etcd, zookeeper, postgres (comma-separated; Debian packages, installed if missing), or `bare`, a
 #                     server that answers every read with the same 256 bytes over HTTP
+#   --grpc            measure Quorate on its port for clients of etcd, against etcd: kv-put and kv-get-leader, with 10,000 values of
+#                     256 bytes and with 2,000 of 8 KiB. Fails unless each rate is at least 1.5 times that of etcd
 #   --earlier BINARY  also measure another version of Quorate
 #   --cost-max RATIO  fail if a request costs more processor time than with the earlier version, by more than this ratio
 #   --window AGE      keep the journal only for this time, such as 5s, and cut it as often; not in the earlier version
@@ -16,6 +18,8 @@
 #   --to leader|all   send requests to the leader (default) or to all nodes in turn; reads at level follower always use all nodes
 #   --json FILE|-     also write the table and every run as JSON; with -, print JSON instead of the table
 #   --dir DIR         directory for the data during the measurement (default: a new directory in TMPDIR or /tmp)
+#
+#   QUORATE_BIN, PEERS  a built binary and a built load generator (benches/compare/peers), to run instead of building them
 #
 # Runs are interleaved: each round measures each workload on each system, one after the other. All other systems are frozen
 # (SIGSTOP) meanwhile. A ratio in the table is the median of the ratios of all rounds. The load generator and the nodes share the
@@ -35,8 +39,9 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 
 CLIENTS=64 SECONDS_EACH=5 ROUNDS=5 TO=leader JSON='' DIR='' AGAINST='' EARLIER='' COST_MAX='' WINDOW=''
-WORKLOADS=kv-put,kv-get-leader,kv-get-lease,kv-get-follower,transfer,transfer-batch
-KEYS=10000 ACCOUNTS=10000 VALUE_BYTES=256
+WORKLOADS='' GRPC='' GRPC_RATE_MIN=1.5 ACCOUNTS=10000
+# Each as KEYS:VALUE_BYTES.
+DATA_SETS=(10000:256)
 ETCD_CONNECTIONS=${ETCD_CONNECTIONS:-16}
 
 while (($# > 0)); do
@@ -44,6 +49,11 @@ while (($# > 0)); do
     --help | -h)
       usage
       exit
+      ;;
+    --grpc)
+      GRPC=yes
+      shift
+      continue
       ;;
     --against | --earlier | --cost-max | --window | --workloads | --clients | --seconds | --rounds | --to | --json | --dir)
       (($# > 1)) || die "$1 wants a value"
@@ -69,7 +79,12 @@ for number in "$CLIENTS" "$SECONDS_EACH" "$ROUNDS"; do
   [[ $number =~ ^[1-9][0-9]*$ ]] || die "$number: a number from 1 up is wanted"
 done
 [[ $TO == leader || $TO == all ]] || die "--to $TO: leader or all"
-IFS=, read -r -a workloads <<<"$WORKLOADS"
+if [[ -n $GRPC ]]; then
+  [[ -z $AGAINST$EARLIER$COST_MAX$WORKLOADS ]] || die "--grpc excludes --against, --earlier, --cost-max and --workloads"
+  AGAINST=etcd WORKLOADS=kv-put,kv-get-leader
+  DATA_SETS+=(2000:8192)
+fi
+IFS=, read -r -a workloads <<<"${WORKLOADS:-kv-put,kv-get-leader,kv-get-lease,kv-get-follower,transfer,transfer-batch}"
 IFS=, read -r -a peers <<<"$AGAINST"
 for workload in "${workloads[@]}"; do
   [[ $workload =~ ^(kv-put|kv-get-(leader|lease|follower)|transfer|transfer-batch)$ ]] || die "no workload is called $workload"
@@ -97,6 +112,7 @@ RUNS=$DIR/runs
 export QUORATE_DIR=$DIR/quorate QUORATE_PORT=${QUORATE_PORT:-$PEER_PORT}
 QUORATE_ENDPOINTS=$(for node in 1 2 3; do printf 'http://127.0.0.1:%d,' "$((QUORATE_PORT + node))"; done)
 export QUORATE_ENDPOINTS=${QUORATE_ENDPOINTS%,}
+[[ -z $GRPC ]] || export QUORATE_ETCD_PORT=$((QUORATE_PORT + 80))
 
 # family NAME: the process ids of a system: those of its nodes and of their child processes.
 family() {
@@ -143,15 +159,19 @@ start_quorate() {
   [[ -z $WINDOW ]] || "$(binary)" history set --age "$WINDOW" >&2
 }
 
-# leader_quorate: whether there is a leader with a majority. The read succeeds only with both.
+# leader_quorate: whether there is a leader with a majority. The read succeeds only with both. With --grpc, it prints the endpoints.
 leader_quorate() {
-  local status
+  local status leader
   status=$(curl --silent --max-time 2 --output /dev/null --write-out '%{http_code}' \
     "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/kv/none")
-  [[ $status == 404 ]]
+  [[ $status == 404 ]] || return 1
+  [[ -n $GRPC ]] || return 0
+  leader=$(curl --silent --max-time 2 "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/cluster" | jq --exit-status --raw-output .leader.id) &&
+    leader_first "$(grpc_endpoint "$leader")" "$(grpc_endpoint 1)" "$(grpc_endpoint 2)" "$(grpc_endpoint 3)"
 }
-# fill_quorate: does nothing, because `quorate bench` creates its own data.
-fill_quorate() { :; }
+grpc_endpoint() { printf '127.0.0.1:%d' "$((QUORATE_ETCD_PORT + $1))"; }
+# fill_quorate ENDPOINTS: has work only with --grpc, because `quorate bench` creates its own data.
+fill_quorate() { [[ -z $GRPC ]] || fill_etcd "$1"; }
 
 # --- Another version of Quorate. It gets its load from this version, as the other one does.
 
@@ -239,25 +259,32 @@ is_idle() {
   (($(ticks_of "$1") - before < $(getconf CLK_TCK) / 20))
 }
 
-# measure ROUND WORKLOAD SYSTEM: wakes the system, waits for its leader, runs the load, freezes it again.
-measure() {
-  local round=$1 workload=$2 system=$3 found leader
+# wake SYSTEM: continues a frozen system, waits until it is idle, and prints its endpoints, the leader first.
+wake() {
+  local system=$1
   signal_all "$system" CONT
   # A frozen leader may be a deposed one for a moment: let elections settle. And what an earlier workload left to be done,
   # tables to merge above all, is that one's cost.
   sleep 1.5
-  wait_until "$PEER_SECONDS" is_idle "$system" || say "bench: $system is still busy before $workload" >&2
-  wait_until "$PEER_SECONDS" "leader_$system" >/dev/null || die "$system has no leader: see $DIR"
-  leader=$("leader_$system")
+  wait_until "$PEER_SECONDS" is_idle "$system" || say "bench: $system is still busy" >&2
+  wait_until "$PEER_SECONDS" "leader_$system" || die "$system has no leader: see $DIR"
+}
+
+# measure ROUND WORKLOAD SYSTEM: wakes the system, runs the load, freezes it again.
+measure() {
+  local round=$1 workload=$2 system=$3 protocol=$3 label=$2 found leader
+  [[ -z $GRPC ]] || protocol=etcd label="$workload, gRPC, $VALUE_BYTES bytes"
+  say "bench: round $round of $ROUNDS, $label, $system" >&2
+  leader=$(wake "$system")
   local before after machine_before machine_after start=$EPOCHREALTIME
   before=$(($(ticks_of "$system") + $(own_children_ticks)))
   machine_before=$(machine_ticks)
   # shellcheck disable=SC2086  # several process ids
-  found=$(load "$workload" "$system" "$leader" | "$PEERS" cpu "$SECONDS_EACH" ${PIDS[$system]})
+  found=$(load "$workload" "$protocol" "$leader" | "$PEERS" cpu "$SECONDS_EACH" ${PIDS[$system]})
   machine_after=$(machine_ticks)
   after=$(($(ticks_of "$system") + $(own_children_ticks)))
   signal_all "$system" STOP
-  printf '%s\t%s\t%s\t%s\t%s\n' "$round" "$workload" "$system" \
+  printf '%s\t%s\t%s\t%s\t%s\n' "$round" "$label" "$system" \
     "$(noise "$machine_before" "$machine_after" "$((after - before))" "$start")" "$(tr --delete '\n' <<<"$found")" >>"$RUNS"
 }
 
@@ -271,10 +298,13 @@ noise() {
 }
 
 build_fast_binary
-PEERS_TARGET=${CARGO_TARGET_DIR:-$ROOT/target}/peers
-CARGO_TARGET_DIR=$PEERS_TARGET progress "building the load generator" 120 \
-  cargo build --release --locked --manifest-path "$ROOT/benches/compare/peers/Cargo.toml" >&2
-PEERS=$PEERS_TARGET/release/peers
+if [[ -z ${PEERS:-} ]]; then
+  PEERS_TARGET=${CARGO_TARGET_DIR:-$ROOT/target}/peers
+  CARGO_TARGET_DIR=$PEERS_TARGET progress "building the load generator" 120 \
+    cargo build --release --locked --manifest-path "$ROOT/benches/compare/peers/Cargo.toml" >&2
+  PEERS=$PEERS_TARGET/release/peers
+fi
+[[ -z $GRPC ]] || has jq || install_packages jq
 
 trap clean_up EXIT
 trap 'exit 130' INT TERM
@@ -284,15 +314,21 @@ for peer in "${peers[@]}"; do "install_$peer"; done
 for system in "${systems[@]}"; do
   "start_$system"
   wait_until "$PEER_SECONDS" "leader_$system" >/dev/null || die "$system did not start: see $DIR"
-  "fill_$system" "$("leader_$system")"
   signal_all "$system" STOP
 done
-for ((round = 1; round <= ROUNDS; round++)); do
-  for workload in "${workloads[@]}"; do
-    for system in "${systems[@]}"; do
-      applies "$workload" "$system" || continue
-      say "bench: round $round of $ROUNDS, $workload, $system" >&2
-      measure "$round" "$workload" "$system"
+for data_set in "${DATA_SETS[@]}"; do
+  KEYS=${data_set%:*} VALUE_BYTES=${data_set#*:}
+  for system in "${systems[@]}"; do
+    endpoints=$(wake "$system")
+    "fill_$system" "$endpoints"
+    signal_all "$system" STOP
+  done
+  for ((round = 1; round <= ROUNDS; round++)); do
+    for workload in "${workloads[@]}"; do
+      for system in "${systems[@]}"; do
+        applies "$workload" "$system" || continue
+        measure "$round" "$workload" "$system"
+      done
     done
   done
 done
@@ -315,3 +351,10 @@ elif [[ -n $JSON ]]; then
   "$PEERS" table "$RUNS" --json "$(conditions)" >"$JSON"
 fi
 [[ -z $COST_MAX ]] || "$PEERS" check "$RUNS" "$COST_MAX" >&2
+if [[ -n $GRPC ]]; then
+  ratios=$("$PEERS" table "$RUNS" --json | jq --raw-output '.rows[] | select(.system == "etcd") | "\(.quorate_times.rate) \(.workload)"')
+  while read -r ratio workload; do
+    check_row "$workload: times etcd (at least $GRPC_RATE_MIN)" "$(LC_ALL=C printf %.2f "$ratio")" "$ratio >= $GRPC_RATE_MIN"
+  done <<<"$ratios" >&2
+  all_hold
+fi
