@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Runs the systems with which scripts/bench.sh compares Quorate. Each system has three nodes on loopback, and a majority syncs
 # every write before it is acknowledged. All settings that are not mentioned below keep their defaults. scripts/bench.sh sources
-# this file. tests/compat/etcd.sh and tests/compat/patroni.sh use it to install etcd and PostgreSQL.
+# this file. Other scripts use it to install etcd and PostgreSQL, or to run a single etcd.
 #
 # Each system NAME has the functions install_NAME, start_NAME (which sets PIDS[NAME]), leader_NAME (prints the endpoints, the
 # leader first; fails while there is no leader) and fill_NAME ENDPOINTS (creates the data that the workloads read).
@@ -84,6 +84,20 @@ leader_etcd() {
   leader=$(etcd_leader) && leader_first "$leader" "${ETCD_CLIENTS[@]}"
 }
 fill_etcd() { fill_peer etcd "${1%%,*}"; }
+
+# start_single_etcd FOLDER PORT: starts the program ETCD as one member with default settings, and
+# prints its version. The member gets the name of the temporary folder. The function waits for this
+# name, so that the caller never writes to an etcd that was there before.
+start_single_etcd() {
+  local name=${1##*/} client=http://127.0.0.1:$2 peer=http://127.0.0.1:$(($2 + 100))
+  "$ETCD" --name "$name" --data-dir "$1/etcd" --listen-client-urls "$client" --advertise-client-urls "$client" \
+    --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" --initial-cluster "$name=$peer" >"$1/etcd.log" 2>&1 &
+  PIDS[etcd]=$!
+  wait_until 30 has_member "$client" "$name" || die "etcd did not start: $(tail --lines 5 "$1/etcd.log")"
+  "$ETCD" --version | sed --quiet 1p
+}
+has_member() { [[ $(curl --silent --max-time 2 --data '{}' "$1/v3/cluster/member/list") == *"$2"* ]]; }
+stop_single_etcd() { [[ -z ${PIDS[etcd]:-} ]] || { kill "${PIDS[etcd]}" && wait "${PIDS[etcd]}"; } 2>/dev/null || true; }
 
 # --- ZooKeeper: forceSync is the default, and is also set explicitly.
 

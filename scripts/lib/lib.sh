@@ -59,6 +59,9 @@ install_grpcio() {
     die "grpcio cannot be installed from PyPI"
 }
 
+# grpc_python FILE ARGUMENT...: runs Python with grpcio and the helpers of tests/clients/grpc_calls.py.
+grpc_python() { GRPC_VERBOSITY=error PYTHONPATH=$ROOT/tests/clients "$(grpcio)/bin/python" -B -u "$@"; }
+
 # find_chromium: the path of the browser for the tests, or nothing.
 find_chromium() { printf '%s' "${QUORATE_CHROMIUM:-$(command -v chromium || command -v chromium-browser || command -v google-chrome || true)}"; }
 

@@ -27,23 +27,13 @@ export QUORATE_BIN QUORATE_DIR=$WORK/quorate QUORATE_PORT=${QUORATE_PORT:-8600}
 export QUORATE_ETCD_PORT=$((QUORATE_PORT + 10))
 url() { printf 'http://127.0.0.1:%d' "$((QUORATE_PORT + $1))"; }
 
-etcd_pid=''
 clean_up() {
-  [[ -z $etcd_pid ]] || { kill "$etcd_pid" && wait "$etcd_pid"; } 2>/dev/null || true
+  stop_single_etcd
   "$ROOT/scripts/cluster.sh" down
   rm --recursive --force "$WORK"
 }
 trap clean_up EXIT
 
-# The requests delete all keys, so they must not reach an etcd that was there before. Its member would have another name.
-name=$(basename "$WORK")
-etcd_ready() { [[ $(curl --silent --max-time 2 --data '{}' "$(url 21)/v3/cluster/member/list") == *"$name"* ]]; }
-
-"$ETCD" --name "$name" --data-dir "$WORK/etcd" --listen-client-urls "$(url 21)" --advertise-client-urls "$(url 21)" \
-  --listen-peer-urls "$(url 121)" --initial-advertise-peer-urls "$(url 121)" --initial-cluster "$name=$(url 121)" \
-  >"$WORK/etcd.log" 2>&1 &
-etcd_pid=$!
+start_single_etcd "$WORK" "$((QUORATE_PORT + 21))"
 "$ROOT/scripts/cluster.sh" up 3 >/dev/null
-wait_until 30 etcd_ready || die "etcd did not start: $(tail --lines 5 "$WORK/etcd.log")"
-"$ETCD" --version | sed --quiet 1p
 python3 "$ROOT/tests/compat/etcd.py" "${SEED:-1}" "$(url 21)" "$(url 11)" "$(url 12)" "$(url 13)"
