@@ -73,6 +73,8 @@ step journals 90 'build test-tools' "journals of hledger, ledger and beancount k
   'tests/journals/journals.sh'
 step etcd 90 'build test-tools' "a real etcd gives the same answers, as JSON and to etcdctl" \
   'tests/compat/etcd.sh; tests/compat/etcdctl.sh'
+step migration 30 'build test-tools' "keys and leases move from a real etcd and back" \
+  'tests/compat/migration.sh'
 step grpc 120 'build test-tools' "long calls, many calls and silent calls of gRPC, and 2,000 leases on one call" \
   'tests/clients/grpc.sh'
 exclusive_step limits 45 'build test-tools' "some of the most expensive requests neither end nor stall a node; tests/limits/limits.sh sends all" \
