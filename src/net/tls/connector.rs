@@ -46,6 +46,29 @@ impl Connector {
     /// # Errors
     /// If a file cannot be read or contains no certificate.
     pub fn new(ca: Option<&Path>, cert: Option<&Path>) -> Result<Connector, String> {
+        Connector::load(ca, cert, None, Vec::new())
+    }
+
+    /// Does the same as [`Connector::new`] for a server that speaks HTTP/2. If `key` is set, the
+    /// private key is in this file.
+    ///
+    /// # Errors
+    /// See [`Connector::new`].
+    #[doc(hidden)]
+    pub fn for_http2(
+        ca: Option<&Path>,
+        cert: Option<&Path>,
+        key: Option<&Path>,
+    ) -> Result<Connector, String> {
+        Connector::load(ca, cert, key, vec![b"h2".to_vec()])
+    }
+
+    fn load(
+        ca: Option<&Path>,
+        cert: Option<&Path>,
+        key: Option<&Path>,
+        protocols: Vec<Vec<u8>>,
+    ) -> Result<Connector, String> {
         let path = match ca {
             Some(path) => path.to_owned(),
             None => system_authorities(Path::new("/"))?,
@@ -63,20 +86,26 @@ impl Connector {
         };
         // A load balancer between the client and the nodes may support only TLS 1.2.
         let config = client(roots, ALL_VERSIONS);
-        let Some(path) = cert else {
-            return Ok(Connector::of(Outgoing {
-                config: Arc::new(config.with_no_client_auth()),
-                expiry: None,
-            }));
+        let (mut config, expiry) = match cert {
+            None => (config.with_no_client_auth(), None),
+            Some(path) => {
+                let of_path =
+                    |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
+                let pem = read(path)?;
+                let chain = certificates(path, &pem)?;
+                let expiry = Expiry::of(&chain[0]).map_err(|error| of_path(&error))?;
+                let key = match key {
+                    Some(key) => private_key(key, &read(key)?)?,
+                    None => private_key(path, &pem)?,
+                };
+                let config = config.with_client_auth_cert(chain, key);
+                (config.map_err(|error| of_path(&error))?, Some(expiry))
+            }
         };
-        let of_path = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
-        let pem = read(path)?;
-        let chain = certificates(path, &pem)?;
-        let expiry = Expiry::of(&chain[0]).map_err(|error| of_path(&error))?;
-        let config = config.with_client_auth_cert(chain, private_key(path, &pem)?);
+        config.alpn_protocols = protocols;
         Ok(Connector::of(Outgoing {
-            config: Arc::new(config.map_err(|error| of_path(&error))?),
-            expiry: Some(expiry),
+            config: Arc::new(config),
+            expiry,
         }))
     }
 
