@@ -13,6 +13,7 @@ mod cli;
 mod client;
 mod cluster;
 mod etcd;
+mod etcd_monitoring;
 mod events;
 mod files;
 mod filters;

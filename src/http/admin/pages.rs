@@ -8,7 +8,7 @@
 use axum::http::StatusCode;
 use bytes::Bytes;
 use quorate_client::api::schema;
-use quorate_machine::entry;
+use quorate_machine::{Fault, entry};
 use quorate_net::tls::NodeTls;
 use quorate_raft::Status;
 use serde::Serialize;
@@ -18,7 +18,7 @@ use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement
 use utoipa::openapi::{InfoBuilder, LicenseBuilder, OpenApi, OpenApiBuilder, RefOr};
 
 use crate::access::{Access, Need, Scope};
-use crate::app::{App, Shared, blocking};
+use crate::app::{App, Served, Shared, blocking};
 use crate::core::{
     ApiError, ClientRequest, Code, JSON, Limits, Outcome, Params, Place, Response, Result, Rules,
     TEXT, choose_media,
@@ -26,6 +26,9 @@ use crate::core::{
 use crate::listener::Phase;
 use crate::openapi::{Operation, shared};
 use crate::routes::Routes;
+
+/// The permission for metrics.
+pub const READ_METRICS: Need = Need::Whole(&[(Scope::Metrics, Access::Read)]);
 
 pub fn routes() -> Routes {
     let about = |id, summary, description| Operation::new(id, "node", summary, description);
@@ -49,7 +52,7 @@ pub fn routes() -> Routes {
         )
         .route(
             "GET /metrics",
-            Rules::read(Need::Whole(&[(Scope::Metrics, Access::Read)])),
+            Rules::read(READ_METRICS),
             metrics,
             text(
                 about(
@@ -260,41 +263,44 @@ async fn version(_: &Shared, call: &ClientRequest) -> Result {
 }
 
 /// Media type of the text format that every version of Prometheus supports.
-const FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
+pub const METRICS_FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 async fn metrics(app: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
     let app = app.clone();
-    let text = blocking(move || {
-        let certificate_left = app.tls.as_ref().map(NodeTls::valid_for);
-        let mut page = app.raft.metrics(app.silence_max, certificate_left)?;
-        page.series(
-            "quorate_build_info",
-            "Always 1; the label has the version of this node.",
-            ["version"],
-            [([env!("CARGO_PKG_VERSION")], true)],
-        );
-        page.value(
-            "quorate_memory_budget_bytes",
-            "Memory that the settings of this node allow, without the memory that grows with accounts and ids.",
-            app.memory_budget_bytes,
-        );
-        let process = std::fs::read_to_string("/proc/self/status");
-        // All Prometheus client libraries use this name, so existing dashboards and alerts also work with this node.
-        page.value(
-            "process_resident_memory_bytes",
-            "Resident memory of this process.",
-            process.ok().and_then(|process| resident_bytes(&process)),
-        );
-        page.value(
-            "quorate_certificate_valid_seconds",
-            "Time until the certificate of this node, or that of its authority, expires.",
-            certificate_left.map(|left| left.as_secs()),
-        );
-        app.meter.show(&mut page);
-        Ok(page.text())
-    });
-    Ok(Response::bytes(FORMAT, text.await?.into()))
+    let text = blocking(move || metrics_page(&app)).await?;
+    Ok(Response::bytes(METRICS_FORMAT, text.into()))
+}
+
+/// Returns all metrics of this node. This reads files, so it must not run on an async thread.
+pub fn metrics_page(app: &Served) -> Result<String, Fault> {
+    let certificate_left = app.tls.as_ref().map(NodeTls::valid_for);
+    let mut page = app.raft.metrics(app.silence_max, certificate_left)?;
+    page.series(
+        "quorate_build_info",
+        "Always 1; the label has the version of this node.",
+        ["version"],
+        [([env!("CARGO_PKG_VERSION")], true)],
+    );
+    page.value(
+        "quorate_memory_budget_bytes",
+        "Memory that the settings of this node allow, without the memory that grows with accounts and ids.",
+        app.memory_budget_bytes,
+    );
+    let process = std::fs::read_to_string("/proc/self/status");
+    // All Prometheus client libraries use this name, so existing dashboards and alerts also work with this node.
+    page.value(
+        "process_resident_memory_bytes",
+        "Resident memory of this process.",
+        process.ok().and_then(|process| resident_bytes(&process)),
+    );
+    page.value(
+        "quorate_certificate_valid_seconds",
+        "Time until the certificate of this node, or that of its authority, expires.",
+        certificate_left.map(|left| left.as_secs()),
+    );
+    app.meter.show(&mut page);
+    Ok(page.text())
 }
 
 /// Returns the resident memory of a process, in bytes. `process` is the text of its file `/proc/PID/status`. The file `statm`
@@ -336,7 +342,8 @@ async fn explain_error(_: &Shared, call: &ClientRequest) -> Result {
     Ok(plain_text(page))
 }
 
-fn plain_text(body: String) -> Response {
+/// Returns a response with the text `body`.
+pub fn plain_text(body: String) -> Response {
     Response::bytes("text/plain; charset=utf-8", body.into())
 }
 

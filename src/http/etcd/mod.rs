@@ -10,11 +10,13 @@
 //! | `response` | the answers with keys |
 //! | `lease`, `watch` | leases, and streams of changes |
 //! | `cluster` | members, status and tokens |
+//! | `monitoring` | probes and metrics |
 
 mod cluster;
 mod kv;
 mod lease;
 mod message;
+mod monitoring;
 mod response;
 mod watch;
 
@@ -37,10 +39,12 @@ pub struct OfEtcd;
 pub fn adopt<B>(mut request: Request<B>) -> Request<B> {
     request.extensions_mut().insert(OfEtcd);
     // The client listener has other routes with these paths.
-    match request.uri().path() {
-        "/version" => *request.uri_mut() = Uri::from_static("/v3/version"),
-        "/health" => *request.uri_mut() = Uri::from_static("/v3/health"),
-        _ => {}
+    let shared = ["/version", "/health", "/metrics", "/livez", "/readyz"];
+    if let Some(target) = request.uri().path_and_query()
+        && shared.contains(&target.path())
+        && let Ok(target) = Uri::try_from(format!("/v3{target}"))
+    {
+        *request.uri_mut() = target;
     }
     let headers = request.headers_mut();
     // These clients send the bare token.
@@ -85,7 +89,7 @@ pub fn routes() -> Routes {
         is_shed: false,
         ..write
     };
-    let mut all = Routes::default();
+    let mut all = monitoring::routes();
     all = add(all, &["POST /v3/kv/range"], read, kv::range);
     all = add(all, &["POST /v3/kv/put"], write, kv::put);
     all = add(all, &["POST /v3/kv/deleterange"], write, kv::delete);

@@ -1,0 +1,116 @@
+//! The probes and the metrics on the listener for clients of etcd.
+
+use std::time::{Duration, Instant};
+
+use http_body_util::Full;
+use hyper::Request;
+use quorate::config::Config;
+use quorate_client::Pool;
+
+use crate::nodes::{Nodes, run};
+use crate::permissions::create;
+
+fn listen(config: &mut Config) {
+    config.etcd_listen = Some("127.0.0.1:0".parse().unwrap());
+}
+
+/// Returns the status and the text of a page of node `id`.
+async fn get(nodes: &Nodes, id: u64, target: &str, token: Option<&str>) -> (u16, String) {
+    let mut request = Request::get(target).header("accept", "text/plain");
+    if let Some(token) = token {
+        request = request.header("authorization", format!("Bearer {token}"));
+    }
+    let request = request.body(Full::default()).unwrap();
+    let (pool, address) = (Pool::default(), nodes.etcd_address(id));
+    let deadline = Instant::now() + Duration::from_secs(30);
+    let response = pool.send(&address, request, deadline).await.unwrap();
+    let text = String::from_utf8(response.body().to_vec()).unwrap();
+    (response.status().as_u16(), text)
+}
+
+/// Waits until the series `name` of node `id` has a value that `is_expected`.
+async fn wait_metric(nodes: &Nodes, id: u64, name: &str, is_expected: fn(u64) -> bool) {
+    let has_value = || async {
+        let (_, page) = get(nodes, id, "/metrics", None).await;
+        let mut values = page.lines().filter_map(|line| line.strip_prefix(name));
+        values.any(|value| value.trim().parse().is_ok_and(is_expected))
+    };
+    nodes.wait_for(has_value).await;
+}
+
+#[test]
+fn probes_and_metrics_show_the_loss_of_the_majority() {
+    run(async {
+        let mut nodes = Nodes::formed_with(2, listen).await;
+        let leader = nodes.leader().await;
+        let follower = 3 - leader;
+        let round_trips =
+            format!("etcd_network_peer_round_trip_time_seconds_count{{To=\"{follower}\"}}");
+        for name in [
+            "etcd_server_is_leader",
+            "etcd_server_has_leader",
+            "etcd_server_leader_changes_seen_total",
+            "etcd_server_proposals_committed_total",
+            "etcd_server_proposals_applied_total",
+            "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"+Inf\"}",
+            "process_resident_memory_bytes",
+            &round_trips,
+        ] {
+            wait_metric(&nodes, leader, name, |value| value > 0).await;
+        }
+        for name in [
+            "etcd_server_is_leader",
+            "etcd_server_is_learner",
+            "etcd_server_proposals_pending",
+        ] {
+            wait_metric(&nodes, follower, name, |value| value == 0).await;
+        }
+        let (_, page) = get(&nodes, follower, "/metrics", None).await;
+        for declared in [
+            "etcd_server_proposals_committed_total gauge",
+            "etcd_server_proposals_failed_total counter",
+            "etcd_disk_wal_fsync_duration_seconds histogram",
+            "etcd_mvcc_db_total_size_in_bytes gauge",
+        ] {
+            assert!(page.contains(&format!("# TYPE {declared}\n")), "{page}");
+        }
+        let all = "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\nok\n";
+        let is_ready = || async {
+            get(&nodes, follower, "/readyz?verbose", None).await == (200, all.to_owned())
+        };
+        nodes.wait_for(is_ready).await;
+
+        nodes.stop(follower).await;
+        wait_metric(&nodes, leader, "etcd_server_has_leader", |value| value == 0).await;
+        let (status, text) = get(&nodes, leader, "/readyz?timeout=100ms", None).await;
+        assert_eq!(status, 503);
+        assert!(text.contains("[-]linearizable_read failed: "), "{text}");
+        for target in ["/livez", "/readyz?exclude=other&exclude=linearizable_read"] {
+            assert_eq!(
+                get(&nodes, leader, target, None).await,
+                (200, "ok\n".to_owned())
+            );
+        }
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn metrics_need_their_scope_and_probes_need_none() {
+    run(async {
+        let nodes = Nodes::formed_with(1, |config| {
+            listen(config);
+            config.require_tokens = true;
+        })
+        .await;
+        let admin = create(&nodes, None, "admin", &["admin"]).await;
+        for (name, scope, status) in [("monitor", "metrics", 200), ("app", "keys:write", 403)] {
+            let token = create(&nodes, Some(&admin), name, &[scope]).await;
+            assert_eq!(get(&nodes, 1, "/metrics", Some(&token)).await.0, status);
+        }
+        for (target, status) in [("/metrics", 400), ("/livez", 200), ("/readyz", 200)] {
+            assert_eq!(get(&nodes, 1, target, None).await.0, status, "{target}");
+        }
+        nodes.end().await;
+    });
+}
