@@ -37,7 +37,7 @@ use tokio_util::task::AbortOnDropHandle;
 use tower::Service;
 
 use crate::config::join::HostList;
-use crate::config::{Config, Layout, Stop};
+use crate::config::{Config, Layout, NodeConfig, Stop};
 use join::Join;
 use process::Signals;
 
@@ -62,12 +62,20 @@ const REST: Duration = Duration::from_secs(2);
 /// # Errors
 /// If the node cannot start, its consensus core fails, or it cannot stop cleanly.
 pub fn serve(config: Config) -> anyhow::Result<()> {
+    serve_with(config.into())
+}
+
+/// Does the same as [`serve`] with all settings.
+///
+/// # Errors
+/// See [`serve`].
+pub fn serve_with(mut config: NodeConfig) -> anyhow::Result<()> {
     let signals = Signals::listen()?;
     config.check()?;
-    let known_id = known_id(&config.data_dir);
-    let config = config.complete(known_id)?;
-    raise_open_files(files_needed(&config))?;
-    let threads = config.threads;
+    let known_id = known_id(&config.base.data_dir);
+    config.base = config.base.complete(known_id)?;
+    raise_open_files(files_needed(&config.base))?;
+    let threads = config.base.threads;
     let main = runtime("quorate", threads.workers)?;
     let clients = match threads.layout {
         Layout::Shared => None,
@@ -138,10 +146,10 @@ fn runtime(name: &str, workers: usize) -> anyhow::Result<Runtime> {
     builder.build().context("cannot start threads")
 }
 
-async fn run(config: Config, clients: Handle, mut signals: Signals) -> anyhow::Result<()> {
+async fn run(config: NodeConfig, clients: Handle, mut signals: Signals) -> anyhow::Result<()> {
     // A start may take long if the state must be fetched from a peer.
     let node = tokio::select! {
-        node = Node::start(config, &clients) => node?,
+        node = Box::pin(Node::start_with(config, &clients)) => node?,
         name = signals.first() => {
             tracing::info!("{name}: stopped during the start");
             return Ok(());
@@ -201,7 +209,18 @@ impl Node {
     /// # Errors
     /// If an address is in use, or storage cannot be opened or recovered.
     pub async fn start(config: Config, clients: &Handle) -> anyhow::Result<Node> {
+        Box::pin(Node::start_with(config.into(), clients)).await
+    }
+
+    /// Does the same as [`Node::start`] with all settings.
+    ///
+    /// # Errors
+    /// See [`Node::start`].
+    pub async fn start_with(config: NodeConfig, clients: &Handle) -> anyhow::Result<Node> {
         config.check()?;
+        let tls = config.load_tls()?;
+        let access = config.access_rules();
+        let config = config.base;
         // The addresses are bound before storage is opened, because an address in use is the most frequent mistake and
         // recovery may take long.
         let client_listener = bind(config.listen, "--listen").await?;
@@ -222,7 +241,6 @@ impl Node {
             .map(|host| format!("http://{}:{}", host.host, host.port))
             .chain([member.client_url.clone()])
             .collect();
-        let tls = config.load_tls()?;
         let following = tls.clone().map(|tls| {
             let following = tokio::spawn(tls.follow_files());
             AbortOnDropHandle::new(following)
@@ -230,7 +248,6 @@ impl Node {
         let encryption = |side| tls.clone().map(|tls| Encryption { tls, side });
         let (stage, staged) = watch::channel("it opens its data directory");
         let memory_budget_bytes = config.memory_budget_bytes();
-        let access = config.access_rules();
         let requests = Arc::new(config.requests);
         let front = Arc::new(Starting::new(config.node_id, staged, requests.clone()));
         let (client_phase, client_follow) = watch::channel(Phase::Serving);

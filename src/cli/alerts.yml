@@ -171,11 +171,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. `quorate certs` creates a new one."
-          action: "Create new certificates with `quorate certs`. A node that restarts with an expired one cannot return."
+          action: "Create new certificates with `quorate certs`; etcd_tls_cert comes from its own authority. A node that restarts with an expired one cannot return."
       # Once it has expired, Prometheus may no longer reach the node.
       - alert: QuorateCertificateExpiresNow
         expr: quorate_certificate_valid_seconds < 2 * 24 * 3600
         labels: { severity: critical }
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. Then nobody can connect to the node."
-          action: "Create new certificates with `quorate certs`. A node that restarts with an expired one cannot return."
+          action: "Create new certificates with `quorate certs`; etcd_tls_cert comes from its own authority. A node that restarts with an expired one cannot return."

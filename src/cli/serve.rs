@@ -63,12 +63,12 @@ impl Serve {
         if let Some(parent) = self.parent {
             follow(parent)?;
         }
-        let mut config = self.flags.given().finish().map_err(Failure::usage)?;
-        keep_private(&config.data_dir);
-        let node = config.node_id;
+        let mut config = self.flags.given().finish_all().map_err(Failure::usage)?;
+        keep_private(&config.base.data_dir);
+        let node = config.base.node_id;
         let laboratory = |address| Laboratory { address, node };
-        config.raft.laboratory = self.laboratory.map(laboratory);
-        Ok(node::serve(config)?)
+        config.base.raft.laboratory = self.laboratory.map(laboratory);
+        Ok(node::serve_with(config)?)
     }
 }
 
@@ -121,7 +121,7 @@ impl Config {
             Config::Show(flags) => {
                 let given = flags.given();
                 tell(global.output, &rows(&given), &json!(report(&given)));
-                given.check().map(drop).map_err(Failure::usage)
+                given.check_all().map(drop).map_err(Failure::usage)
             }
             Config::Check { file } => {
                 let mut given = Given::default();
@@ -134,7 +134,7 @@ impl Config {
                     false => given.file(file),
                 }
                 let missing = given.missing();
-                let config = given.check().map_err(Failure::refused)?;
+                let config = given.check_all().map_err(Failure::refused)?;
                 print(&format!("{}: no errors\n", file.display()));
                 if !missing.is_empty() {
                     let names: Vec<_> = missing.iter().map(|place| SETTINGS[*place].name).collect();
@@ -142,7 +142,7 @@ impl Config {
                     print(&format!(
                         "not in the file, so each node needs them as flags or in its environment: {names}\n"
                     ));
-                } else if let Err(why) = config.check_addresses() {
+                } else if let Err(why) = config.base.check_addresses() {
                     print(&format!(
                         "needed as a flag or in the environment: {why:#}\n"
                     ));

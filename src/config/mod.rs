@@ -1,4 +1,5 @@
-//! The settings of a node. [`Config`] contains the options of each layer, such as consensus and storage.
+//! The settings of a node. [`NodeConfig`] has all of them. Most are in its [`Config`], which
+//! contains the options of each layer, such as consensus and storage.
 //!
 //! [`settings`] is the table of all settings. [`sources`] reads their values from files, the environment and flags.
 
@@ -19,7 +20,89 @@ use quorate_client::{authority, refuse_password};
 use quorate_net::tls::{NodeTls, TlsFiles};
 use quorate_server::{AccessRules, listener};
 
-/// The settings of a node.
+/// All settings of a node. A program creates this from a [`Config`], and then sets the other fields.
+///
+/// Every new setting belongs here: programs construct [`Config`] and its parts, so a new field in
+/// those would break them.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct NodeConfig {
+    /// The settings that have no field of their own here.
+    pub base: Config,
+    /// Separate files for the listener for clients of etcd. A client certificate of this authority
+    /// names its user by the common name. If the paths are empty, the listener uses [`Config::tls`].
+    pub etcd_tls: TlsFiles,
+}
+
+impl From<Config> for NodeConfig {
+    fn from(base: Config) -> NodeConfig {
+        NodeConfig {
+            base,
+            etcd_tls: TlsFiles::default(),
+        }
+    }
+}
+
+impl NodeConfig {
+    /// Does the same as [`Config::check`] for all settings.
+    ///
+    /// # Errors
+    /// If the settings are unsafe or contradict each other.
+    pub fn check(&self) -> anyhow::Result<()> {
+        self.check_etcd_tls()?;
+        self.base.check()
+    }
+
+    fn check_etcd_tls(&self) -> anyhow::Result<()> {
+        if !self.has_etcd_tls() {
+            return Ok(());
+        }
+        check_together(&self.etcd_tls, "--etcd-tls")?;
+        if self.base.etcd_listen.is_none() {
+            bail!("--etcd-tls-cert, --etcd-tls-key and --etcd-tls-ca need --etcd-listen");
+        }
+        if !self.base.needs_encryption() {
+            bail!(
+                "--etcd-tls-ca needs --tls-cert, --tls-key and --tls-ca (`quorate certs` creates \
+                 the files), without --tls-accept-plain: the leader accepts the user of a \
+                 forwarded write only from a node with a certificate"
+            );
+        }
+        if self.base.insecure_no_auth {
+            bail!(
+                "--etcd-tls-ca requires a certificate or a token of every client: remove \
+                 --insecure-no-auth"
+            );
+        }
+        Ok(())
+    }
+
+    fn has_etcd_tls(&self) -> bool {
+        self.etcd_tls != TlsFiles::default()
+    }
+
+    /// Returns which requests need a token. An authority for clients of etcd would protect nothing
+    /// if any listener served the same keys to everyone.
+    pub(crate) fn access_rules(&self) -> AccessRules {
+        let mut rules = self.base.access_rules();
+        rules.requires_tokens |= self.has_etcd_tls();
+        rules
+    }
+
+    /// Loads the certificates of all listeners, if the node has any.
+    pub(crate) fn load_tls(&self) -> anyhow::Result<Option<NodeTls>> {
+        let base = &self.base;
+        if !base.is_encrypted() {
+            return Ok(None);
+        }
+        let etcd = self.has_etcd_tls().then(|| self.etcd_tls.clone());
+        let loaded =
+            NodeTls::load_with_etcd(base.tls.clone(), etcd, base.node_id, base.tls_accept_plain);
+        Ok(Some(loaded.map_err(anyhow::Error::msg)?))
+    }
+}
+
+/// The basic settings of a node. [`NodeConfig`] has the others.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// Id of the node. No other node of the cluster may ever have used it. If it is 0, the node finds its id in `join`.
@@ -181,11 +264,7 @@ impl Config {
             bail!("node id 0 is reserved: use 1 or more");
         }
         self.host_list()?;
-        let TlsFiles { cert, key, ca } = &self.tls;
-        let unset = [cert, key, ca].map(|path| path.as_os_str().is_empty());
-        if unset.contains(&true) && unset.contains(&false) {
-            bail!("set --tls-cert, --tls-key and --tls-ca together, or none of them");
-        }
+        check_together(&self.tls, "--tls")?;
         let mut listeners = vec![
             ("--listen", self.listen),
             ("--peer-listen", self.peer_listen),
@@ -305,11 +384,7 @@ impl Config {
     /// # Errors
     /// If a file is missing or invalid.
     pub fn load_tls(&self) -> anyhow::Result<Option<NodeTls>> {
-        if !self.is_encrypted() {
-            return Ok(None);
-        }
-        let loaded = NodeTls::load(self.tls.clone(), self.node_id, self.tls_accept_plain);
-        Ok(Some(loaded.map_err(anyhow::Error::msg)?))
+        NodeConfig::from(self.clone()).load_tls()
     }
 
     /// Returns the addresses that this node announces to clients and to other nodes. `client` and `peer` are the
@@ -365,6 +440,16 @@ impl Config {
             ..quorate_raft::Member::default()
         })
     }
+}
+
+/// Checks that all or none of `files` are set. Their flags begin with `prefix`.
+fn check_together(files: &TlsFiles, prefix: &str) -> anyhow::Result<()> {
+    let TlsFiles { cert, key, ca } = files;
+    let unset = [cert, key, ca].map(|path| path.as_os_str().is_empty());
+    if unset.contains(&true) && unset.contains(&false) {
+        bail!("set {prefix}-cert, {prefix}-key and {prefix}-ca together, or none of them");
+    }
+    Ok(())
 }
 
 /// Returns whether the system would refuse one of two listeners because of the other one.

@@ -9,7 +9,7 @@ use strsim::levenshtein;
 use toml::de::{DeTable, DeValue};
 
 use super::settings::{ENV_PREFIX, Place, SETTINGS, find, spelling};
-use super::{Config, LogFormat};
+use super::{Config, LogFormat, NodeConfig};
 
 /// The source of a setting's value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,7 +45,7 @@ const TYPO_MAX: usize = 2;
 /// The settings that were read so far. Required settings may still be missing.
 #[derive(Debug)]
 pub struct Given {
-    config: Config,
+    config: NodeConfig,
     origins: Vec<Origin>,
     problems: Vec<String>,
 }
@@ -53,7 +53,7 @@ pub struct Given {
 impl Default for Given {
     fn default() -> Given {
         Given {
-            config: Config::unset(),
+            config: Config::unset().into(),
             origins: vec![Origin::Default; SETTINGS.len()],
             problems: Vec::new(),
         }
@@ -154,7 +154,7 @@ impl Given {
 
     fn set(&mut self, place: Place, text: &str, origin: Origin) {
         let setting = &SETTINGS[place];
-        match setting.set(&mut self.config, text) {
+        match setting.assign(&mut self.config, text) {
             Ok(()) => self.origins[place] = origin,
             Err(why) => {
                 let named = match &origin {
@@ -168,7 +168,7 @@ impl Given {
 
     /// Returns the log format according to the sources that were read so far.
     pub fn log_format(&self) -> LogFormat {
-        self.config.log_format
+        self.config.base.log_format
     }
 
     /// Returns all problems that were found so far.
@@ -184,7 +184,7 @@ impl Given {
     }
 
     fn is_missing(&self, place: Place) -> bool {
-        let finds_itself = SETTINGS[place].name == "node_id" && self.config.join.is_some();
+        let finds_itself = SETTINGS[place].name == "node_id" && self.config.base.join.is_some();
         SETTINGS[place].is_required() && self.origins[place] == Origin::Default && !finds_itself
     }
 
@@ -192,7 +192,7 @@ impl Given {
     pub fn rows(&self) -> Vec<(Place, Option<String>, &Origin)> {
         let config = self.derived();
         let row = |place: Place| {
-            let value = SETTINGS[place].get(&config);
+            let value = SETTINGS[place].value(&config);
             let is_unset = SETTINGS[place].is_required() && self.origins[place] == Origin::Default;
             (place, value.filter(|_| !is_unset), &self.origins[place])
         };
@@ -201,35 +201,35 @@ impl Given {
 
     /// Returns the memory that a node with these settings may need, in bytes.
     pub fn memory_budget_bytes(&self) -> u64 {
-        self.derived().memory_budget_bytes()
+        self.derived().base.memory_budget_bytes()
     }
 
     /// Checks each value and the combination of all values, and returns the complete settings of this node.
     ///
     /// # Errors
     /// If a setting is missing, wrong or contradicts another one. The message lists all problems, one per line.
-    pub fn finish(mut self) -> Result<Config, String> {
+    pub fn finish_all(mut self) -> Result<NodeConfig, String> {
         for place in self.missing() {
             let (name, spelling) = (SETTINGS[place].name, spelling(place));
             let (flag, env) = (&spelling.flag, &spelling.env);
             let problem = format!("{name} is not set: set --{flag}, {env}, or {name} in a file");
             self.problems.push(problem);
         }
-        let config = self.check()?;
-        let checked = config.check_addresses();
+        let config = self.check_all()?;
+        let checked = config.base.check_addresses();
         checked.map_err(|error| format!("{error:#}"))?;
         Ok(config)
     }
 
-    /// Checks the settings as [`Given::finish`] does, but allows required settings to be missing.
+    /// Checks the settings as [`Given::finish_all`] does, but allows required settings to be missing.
     ///
     /// # Errors
     /// If a setting is wrong or contradicts another one. The message lists all problems, one per line.
-    pub fn check(self) -> Result<Config, String> {
+    pub fn check_all(self) -> Result<NodeConfig, String> {
         let mut config = self.derived();
         let mut problems = self.problems;
-        if config.node_id == 0 && config.join.is_none() {
-            config.node_id = 1;
+        if config.base.node_id == 0 && config.base.join.is_none() {
+            config.base.node_id = 1;
         }
         if problems.is_empty()
             && let Err(error) = config.check()
@@ -242,15 +242,45 @@ impl Given {
         }
     }
 
+    /// Does the same as [`Given::finish_all`], and returns [`NodeConfig::base`].
+    ///
+    /// # Errors
+    /// Also if a setting outside of the result is set.
+    pub fn finish(self) -> Result<Config, String> {
+        Ok(self.only_base().finish_all()?.base)
+    }
+
+    /// Does the same as [`Given::check_all`], and returns [`NodeConfig::base`].
+    ///
+    /// # Errors
+    /// Also if a setting outside of the result is set.
+    pub fn check(self) -> Result<Config, String> {
+        Ok(self.only_base().check_all()?.base)
+    }
+
+    /// Adds a problem for each value that a [`Config`] would lose. A node must not silently run
+    /// without a setting that protects it.
+    fn only_base(mut self) -> Given {
+        for (setting, origin) in SETTINGS.iter().zip(&self.origins) {
+            if *origin != Origin::Default
+                && let Err(why) = setting.check_in_base()
+            {
+                self.problems
+                    .push(format!("{origin}: {}: {why}", setting.name));
+            }
+        }
+        self
+    }
+
     /// Returns the settings. If a setting is unset and its default depends on other settings, computes the default.
-    fn derived(&self) -> Config {
+    fn derived(&self) -> NodeConfig {
         let mut config = self.config.clone();
         // The heartbeat interval and the election timeouts must fit together. A file that sets only some of them may
         // have been written for the first release, so the others get the defaults of that release.
-        self.complete_election_times(&mut config.raft);
+        self.complete_election_times(&mut config.base.raft);
         let probe = find("quorum_loss_probe").expect("it is in the table");
         if self.origins[probe] == Origin::Default {
-            config.raft.quorum_loss_probe = config.raft.election_max * 2;
+            config.base.raft.quorum_loss_probe = config.base.raft.election_max * 2;
         }
         config
     }

@@ -5,6 +5,7 @@ mod client;
 mod dev;
 mod distance;
 mod encrypted;
+mod etcd_certificates;
 mod export;
 mod formats;
 mod hostile;

@@ -181,5 +181,32 @@ fn the_example_is_read_without_a_complaint_once_uncommented() {
     assert_eq!(given.problems(), [""; 0]);
     let given_all = given.rows().iter().all(|row| *row.2 != Origin::Default);
     assert!(given_all);
-    given.finish().unwrap();
+    given.finish_all().unwrap();
+}
+
+#[test]
+fn certificates_for_etcd_require_tokens_and_encrypted_nodes() {
+    let listen = "etcd_listen = '127.0.0.1:3'\n";
+    let node = "tls_cert = 'a'\ntls_key = 'b'\ntls_ca = 'c'\n";
+    let etcd = "etcd_tls_cert = 'd'\netcd_tls_key = 'e'\netcd_tls_ca = 'f'\n";
+    let all = [REQUIRED, listen, node, etcd].concat();
+    let config = file(&all).finish_all().unwrap();
+    assert!(config.access_rules().requires_tokens);
+    assert!(file(&all).finish().unwrap_err().contains("NodeConfig"));
+    for (text, says) in [
+        (all.replace(etcd, "etcd_tls_ca = 'f'"), "together"),
+        (all.replace(listen, ""), "need --etcd-listen"),
+        (all.replace(node, ""), "needs --tls-cert"),
+        (
+            format!("{all}tls_accept_plain = true"),
+            "--tls-accept-plain",
+        ),
+        (
+            format!("{all}insecure_no_auth = true"),
+            "--insecure-no-auth",
+        ),
+    ] {
+        let refused = file(&text).finish_all().unwrap_err();
+        assert!(refused.contains(says), "{refused}");
+    }
 }

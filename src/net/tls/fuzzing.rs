@@ -18,6 +18,7 @@ pub const READERS: &[FuzzTarget] = &[
 fn certificate(bytes: &[u8]) {
     let certificate = CertificateDer::from(bytes);
     names::owner(&certificate);
+    names::user_by_common_name(&certificate);
     let _ = Expiry::of(&certificate).map(|expiry| expiry.to_string());
 }
 

@@ -5,6 +5,9 @@
 //! with the node id ([`names::of_node`]). Nodes authenticate each other. A node accepts peer connections only if the certificate
 //! comes from the same authority and contains a node id, and the id must be that of the sender of each request. A node that
 //! connects to another one requires the id of that node.
+//!
+//! The listener for clients of etcd can have a separate certificate and authority. Its clients are
+//! then users with their common name, and the other listeners do not trust them.
 
 pub mod connector;
 pub mod files;
@@ -14,6 +17,7 @@ pub mod fuzzing;
 pub mod issue;
 pub mod names;
 pub mod node;
+mod server;
 
 use std::sync::Arc;
 

@@ -19,6 +19,9 @@ pub fn of_user(name: &str) -> String {
 
 const USER: &str = "quorate://user/";
 
+/// The user whose certificate permits everything.
+pub const ADMIN: &str = "admin";
+
 /// The owner of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Owner {
@@ -46,6 +49,17 @@ pub fn owner(certificate: &CertificateDer<'_>) -> Option<Owner> {
             GeneralName::URI(name) => Some(Owner::User(name.strip_prefix(USER)?.to_owned())),
             _ => None,
         })
+}
+
+/// Returns the user in the only common name of `certificate`. The issuer is not the authority of
+/// the cluster, so the result is never a node or [`ADMIN`].
+pub(super) fn user_by_common_name(certificate: &CertificateDer<'_>) -> Option<Owner> {
+    let (_, parsed) = X509Certificate::from_der(certificate).ok()?;
+    let mut names = parsed.subject().iter_common_name();
+    let name = names.next()?.as_str().ok()?;
+    // A follower sends the name to the leader in a header, which would lose blanks at its end.
+    let is_unambiguous = names.next().is_none() && name.bytes().all(|b| b.is_ascii_graphic());
+    (is_unambiguous && name != ADMIN).then(|| Owner::User(name.to_owned()))
 }
 
 /// Returns whether `certificate` contains the public key `key`.
@@ -108,6 +122,21 @@ impl fmt::Display for Expiry {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_common_name_is_never_a_node_or_the_administrator() {
+        let key = rcgen::KeyPair::generate().unwrap();
+        let user = |name: &str| {
+            let mut params = rcgen::CertificateParams::new([of_node(1)]).unwrap();
+            params
+                .distinguished_name
+                .push(rcgen::DnType::CommonName, name);
+            user_by_common_name(params.self_signed(&key).unwrap().der())
+        };
+        assert_eq!(user("app"), Some(Owner::User("app".to_owned())));
+        assert_eq!(user("admin"), None);
+        assert_eq!(user("admin "), None);
+    }
 
     #[test]
     fn a_time_is_shown_as_a_date() {

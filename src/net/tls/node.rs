@@ -1,22 +1,21 @@
 //! The certificates of a running node. The node notices when their files change, and uses the new ones for new connections.
 
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::RwLock;
 use tokio::net::TcpStream;
 use tokio::time::{MissedTickBehavior, interval};
-use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};
-use tokio_rustls::rustls::server::WebPkiClientVerifier;
-use tokio_rustls::rustls::version::TLS13;
-use tokio_rustls::rustls::{ALL_VERSIONS, HandshakeKind, RootCertStore, ServerConfig};
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::{HandshakeKind, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsStream};
 
-use super::connector::{Connector, Outgoing, client, explained};
-use super::files::{Content, TlsFiles, authorities, certificates, private_key};
-use super::names::{Expiry, Owner, RENEWAL};
-use super::{names, provider};
+use super::connector::{Connector, Outgoing, explained};
+use super::files::{Content, TlsFiles};
+use super::names::{self, Expiry, Owner, RENEWAL};
+use super::server::Credentials;
 
 /// Interval at which a node reads the files again.
 const FILE_CHECK: Duration = Duration::from_secs(1);
@@ -51,23 +50,87 @@ const HANDSHAKE: u8 = 0x16;
 #[derive(Clone)]
 pub struct NodeTls {
     node_id: u64,
-    files: Arc<TlsFiles>,
+    files: Arc<NodeFiles>,
     accepts_plain: bool,
     current: Arc<RwLock<Loaded>>,
     connector: Connector,
 }
 
+/// The files of all listeners.
+struct NodeFiles {
+    node: TlsFiles,
+    /// Set if the listener for clients of etcd has separate files.
+    etcd: Option<TlsFiles>,
+}
+
+/// The content of [`NodeFiles`].
+#[derive(PartialEq)]
+struct NodeContent {
+    node: Content,
+    etcd: Option<Content>,
+}
+
+impl NodeFiles {
+    fn read(&self) -> Result<NodeContent, String> {
+        Ok(NodeContent {
+            node: self.node.read()?,
+            etcd: self.etcd.as_ref().map(TlsFiles::read).transpose()?,
+        })
+    }
+}
+
 struct Loaded {
-    content: Content,
-    clients: Arc<ServerConfig>,
-    etcd: Arc<ServerConfig>,
-    peers: Arc<ServerConfig>,
-    /// The authorities that this node trusts.
+    content: NodeContent,
+    clients: Acceptor,
+    etcd: Acceptor,
+    peers: Acceptor,
+    next_renewal: Renewal,
+}
+
+impl Loaded {
+    fn acceptor(&self, side: Side) -> &Acceptor {
+        match side {
+            Side::Clients => &self.clients,
+            Side::Etcd => &self.etcd,
+            Side::Peers => &self.peers,
+        }
+    }
+}
+
+/// The rules by which one listener accepts connections.
+#[derive(Clone)]
+struct Acceptor {
+    config: Arc<ServerConfig>,
+    /// The authorities that the listener trusts.
     roots: Arc<RootCertStore>,
-    /// First time at which a certificate expires that clients and other nodes need to accept this node.
+    /// Finds the owner in a certificate of these authorities.
+    owner: fn(&CertificateDer<'_>) -> Option<Owner>,
+}
+
+/// The expiry of a certificate that clients or other nodes need to accept this node.
+struct Renewal {
     expiry: Expiry,
-    /// Whether this certificate is that of the authority.
-    is_authority: bool,
+    file: PathBuf,
+    remedy: &'static str,
+}
+
+impl Renewal {
+    /// Returns the first expiry in `credentials`. `remedy` applies unless it is that of the
+    /// authority.
+    fn of(credentials: &Credentials<'_>, remedy: &'static str) -> Renewal {
+        match credentials.authority_expiry {
+            Some(expiry) if expiry < credentials.expiry => Renewal {
+                expiry,
+                file: credentials.files.ca.clone(),
+                remedy: "create a new authority, and make all nodes and clients trust both for a while",
+            },
+            _ => Renewal {
+                expiry: credentials.expiry,
+                file: credentials.files.cert.clone(),
+                remedy,
+            },
+        }
+    }
 }
 
 /// The listener that accepts a connection.
@@ -95,7 +158,8 @@ pub struct Certified {
     /// The owner of the certificate.
     pub owner: Owner,
     expiry: Expiry,
-    /// The authorities that this node trusted when it accepted the connection.
+    side: Side,
+    /// The authorities that the listener trusted when it accepted the connection.
     roots: Arc<RootCertStore>,
     current: Arc<RwLock<Loaded>>,
 }
@@ -106,7 +170,8 @@ impl Certified {
     /// stop a running cluster.
     pub fn has_ended(&self) -> bool {
         let is_trusted = || {
-            let current = &self.current.read().roots.roots;
+            let loaded = self.current.read();
+            let current = &loaded.acceptor(self.side).roots.roots;
             self.roots.roots.iter().all(|root| current.contains(root))
         };
         matches!(self.owner, Owner::User(_)) && (self.expiry.has_passed() || !is_trusted())
@@ -120,6 +185,22 @@ impl NodeTls {
     /// # Errors
     /// If a file is missing or invalid, or the certificate is not that of node `node_id`.
     pub fn load(files: TlsFiles, node_id: u64, accepts_plain: bool) -> Result<NodeTls, String> {
+        NodeTls::load_with_etcd(files, None, node_id, accepts_plain)
+    }
+
+    /// Does the same as [`NodeTls::load`]. If `etcd` is set, [`Side::Etcd`] uses only these files,
+    /// and knows users by their common name.
+    ///
+    /// # Errors
+    /// Also if `node` and `etcd` share an authority.
+    #[doc(hidden)]
+    pub fn load_with_etcd(
+        node: TlsFiles,
+        etcd: Option<TlsFiles>,
+        node_id: u64,
+        accepts_plain: bool,
+    ) -> Result<NodeTls, String> {
+        let files = NodeFiles { node, etcd };
         let content = files.read()?;
         let (loaded, outgoing) = parse(&files, content, node_id)?;
         Ok(NodeTls {
@@ -139,27 +220,22 @@ impl NodeTls {
     /// Returns the time until clients and other nodes stop accepting this node, because its certificate or that of the authority
     /// expires. Returns zero if one of them has expired.
     pub fn valid_for(&self) -> Duration {
-        self.current.read().expiry.left()
+        self.current.read().next_renewal.expiry.left()
     }
 
     /// Returns a warning for the operator if the certificate of this node or that of the authority expires soon or has expired.
     pub fn warning(&self) -> Option<String> {
         let current = self.current.read();
-        let left = current.expiry.left();
+        let Renewal {
+            expiry,
+            file,
+            remedy,
+        } = &current.next_renewal;
+        let left = expiry.left();
         if left > RENEWAL {
             return None;
         }
-        let (file, remedy) = match current.is_authority {
-            false => (
-                &self.files.cert,
-                "create a new one with `quorate certs` and replace the file. The node needs no restart",
-            ),
-            true => (
-                &self.files.ca,
-                "create a new authority, and make all nodes and clients trust both for a while",
-            ),
-        };
-        let (file, expiry) = (file.display(), current.expiry);
+        let file = file.display();
         Some(match left.is_zero() {
             false => format!("the certificate in {file} expires on {expiry}: {remedy}"),
             true => format!(
@@ -199,24 +275,17 @@ impl NodeTls {
         if stream.peek(&mut first).await? == 1 && first[0] != HANDSHAKE {
             return Ok(Accepted::Plain(stream));
         }
-        let (config, roots) = {
-            let current = self.current.read();
-            let config = match side {
-                Side::Clients => &current.clients,
-                Side::Etcd => &current.etcd,
-                Side::Peers => &current.peers,
-            };
-            (config.clone(), current.roots.clone())
-        };
-        let stream = TlsAcceptor::from(config).accept(stream).await;
+        let acceptor = self.current.read().acceptor(side).clone();
+        let stream = TlsAcceptor::from(acceptor.config).accept(stream).await;
         let stream = stream.map_err(explained)?;
         let certificates = stream.get_ref().1.peer_certificates();
         let certified = certificates.and_then(|certificates| {
             let certificate = certificates.first()?;
             Some(Certified {
-                owner: names::owner(certificate)?,
+                owner: (acceptor.owner)(certificate)?,
                 expiry: Expiry::of(certificate).ok()?,
-                roots,
+                side,
+                roots: acceptor.roots,
                 current: self.current.clone(),
             })
         });
@@ -274,90 +343,48 @@ impl NodeTls {
     }
 }
 
-fn parse(files: &TlsFiles, content: Content, node_id: u64) -> Result<(Loaded, Outgoing), String> {
-    let chain = certificates(&files.cert, &content.cert)?;
-    let key = || private_key(&files.key, &content.key);
-    let roots = authorities(&files.ca, &content.ca)?;
-    let of_cert = |why: String| format!("{}: {why}", files.cert.display());
-    match names::owner(&chain[0]) {
-        Some(Owner::Node(id)) if id == node_id => {}
-        Some(Owner::Node(id)) => {
-            return Err(of_cert(format!(
-                "is the certificate of node {id}, not of node {node_id}"
-            )));
-        }
-        Some(Owner::User(_)) | None => {
-            let name = names::of_node(node_id);
-            return Err(of_cert(format!(
-                "does not contain the name {name}, so other nodes would refuse it"
-            )));
-        }
-    }
-    let of_node = chain.iter().map(Expiry::of).collect::<Result<Vec<_>, _>>();
-    let of_node = of_node.map_err(of_cert)?.into_iter().min();
-    let of_node = of_node.ok_or_else(|| of_cert("contains no certificate".to_owned()))?;
-    let of_authority = authority_expiry(&chain, &certificates(&files.ca, &content.ca)?);
-    let expiry = of_authority.map_or(of_node, |end| end.min(of_node));
-    let builder = |versions| {
-        ServerConfig::builder_with_provider(provider())
-            .with_protocol_versions(versions)
-            .expect("the provider supports these versions")
+fn parse(
+    files: &NodeFiles,
+    content: NodeContent,
+    node_id: u64,
+) -> Result<(Loaded, Outgoing), String> {
+    const ETCD_PROTOCOLS: &[&str] = &["h2", "http/1.1"];
+    let node = Credentials::parse(&files.node, &content.node)?;
+    node.check_node(node_id)?;
+    let of_node = |config| Acceptor {
+        config: Arc::new(config),
+        roots: node.roots.clone(),
+        owner: names::owner,
     };
-    let verifier = || WebPkiClientVerifier::builder_with_provider(roots.clone(), provider());
-    let of_ca = |error| format!("{}: {error}", files.ca.display());
-    let optional = verifier().allow_unauthenticated().build().map_err(of_ca)?;
-    let required = verifier().build().map_err(of_ca)?;
-    let mismatch = |error| {
-        of_cert(format!(
-            "does not fit the key {}: {error}",
-            files.key.display()
-        ))
-    };
-    let mut clients = builder(ALL_VERSIONS)
-        .with_client_cert_verifier(optional)
-        .with_single_cert(chain.clone(), key()?)
-        .map_err(mismatch)?;
-    clients.alpn_protocols = vec![b"http/1.1".to_vec()];
-    let mut etcd = clients.clone();
-    etcd.alpn_protocols.insert(0, b"h2".to_vec());
-    let peers = builder(&[&TLS13])
-        .with_client_cert_verifier(required)
-        .with_single_cert(chain.clone(), key()?)
-        .map_err(mismatch)?;
-    let outgoing = client(roots.clone(), &[&TLS13]).with_client_auth_cert(chain, key()?);
-    let outgoing = Outgoing {
-        config: Arc::new(outgoing.map_err(mismatch)?),
-        expiry: Some(of_node),
+    let mut next_renewal = Renewal::of(
+        &node,
+        "create a new one with `quorate certs` and replace the file. The node needs no restart",
+    );
+    let etcd = match files.etcd.as_ref().zip(content.etcd.as_ref()) {
+        None => of_node(node.for_clients(ETCD_PROTOCOLS)?),
+        Some((files, content)) => {
+            let etcd = Credentials::parse(files, content)?;
+            etcd.check_separate(&node)?;
+            let renewal = Renewal::of(
+                &etcd,
+                "get a new one from its authority and replace the file. The node needs no restart",
+            );
+            if renewal.expiry < next_renewal.expiry {
+                next_renewal = renewal;
+            }
+            Acceptor {
+                config: Arc::new(etcd.for_clients(ETCD_PROTOCOLS)?),
+                roots: etcd.roots,
+                owner: names::user_by_common_name,
+            }
+        }
     };
     let loaded = Loaded {
         content,
-        clients: Arc::new(clients),
-        etcd: Arc::new(etcd),
-        peers: Arc::new(peers),
-        roots,
-        expiry,
-        is_authority: expiry < of_node,
+        clients: of_node(node.for_clients(&["http/1.1"])?),
+        etcd,
+        peers: of_node(node.for_peers()?),
+        next_renewal,
     };
-    Ok((loaded, outgoing))
-}
-
-/// Returns the time at which the last of `authorities` expires that has issued the certificate `chain`. The TLS library of this
-/// program accepts expired authorities, but those of many clients do not.
-fn authority_expiry(
-    chain: &[CertificateDer<'static>],
-    authorities: &[CertificateDer<'static>],
-) -> Option<Expiry> {
-    let (cert, intermediates) = chain.split_first()?;
-    let has_issued = |authority: &&CertificateDer<'static>| {
-        let mut roots = RootCertStore::empty();
-        roots.add((*authority).clone()).ok()?;
-        let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), provider());
-        let verifier = verifier.build().ok()?;
-        let checked = verifier.verify_client_cert(cert, intermediates, UnixTime::now());
-        checked.ok()
-    };
-    let issuers = authorities
-        .iter()
-        .filter(|authority| has_issued(authority).is_some());
-    issuers.filter_map(|issuer| Expiry::of(issuer).ok()).max()
+    Ok((loaded, node.outgoing()?))
 }

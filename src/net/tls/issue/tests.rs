@@ -433,3 +433,45 @@ async fn a_connection_without_tls_is_recognized() {
     let connecting = node.connector().connect(stream, "node-2.quorate.internal");
     assert!(connector::is_plain(&connecting.await.err().unwrap()));
 }
+
+#[tokio::test]
+async fn the_listener_for_etcd_follows_its_own_files() {
+    let dirs = [(); 3].map(|()| tempfile::tempdir().unwrap());
+    let issue = |dir: &tempfile::TempDir, days| {
+        let authority = Authority::open(dir.path()).unwrap();
+        let Issued { cert, key } = authority.issue(1, &[], days).unwrap();
+        let ca = dir.path().join("ca.pem");
+        TlsFiles { cert, key, ca }
+    };
+    let (own, etcd, other) = (issue(&dirs[0], 99), issue(&dirs[1], 9), issue(&dirs[2], 99));
+    let node = NodeTls::load_with_etcd(own.clone(), Some(etcd.clone()), 1, false).unwrap();
+    assert!(
+        node.warning()
+            .unwrap()
+            .contains(etcd.cert.to_str().unwrap())
+    );
+    issue(&dirs[1], 99);
+    assert_eq!((node.reload(), node.warning()), (Ok(true), None));
+
+    let mut params = CertificateParams::default();
+    params.distinguished_name = named("app");
+    let authority = Authority::open(dirs[1].path()).unwrap();
+    let (cert, pair) = authority.sign(params, DAY).unwrap();
+    let user = dirs[1].path().join("app.pem");
+    fs::write(&user, cert + &pair).unwrap();
+    let name = names::of_node(1);
+    let stranger = Connector::new(Some(&own.ca), Some(&user)).unwrap();
+    for side in [Side::Clients, Side::Peers] {
+        assert!(meet(&node, side, &stranger, &name).await.is_err());
+    }
+    let connector = Connector::new(Some(&etcd.ca), Some(&user)).unwrap();
+    let (accepted, _) = both(&node, Side::Etcd, &connector, &name).await;
+    let certified = accepted.unwrap().unwrap();
+
+    fs::copy(&own.ca, &etcd.ca).unwrap();
+    assert!(node.reload().unwrap_err().contains("the same authority"));
+    assert!(!certified.has_ended());
+    fs::copy(&other.ca, &etcd.ca).unwrap();
+    assert_eq!(node.reload(), Ok(true));
+    assert!(certified.has_ended());
+}
