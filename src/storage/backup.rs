@@ -70,6 +70,8 @@ const BLOCK: usize = 512;
 const OCTAL_MAX: u64 = 1 << 33;
 /// Maximum length of a file name in bytes.
 const NAME_LEN_MAX: usize = 100;
+/// Follows the first page header in a database of bbolt, which is what a snapshot of etcd is.
+const BOLT_MAGIC: [u8; 4] = 0xED0C_DAED_u32.to_le_bytes();
 
 /// Decoded manifest of a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -339,6 +341,12 @@ impl<R: Read> Input<R> {
     fn head(&mut self) -> io::Result<(BackupManifest, Summary)> {
         let mut first = [0; BLOCK];
         self.fill(&mut first)?;
+        if first[16..20] == BOLT_MAGIC {
+            return Err(damaged(
+                "it is a snapshot of etcd, not a backup of Quorate: restore it with `etcdutl snapshot restore`, \
+                 start a temporary etcd on it, and copy that with `quorate etcd import`",
+            ));
+        }
         let size = size_in(&first).filter(|size| first == header(MANIFEST, *size));
         let size = size.ok_or_else(|| {
             damaged("it is not a backup, or its beginning is damaged. If it is compressed, unpack it first")
