@@ -209,6 +209,9 @@ pub(crate) fn pair(
         let (line, object) = (lines[place].clone(), object(&lines[place]));
         lines[place] = match recorded.get(&object).filter(|_| named[&object] == 1) {
             Some(refusal) => line.told(*refusal),
+            None if line.f == "put" && line.expect.is_none() => {
+                line.told(Some(Rejection::Deferred))
+            }
             None if line.f == "put" => {
                 line.told(Some(Rejection::PreconditionFailed { current: None }))
             }
