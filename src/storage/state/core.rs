@@ -15,6 +15,7 @@ use super::db::journal::EntryRows;
 use super::db::layout::{AccountFixed, KvCell};
 use super::db::meta::Tallies;
 use super::memory::cache::{BoundedCache, Held, VALUE_BYTES_MAX};
+use super::memory::key_counts::KeyCounts;
 use super::memory::live::Live;
 use super::options::Tuning;
 use super::stats::Counters;
@@ -72,6 +73,8 @@ pub struct Core {
     pub names: Mutex<BoundedCache<u64>>,
     /// Immutable fields of the accounts that readers have asked for lately, by account number.
     pub shown: Mutex<HashMap<u64, AccountFixed>>,
+    /// Numbers of keys in the ranges that readers have counted lately.
+    pub key_counts: Mutex<KeyCounts>,
     /// First fault that occurred, if any. After a fault, the node must stop.
     fault: OnceLock<Fault>,
     /// Set when nothing more may be written to the database, because the last handle was dropped or the database was replaced.
@@ -123,6 +126,7 @@ impl Core {
             counters,
             names: Mutex::new(BoundedCache::new(seed, tuning.names_max, |_, _| 1)),
             shown: Mutex::default(),
+            key_counts: Mutex::new(KeyCounts::new(seed)),
             written: Mutex::new(log_id),
             index: AtomicU64::new(loaded.live.index),
             cluster_version: AtomicU8::new(loaded.cluster_version),

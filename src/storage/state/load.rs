@@ -6,7 +6,7 @@ use std::sync::mpsc;
 use std::thread::ScopedJoinHandle;
 
 use quorate_machine::store::mark_range;
-use quorate_machine::{ACCESS_KEY, Account, Fault, ModIndex, Record};
+use quorate_machine::{ACCESS_KEY, Account, COUNTER_KEY, Fault, ModIndex, Record};
 
 use super::core::{ApplierState, Loaded};
 use super::db::journal::{CHUNK_RECORDS, Chunk, Trail};
@@ -19,7 +19,7 @@ use super::db::meta::{
     MembershipRow, Origin, Searchable,
 };
 use super::db::table_checksum::Seed;
-use super::db::{Db, Range, Table, meta, table_checksum};
+use super::db::{Db, Range, Table, anchors, meta, table_checksum};
 use super::memory::accounts::slot;
 use super::memory::filter::load_filter;
 use super::memory::live::{LedgerState, Live, Reach};
@@ -40,6 +40,8 @@ pub struct Stamps {
     pub indexed: Indexed,
     pub indexing: Option<Indexing>,
     pub floor: Floor,
+    /// See [`Live::anchored_after`].
+    pub anchored_after: u64,
 }
 
 impl Stamps {
@@ -48,16 +50,18 @@ impl Stamps {
         let origin: Origin = db.intact(Table::Meta, "origin", meta::get(db)?)?;
         let cluster_version = meta::cluster_version(origin.format)
             .ok_or_else(|| db.fault("open", meta::refusal(origin.format)))?;
+        let applied: AppliedRow = meta::get(db)?.unwrap_or_default();
         Ok(Stamps {
             origin,
             cluster_version,
-            applied: meta::get(db)?.unwrap_or_default(),
+            applied,
             membership: meta::get(db)?,
             replies: meta::get(db)?.unwrap_or_default(),
             searchable: meta::get(db)?,
             indexed: meta::get(db)?.unwrap_or_default(),
             indexing: meta::get(db)?,
             floor: meta::get(db)?.unwrap_or_default(),
+            anchored_after: anchors::complete_after(db, applied.log_id.map_or(0, |id| id.index))?,
         })
     }
 
@@ -79,6 +83,9 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
     live.balanced = stamps.indexed.balances.index;
     live.replies.row = stamps.replies;
     live.searchable = stamps.searchable;
+    live.anchored_after = stamps.anchored_after;
+    let counter = db.get(Table::KeyedCommand, &auxiliary_row_key(COUNTER_KEY))?;
+    live.stored_counter = counter.map(|row| row.to_vec());
     load_ledgers(db, &stamps.indexed.balances, &mut live)?;
     let pages = load_balances(db, &stamps.indexed.balances, &mut live)?;
     let filter = load_filter(db, &stamps.indexed, tuning.filter)?;

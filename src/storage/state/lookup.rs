@@ -12,8 +12,8 @@ use super::core::Core;
 use super::db::journal::{Chunk, chunk_of};
 use super::db::layout::{
     AccountFixed, FIRST, IdKey, KvCell, REPLIES_END, account_id_key, as_index, auxiliary_row_key,
-    journal_key, parse_auxiliary_row_key, parse_old_reply, parse_position, parse_reply, reply_key,
-    reply_order_key,
+    journal_key, next_position, parse_auxiliary_row_key, parse_old_reply, parse_position,
+    parse_reply, reply_key, reply_order_key,
 };
 use super::db::{Db, Range, Table};
 use super::memory::filter::Filter;
@@ -153,7 +153,7 @@ impl Core {
         let max = as_index(max);
         let mut oldest = Vec::new();
         let forgotten = live.replies.row.forgotten;
-        let from = reply_order_key(forgotten.map_or(FIRST, next));
+        let from = reply_order_key(forgotten.map_or(FIRST, next_position));
         let range = Range::from(&from).to(REPLIES_END);
         let mut rows = self.db.rows(Table::KeyedCommand, range, None);
         while oldest.len() < max {
@@ -262,16 +262,5 @@ impl KvCell {
     pub fn read_row(db: &Db, key: &[u8], value: &[u8]) -> Result<(String, KvCell), Fault> {
         let key = std::str::from_utf8(key).map_err(|error| db.damaged(Table::Kv, error))?;
         Ok((key.to_owned(), KvCell::read(db, key, value)?))
-    }
-}
-
-/// Returns the smallest position after `at`.
-fn next(at: Position) -> Position {
-    match at.record.checked_add(1) {
-        Some(record) => Position { record, ..at },
-        None => Position {
-            index: at.index + 1,
-            record: 0,
-        },
     }
 }

@@ -35,7 +35,7 @@ impl Counter {
     }
 }
 
-/// Counters for the statistics. Each counter is written by one thread at a time.
+/// Counters for the statistics.
 #[derive(Debug, Default)]
 pub struct Counters {
     pub entries: Counter,
@@ -51,6 +51,9 @@ pub struct Counters {
     pub index_flush_ns: Counter,
     pub journal_bytes: Counter,
     pub rolled_bytes: Counter,
+    /// Work of the scans of keys and changes, in journal bytes or their equivalent. Tests compare
+    /// it, because times vary.
+    pub read_cost: Counter,
     checks: AtomicU64,
 }
 

@@ -32,7 +32,7 @@ use crate::state::core::Core;
 use crate::state::db::journal::{Chunk, Trail};
 use crate::state::db::layout::{FIRST, KEPT_REPLIES, journal_key, list_key};
 use crate::state::db::meta::{AppliedRow, Floor};
-use crate::state::db::{Range, Table, meta};
+use crate::state::db::{Range, Table, anchors, meta};
 use crate::state::options::MARK_BYTES;
 use crate::state::write::index_flush::{Flusher, Sink};
 
@@ -216,7 +216,8 @@ impl Archiver {
         Ok(true)
     }
 
-    /// Deletes the journal up to the floor, as far as `swept` says that this is still needed.
+    /// Deletes the journal and its anchors up to the floor, as far as `swept` says that this is
+    /// still needed.
     fn sweep(&self, swept: &mut Swept) -> Result<(), Fault> {
         let core = &*self.core;
         let floor = core.floor();
@@ -233,6 +234,9 @@ impl Archiver {
             core.db
                 .drop_files(Table::Journal, &journal_key(floor, u16::MAX))?;
             core.point("close:dropped")?;
+        }
+        if swept.dropped < floor {
+            anchors::trim(&core.db, floor)?;
         }
         swept.dropped = floor;
         let is_recent = |at: Instant| at.elapsed() < core.tuning.rewrite_pause;

@@ -64,7 +64,7 @@ impl EntryRows {
         self.framed.extend_from_slice(&[0; 4]);
         record.encode(&mut self.framed);
         let len =
-            u32::try_from(self.framed.len() - start - 4).expect("a record is little over 1 MiB");
+            u32::try_from(self.framed.len() - start - 4).expect("a record is little over 1.5 MiB");
         self.framed[start..start + 4].copy_from_slice(&len.to_le_bytes());
         at
     }

@@ -18,6 +18,23 @@ pub const FIRST: Position = Position {
     record: 0,
 };
 
+/// A position after those of all records.
+pub const LAST: Position = Position {
+    index: u64::MAX,
+    record: u32::MAX,
+};
+
+/// Returns the smallest position after `at`.
+pub fn next_position(at: Position) -> Position {
+    match at.record.checked_add(1) {
+        Some(record) => Position { record, ..at },
+        None => Position {
+            index: at.index + 1,
+            record: 0,
+        },
+    }
+}
+
 /// Converts an offset or a count of something in memory to an index.
 #[inline]
 pub fn as_index(number: impl TryInto<usize>) -> usize {
@@ -371,6 +388,13 @@ impl KvCell {
     }
 
     pub fn decode(row: &[u8]) -> Option<KvCell> {
+        let (meta, value) = KvCell::split(row)?;
+        let value = Bytes::copy_from_slice(value);
+        Some(KvCell { meta, value })
+    }
+
+    /// Returns the metadata and the value in `row`, without a copy.
+    pub fn split(row: &[u8]) -> Option<(KvMeta, &[u8])> {
         let mut rest = row;
         let mut at = || {
             Some(ModIndex {
@@ -392,10 +416,7 @@ impl KvCell {
                 lease: take_u64(&mut rest)?,
             };
         }
-        Some(KvCell {
-            meta,
-            value: Bytes::copy_from_slice(rest),
-        })
+        Some((meta, rest))
     }
 }
 

@@ -9,16 +9,20 @@
 //!
 //! | file | content |
 //! |---|---|
+//! | `anchors.rs` | the index that leads into the past of keys |
 //! | `dirs.rs` | the directories of databases, the pointer to the current one, and marks of damage |
 //! | `journal.rs` | the chunks in which the journal is stored |
 //! | `layout.rs` | keys and values of the rows |
 //! | `meta.rs` | the rows that describe the database itself |
+//! | `range.rs` | the rows that a cursor reads |
 //! | `table_checksum.rs` | checksums over all rows of a table |
 
+pub mod anchors;
 pub mod dirs;
 pub mod journal;
 pub mod layout;
 pub mod meta;
+mod range;
 pub mod table_checksum;
 
 use std::fmt::Display;
@@ -39,6 +43,7 @@ use rocksdb::{
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use self::dirs::{Alarm, Cause};
+pub use self::range::{Caching, Range};
 use crate::{OpenError, directory};
 
 #[cfg(test)]
@@ -197,6 +202,19 @@ impl Db {
         self.end_read(table, cached, || self.db.get_pinned_cf(handle, key))
     }
 
+    /// Does the same as [`Db::get`], but does not fill the block cache.
+    pub fn get_uncached(
+        &self,
+        table: Table,
+        key: &[u8],
+    ) -> Result<Option<DBPinnableSlice<'_>>, Fault> {
+        let read =
+            |options: &ReadOptions| self.db.get_pinned_cf_opt(self.handle(table), key, options);
+        let mut uncached = ReadOptions::default();
+        uncached.fill_cache(false);
+        self.end_read(table, read(&self.cached_only), || read(&uncached))
+    }
+
     /// Returns the result of a read that does not wait for the disk. If it is incomplete, calls `read`, which waits.
     fn end_read<T>(
         &self,
@@ -350,9 +368,8 @@ impl Db {
         if let Some(to) = range.to {
             options.set_iterate_upper_bound(to);
         }
-        if range.whole {
-            // A full scan must not evict the blocks that point reads need.
-            options.fill_cache(false);
+        options.fill_cache(range.caching == Caching::Fill);
+        if range.reads_ahead {
             options.set_readahead_size(2 << 20);
         }
         let mut raw = self.db.raw_iterator_cf_opt(self.handle(table), options);
@@ -483,50 +500,6 @@ fn told(error: &impl Cause, what: String) -> Fault {
     }
 }
 
-/// Range of keys to read. The range also determines the order of the rows, and whether the read fills the block cache.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Range<'a> {
-    from: &'a [u8],
-    to: Option<&'a [u8]>,
-    reverse: bool,
-    whole: bool,
-}
-
-impl<'a> Range<'a> {
-    /// Selects all keys from `from` (inclusive) to the end of the table.
-    pub fn from(from: &'a [u8]) -> Range<'a> {
-        Range {
-            from,
-            ..Range::default()
-        }
-    }
-
-    /// Selects the same keys as [`Range::from()`], but for a long scan. The scan does not fill the block cache.
-    pub fn whole(from: &'a [u8]) -> Range<'a> {
-        Range {
-            from,
-            whole: true,
-            ..Range::default()
-        }
-    }
-
-    /// Limits the range to keys below `to`.
-    pub fn to(self, to: &'a [u8]) -> Range<'a> {
-        Range {
-            to: Some(to),
-            ..self
-        }
-    }
-
-    /// Reverses the order, so that the last key comes first.
-    pub fn reversed(self) -> Range<'a> {
-        Range {
-            reverse: true,
-            ..self
-        }
-    }
-}
-
 /// Cursor over rows, in ascending or descending order of their keys.
 pub struct Cursor<'a> {
     db: &'a Db,
@@ -543,6 +516,12 @@ impl Cursor<'_> {
         let (db, table) = (self.db, self.table);
         self.step()
             .map_err(|error| db.fault(format_args!("scan of {}", table.name()), error))
+    }
+
+    /// Makes the first row at or after `key` the next one. The cursor must be ascending.
+    pub fn seek(&mut self, key: &[u8]) {
+        self.raw.seek(key);
+        self.fresh = true;
     }
 
     fn step(&mut self) -> Result<Option<Row<'_>>, rocksdb::Error> {
@@ -719,7 +698,8 @@ impl Db {
         value.ok_or_else(|| self.fault(name, "unknown"))
     }
 
-    fn property(&self, table: Table, name: &str) -> Result<u64, Fault> {
+    /// Returns a numeric property of one table.
+    pub fn property(&self, table: Table, name: &str) -> Result<u64, Fault> {
         let value = self
             .db
             .property_int_value_cf(self.handle(table), name)
@@ -805,6 +785,7 @@ pub enum Table {
     /// The journal: the records of the applied entries that are not archived yet.
     Journal,
     /// Metadata of the database, such as its format version, the last applied entry and the checksums of the tables.
+    /// The [`anchors`] follow after these rows.
     Meta,
     /// Immutable fields of each ledger, by ledger number.
     Ledgers,

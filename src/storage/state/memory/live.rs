@@ -10,8 +10,9 @@ use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::store::Side;
 use quorate_machine::timers::Upcoming;
 use quorate_machine::{
-    ACCESS_KEY, Account, Balance, Fault, ForgottenRecord, KvPutRecord, Ledger, ModIndex, OldReply,
-    Position, Record, ReplyRecord, RowChange, StoredReply, TransferRecord, metadata, store,
+    ACCESS_KEY, Account, Balance, COUNTER_KEY, Counter, Fault, ForgottenRecord, KvPutRecord,
+    Ledger, ModIndex, OldReply, Position, Record, ReplyRecord, RowChange, StoredReply,
+    TransferRecord, metadata, store,
 };
 
 use super::accounts::{ACCOUNTS_MAX, AccountState, Accounts, slot};
@@ -19,6 +20,7 @@ use super::cache::{BoundedCache, Held};
 use super::filter::Filter;
 use super::lease_rows::LeaseRows;
 use super::transfer_index::TransferIndex;
+use crate::state::db::anchors::{Anchor, ChangeSummary};
 use crate::state::db::journal::EntryRows;
 use crate::state::db::layout::{
     AccountFixed, KvCell, LedgerFixed, account_id_key, as_index, auxiliary_row_key,
@@ -58,7 +60,10 @@ pub struct Overlay {
     /// Journal records of each entry, by log index.
     pub entries: BTreeMap<u64, Arc<EntryRows>>,
     /// Changed keys of the key-value store. The value is `None` for a removed key.
-    pub kv: BTreeMap<String, Option<KvCell>>,
+    /// Scans can share this map and the next one, which are then copied on write.
+    pub kv: Arc<BTreeMap<String, Option<KvCell>>>,
+    /// New anchors of each key, the oldest first.
+    pub anchors: Arc<BTreeMap<String, Vec<Anchor>>>,
     /// Numbers of the new accounts, by account id.
     pub accounts: BTreeMap<String, u64>,
     /// Immutable fields of the new accounts, by account number.
@@ -141,6 +146,11 @@ pub struct Live {
     pub keys: BoundedCache<Held>,
     /// Auxiliary rows of leases, as they are in the tables.
     pub leases: LeaseRows,
+    /// Counter of revisions, as it is in the tables.
+    pub stored_counter: Option<Vec<u8>>,
+    /// Log index after which all changes of keys have their links and anchors. Readers must scan
+    /// the journal for earlier changes.
+    pub anchored_after: u64,
     /// Modification index of [`ACCESS_KEY`], if the key exists.
     pub access: Option<ModIndex>,
     /// Key of the hash function, as stored in the database.
@@ -168,6 +178,8 @@ impl Live {
             upcoming: Upcoming::unread(),
             keys: BoundedCache::new(seed, 0, Held::size),
             leases: LeaseRows::default(),
+            stored_counter: None,
+            anchored_after: 0,
             access: None,
             seed,
             broken: false,
@@ -231,14 +243,16 @@ impl Live {
                     self.access = Some(meta.modified);
                 }
                 self.overlay.bytes += key.len() + value.len();
-                self.overlay.kv.insert(key.to_owned(), Some(cell));
+                Arc::make_mut(&mut self.overlay.kv).insert(key.to_owned(), Some(cell));
+                self.derive_anchor(record, at);
             }
             &Record::KvDeleted { key, .. } if reach.rows => {
                 if key == ACCESS_KEY {
                     self.access = None;
                 }
                 self.overlay.bytes += key.len();
-                self.overlay.kv.insert(key.to_owned(), None);
+                Arc::make_mut(&mut self.overlay.kv).insert(key.to_owned(), None);
+                self.derive_anchor(record, at);
             }
             Record::Answered(reply) if reach.rows => self.add_reply(reply, at),
             Record::AnswerForgotten(old) if reach.rows => self.forget_reply(old),
@@ -247,6 +261,27 @@ impl Live {
             _ => {}
         }
         Ok(())
+    }
+
+    #[inline]
+    fn derive_anchor(&mut self, record: &Record<'_>, at: Position) {
+        let Some(change) = ChangeSummary::of(record) else {
+            return;
+        };
+        if !change.is_linked() {
+            self.anchored_after = at.index;
+        } else if change.is_anchor() {
+            let ChangeSummary { key, revision, .. } = change;
+            self.overlay.bytes += key.len() + size_of::<Anchor>();
+            let anchors = Arc::make_mut(&mut self.overlay.anchors).entry(key.to_owned());
+            anchors.or_default().push(Anchor { at, revision });
+        }
+    }
+
+    /// Returns the counter of revisions, or `None` if they have not begun.
+    pub fn counter(&self) -> Result<Option<Counter>, Fault> {
+        let newer = self.overlay.rows.get(COUNTER_KEY);
+        Counter::of(newer.map_or(&self.stored_counter, |row| &row.value).clone())
     }
 
     /// Sets and removes auxiliary rows, and the marks that follow from them.
@@ -566,7 +601,7 @@ impl Live {
             }
         }
         let mut buffer = Vec::new();
-        for (key, cell) in &overlay.kv {
+        for (key, cell) in overlay.kv.iter() {
             let row = cell.as_ref().map(|cell| cell.encode(&mut buffer));
             each(Table::Kv, key.as_bytes(), row);
         }
@@ -614,6 +649,12 @@ impl Overlay {
             let row = AuxiliaryRowState { stored, value };
             self.rows.insert(key.to_vec(), row);
         }
+    }
+
+    /// Returns the rows of the new anchors.
+    pub fn anchor_rows(&self) -> impl Iterator<Item = (Vec<u8>, [u8; 8])> {
+        let keys = self.anchors.iter();
+        keys.flat_map(|(key, anchors)| anchors.iter().map(|anchor| anchor.row(key)))
     }
 
     /// Adds the changed rows to `batch`, and updates the checksum of their table.

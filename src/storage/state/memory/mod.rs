@@ -7,11 +7,13 @@
 //! | `transfer_index.rs` | the transfers since the last index flush |
 //! | `filter.rs` | Bloom filters over the ids of older transfers |
 //! | `cache.rs` | the bounded cache for keys and account ids |
+//! | `key_counts.rs` | the numbers of keys in ranges that readers have counted |
 //! | `lease_rows.rs` | a copy of the auxiliary rows of leases |
 
 pub mod accounts;
 pub mod cache;
 pub mod filter;
+pub mod key_counts;
 pub mod lease_rows;
 pub mod live;
 pub mod transfer_index;

@@ -8,18 +8,18 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use quorate_machine::rows::LedgerRow;
-use quorate_machine::{Changed, Fault, KeyRange, Position, Record};
+use quorate_machine::{Changed, Fault, Position, Record};
 
-use super::keys::KeyChange;
+use super::links::{KeyChange, PastError};
 use super::{AccountRow, At, TransferRow, View};
 use crate::state::archive::rows::{StubRows, after};
 use crate::state::core::Core;
 use crate::state::db::journal::Chunk;
 use crate::state::db::layout::journal_key;
-use crate::state::db::{Range, Table};
+use crate::state::db::{Caching, Range, Table};
 
 /// A read ends with the entry in which it has passed this many bytes of records.
-const PART_BYTES: usize = 256 << 10;
+pub const PART_BYTES: usize = 256 << 10;
 
 /// A change of the state. Ledgers, accounts and transfers are as they are when the change is read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,15 +47,6 @@ pub type StateChanges = At<Vec<(Position, StateChange)>>;
 pub type Each<'a> = dyn FnMut(Position, Record<'_>) -> Result<(), Fault> + 'a;
 
 impl View {
-    /// Returns the next changes of keys after the entry at `index`, or `None` if this node has
-    /// archived the next entry. This call may wait for the disk.
-    pub fn key_changes(&self, index: u64) -> Result<Option<StateChanges>, Fault> {
-        let mut value = Vec::new();
-        let mut each = |at, change| value.push((at, StateChange::Key(change)));
-        let last = self.next_changes([index, u64::MAX], &KeyRange::prefix(""), &mut each)?;
-        Ok(last.map(|index| At { index, value }))
-    }
-
     /// Returns the next changes of the ledger after the entry at `index`. Refused transfers are left out. This call may wait for the disk.
     ///
     /// # Errors
@@ -106,7 +97,10 @@ impl View {
             }
             Ok(())
         };
-        let index = match self.core.follow_retained([index, u64::MAX], &mut each)? {
+        let retained =
+            self.core
+                .follow_retained([index, u64::MAX], PART_BYTES, Caching::Fill, &mut each)?;
+        let index = match retained {
             Some(last) => last,
             None => self.core.follow_archived(index, &mut each)?,
         };
@@ -141,12 +135,32 @@ impl View {
 }
 
 impl Core {
-    /// Calls `each` with the records of the next entries after `index` and up to `last`. Returns
-    /// the log index of the last of these entries. Returns `None` instead if the next entry is
-    /// archived.
-    pub fn follow_retained(
+    /// Does the same as [`Core::follow_retained`] for readers of keys, which need no chunk twice.
+    pub(super) fn follow_keys(
         &self,
         [index, last]: [u64; 2],
+        bytes_max: usize,
+        each: &mut dyn FnMut(Position, &Record<'_>),
+    ) -> Result<u64, PastError> {
+        if index >= last {
+            return Ok(index);
+        }
+        let mut each = |at, record: Record<'_>| {
+            each(at, &record);
+            Ok(())
+        };
+        let reached = self.follow_retained([index, last], bytes_max, Caching::Bypass, &mut each)?;
+        reached.ok_or(PastError::Truncated)
+    }
+
+    /// Calls `each` with the records of the next entries after `index` and up to `last`. Returns
+    /// the log index of the last of these entries. Returns `None` instead if the next entry is
+    /// archived. The read ends with the entry in which it has passed `bytes_max` bytes of the table.
+    fn follow_retained(
+        &self,
+        [index, last]: [u64; 2],
+        bytes_max: usize,
+        caching: Caching,
         each: &mut Each<'_>,
     ) -> Result<Option<u64>, Fault> {
         let (applied, end, recent) = {
@@ -163,9 +177,8 @@ impl Core {
         };
         let damaged = |what: String| self.db.damaged(Table::Journal, what);
         let [from, to] = [index + 1, end.max(index + 1)].map(|index| journal_key(index, 0));
-        let mut rows = self
-            .db
-            .rows(Table::Journal, Range::from(&from).to(&to), None);
+        let range = Range::from(&from).to(&to).caching(caching);
+        let mut rows = self.db.rows(Table::Journal, range, None);
         // A cursor keeps the rows that existed when it was created, and the floor rises before rows are deleted.
         if index < self.floor() {
             return Ok(None);
@@ -177,7 +190,8 @@ impl Core {
                 each(at, Record::decode(record).map_err(damaged)?)?;
             }
             bytes += value.len();
-            if chunk.last && bytes >= PART_BYTES {
+            self.counters.read_cost.add(value.len() as u64);
+            if chunk.last && bytes >= bytes_max {
                 return Ok(Some(chunk.index));
             }
         }

@@ -11,12 +11,19 @@
 //! | `mod.rs` | ledgers, accounts, stored replies, and the types of the results |
 //! | `transfers.rs` | single transfers, and the transfer lists of accounts |
 //! | `search.rs` | transfers by ledger, time and metadata |
-//! | `keys.rs` | keys and leases, now and in the past |
+//! | `keys.rs` | single keys and leases |
+//! | `key_ranges.rs` | scans and counts of keys, now and in the past |
+//! | `key_history.rs` | the changes of a key or a range |
+//! | `key_snapshot.rs`, `links.rs` | the sources of these two: rows with anchors, and linked changes |
 //! | `changes.rs` | changes in the order of the log, for watches and the feed |
 //! | `retention.rs` | retention limits, periods, and the next truncation |
 
 pub mod changes;
+pub mod key_history;
+pub mod key_ranges;
+mod key_snapshot;
 pub mod keys;
+pub mod links;
 pub mod retention;
 pub mod search;
 pub mod transfers;

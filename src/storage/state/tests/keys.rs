@@ -84,7 +84,7 @@ fn command(random: &mut Workload, index: u64) -> Command<'static> {
     })
 }
 
-fn apply(state: &State, memory: &mut Memory, body: Vec<u8>) {
+pub(super) fn apply(state: &State, memory: &mut Memory, body: Vec<u8>) {
     let index = memory.applied() + 1;
     let wanted = memory.apply(index, &body).unwrap().replies;
     let id = LogId {
@@ -100,7 +100,7 @@ fn apply(state: &State, memory: &mut Memory, body: Vec<u8>) {
 }
 
 /// Returns the keys at `when`, from all records since the beginning.
-fn replayed(memory: &Memory, when: When) -> Vec<KvRow> {
+pub(super) fn replayed(memory: &Memory, when: When) -> Vec<KvRow> {
     let mut keys = BTreeMap::new();
     for (at, bytes) in memory.journal() {
         let (key, revision, row) = match Record::decode(bytes).unwrap() {

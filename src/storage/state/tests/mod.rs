@@ -22,6 +22,8 @@ mod checkpoints;
 mod crashes;
 mod damage;
 mod journal_reader;
+mod key_costs;
+mod key_history;
 mod keys;
 mod pages;
 mod reads;

@@ -11,6 +11,7 @@
 //! |---|---|
 //! | ledgers, accounts and their ids, ids of transfers | these rows never change, so the checksum of all expected rows is enough |
 //! | keys, idempotency keys and auxiliary rows | with a short hash of each expected row |
+//! | anchors of keys | with the checksum of all expected rows, for the entries that have anchors |
 //! | transfer lists of accounts, filters over transfer ids | with a hash over the expected content in its order |
 //! | transfer lists of metadata | with the checksum of all expected positions, because there can be a transfer list for each transfer |
 //!
@@ -53,7 +54,7 @@ use super::db::layout::{
 };
 use super::db::meta::Floor;
 use super::db::table_checksum::{Seed, TableChecksum};
-use super::db::{Db, Range, Table, table_checksum};
+use super::db::{Db, Range, Table, anchors, table_checksum};
 use super::handle::State;
 use super::load::{Stamps, load};
 use super::memory::accounts::slot;
@@ -190,6 +191,7 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     let is_sum_wrong = rebuilt.report.problem_count > found;
     rebuilt.report.keys = rebuilt.compare_rows(Table::Kv)?;
     rebuilt.compare_rows(Table::KeyedCommand)?;
+    rebuilt.compare_anchors()?;
     rebuilt.compare_kept_replies()?;
     rebuilt.compare_transfer_lists()?;
     rebuilt.compare_filter()?;
@@ -288,6 +290,8 @@ struct Rebuilt<'a> {
     list: Vec<Sequence>,
     /// Checksum of the journal positions in the transfer lists of metadata.
     pairs: TableChecksum,
+    /// Checksum of the anchors of keys.
+    anchors: TableChecksum,
     /// Expected filter segments over the ids of the transfers in the tables. Each segment has the same size as the stored one.
     segments: Vec<FilterSegment>,
     /// Hashes of the ids in the last filter segment.
@@ -320,6 +324,7 @@ impl<'a> Rebuilt<'a> {
             },
             list: Vec::new(),
             pairs: TableChecksum::default(),
+            anchors: TableChecksum::default(),
             segments: Vec::new(),
             segment_ids: Sequence::default(),
             gaps: Vec::new(),
@@ -572,7 +577,19 @@ impl<'a> Rebuilt<'a> {
             let (key, value) = (auxiliary_row_key(key), row.value.as_deref());
             set(Table::KeyedCommand, &key, value);
         }
+        if index > self.stamps.anchored_after {
+            for (key, value) in self.live.overlay.anchor_rows() {
+                self.anchors.add(self.live.seed.row(&key, &value));
+            }
+        }
         self.live.overlay = Overlay::default();
+    }
+
+    fn compare_anchors(&mut self) -> Result<(), Fault> {
+        let after = self.stamps.anchored_after.max(self.stamps.floor.index);
+        let found = anchors::checksum(self.db, self.live.seed, after)?;
+        self.report.compare("anchors of keys", found, self.anchors);
+        Ok(())
     }
 
     /// Notes the expected rows of a transfer in the tables, or looks for it in memory if it is not in the tables yet.

@@ -19,13 +19,14 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::store::KeyVisitor;
 use quorate_machine::timers::Upcoming;
 use quorate_machine::{
-    Account, AccountRef, AuxiliaryRow, Fault, KeyRange, KvMeta, Ledger, NewTransfer, OldReply,
-    Outcome, Past, Position, Record, Reply, RowChange, Store, StoredReply, since, timers,
+    Account, AccountRef, AuxiliaryRow, COUNTER_KEY, Fault, KeyRange, KvMeta, Ledger, NewTransfer,
+    OldReply, Outcome, Past, Position, Record, Reply, RowChange, Store, StoredReply, since, timers,
 };
 
 use super::index_flush::Flusher;
 use super::key_scan::KeyScanner;
 use crate::state::core::{ApplierState, Core};
+use crate::state::db::anchors::Anchored;
 use crate::state::db::journal::EntryRows;
 use crate::state::db::layout::{IdKey, KvCell};
 use crate::state::db::meta::{AppliedRow, MembershipRow, Origin, Tallies};
@@ -38,6 +39,8 @@ use crate::{Kind, LogEntry};
 
 /// Approximate memory that an entry takes in the overlay in addition to its records, in bytes. Entries without records must count, too.
 const ENTRY_BYTES: usize = 128;
+/// Maximum size of a buffer for records that is kept for the next entries, in bytes.
+const SPARE_BYTES_MAX: usize = 8 << 20;
 
 impl State {
     /// Applies `entries` in order, and writes the results to the database once enough of them have accumulated. Returns one `Vec<Reply>` for each entry, which contains
@@ -77,9 +80,13 @@ impl State {
             }
         }
         let applied = core.check().and_then(|()| {
-            let each = entries
-                .iter()
-                .map(|entry| core.apply_one(&mut writer, entry));
+            let each = entries.iter().map(|entry| {
+                // The entries before this one can have copied large values, however small they are.
+                if core.read()?.overlay.bytes >= core.tuning.batch_bytes_max {
+                    wait_for_disk(|| core.write_out(&mut writer))?;
+                }
+                core.apply_one(&mut writer, entry)
+            });
             each.collect()
         });
         Some(applied.map_err(|fault| core.fail(fault)))
@@ -270,6 +277,7 @@ impl Core {
                 meta::put(&mut batch, &writer.tallies);
             }
             let journal_bytes = put_journal(&mut batch, &live.overlay);
+            put_anchors(&mut batch, &live);
             if !live.overlay.replies.in_order.is_empty() {
                 meta::put(&mut batch, &live.replies.row);
             }
@@ -315,7 +323,8 @@ impl Core {
         let overlay = {
             let mut live = self.write()?;
             let mut overlay = std::mem::take(&mut live.overlay);
-            for ((key, cell), hash) in std::mem::take(&mut overlay.kv).into_iter().zip(hashes) {
+            let cells = Arc::unwrap_or_clone(std::mem::take(&mut overlay.kv));
+            for ((key, cell), hash) in cells.into_iter().zip(hashes) {
                 match cell {
                     Some(cell) => live.keys.set(&key, Held::new(cell, hash)),
                     None => live.keys.remove(&key),
@@ -325,6 +334,9 @@ impl Core {
                 if row.value != row.stored {
                     live.leases.set(key, row.value.as_deref());
                 }
+            }
+            if let Some(row) = overlay.rows.remove(COUNTER_KEY) {
+                live.stored_counter = row.value;
             }
             // Under the same lock, so that no reader puts an older row into the cache.
             let applied = self.applied.lock().log_id;
@@ -341,6 +353,7 @@ impl Core {
                 .entries
                 .into_values()
                 .filter_map(Arc::into_inner)
+                .filter(|rows| rows.bytes() <= SPARE_BYTES_MAX)
                 .take(2),
         );
         writer.spare.truncate(2);
@@ -371,6 +384,15 @@ fn put_rows(batch: &mut DbBatch<'_>, live: &Live, tallies: &mut Tallies) -> Vec<
         }
     });
     hashes
+}
+
+/// Adds the new anchors to `batch`, and the row that says for which entries they are complete.
+fn put_anchors(batch: &mut DbBatch<'_>, live: &Live) {
+    for (key, value) in live.overlay.anchor_rows() {
+        batch.put(Table::Meta, &key, &value);
+    }
+    let (after, last) = (live.anchored_after, live.index);
+    meta::put(batch, &Anchored { after, last });
 }
 
 /// Adds the journal rows of the overlay to `batch`. Returns the size of these rows in bytes.

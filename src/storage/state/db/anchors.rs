@@ -1,0 +1,162 @@
+//! The index of *anchors*: changes of keys at which a reader can enter the past of a key.
+//!
+//! Each change in the journal links to the write that it replaced. No link leads to a removal, so
+//! every removal is an anchor. Every [`VERSIONS_APART`]th version is one, too, which limits the
+//! number of links between any change and the next anchor or the present row.
+//!
+//! The rows are in [`Table::Meta`], where older releases ignore them. They are no part of the digest.
+//! [`Anchored`] says for which entries they are complete.
+
+use quorate_machine::{ACCESS_KEY, Fault, Position, Record};
+use serde::{Deserialize, Serialize};
+
+use super::layout::take;
+use super::meta::{self, MetaRow};
+use super::table_checksum::{Seed, TableChecksum};
+use super::{Db, Range, Row, Table};
+
+/// Number of writes to a key from one anchor to the next. It is part of the stored format.
+pub const VERSIONS_APART: u64 = 64;
+/// First byte of the key of each row. All other rows of the table come earlier.
+const PREFIX: u8 = b'~';
+/// Approximate size of a batch that deletes rows, in bytes.
+const TRIM_BYTES: usize = 256 << 10;
+
+/// The entries whose changes all have their links and anchors. This row is written in the same
+/// batch as the journal records.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Anchored {
+    /// Log index before the first of these entries.
+    pub after: u64,
+    /// Log index of the last one.
+    pub last: u64,
+}
+
+impl MetaRow for Anchored {
+    const KEY: &'static str = "anchored";
+}
+
+/// Returns the log index after which `db` has all anchors. Its last entry is at `applied`.
+pub fn complete_after(db: &Db, applied: u64) -> Result<u64, Fault> {
+    Ok(match meta::get::<Anchored>(db)? {
+        Some(row) if row.last == applied => row.after,
+        // An older release has applied the last entries.
+        _ => applied,
+    })
+}
+
+/// A change of a key that clients can see, without its value.
+#[derive(Clone, Copy, Debug)]
+pub struct ChangeSummary<'a> {
+    pub key: &'a str,
+    /// At most 1 if revisions had not begun.
+    pub revision: u64,
+    /// New version of the key, unless it was removed.
+    pub version: Option<u64>,
+}
+
+impl<'a> ChangeSummary<'a> {
+    /// Returns the change in `record`, if there is one.
+    #[inline]
+    pub fn of(record: &Record<'a>) -> Option<ChangeSummary<'a>> {
+        let (key, revision, version) = match record {
+            Record::KvPut(put) => (put.key, put.meta.revisions.modified, Some(put.meta.version)),
+            Record::KvDeleted { key, revision, .. } => (*key, *revision, None),
+            _ => return None,
+        };
+        (key != ACCESS_KEY).then_some(ChangeSummary {
+            key,
+            revision,
+            version,
+        })
+    }
+
+    /// Returns whether the record names the write that it replaced, if there was one.
+    #[inline]
+    pub fn is_linked(&self) -> bool {
+        self.revision > 1
+    }
+
+    /// Returns whether the index has a row for this change, provided that it is linked.
+    #[inline]
+    pub fn is_anchor(&self) -> bool {
+        self.version
+            .is_none_or(|version| version.is_multiple_of(VERSIONS_APART))
+    }
+}
+
+/// The journal position and the revision of a change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Anchor {
+    pub at: Position,
+    pub revision: u64,
+}
+
+impl Anchor {
+    /// Returns the row for this anchor of `key`.
+    pub fn row(&self, key: &str) -> (Vec<u8>, [u8; 8]) {
+        (row_key(key, self.at), self.revision.to_le_bytes())
+    }
+
+    /// Decodes a row of `db`.
+    pub fn read(db: &Db, row: Row<'_>) -> Result<(String, Anchor), Fault> {
+        db.intact(Table::Meta, "of an anchor", Anchor::parse(row))
+    }
+
+    fn parse((row_key, value): Row<'_>) -> Option<(String, Anchor)> {
+        let mut parts = row_key
+            .strip_prefix(&[PREFIX])?
+            .splitn(2, |byte| *byte == 0);
+        let key = parts.next()?.iter().map(|byte| byte - 1).collect();
+        let mut rest = parts.next()?;
+        let at = Position {
+            index: u64::from_be_bytes(*take(&mut rest)?),
+            record: u32::from_be_bytes(rest.try_into().ok()?),
+        };
+        let revision = u64::from_le_bytes(value.try_into().ok()?);
+        Some((String::from_utf8(key).ok()?, Anchor { at, revision }))
+    }
+}
+
+/// Returns the bound between the rows of the keys below `key` and all other rows.
+///
+/// Each byte is raised by one, so that a zero can end the key without changing the order. UTF-8
+/// does not use the highest bytes.
+pub fn bound(key: &[u8]) -> Vec<u8> {
+    let raised = key.iter().map(|byte| byte.saturating_add(1));
+    std::iter::once(PREFIX).chain(raised).collect()
+}
+
+/// Returns the key of the row for an anchor of `key` at this position.
+pub fn row_key(key: &str, at: Position) -> Vec<u8> {
+    let (index, record) = (at.index.to_be_bytes(), at.record.to_be_bytes());
+    [&bound(key.as_bytes())[..], &[0], &index, &record].concat()
+}
+
+/// Deletes the anchors of the entries up to `floor`.
+pub fn trim(db: &Db, floor: u64) -> Result<(), Fault> {
+    let mut batch = db.batch();
+    let mut rows = db.rows(Table::Meta, Range::whole(&[PREFIX]), None);
+    while let Some((key, value)) = rows.next()? {
+        let (_, anchor) = Anchor::read(db, (key, value))?;
+        if anchor.at.index <= floor {
+            batch.delete(Table::Meta, key);
+        }
+        if batch.bytes() >= TRIM_BYTES {
+            db.write(std::mem::replace(&mut batch, db.batch()))?;
+        }
+    }
+    db.write(batch)
+}
+
+/// Returns the checksum of the anchors after the entry at `index`. Damaged rows count, too.
+pub fn checksum(db: &Db, seed: Seed, index: u64) -> Result<TableChecksum, Fault> {
+    let mut sum = TableChecksum::default();
+    let mut rows = db.rows(Table::Meta, Range::whole(&[PREFIX]), None);
+    while let Some((key, value)) = rows.next()? {
+        if Anchor::parse((key, value)).is_none_or(|(_, anchor)| anchor.at.index > index) {
+            sum.add(seed.row(key, value));
+        }
+    }
+    Ok(sum)
+}
