@@ -56,7 +56,7 @@ pub use handle::State;
 pub use options::StateOptions;
 pub use read::changes::{StateChange, StateChanges};
 pub use read::key_history::KeyLog;
-pub use read::key_ranges::{Counted, KvPage, When};
+pub use read::key_ranges::{CountedKeys, KvPage, When};
 pub use read::keys::LeaseRow;
 pub use read::links::{KeyChange, Recalled};
 pub use read::search::{Part, Query};

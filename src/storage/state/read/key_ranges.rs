@@ -42,7 +42,7 @@ pub struct KvPage {
 
 /// The result of a scan that also counts the keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Counted {
+pub struct CountedKeys {
     /// The present revision, or 1 if revisions have not begun.
     pub revision: u64,
     /// Number of keys in the whole range, or `None` if there were too many to count.
@@ -362,9 +362,9 @@ impl View {
         when: When,
         steps_max: u64,
         each: &mut dyn FnMut(KvRow) -> bool,
-    ) -> Recalled<At<Counted>> {
+    ) -> Recalled<At<CountedKeys>> {
         self.read_range(range, when, |read| {
-            Ok(Counted {
+            Ok(CountedKeys {
                 revision: read.newest.unwrap_or(1),
                 count: read.count(steps_max, each)?,
             })
