@@ -50,7 +50,7 @@ pub fn apply_in_term<S: Store>(
     let wrong = |what: String| Fault::new(format!("log entry {index}: {what}"));
     let entry = entry::Entry::parse(bytes).map_err(wrong)?;
     let time_ns = log_time(last_time_ns, entry.stamp_ns).map_err(wrong)?;
-    let mut reviser = Reviser::new(index, time_ns);
+    let mut reviser = Reviser::new(index, time_ns, entry.saves_space);
     cluster_version::raise(store, &mut reviser, entry.level)?;
     timers::fire_due(store, &mut reviser, term, last_time_ns, entry.count)?;
     let mut replies =

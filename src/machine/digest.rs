@@ -42,7 +42,7 @@ impl Chain {
     /// Adds the next encoded record of the entry.
     #[inline]
     pub fn record(&mut self, bytes: &[u8]) {
-        let len = u32::try_from(bytes.len()).expect("the largest record is a little over 1 MiB");
+        let len = u32::try_from(bytes.len()).expect("a record is far below 4 GiB");
         self.gathered.extend_from_slice(&len.to_le_bytes());
         self.gathered.extend_from_slice(bytes);
         if self.gathered.len() >= GATHERED_LEN {

@@ -1,7 +1,7 @@
 //! Encoding of a log entry: a header, followed by the commands of any number of clients. The leader encodes an entry
 //! once. The same bytes are then written to the log, sent to the other nodes and applied.
 //!
-//! The header has little-endian numbers: format version u8, version of the rules u8, reserved u16 (0), number of
+//! The header has little-endian numbers: format version u8, version of the rules u8, flags u16, number of
 //! commands u32, time set by the leader u64 (nanoseconds since 1970). After the header, each command has its length u32
 //! and its bytes: see [`super::commands`].
 //!
@@ -14,7 +14,8 @@
 mod tests;
 
 use super::bytes::{DecodeError, Reader};
-use super::commands::Command;
+use super::commands::{Command, revision_of_time};
+use super::since;
 
 /// Version of the layout of an entry.
 pub const FORMAT: u8 = 1;
@@ -33,6 +34,8 @@ pub const CLUSTER_VERSION: u8 = 4;
 pub const ENTRY_LEN_MAX: usize = 4 << 20;
 /// Length of the header, which precedes the first command, in bytes.
 pub const HEADER_LEN: usize = 16;
+/// The only flag of the header: see [`save_space`]. The other bits are reserved.
+const SAVES_SPACE: u16 = 1;
 
 /// Appends one command to `out` in the form that log entries contain: its length, and then its bytes.
 ///
@@ -58,6 +61,16 @@ pub fn write_header(entry: &mut [u8], count: u32, stamp_ns: u64) {
     entry[8..16].copy_from_slice(&stamp_ns.to_le_bytes());
 }
 
+/// Marks a complete `entry` as proposed while the disk of the leader is nearly full. It then copies
+/// no large values, so that deleting them frees space. `cluster_version` is that of the state.
+pub fn save_space(entry: &mut [u8], cluster_version: u8) {
+    // Earlier versions have neither such copies nor the flag.
+    if cluster_version >= since::LARGE_COPIES {
+        entry[1] = entry[1].max(since::LARGE_COPIES);
+        entry[2..4].copy_from_slice(&SAVES_SPACE.to_le_bytes());
+    }
+}
+
 /// Builds the entry that raises the cluster version. It has no commands. Only the leader proposes
 /// it, once every member knows the new cluster version.
 pub fn switch(version: u8) -> Vec<u8> {
@@ -70,9 +83,10 @@ pub fn switch(version: u8) -> Vec<u8> {
 /// the revisions continue above those of the old cluster, and raises the cluster version as far as
 /// this needs. `now_ns` is the time in nanoseconds since 1970.
 pub fn new_epoch(now_ns: u64) -> Vec<u8> {
-    // The same backup can be restored twice, so a fixed step would repeat revisions. No cluster takes a revision each microsecond, and
-    // clients with floating-point numbers can represent this count exactly.
-    let command = Command::SkipRevisions { to: now_ns / 1000 };
+    // The same backup can be restored twice, so a fixed step would repeat revisions.
+    let command = Command::SkipRevisions {
+        to: revision_of_time(now_ns),
+    };
     let version = command.level();
     let mut entry = assemble(&[command], 0);
     entry[1] = version;
@@ -101,6 +115,8 @@ pub struct Entry<'a> {
     pub level: u8,
     /// Number of commands. [`Entry::parse`] has checked that the entry is long enough for this number.
     pub count: u32,
+    /// Set by [`save_space`].
+    pub(crate) saves_space: bool,
     body: &'a [u8],
 }
 
@@ -125,7 +141,9 @@ impl<'a> Entry<'a> {
                 "entry needs rules version {version}, but this node supports version {CLUSTER_VERSION}: {remedy}"
             ));
         }
-        if reader.u16("reserved")? != 0 {
+        let flags = reader.u16("reserved")?;
+        let saves_space = flags == SAVES_SPACE && version >= since::LARGE_COPIES;
+        if flags != 0 && !saves_space {
             return Err("reserved bytes of the entry header are not zero".to_owned());
         }
         let count = reader.u32("command count")?;
@@ -142,6 +160,7 @@ impl<'a> Entry<'a> {
             stamp_ns,
             level: version,
             count,
+            saves_space,
             body,
         })
     }

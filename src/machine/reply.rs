@@ -216,8 +216,9 @@ pub enum Rejection {
     FutureRevision,
     /// The client owns [`LEASES_MAX`](super::LEASES_MAX) leases.
     TooManyLeases,
-    /// The transaction needs more work than its [`Effort`](super::Effort) or the rest of its entry allows. It can succeed in another entry,
-    /// so this refusal is not stored under the idempotency key.
+    /// The transaction needs more work than its [`Effort`](super::Effort) or the rest of its entry allows,
+    /// or the entry has no room to copy the value that a put or a delete replaces. The command can
+    /// succeed in another entry, so this refusal is not stored under the idempotency key.
     Deferred,
 }
 

@@ -18,11 +18,17 @@ pub const KEYS_FROM: u8 = 4;
 pub const SELECT: u8 = 4;
 /// [`Command::SkipRevisions`](crate::Command::SkipRevisions).
 pub const SKIP_REVISIONS: u8 = 4;
+/// [`KeyCommand::RaiseRevision`](crate::KeyCommand::RaiseRevision).
+pub const RAISE_REVISION: u8 = 4;
+/// Values of up to [`LARGE_VALUE_LEN_MAX`](crate::LARGE_VALUE_LEN_MAX) bytes.
+pub const LARGE_VALUES: u8 = 4;
 /// One change of all postings of a transaction.
 pub const TRANSACTION_CHANGES: u8 = 4;
 /// Transactions of keys have a budget of work.
 pub(crate) const WORK_BUDGET: u8 = 4;
 /// The end of a lease has a budget of work, and a revocation reports whether keys are left.
 pub(crate) const BOUNDED_LEASE_ENDS: u8 = 4;
+/// Replaced values of any length are copied, unless their entry saves space.
+pub(crate) const LARGE_COPIES: u8 = 4;
 /// The time up to the first entry of a new leader is not lease time.
 pub(crate) const STANDSTILL_AT_ELECTION: u8 = 4;

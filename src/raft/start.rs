@@ -219,8 +219,15 @@ where
     // These tasks propose commands, and ticks when something ends by itself.
     let clock = Arc::new(LogClock::new(health.clocks.clone(), &raft, options));
     let counters = health.counters.clone();
-    let (queue, batching) =
-        batcher::new(raft.clone(), counters, log.clone(), clock.clone(), options);
+    let (queue, batching) = batcher::new(
+        raft.clone(),
+        counters,
+        log.clone(),
+        clock.clone(),
+        state.clone(),
+        health.space.clone(),
+        options,
+    );
     faults.supervise("batching", batching.run());
     let ticker = Arc::new(Ticker {
         raft: raft.clone(),

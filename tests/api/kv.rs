@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::locks::upgraded;
 use crate::nodes::{Nodes, run};
 
 #[test]
@@ -138,15 +139,16 @@ fn values_may_be_any_bytes_up_to_their_limit() {
         assert_eq!(nodes.put(1, "/v1/kv/empty", &[], "").await.status, 201);
         assert_eq!(nodes.get(1, "/v1/kv/empty").await.body, "");
 
+        upgraded(&nodes, None).await;
         let large = nodes
-            .ask(1, "PUT", "/v1/kv/large", &[], vec![b'x'; 1 << 20])
+            .ask(1, "PUT", "/v1/kv/large", &[], vec![b'x'; 3 << 19])
             .await;
         assert_eq!(large.status, 201, "{large:?}");
         let larger = nodes
-            .ask(1, "PUT", "/v1/kv/large", &[], vec![b'x'; (1 << 20) + 1])
+            .ask(1, "PUT", "/v1/kv/large", &[], vec![b'x'; (3 << 19) + 1])
             .await;
         assert_eq!(larger.problem(), (413, "body_too_large".to_owned()));
-        assert_eq!(larger.json()["limit"], 1 << 20);
+        assert_eq!(larger.json()["limit"], 3 << 19);
         let key = "k".repeat(1025);
         let refused = nodes.put(1, &format!("/v1/kv/{key}"), &[], "").await;
         assert_eq!(refused.problem(), (400, "invalid_value".to_owned()));

@@ -7,6 +7,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::cli::{file, quorate};
 use crate::holds::opened;
+use crate::locks::upgraded;
 use crate::nodes::{Nodes, run};
 use crate::permissions::create;
 
@@ -206,6 +207,25 @@ fn the_size_of_the_journal_includes_its_newest_entries() {
                 "{written}: {history}"
             );
         }
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn the_largest_value_passes_the_command_line_a_follower_and_a_backup() {
+    run(async {
+        let nodes = Nodes::formed(3).await;
+        upgraded(&nodes, None).await;
+        let follower = usize::try_from(nodes.leader().await % 3).unwrap();
+        let url = format!("http://{}", nodes.addresses[follower]);
+        let value = "v".repeat(3 << 19);
+        let (_dir, path) = file("value", &value);
+        output(&url, &format!("kv put large @{path}")).await;
+        for command in ["kv get large", "kv list -o json", "kv log large -o json"] {
+            assert!(output(&url, command).await.contains(&value), "{command}");
+        }
+        output(&url, &format!("backup save {path}.tar")).await;
+        output(&url, &format!("backup verify {path}.tar")).await;
         nodes.end().await;
     });
 }

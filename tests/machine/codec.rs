@@ -350,6 +350,9 @@ fn check_entry(bytes: &[u8]) -> Result<(), TestCaseError> {
         let mut again = entry::assemble(&commands, stamp_ns);
         // The damage can also have turned the entry into one that raises the cluster version.
         again[1] = Entry::parse(bytes).map_or(0, |entry| entry.level);
+        if bytes[2] != 0 {
+            entry::save_space(&mut again, bytes[1]);
+        }
         prop_assert_eq!(again, bytes);
         let _ = Memory::new().apply(1, bytes);
     } else {

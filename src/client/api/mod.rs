@@ -23,6 +23,8 @@ pub mod replication;
 #[doc(hidden)]
 pub mod retention;
 #[doc(hidden)]
+pub mod revision;
+#[doc(hidden)]
 pub mod schema;
 #[doc(hidden)]
 pub mod status;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_machine::{BATCH_LEN_MAX, VALUE_LEN_MAX};
+use quorate_machine::{BATCH_LEN_MAX, LARGE_VALUE_LEN_MAX};
 
 use crate::access::Need;
 
@@ -49,7 +49,7 @@ impl Default for Limits {
             uri_bytes_max: 8 << 10,
             body_bytes_max: 1 << 20,
             batch_body_bytes_max: 8 << 20,
-            value_bytes_max: VALUE_LEN_MAX,
+            value_bytes_max: LARGE_VALUE_LEN_MAX,
             batch_transfers_max: BATCH_LEN_MAX,
             page_bytes_max: 4 << 20,
             bodies_bytes_max: 256 << 20,

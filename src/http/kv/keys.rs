@@ -13,7 +13,7 @@ use quorate_client::api::kv::{DeleteBody, PutBody, Record};
 use quorate_client::api::schema;
 use quorate_machine::{
     ACCESS_KEY, Attach, Command, Compare, Done, Expect, KEY_LEN_MAX, KeyCommand, KeyRange,
-    KvDelete, KvPut, ModIndex, Op, Rejection, Relation, Reply, Target, VALUE_LEN_MAX,
+    KvDelete, KvPut, LARGE_VALUE_LEN_MAX, ModIndex, Op, Rejection, Relation, Reply, Target,
 };
 use quorate_raft::Written;
 use quorate_storage::state::{At, KvPage, When};
@@ -181,7 +181,7 @@ async fn put(app: &Shared, call: &ClientRequest) -> Result {
         expect,
     };
     let written = match lease {
-        None => write(app, call, &terms, Command::KvPut(put)).await,
+        None => write_plain(app, call, &terms, || Command::KvPut(put)).await,
         Some(lease) => Box::pin(put_leased(app, call, &terms, put, lease)).await,
     };
     let written = written.map_err(|error| error.check(|| check_url(call)))?;
@@ -211,6 +211,22 @@ async fn put(app: &Shared, call: &ClientRequest) -> Result {
     Ok(answer
         .header(header::ETAG, etag(modified, false))
         .header(VERSION, version.into()))
+}
+
+/// Writes a put or a delete, again if its entry had no room for a copy of the old value. Each entry
+/// executes its first such commands, and the deadline ends the attempts.
+async fn write_plain<'a>(
+    app: &Shared,
+    call: &ClientRequest,
+    terms: &Terms<'_>,
+    command: impl Fn() -> Command<'a>,
+) -> Result<Written> {
+    loop {
+        let written = write(app, call, terms, command()).await?;
+        if written.reply != Reply::Rejected(Rejection::Deferred) {
+            return Ok(written);
+        }
+    }
 }
 
 /// Reads the parameters `ttl` and `lease`.
@@ -272,8 +288,8 @@ async fn put_leased(
 async fn delete(app: &Shared, call: &ClientRequest) -> Result {
     let key = key(call)?;
     let (expect, terms) = write_condition(call, call.params(WRITE_PARAMS), "DELETE /v1/kv/{key}")?;
-    let command = Command::KvDelete(KvDelete { key: &key, expect });
-    let pending = write(app, call, &terms, command);
+    let command = || Command::KvDelete(KvDelete { key: &key, expect });
+    let pending = write_plain(app, call, &terms, command);
     let written = pending
         .await
         .map_err(|error| error.check(|| check_url(call)))?;
@@ -338,7 +354,7 @@ pub fn routes(limits: &Limits) -> Routes {
             .answers_also::<Indexed<Record>>(
                 200,
                 "The value.",
-                &[(BYTES, schema::bytes(VALUE_LEN_MAX))],
+                &[(BYTES, schema::bytes(LARGE_VALUE_LEN_MAX))],
             )
             .answers_in(304, "The client already has this value.", &[])
             .sends(&["ETag", "Kv-Version", "Kv-Create-Index"]),

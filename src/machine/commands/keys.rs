@@ -14,26 +14,39 @@ use std::ops::Bound;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::copies::Cause;
 use super::revisions::Reviser;
 use crate::bytes::{DecodeError, Reader};
 use crate::mutants::{self, Mutant};
 use crate::position::{self, Position};
-use crate::{Fault, Rejection, Reply, Store};
+use crate::{Fault, Rejection, Reply, Store, since};
 
 /// Maximum length of a key in the key-value store, in bytes.
 pub const KEY_LEN_MAX: usize = 1024;
-/// Maximum length of a value in the key-value store, in bytes (1 MiB).
+/// Maximum length of a value in the key-value store, in bytes (1 MiB), before cluster version 4.
 pub const VALUE_LEN_MAX: usize = 1 << 20;
+/// The same from cluster version 4 on (1.5 MiB). It is the default limit of a request to etcd.
+pub const LARGE_VALUE_LEN_MAX: usize = 3 << 19;
 /// The key under which the cluster keeps its access list (see `quorate_server`). Clients cannot read or write this key. Because it
 /// is an ordinary key for the state machine, every release can replicate it.
 pub const ACCESS_KEY: &str = "\0quorate.access";
+
+/// Returns the maximum length of a value at this cluster version, in bytes.
+#[inline]
+pub fn value_len_max(cluster_version: u8) -> usize {
+    if cluster_version >= since::LARGE_VALUES {
+        LARGE_VALUE_LEN_MAX
+    } else {
+        VALUE_LEN_MAX
+    }
+}
 
 /// Creates or replaces the value of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KvPut<'a> {
     /// The key: UTF-8 text of 1 to [`KEY_LEN_MAX`] bytes.
     pub key: &'a str,
-    /// The new value: any bytes, at most [`VALUE_LEN_MAX`].
+    /// The new value: any bytes, at most [`value_len_max`].
     pub value: &'a [u8],
     /// Condition on the current state of the key.
     pub expect: Expect,
@@ -259,8 +272,8 @@ pub struct KvPutRecord<'a> {
 impl<'a> KvPut<'a> {
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
         assert!(
-            self.value.len() <= VALUE_LEN_MAX,
-            "a value is at most {VALUE_LEN_MAX} bytes"
+            self.value.len() <= LARGE_VALUE_LEN_MAX,
+            "a value is at most {LARGE_VALUE_LEN_MAX} bytes"
         );
         encode_key(self.key, self.expect, out);
         out.extend_from_slice(self.value);
@@ -269,10 +282,10 @@ impl<'a> KvPut<'a> {
     pub(super) fn decode(reader: &mut Reader<'a>) -> Result<KvPut<'a>, DecodeError> {
         let (key, expect) = decode_key(reader)?;
         let value = reader.remainder();
-        if value.len() > VALUE_LEN_MAX {
+        if value.len() > LARGE_VALUE_LEN_MAX {
             let len = value.len();
             return Err(DecodeError::new(format!(
-                "value has {len} bytes, more than {VALUE_LEN_MAX}"
+                "value has {len} bytes, more than {LARGE_VALUE_LEN_MAX}"
             )));
         }
         Ok(KvPut { key, value, expect })
@@ -289,9 +302,19 @@ impl<'a> KvPut<'a> {
         if let Err(rejection) = check(self.expect, old) {
             return Ok(Reply::Rejected(rejection));
         }
+        if is_deferred(reviser, self.key, old) {
+            return Ok(Reply::Rejected(Rejection::Deferred));
+        }
         let revision = revise(store, reviser, self.key)?;
         let meta = KvMeta::after(old, at, revision);
-        reviser.change(store, revision, self.key, old, Some((meta, self.value)))?;
+        reviser.change(
+            store,
+            Cause::Plain,
+            revision,
+            self.key,
+            old,
+            Some((meta, self.value)),
+        )?;
         // A repeated command gets the stored reply, which must be equal.
         let revisions = Revisions::default();
         Ok(Reply::KvPut(KvMeta { revisions, ..meta }))
@@ -318,10 +341,19 @@ impl<'a> KvDelete<'a> {
             Ok(old) => old.modified,
             Err(rejection) => return Ok(Reply::Rejected(rejection)),
         };
+        if is_deferred(reviser, self.key, old) {
+            return Ok(Reply::Rejected(Rejection::Deferred));
+        }
         let revision = revise(store, reviser, self.key)?;
-        reviser.change(store, revision, self.key, old, None)?;
+        reviser.change(store, Cause::Plain, revision, self.key, old, None)?;
         Ok(Reply::KvDeleted { was })
     }
+}
+
+/// Returns true if the entry has no room for a copy of the `old` value. The access list gets none.
+#[inline]
+fn is_deferred(reviser: &Reviser, key: &str, old: Option<KvMeta>) -> bool {
+    reviser.copies.defers_plain() && old.is_some() && key != ACCESS_KEY
 }
 
 /// Takes the revision for a change of `key`. The access list takes none, because clients would see a gap.

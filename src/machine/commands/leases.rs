@@ -10,9 +10,10 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::copies::Cause;
 use super::revisions::{RECORDS_MAX, Reviser};
 use super::timers::{self, Clock, GAP_MAX_NS, Timer};
-use super::{Done, KeyRange, LEASES_MAX, ModIndex, Owner, Sender, cluster_version, work};
+use super::{Done, KeyRange, LEASES_MAX, ModIndex, Owner, Sender, work};
 use crate::mutants::{self, Mutant};
 use crate::{Fault, Rejection, Store, since};
 
@@ -221,7 +222,7 @@ pub(super) fn revoke<S: Store>(
     let now_ns = timers::now(store, Clock::Lease, reviser.time_ns)?;
     end(store, reviser, id, lease, now_ns)?;
     let mut results = vec![Done::Lease { id, ttl: lease.ttl }];
-    if cluster_version::of(store)? >= since::BOUNDED_LEASE_ENDS
+    if reviser.cluster_version(store)? >= since::BOUNDED_LEASE_ENDS
         && store.row(&lease_key(id))?.is_some()
     {
         results.push(Done::KeysLeft);
@@ -254,7 +255,7 @@ fn end<S: Store>(
     lease: Lease,
     now_ns: u64,
 ) -> Result<(), Fault> {
-    let is_bounded = cluster_version::of(store)? >= since::BOUNDED_LEASE_ENDS;
+    let is_bounded = reviser.cluster_version(store)? >= since::BOUNDED_LEASE_ENDS;
     let work_max = if is_bounded {
         work::ENDINGS_MAX
     } else {
@@ -307,8 +308,9 @@ fn end<S: Store>(
         return Ok(());
     }
     let revision = reviser.next(store)?;
-    keys.into_iter()
-        .try_for_each(|(key, old)| reviser.change(store, revision, key, Some(old), None))
+    keys.into_iter().try_for_each(|(key, old)| {
+        reviser.change(store, Cause::LeaseEnd, revision, key, Some(old), None)
+    })
 }
 
 /// Moves `key` from one lease to another. 0 stands for none.

@@ -17,7 +17,7 @@
 //! | change | 7, object u8 (0 account, 1 transfer, 2 account to reopen, 3 account to close, 4 all postings of a transaction), id length u8, id (with `/*` for object 4), for objects 1 and 4 the length u16 of its original metadata and this metadata, metadata |
 //! | set the retention | 8, age u64, entries u64, bytes u64 |
 //! | truncate | 9, last truncated log index u64 |
-//! | transaction of keys, lease or compaction | 10, then see `commands/txn.rs` |
+//! | transaction of keys, lease, compaction or raise of the revision | 10, then see `commands/txn.rs` |
 //! | the same with its sender and its effort | 11, then see `commands/txn.rs` |
 //! | skip revisions | 12, revision u64 |
 //!
@@ -29,6 +29,7 @@
 mod accounts;
 mod changes;
 pub(super) mod cluster_version;
+mod copies;
 mod holds;
 mod keys;
 mod leases;
@@ -44,6 +45,7 @@ mod work;
 
 pub use accounts::*;
 pub use changes::*;
+pub use copies::COPIED_LEN_MAX;
 pub use holds::*;
 pub use keys::*;
 pub use leases::*;
@@ -230,7 +232,8 @@ impl<'a> Command<'a> {
             Command::Keyed(once) => once.command.level(),
             Command::KeysFrom(_) => since::KEYS_FROM,
             Command::SkipRevisions { .. } => since::SKIP_REVISIONS,
-            Command::Keys(command) if command.ops().iter().any(Op::is_select) => since::SELECT,
+            Command::Keys(command) => command.level(),
+            Command::KvPut(put) if put.value.len() > VALUE_LEN_MAX => since::LARGE_VALUES,
             Command::Transfers(batch) if batch.iter().any(NewTransfer::is_step_or_posting) => {
                 since::HOLDS_AND_POSTINGS
             }
@@ -239,7 +242,6 @@ impl<'a> Command<'a> {
             Command::Cut { .. } if mutants::on(Mutant::CutWithOldMember) => entry::RULES,
             Command::Change(_) => since::CHANGES,
             Command::Window(_) | Command::Cut { .. } => since::RETENTION,
-            Command::Keys(_) => since::KEY_COMMANDS,
             Command::KvPut(_)
             | Command::KvDelete(_)
             | Command::CreateLedger(_)

@@ -7,7 +7,7 @@
 //! The past of keys is in the journal. The record of a change names the write that it replaces. That write leaves the journal first, so
 //! a copy of an old value precedes the change. Values that were written since the last *mark* need no copy, which keeps frequent writes
 //! cheap. A mark also tells readers where a revision is in the journal. The past is therefore complete from the oldest mark on, except
-//! for values that were too large for a copy.
+//! for values beyond the limits in `commands/copies.rs`.
 //!
 //! | key | value |
 //! |---|---|
@@ -16,9 +16,10 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::copies::{Cause, Copies};
 use super::owners::LeaseCounts;
 use super::work::Work;
-use super::{KvMeta, KvPutRecord, ModIndex, Revisions, leases};
+use super::{KvMeta, KvPutRecord, ModIndex, cluster_version, leases};
 use crate::mutants::{self, Mutant};
 use crate::{AuxiliaryRow, Fault, Record, Rejection, Store};
 
@@ -28,10 +29,6 @@ pub const COUNTER_KEY: &[u8] = b"r";
 const MARK: u8 = b'R';
 /// Minimum log time between two marks, in nanoseconds.
 const MARK_NS: u64 = 10_000_000_000;
-/// Maximum length of an old value that is copied, in bytes. Larger copies would let deletions fill a disk.
-pub const COPIED_LEN_MAX: usize = 16 << 10;
-/// Maximum length of all copies in one entry, in bytes.
-const COPIES_LEN_MAX: usize = 16 << 20;
 /// Number of records after which an entry accepts no further command that can change many keys.
 pub(super) const RECORDS_MAX: u32 = 500_000;
 /// Number of revisions that a restored cluster skips if the clock of its node is too far behind to give a higher revision.
@@ -125,15 +122,20 @@ impl Counter {
         }
     }
 
-    /// Continues at `revision` or above. Clients may know skipped revisions from the lost writes of the old cluster. All earlier revisions
-    /// therefore count as compacted, which makes these clients read their keys again.
+    /// Continues at `revision` or above. Clients may know the earlier revisions from another cluster,
+    /// so these count as compacted, which makes the clients read their keys again.
+    pub(super) fn raise_to(&mut self, revision: u64) {
+        self.revision = self.revision.max(revision);
+        self.compacted = self.compacted.max(revision);
+    }
+
+    /// Does the same after a restore, where lost writes may have taken further revisions.
     pub(super) fn skip_to(&mut self, revision: u64) {
-        self.revision = if revision > self.revision {
+        self.raise_to(if revision > self.revision {
             revision
         } else {
             self.revision.saturating_add(SKIPPED_WITHOUT_CLOCK)
-        };
-        self.compacted = self.revision;
+        });
     }
 
     /// Checks that the keys can be read at `revision`.
@@ -144,6 +146,13 @@ impl Counter {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns the revision with which a cluster continues if it is restored `time_ns` nanoseconds after
+/// 1970. No cluster takes a revision each microsecond, and clients with floating-point numbers can
+/// represent this count exactly.
+pub fn revision_of_time(time_ns: u64) -> u64 {
+    time_ns / 1000
 }
 
 /// Returns the key of the auxiliary row for a mark at `revision`.
@@ -164,7 +173,8 @@ pub(crate) struct Reviser {
     pub(super) time_ns: u64,
     /// The counter before the entry and now. Entries that change no key do not read it.
     counters: Option<[Option<Counter>; 2]>,
-    copies_len: usize,
+    cluster_version: Option<u8>,
+    pub(super) copies: Copies,
     pub(super) work: Work,
     pub(super) lease_counts: LeaseCounts,
 }
@@ -172,12 +182,13 @@ pub(crate) struct Reviser {
 impl Reviser {
     /// Begins the entry at `index`, whose log time is `time_ns`.
     #[inline]
-    pub(crate) fn new(index: u64, time_ns: u64) -> Reviser {
+    pub(crate) fn new(index: u64, time_ns: u64, saves_space: bool) -> Reviser {
         Reviser {
             index,
             time_ns,
             counters: None,
-            copies_len: 0,
+            cluster_version: None,
+            copies: Copies::new(saves_space),
             work: Work::default(),
             lease_counts: LeaseCounts::default(),
         }
@@ -190,6 +201,15 @@ impl Reviser {
             none => none.insert([Counter::of(store.row(COUNTER_KEY)?)?; 2]),
         };
         Ok(now)
+    }
+
+    /// Returns the cluster version. One read is enough, because an entry raises it first of all.
+    #[inline]
+    pub(super) fn cluster_version<S: Store>(&mut self, store: &mut S) -> Result<u8, Fault> {
+        match self.cluster_version {
+            Some(version) => Ok(version),
+            None => Ok(*self.cluster_version.insert(cluster_version::of(store)?)),
+        }
     }
 
     /// Lets revisions begin, unless they have. Returns the counter.
@@ -227,6 +247,7 @@ impl Reviser {
     pub(super) fn change<S: Store>(
         &mut self,
         store: &mut S,
+        cause: Cause,
         revision: Option<u64>,
         key: &str,
         old: Option<KvMeta>,
@@ -239,7 +260,7 @@ impl Reviser {
             leases::move_key(store, key, leases)?;
         }
         if let Some(meta) = old {
-            self.copy(store, key, meta)?;
+            self.copy(store, cause, key, meta)?;
         }
         if new.is_none()
             && let Some(revision) = revision
@@ -266,14 +287,22 @@ impl Reviser {
 
     /// Journals a copy of the value of `key`, if it is older than the last mark.
     #[inline]
-    fn copy<S: Store>(&mut self, store: &mut S, key: &str, meta: KvMeta) -> Result<(), Fault> {
+    fn copy<S: Store>(
+        &mut self,
+        store: &mut S,
+        cause: Cause,
+        key: &str,
+        meta: KvMeta,
+    ) -> Result<(), Fault> {
         let mark = self.counter(store)?.map_or(0, |counter| counter.mark);
-        let Revisions { modified, .. } = meta.revisions;
-        if modified >= mark || self.copies_len >= COPIES_LEN_MAX {
+        if meta.revisions.modified >= mark {
             return Ok(());
         }
-        if let Some(value) = store.kv_value(key, COPIED_LEN_MAX)? {
-            self.copies_len = self.copies_len.saturating_add(value.len());
+        let version = self.cluster_version(store)?;
+        if let Some(len_max) = self.copies.len_max(version, cause)
+            && let Some(value) = store.kv_value(key, len_max)?
+        {
+            self.copies.add(version, cause, value.len());
             store.append(&Record::KvWas(KvPutRecord {
                 key,
                 value: &value,

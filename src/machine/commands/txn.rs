@@ -19,8 +19,8 @@ use super::leases::{self, Purpose, TTL_MAX};
 use super::revisions::Reviser;
 use super::work::Allowance;
 use super::{
-    ACCESS_KEY, Effort, KEY_LEN_MAX, KeyRange, KvRow, ModIndex, Selection, Sender, VALUE_LEN_MAX,
-    cluster_version,
+    ACCESS_KEY, Effort, KEY_LEN_MAX, KeyRange, KvRow, LARGE_VALUE_LEN_MAX, ModIndex, Selection,
+    Sender, VALUE_LEN_MAX, revision_of_time,
 };
 use crate::bytes::{DecodeError, Reader};
 use crate::{Fault, Rejection, Reply, Store, since};
@@ -50,6 +50,8 @@ pub enum KeyCommand {
     Revoke(u64),
     /// Refuse reads before this revision from now on.
     Compact(u64),
+    /// Continue at this revision unless the present one is higher, and refuse reads before it.
+    RaiseRevision(u64),
 }
 
 /// A command for keys or leases, with the facts that the leader adds from cluster version 4 on.
@@ -231,8 +233,20 @@ impl Op {
         }
     }
 
-    pub(super) fn is_select(&self) -> bool {
-        matches!(self, Op::Select { .. })
+    /// Returns the cluster version that this operation needs.
+    fn level(&self) -> u8 {
+        match self {
+            Op::Select { .. } => since::SELECT,
+            Op::Put {
+                value: Some(value), ..
+            } if value.len() > VALUE_LEN_MAX => since::LARGE_VALUES,
+            Op::If(..)
+            | Op::Skip(_)
+            | Op::Put { .. }
+            | Op::Delete { .. }
+            | Op::Get { .. }
+            | Op::Recall(_) => since::KEY_COMMANDS,
+        }
     }
 
     fn check(&self) -> Result<(), String> {
@@ -250,9 +264,9 @@ impl Op {
         }
         if value
             .as_ref()
-            .is_some_and(|value| value.len() > VALUE_LEN_MAX)
+            .is_some_and(|value| value.len() > LARGE_VALUE_LEN_MAX)
         {
-            return Err(format!("a value has at most {VALUE_LEN_MAX} bytes"));
+            return Err(format!("a value has at most {LARGE_VALUE_LEN_MAX} bytes"));
         }
         match lease {
             Attach::Own(ttl) => check_ttl(*ttl),
@@ -310,7 +324,14 @@ impl KeyCommand {
             }
             KeyCommand::Txn(ops) => ops.iter().try_for_each(Op::check),
             KeyCommand::Grant { ttl, .. } => check_ttl(*ttl),
-            KeyCommand::Renew(_) | KeyCommand::Revoke(_) | KeyCommand::Compact(_) => Ok(()),
+            // No clock gives a higher revision, and this one is far from an overflow.
+            KeyCommand::RaiseRevision(to) if *to > revision_of_time(u64::MAX) => {
+                Err(format!("revision {to} is too high"))
+            }
+            KeyCommand::Renew(_)
+            | KeyCommand::Revoke(_)
+            | KeyCommand::Compact(_)
+            | KeyCommand::RaiseRevision(_) => Ok(()),
         }
     }
 
@@ -322,8 +343,18 @@ impl KeyCommand {
             KeyCommand::Grant { .. }
             | KeyCommand::Renew(_)
             | KeyCommand::Revoke(_)
-            | KeyCommand::Compact(_) => &[],
+            | KeyCommand::Compact(_)
+            | KeyCommand::RaiseRevision(_) => &[],
         }
+    }
+
+    /// Returns the cluster version that this command needs.
+    pub(super) fn level(&self) -> u8 {
+        if let KeyCommand::RaiseRevision(_) = self {
+            return since::RAISE_REVISION;
+        }
+        let levels = self.ops().iter().map(Op::level);
+        levels.max().unwrap_or(since::KEY_COMMANDS)
     }
 
     /// Returns true if the command can create keys or leases.
@@ -358,7 +389,7 @@ impl KeyCommand {
         let results = match *self {
             KeyCommand::Txn(ref ops) => {
                 let counter = *counter;
-                let allowance = if cluster_version::of(store)? >= since::WORK_BUDGET {
+                let allowance = if reviser.cluster_version(store)? >= since::WORK_BUDGET {
                     reviser.work.allow(effort)
                 } else {
                     Allowance::UNLIMITED
@@ -367,7 +398,7 @@ impl KeyCommand {
                 let planned = plan.make(ops);
                 reviser.work.add(effort, plan.allowance);
                 match planned {
-                    Ok(results) => plan.commit(reviser).map(|()| Ok(results))?,
+                    Ok(results) => plan.commit(reviser, effort).map(|()| Ok(results))?,
                     Err(Stop::Refused(rejection)) => Err(rejection),
                     Err(Stop::Failed(fault)) => return Err(fault),
                 }
@@ -389,6 +420,10 @@ impl KeyCommand {
                 counter.compacted = revision;
                 Vec::new()
             }),
+            KeyCommand::RaiseRevision(to) => {
+                counter.raise_to(to);
+                Ok(Vec::new())
+            }
         };
         let revision = reviser.begin(store)?.revision;
         Ok(results.map_or_else(Reply::Rejected, |results| Reply::Keys { revision, results }))

@@ -137,6 +137,7 @@ fn an_entry_of_another_version_is_refused() {
         (0, 9, "format"),
         (1, 9, "run a newer version"),
         (1, 1, "no release wrote"),
+        (2, 1, "reserved"),
         (2, 9, "reserved"),
         (3, 9, "reserved"),
     ] {
@@ -254,7 +255,7 @@ fn texts_that_break_their_grammar_are_refused() {
 
 #[test]
 fn the_longest_of_everything_is_read_back() {
-    let (key, value) = ("k".repeat(KEY_LEN_MAX), vec![7; VALUE_LEN_MAX]);
+    let (key, value) = ("k".repeat(KEY_LEN_MAX), vec![7; LARGE_VALUE_LEN_MAX]);
     let (id, metadata) = ("i".repeat(id::ID_LEN_MAX), "m".repeat(METADATA_LEN_MAX));
     let account = AccountRef::Id(&id);
     let longest = NewTransfer {
@@ -285,7 +286,7 @@ fn the_longest_of_everything_is_read_back() {
 
 #[test]
 fn a_value_beyond_its_limit_is_refused() {
-    let value = vec![7; VALUE_LEN_MAX];
+    let value = vec![7; LARGE_VALUE_LEN_MAX];
     let command = testing::put("k", &value);
     let mut bytes = assemble(&[command], 0).split_off(HEADER_LEN + 4);
     bytes.push(7);

@@ -5,13 +5,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_machine::{Command, entry};
+use quorate_machine::Command;
 use quorate_storage::state::State;
 use quorate_storage::{nanos, now};
 
 use crate::core::{DiskLevel, Faults, Options, blocking};
 use crate::health::Space;
-use crate::write::ticks::{self, Ticker};
+use crate::write::ticks::Ticker;
 
 /// Number of ticks between two rounds.
 const TICKS: u32 = 4;
@@ -81,9 +81,9 @@ impl ArchiveTask {
         {
             // After an outage, entries can be old when they are applied. A running export must still get its turn to read them.
             tokio::time::sleep(NOTICE).await;
-            let entry = entry::assemble(&[Command::Cut { last }], now_ns);
+            let commands = [Command::Cut { last }];
             // Without a majority, the answer may never come, and this node may have its own work meanwhile.
-            let _ = tokio::time::timeout(PAUSE, ticks::propose(&self.ticker.raft, entry)).await;
+            let _ = tokio::time::timeout(PAUSE, self.ticker.propose(&commands, now_ns)).await;
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Disks that fill up: what is refused meanwhile, who leads, and that all goes on when there is room again.
 
-use quorate_machine::testing;
+use quorate_machine::{entry, testing};
 
 use crate::core::{DiskLevel, Options, ReadLevel, SnapshotOptions, WriteError};
 use crate::start::Guards;
@@ -111,4 +111,31 @@ async fn with_little_room_the_log_keeps_no_tail() {
     })
     .await;
     assert_eq!(cluster.faults(), [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn entries_save_space_only_while_the_leader_has_little_room() {
+    let options = Options {
+        level: entry::CLUSTER_VERSION,
+        ..fast()
+    };
+    let cluster = Cluster::formed_with(1, options, Guards::ALL).await;
+    let leader = cluster.handle(1);
+    leader.finish_upgrade(soon()).await.unwrap();
+    let last_saves_space = || {
+        let log = &leader.node.log;
+        let last = log.state().last.unwrap().index;
+        let body = log.read(last..last + 1, MIB).unwrap().remove(0).body;
+        let mut marked = body.to_vec();
+        entry::save_space(&mut marked, entry::CLUSTER_VERSION);
+        marked == body
+    };
+    for (free, room) in [(LOW, DiskLevel::Low), (PLENTY, DiskLevel::Enough)] {
+        cluster.set_free(1, free);
+        cluster.wait_room(1, room).await;
+        leader.write(&testing::delete("k"), soon()).await.unwrap();
+        assert_eq!(last_saves_space(), room == DiskLevel::Low);
+        assert!(leader.node.ticker.propose(&[], 0).await);
+        assert_eq!(last_saves_space(), room == DiskLevel::Low);
+    }
 }

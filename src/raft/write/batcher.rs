@@ -15,7 +15,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use openraft::errors::{ClientWriteError, ForwardToLeader};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
@@ -25,11 +24,11 @@ use quorate_storage::log::Log;
 use quorate_storage::{LogId, now, watch};
 
 use crate::core::{
-    Commands, Counters, Member, Options, Types, WriteError, WriteStages, Written, blocking,
-    convert, times,
+    Commands, Counters, DiskLevel, Member, Options, Types, WriteError, WriteStages, Written,
+    blocking, convert, times,
 };
-use crate::health::LogClock;
-use crate::store::Raft;
+use crate::health::{LogClock, Space};
+use crate::store::{Raft, StateStore};
 use crate::write::queue::{Backlog, Limits, Queue, Ticket, Waiting, full_bytes};
 
 /// Maximum number of entries in flight that are not full, while answers arrive within [`SOON`]. Two are enough to keep the
@@ -85,6 +84,8 @@ pub struct Task {
     flushed: watch::Receiver<Option<LogId>>,
     in_flight: Arc<InFlight>,
     clock: Arc<LogClock>,
+    state: Arc<dyn StateStore>,
+    space: Space,
     options: Options,
 }
 
@@ -95,6 +96,8 @@ pub fn new(
     counters: Arc<Counters>,
     log: Log,
     clock: Arc<LogClock>,
+    state: Arc<dyn StateStore>,
+    space: Space,
     options: &Options,
 ) -> (Arc<Queue>, Task) {
     let queue = Queue::new(Limits::from(options));
@@ -106,6 +109,8 @@ pub fn new(
         log,
         in_flight: Arc::default(),
         clock,
+        state,
+        space,
         options: options.clone(),
     };
     (queue, task)
@@ -215,14 +220,17 @@ impl Task {
             let queued = proposed.saturating_duration_since(first.since);
             self.counters.queued.record(queued);
         }
-        let (batch, bytes) = assemble(batch, stamp_ns);
+        let (batch, mut bytes) = assemble(batch, stamp_ns);
+        if self.space.room() > DiskLevel::Enough {
+            entry::save_space(&mut bytes, self.state.level());
+        }
         let (responder, committed, result) =
             ProgressResponder::<Types, ClientWriteResult<Types>>::new();
         let commands = batch.len();
         self.in_flight.add(commands);
         let sent = self
             .raft
-            .client_write_ff(Commands(bytes), Some(responder))
+            .client_write_ff(Commands(bytes.into()), Some(responder))
             .await;
         let (queue, in_flight) = (self.queue.clone(), self.in_flight.clone());
         let counters = self.counters.clone();
@@ -253,7 +261,7 @@ impl Task {
 }
 
 /// Combines the commands of a batch into the bytes of one log entry. Returns the batch and these bytes.
-fn assemble(mut batch: Vec<Waiting>, stamp_ns: u64) -> (Vec<Waiting>, Bytes) {
+fn assemble(mut batch: Vec<Waiting>, stamp_ns: u64) -> (Vec<Waiting>, Vec<u8>) {
     let count = u32::try_from(batch.len()).expect("a batch is bounded by batch_commands_max");
     let mut bytes = std::mem::take(&mut batch[0].bytes);
     let rest: usize = batch.iter().map(|waiting| waiting.bytes.len()).sum();
@@ -262,7 +270,7 @@ fn assemble(mut batch: Vec<Waiting>, stamp_ns: u64) -> (Vec<Waiting>, Bytes) {
         bytes.extend_from_slice(&std::mem::take(&mut waiting.bytes)[entry::HEADER_LEN..]);
     }
     entry::write_header(&mut bytes, count, stamp_ns);
-    (batch, bytes.into())
+    (batch, bytes)
 }
 
 /// Returns the log id of an entry and the replies to its commands, or the error for the callers of these commands.

@@ -8,9 +8,9 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
-use quorate_machine::entry;
+use quorate_machine::{Command, entry};
 
-use crate::core::{Commands, Faults, Options, Types, blocking};
+use crate::core::{Commands, DiskLevel, Faults, Options, Types, blocking};
 use crate::health::{LogClock, Now, Space};
 use crate::store::{Raft, StateStore};
 
@@ -37,7 +37,7 @@ impl Ticker {
         loop {
             tokio::time::sleep(self.options.tick).await;
             while let Some(now_ns) = self.due().await {
-                let is_written = propose(&self.raft, entry::assemble(&[], now_ns)).await;
+                let is_written = self.propose(&[], now_ns).await;
                 if !is_written || self.due().await.is_none() {
                     break;
                 }
@@ -66,8 +66,18 @@ impl Ticker {
             && (last_ns + 1..=now_ns).contains(&time_ns)
             && Duration::from_nanos(now_ns - last_ns) >= self.options.tick
         {
-            propose(&self.raft, entry::assemble(&[], now_ns)).await;
+            self.propose(&[], now_ns).await;
         }
+    }
+
+    /// Proposes an entry with `commands`, as [`propose`] does.
+    pub async fn propose(&self, commands: &[Command<'_>], now_ns: u64) -> bool {
+        let mut bytes = entry::assemble(commands, now_ns);
+        // Leases can end in any entry.
+        if self.space.room() > DiskLevel::Enough {
+            entry::save_space(&mut bytes, self.state.level());
+        }
+        propose(&self.raft, bytes).await
     }
 
     /// Returns the time for a tick, if this node is the leader, the disks of a majority have room, and the clocks of a majority agree

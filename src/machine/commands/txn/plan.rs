@@ -6,10 +6,13 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::{Attach, Compare, Done, Op, Relation, TXN_BYTES_MAX, TXN_KEYS_MAX, Target};
+use crate::commands::copies::Cause;
 use crate::commands::leases::{self, Lease, Purpose};
 use crate::commands::revisions::{Counter, RECORDS_MAX, Reviser};
 use crate::commands::work::{self, Allowance};
-use crate::commands::{ACCESS_KEY, KeyRange, KvMeta, KvRow, ModIndex, Selection, Sender, SortBy};
+use crate::commands::{
+    ACCESS_KEY, Effort, KeyRange, KvMeta, KvRow, ModIndex, Selection, Sender, SortBy,
+};
 use crate::{Fault, Rejection, Store};
 
 /// Size that each returned key counts in addition, in bytes.
@@ -317,7 +320,7 @@ impl<'s, S: Store> TxnPlan<'s, S> {
         Ok(Done::Deleted(count, rows))
     }
 
-    pub(super) fn commit(self, reviser: &mut Reviser) -> Result<(), Fault> {
+    pub(super) fn commit(self, reviser: &mut Reviser, effort: Effort) -> Result<(), Fault> {
         if self.order.is_empty() {
             return Ok(());
         }
@@ -329,7 +332,7 @@ impl<'s, S: Store> TxnPlan<'s, S> {
         for (key, old) in &self.order {
             let new = self.changed[key].as_ref();
             let new = new.map(|(meta, value)| (*meta, &value[..]));
-            reviser.change(self.store, revision, key, *old, new)?;
+            reviser.change(self.store, Cause::Txn(effort), revision, key, *old, new)?;
         }
         Ok(())
     }

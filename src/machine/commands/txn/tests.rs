@@ -9,7 +9,7 @@ use crate::commands::revisions::RECORDS_MAX;
 use crate::testing::{delete, put};
 use crate::{
     COPIED_LEN_MAX, Command, KeyedCommand, LEASES_MAX, Memory, OtherLeases, Owner, Record, entry,
-    timers,
+    timers, value_len_max,
 };
 
 const SECOND_NS: u64 = 1_000_000_000;
@@ -76,6 +76,24 @@ impl Keys {
         Some([revisions.created, revisions.modified])
     }
 
+    /// Writes `count` keys below `prefix` with 1 MiB each, and lets them age. Returns the keys.
+    fn fill(&mut self, prefix: &str, count: usize, lease: Attach) -> Vec<String> {
+        let names = Vec::from_iter((0..count).map(|key| format!("{prefix}{key:02}")));
+        let ops = names
+            .iter()
+            .map(|key| write_zeros(key, VALUE_LEN_MAX, lease));
+        self.run(KeyCommand::Txn(ops.collect())).unwrap();
+        self.now_ns += 60 * SECOND_NS;
+        names
+    }
+
+    /// Returns the number of copies of old values in the journal.
+    fn copies(&self) -> usize {
+        let is_copy =
+            |(_, bytes): &(_, &[u8])| matches!(Record::decode(bytes), Ok(Record::KvWas(_)));
+        self.memory.journal().filter(is_copy).count()
+    }
+
     /// Returns the number of auxiliary rows that belong to leases.
     fn lease_rows(&mut self) -> usize {
         self.memory.rows(b"a", b"b", 9).unwrap().len()
@@ -87,6 +105,15 @@ fn write(key: &str, lease: Attach) -> Op {
     Op::Put {
         key: key.to_owned(),
         value: Some(Bytes::from_static(b"v")),
+        lease,
+        previous: false,
+    }
+}
+
+fn write_zeros(key: &str, len: usize, lease: Attach) -> Op {
+    Op::Put {
+        key: key.to_owned(),
+        value: Some(vec![0; len].into()),
         lease,
         previous: false,
     }
@@ -323,14 +350,13 @@ fn a_full_entry_refuses_transactions_and_leaves_the_keys_of_leases_to_the_next_o
 }
 
 #[test]
-fn an_entry_copies_at_most_16_mib_of_old_values() {
+fn a_transaction_copies_at_most_16_mib_of_old_values() {
     let (mut keys, value) = (Keys::new(), vec![0; COPIED_LEN_MAX]);
     let names: Vec<_> = (0..1100).map(|key| format!("k/{key}")).collect();
     keys.entry(&Vec::from_iter(names.iter().map(|key| put(key, &value))));
     keys.now_ns += 60 * SECOND_NS;
     keys.run(KeyCommand::Txn(vec![remove("k/")])).unwrap();
-    let is_copy = |(_, bytes): &(_, &[u8])| matches!(Record::decode(bytes), Ok(Record::KvWas(_)));
-    assert_eq!(keys.memory.journal().filter(is_copy).count(), 1024);
+    assert_eq!(keys.copies(), 1024);
 }
 
 #[test]
@@ -516,5 +542,123 @@ fn the_lead_of_a_new_clock_is_no_lease_time_from_version_4_on() {
         assert_eq!(keys.revisions("a").is_some(), survives);
         keys.idle(1500);
         assert_eq!(keys.revisions("a"), None);
+    }
+}
+
+#[test]
+fn a_raise_compacts_the_earlier_revisions_and_can_be_repeated() {
+    let mut keys = Keys::new();
+    let raise = KeyCommand::RaiseRevision;
+    assert_eq!(keys.run(raise(500)), Ok((500, vec![])));
+    keys.entry(&[put("old", b"")]);
+    assert_eq!(keys.revisions("old"), Some([1, 501]));
+    let records = keys.memory.journal().count();
+    for to in [500, 7] {
+        assert_eq!(keys.run(raise(to)), Ok((501, vec![])));
+    }
+    assert_eq!(keys.memory.journal().count(), records);
+    let recalled = [499, 500].map(|at| keys.run(KeyCommand::Txn(vec![Op::Recall(at)])).err());
+    assert_eq!(recalled, [Some(Rejection::Compacted), None]);
+    assert_eq!(Command::Keys(raise(500)).level(), 4);
+    assert!(raise(1 << 62).check().is_err());
+}
+
+#[test]
+fn a_value_above_1_mib_needs_version_4() {
+    assert_eq!([2, 3, 4].map(value_len_max), [1 << 20, 1 << 20, 3 << 19]);
+    let txn = |len| KeyCommand::Txn(vec![get("a"), write_zeros("a", len, PLAIN)]);
+    let levels = |len| {
+        [
+            put("a", &vec![0; len]).level(),
+            Command::Keys(txn(len)).level(),
+        ]
+    };
+    assert_eq!(levels(VALUE_LEN_MAX), [2, 3]);
+    assert_eq!(levels(VALUE_LEN_MAX + 1), [4, 4]);
+    assert!(txn(LARGE_VALUE_LEN_MAX + 1).check().is_err());
+}
+
+#[test]
+fn the_largest_value_is_compared_and_then_replaced_or_returned() {
+    let mut keys = Keys::new();
+    let mut update = |revision| {
+        let condition = Compare {
+            range: KeyRange::key("a"),
+            relation: Relation::Equal,
+            target: Target::Modified(revision),
+        };
+        let success = vec![write_zeros("a", LARGE_VALUE_LEN_MAX, PLAIN)];
+        let ops = Op::branch(vec![condition], success, vec![get("a")]);
+        keys.run(KeyCommand::Txn(ops)).unwrap()
+    };
+    assert_eq!([update(0).0, update(2).0], [2, 3]);
+    let (_, results) = update(2);
+    assert!(matches!(&results[1], Done::Got(rows) if rows[0].value.len() == LARGE_VALUE_LEN_MAX));
+}
+
+#[test]
+fn every_kind_of_change_copies_a_large_value_from_version_4_on() {
+    for (version, copies) in [(3, 0), (4, 6)] {
+        let mut keys = Keys::at_version(version);
+        keys.run(KeyCommand::Grant { id: 7, ttl: 500 }).unwrap();
+        keys.fill("k/", 4, PLAIN);
+        keys.fill("leased/", 1, Attach::To(7));
+        keys.fill("expiring/", 1, Attach::Own(5));
+        keys.entry(&[
+            put("k/00", b""),
+            delete("k/01"),
+            Command::Keys(KeyCommand::Txn(vec![write("k/02", PLAIN), remove("k/03")])),
+            Command::Keys(KeyCommand::Revoke(7)),
+        ]);
+        keys.idle(7000);
+        assert_eq!((keys.copies(), keys.lease_rows()), (copies, 0));
+    }
+}
+
+#[test]
+fn the_copies_of_an_entry_are_limited_and_only_a_large_transaction_loses_some() {
+    let mut keys = Keys::new();
+    keys.fill("range/", 17, PLAIN);
+    keys.fill("small/", 1, PLAIN);
+    let names = keys.fill("plain/", 18, PLAIN);
+    let removal = |effort, prefix| from("a", effort, KeyCommand::Txn(vec![remove(prefix)]));
+    let mut commands = vec![put(ACCESS_KEY, b""), removal(Effort::Full, "range/")];
+    commands.extend(names[1..].iter().map(|key| delete(key)));
+    commands.extend([
+        put(&names[0], b""),
+        removal(Effort::Small, "small/"),
+        put("new", b""),
+        put(ACCESS_KEY, b""),
+    ]);
+    let mut wanted = [None; 23];
+    wanted[18..20].fill(Some(Rejection::Deferred));
+    assert_eq!(refusals(keys.entry(&commands)), wanted);
+    assert_eq!(keys.copies(), 16 + 16 + 1);
+    assert_eq!(refusals(keys.entry(&commands[18..20])), [None; 2]);
+    assert_eq!(keys.copies(), 16 + 18 + 1);
+}
+
+#[test]
+fn an_entry_that_saves_space_has_the_limits_of_version_3() {
+    let value = vec![0; COPIED_LEN_MAX + 1];
+    let names = Vec::from_iter((0..1030).map(|key| format!("k/{key}")));
+    for version in [3, 4] {
+        let mut keys = Keys::at_version(version);
+        keys.entry(&[put("large", &value)]);
+        keys.entry(&Vec::from_iter(
+            names.iter().map(|key| put(key, &value[1..])),
+        ));
+        let all = Vec::from_iter(names.iter().map(|key| delete(key)));
+        for (commands, copies) in [(vec![delete("large")], 0), (all, 1024)] {
+            let unmarked = entry::assemble(&commands, keys.now_ns + 60 * SECOND_NS);
+            let mut bytes = unmarked.clone();
+            entry::save_space(&mut bytes, version);
+            assert_eq!(bytes == unmarked, version == 3, "old nodes refuse the flag");
+            keys.memory
+                .apply(keys.memory.applied() + 1, &bytes)
+                .unwrap();
+            assert_eq!(keys.copies(), copies);
+        }
+        assert_eq!(keys.revisions("k/1029"), None);
     }
 }
