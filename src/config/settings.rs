@@ -15,7 +15,7 @@ use std::{io, vec};
 use quorate_client::refuse_password;
 use quorate_machine::entry::ENTRY_LEN_MAX;
 use quorate_machine::units::{self, DURATIONS, SIZES, Units, millis};
-use quorate_machine::{BATCH_LEN_MAX, VALUE_LEN_MAX};
+use quorate_machine::{BATCH_LEN_MAX, LARGE_VALUE_LEN_MAX};
 
 use super::{Config, Layout, LogFormat, NodeConfig};
 
@@ -310,7 +310,7 @@ settings! {
         "Maximum size of the body of a batch"
     REQUESTS: batch_transfers_max, Count("transfers", 1, BATCH_LEN_MAX as u64), base.requests.batch_transfers_max;
         "Maximum number of transfers in a batch"
-    REQUESTS: value_bytes_max, Bytes(1, VALUE_LEN_MAX as u64), base.requests.value_bytes_max;
+    REQUESTS: value_bytes_max, Bytes(1, LARGE_VALUE_LEN_MAX as u64), base.requests.value_bytes_max;
         "Maximum size of a value in the key-value store"
     REQUESTS: page_bytes_max, Bytes(KIB, 64 * MIB), base.requests.page_bytes_max;
         "Size of keys and values that ends a page of a list"
