@@ -36,6 +36,8 @@ impl Measured {
         let Measured { state, dir } = self;
         let tuning = state.core().tuning;
         state.close().unwrap();
+        // The release of the first snapshot makes RocksDB rewrite the files of its last level.
+        drop(state.core().db.snapshot());
         state.settle().unwrap();
         drop(state);
         let state = open(&dir.path().join("state"), tuning, None);

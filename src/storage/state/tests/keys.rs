@@ -246,13 +246,23 @@ fn few_rows_of_leases_are_written_at_a_time() {
 
 #[test]
 fn a_large_value_that_has_left_the_journal_gives_an_error_and_no_other_value() {
+    read_replaced_values(3, &Err(Rejection::Compacted));
+}
+
+#[test]
+fn a_large_value_survives_a_truncation_from_cluster_version_4_on() {
+    read_replaced_values(4, &Ok(vec![7; COPIED_LEN_MAX + 1]));
+}
+
+/// Reads two replaced values whose writes were truncated. `large` is the result for the larger one.
+fn read_replaced_values(cluster_version: u8, large: &Result<Vec<u8>, Rejection>) {
     let dir = unsynced_dir();
     let (state, mut memory) = (
         open(&dir.path().join("state"), small(false), None),
         Memory::new(),
     );
     let values = [COPIED_LEN_MAX, COPIED_LEN_MAX + 1].map(|len| vec![7; len]);
-    apply(&state, &mut memory, entry::switch(entry::CLUSTER_VERSION));
+    apply(&state, &mut memory, entry::switch(cluster_version));
     let steps: [&[Command<'_>]; 4] = [
         &[put("copied", &values[0]), put("large", &values[1])],
         &[],
@@ -277,7 +287,7 @@ fn a_large_value_that_has_left_the_journal_gives_an_error_and_no_other_value() {
     for _ in 0..2 {
         let old = |key| read(&state, &KeyRange::key(key), When::Index(3));
         assert_eq!(old("copied").unwrap()[0].value, values[0]);
-        assert_eq!(old("large"), Err(Rejection::Compacted));
+        assert_eq!(&old("large").map(|rows| rows[0].value.to_vec()), large);
         archive_all(&state).unwrap();
     }
 }
