@@ -43,7 +43,7 @@ impl Condition {
 pub struct Put {
     /// The key: 1 to 1024 bytes.
     pub key: String,
-    /// The value: up to 1 MiB.
+    /// The value: up to 1.5 MiB.
     pub value: Bytes,
     /// The condition of the write.
     pub condition: Condition,
