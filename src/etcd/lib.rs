@@ -6,6 +6,7 @@
 //!
 //! Each method has a constant with its path, such as [`KV_RANGE`].
 
+pub mod client;
 mod generated;
 mod json;
 mod oneof;
