@@ -54,7 +54,7 @@ pub struct Global {
     /// File with the token of this client. The environment variable QUORATE_TOKEN can contain the token itself.
     #[arg(long, global = true, env = "QUORATE_TOKEN_FILE", value_name = "FILE", value_parser = path)]
     token_file: Option<PathBuf>,
-    /// Time for all attempts together [default: 10s, init 60s, node 5m, backup 10m].
+    /// Time for all attempts together [default: 10s, init and etcd 60s, node 5m, backup 10m].
     #[arg(long, global = true, value_parser = duration)]
     timeout: Option<Duration>,
     /// Read level [default: leader].
@@ -210,10 +210,20 @@ impl Global {
         }
     }
 
+    /// Returns the file with the certificate authority, if the user named one.
+    pub fn ca(&self) -> Option<&Path> {
+        set(self.ca.as_ref())
+    }
+
+    /// Returns the file with the certificate of the user, if the user named one.
+    pub fn cert(&self) -> Option<&Path> {
+        set(self.cert.as_ref())
+    }
+
     /// Returns the connector for encrypted connections, if one of `endpoints` needs it.
     fn connector(&self, endpoints: &[String]) -> Result<Option<Connector>> {
         let is_needed = endpoints.iter().any(|url| url.starts_with("https://"));
-        let (ca, cert) = (set(self.ca.as_ref()), set(self.cert.as_ref()));
+        let (ca, cert) = (self.ca(), self.cert());
         if !is_needed && ca.is_none() {
             return Ok(None);
         }

@@ -12,6 +12,7 @@ mod changes;
 mod cluster;
 mod data_dir;
 mod dev;
+mod etcd;
 mod feed;
 mod format;
 mod global;
@@ -96,6 +97,8 @@ enum Command {
     Backup(backup::Backup),
     /// Make the first node of a new cluster from a backup.
     Restore(backup::Restore),
+    #[command(subcommand)]
+    Etcd(etcd::Etcd),
     /// Export the applied log.
     #[command(subcommand)]
     Log(data_dir::Log),
@@ -207,6 +210,7 @@ fn run_command(command: Command, global: &Global) -> Result {
         Command::Recover(recover) => asking(recover.run(global)),
         Command::Backup(backup) => backup.run(global),
         Command::Restore(restore) => asking(restore.run(global)),
+        Command::Etcd(etcd) => asking(etcd.run(global)),
         Command::Log(log) => log.run(global),
         Command::History(history) => asking(history.run(global)),
         Command::Period(period) => asking(period.run(global)),
