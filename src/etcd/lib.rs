@@ -20,3 +20,12 @@ pub use generated::mvccpb::*;
 pub use generated::v3electionpb::*;
 pub use generated::v3lockpb::*;
 pub use prost::Message;
+
+impl KeyValue {
+    /// Returns the number of bytes that this key adds to an encoded [`RangeResponse`].
+    pub fn len_in_range(&self) -> usize {
+        const TAG_LEN: usize = 1;
+        let len = self.encoded_len();
+        TAG_LEN + prost::length_delimiter_len(len) + len
+    }
+}

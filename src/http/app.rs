@@ -19,6 +19,7 @@ use crate::core::{
 use crate::listener::Phase;
 use crate::meter::Meter;
 use crate::streams::Quota;
+use crate::watch::dispatch::Dispatcher;
 use crate::watch::hub::Hub;
 
 /// State that all handlers share.
@@ -79,6 +80,8 @@ pub struct Served {
     pub key_changes: Hub,
     /// The same for the ledger.
     pub ledger_changes: Hub,
+    /// The keys that clients watch.
+    pub key_watches: Arc<Dispatcher>,
     /// The open watches and feeds, in all protocols.
     pub watches: Arc<Quota>,
     /// The last known [`App::etcd_url`] of each member.

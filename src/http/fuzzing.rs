@@ -1,6 +1,8 @@
 //! The readers of requests, for the fuzzer.
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, Version};
+use quorate_etcd::shape::Shape;
+use quorate_etcd::{Message, TxnRequest};
 use quorate_machine::calendar::{parse_time, rfc3339};
 use quorate_machine::entry::{Entry, assemble};
 use quorate_machine::fuzzing::FuzzTarget;
@@ -26,7 +28,7 @@ use crate::ledger::ledgers::new_account;
 use crate::ledger::{batch, changes, draft, ledgers, transactions, transfer_list};
 use crate::service::request_id;
 use crate::service::site::check_host;
-use crate::{Limits, etcd, grpc};
+use crate::{Limits, etcd};
 
 /// The fuzz targets of this crate.
 pub const READERS: &[FuzzTarget] = &[
@@ -78,9 +80,9 @@ fn json(bytes: &[u8]) {
         b'E' => check_txn(
             serde_json::from_slice(body)
                 .ok()
-                .and_then(|txn| etcd::txn_ops(&txn)),
+                .and_then(|txn| etcd::txn::ops(&txn)),
         ),
-        b'G' => check_txn(grpc::decode("Txn", body).and_then(|txn| etcd::txn_ops(&txn))),
+        b'G' => check_txn(Shape::Txn.fields(body).and_then(|_| TxnRequest::decode(body).ok()).and_then(|txn| etcd::txn::ops(&txn))),
         b'0' => {
             if let Ok(draft) = read_object(body, draft::Draft::read) {
                 check_command(Command::Transfers(vec![draft.command()]));

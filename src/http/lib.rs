@@ -21,10 +21,11 @@
 //! | `admin` | endpoints for operators |
 //! | `ledger`, `kv` | endpoints of the ledger; endpoints of the key-value store |
 //! | `watch` | watches of keys, and the feed of the ledger |
-//! | `etcd` | endpoints for clients of etcd |
+//! | `etcd` | the methods of etcd's API, with typed messages |
+//! | `gateway` | these methods as endpoints in JSON |
 //! | `console` | pages for the browser |
 //! | `service` | the steps before and after every handler |
-//! | `grpc` | the same endpoints of etcd over gRPC |
+//! | `grpc` | the methods of etcd over gRPC |
 //!
 //! [`app`] has the state that all handlers share, and [`meter`] counts the requests.
 //!
@@ -48,6 +49,7 @@ mod endpoints;
 mod etcd;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
+mod gateway;
 mod grpc;
 mod idempotency;
 mod input;

@@ -12,7 +12,8 @@ mod calls;
 mod forward;
 mod gate;
 pub mod site;
-mod spend;
+pub mod spend;
+mod typed;
 
 use std::convert::Infallible;
 use std::fmt::Display;
@@ -55,7 +56,7 @@ use crate::service::calls::Calls;
 use crate::service::gate::Gate;
 use crate::streams::Quota;
 use crate::watch::hub::Hub;
-use crate::{console, endpoints, etcd};
+use crate::{console, endpoints, etcd, gateway};
 
 const ROLE: HeaderName = HeaderName::from_static("quorate-role");
 const LEADER: HeaderName = HeaderName::from_static("quorate-leader");
@@ -81,7 +82,7 @@ impl ClientService {
         let is_in_laboratory = app.laboratory.is_some();
         let routes = endpoints::of_node(&app.limits, is_in_laboratory);
         let etcd_from = routes.listed().len();
-        let (router, meter) = routes.merge(etcd::routes()).into_router();
+        let (router, meter) = routes.merge(gateway::routes()).into_router();
         let limits = app.limits.clone();
         let requires_tokens = app.access.requires_tokens;
         let describe = move || {
@@ -102,6 +103,7 @@ impl ClientService {
             large_writes: tokio::sync::Mutex::default(),
             key_changes: Hub::default(),
             ledger_changes: Hub::default(),
+            key_watches: Arc::default(),
             etcd_urls: Default::default(),
             description,
         });
@@ -164,12 +166,12 @@ impl ClientService {
         let has_etcd_route = call
             .route
             .is_some_and(|route| route.place >= self.etcd_from);
-        call.is_of_etcd = head.extensions.get::<etcd::OfEtcd>().is_some()
+        call.is_of_etcd = head.extensions.get::<gateway::OfEtcd>().is_some()
             || (has_etcd_route && call.is_forwarded());
         call.route = call.route.filter(|_| has_etcd_route == call.is_of_etcd);
         let remote = remote.filter(|remote| remote.is_encrypted || call.rules().is_audited);
         call.remote = remote.map(|remote| remote.address);
-        let line = self.app.request_log.then(|| Box::new(Line::new(&call)));
+        let line = self.line(&call);
         let answering = self.respond(call, head.version, body);
         answering.map(|response| {
             if let Some(line) = line {
@@ -177,6 +179,11 @@ impl ClientService {
             }
             response
         })
+    }
+
+    /// Begins the log line of `call`, if the node logs requests.
+    fn line(&self, call: &ClientRequest) -> Option<Box<Line>> {
+        self.app.request_log.then(|| Box::new(Line::new(call)))
     }
 
     /// Reads the `body` of the request `call` and answers the request. `version` is the version of HTTP that the client uses.
@@ -205,11 +212,11 @@ impl ClientService {
             }
         }
         // The turn comes first, so that a write joins the queue of writes as soon as it has found room there.
-        let turn = match self.parse_turn(&call).await {
+        let turn = match self.parse_turn(&call, call.body.len()).await {
             Ok(turn) => turn,
             Err(refused) => return Box::pin(self.turn_away(&call, refused, Body::empty())).await,
         };
-        let answer = match self.admission.place(&call).await {
+        let answer = match self.admission.place(&call, call.body.len()).await {
             Ok(_held) if call.rules().is_audited => return Box::pin(self.act(call, turn)).await,
             Ok(_held) => self.serve_in_budget(&call, turn).await,
             Err(refused) => Err(refused),
@@ -317,9 +324,8 @@ impl ClientService {
         let stopping = self.app.phase();
         let applied = self.app.raft.view().index();
         let answer = answer.unwrap_or_else(|error| {
-            let is_stopping = stopping > Phase::Serving;
             let raft = raft_json(&standing, applied);
-            self.count_error(self.render(call, error, is_stopping, &raft))
+            self.count_error(self.render(call, error, &raft))
         });
         let Response {
             mut response,
@@ -365,14 +371,8 @@ impl ClientService {
         response
     }
 
-    /// Converts an error to an error response. `raft` is this node's view of the cluster.
-    fn render(
-        &self,
-        call: &ClientRequest,
-        error: ApiError,
-        is_stopping: bool,
-        raft: &Value,
-    ) -> Response {
+    /// Counts and logs an error, and returns what the client must learn of it.
+    fn report(&self, call: &ClientRequest, error: ApiError) -> Problem {
         let mut problem = match error {
             ApiError::Problem(problem) => *problem,
             // [`ClientService::serve`] should already have handled this error. If it has not, the client still gets an error response.
@@ -380,7 +380,7 @@ impl ClientService {
                 Problem::new(Code::NoLeader, "this node is not the leader")
             }
         };
-        if problem.code == Code::NotReady && is_stopping {
+        if problem.code == Code::NotReady && self.app.phase() > Phase::Serving {
             problem.code = Code::ShuttingDown;
         }
         // Counts every request that this node refuses because of overload. If this node forwarded the request and the leader
@@ -394,8 +394,14 @@ impl ClientService {
             let request_id = call.request_id.as_str();
             tracing::error!(request_id, "a request failed: {}", problem.detail);
         }
+        problem
+    }
+
+    /// Converts an error to an error response. `raft` is this node's view of the cluster.
+    fn render(&self, call: &ClientRequest, error: ApiError, raft: &Value) -> Response {
+        let mut problem = self.report(call, error);
         if call.is_of_etcd {
-            return etcd::render(call, &problem);
+            return gateway::json::render(&etcd::error::status(call, &problem));
         }
         let has_token = call.headers.contains_key(header::AUTHORIZATION);
         if let Some(challenge) = problem.code.challenge(has_token) {

@@ -39,6 +39,8 @@ pub struct Problem {
     pub errors: Vec<ValidationErrors>,
     /// Additional headers of this error, such as `Allow`.
     pub headers: Vec<(HeaderName, HeaderValue)>,
+    /// Set for an error that only the API of etcd has. Its clients get this code and the detail.
+    pub grpc_code: Option<tonic::Code>,
 }
 
 /// The fields of an error response beside those of [`ProblemBody`].
@@ -59,6 +61,7 @@ impl Problem {
             code,
             detail: detail.into(),
             outcome: code.outcome(),
+            grpc_code: None,
             extra: Map::new(),
             errors: Vec::new(),
             headers: Vec::new(),

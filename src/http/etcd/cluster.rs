@@ -2,47 +2,30 @@
 
 use std::time::{Duration, Instant};
 
-use axum::http::{Request, StatusCode};
+use axum::http::Request;
 use futures_util::future::join_all;
 use http_body_util::Full;
 use quorate_client::{Content, authority};
+use quorate_etcd::alarm_request::AlarmAction;
+use quorate_etcd::health_check_response::ServingStatus;
+use quorate_etcd::{AlarmRequest, AlarmResponse, AuthenticateRequest, AuthenticateResponse, DefragmentRequest, DefragmentResponse, HashKvRequest, HashKvResponse, HealthCheckRequest, HealthCheckResponse, MemberListRequest, MemberListResponse, MoveLeaderRequest, MoveLeaderResponse, StatusRequest, StatusResponse, AlarmMember, AlarmType, Member};
 use quorate_machine::{ACCESS_KEY, KeyRange};
-use quorate_raft::{MemberError, MemberStatus};
+use quorate_raft::{MemberError, MemberStatus, ReadLevel};
 use quorate_storage::now_ns;
 use quorate_storage::state::When;
-use serde_json::{Value, json};
+use tonic::Code;
 
-use super::message::{
-    INVALID, Message, PRECONDITION, UNIMPLEMENTED, answer, body, catch_up, error, object, refusal,
-};
+use super::error::{error, invalid, refusal, verbatim};
+use super::method::{Applied, ReadMethod, WriteMethod, catch_up, header, known, unsigned};
 use crate::access::{Access, AccessList, Scope, Tokens};
 use crate::app::{Shared, blocking};
 use crate::core::headers::FORWARDED_HEADER;
-use crate::core::{ClientRequest, Response, Result, deadline};
+use crate::core::{ClientRequest, Result, deadline};
 
-/// The version of etcd whose behaviour the gateway has. Clients choose their calls by it.
-const VERSION: &str = "3.5.21";
+/// The version of etcd whose behaviour a node has. Clients choose their calls by it.
+pub const VERSION: &str = "3.5.21";
 /// Time for another node to name its listener.
 const ASKING: Duration = Duration::from_millis(500);
-
-pub async fn version(_: &Shared, _: &ClientRequest) -> Result {
-    Ok(Response::json(
-        &json!({ "etcdserver": VERSION, "etcdcluster": "3.5.0" }),
-    ))
-}
-
-pub async fn health(app: &Shared, call: &ClientRequest) -> Result {
-    Ok(match catch_up(app, call, false).await {
-        Ok(_) => Response::json(&json!({ "health": "true", "reason": "" })),
-        Err(_) => Response::json(&json!({ "health": "false", "reason": "RAFT NO LEADER" }))
-            .status(StatusCode::SERVICE_UNAVAILABLE),
-    })
-}
-
-/// Tells another node the URL of the gateway of this one. It is null if there is none.
-pub async fn url(app: &Shared, _: &ClientRequest) -> Result {
-    Ok(Response::json(&app.etcd_url))
-}
 
 /// Returns the URL of the gateway of a member. For a member that does not answer, this is the last known one.
 async fn url_of(app: &Shared, member: &MemberStatus) -> Option<String> {
@@ -67,56 +50,86 @@ async fn url_of(app: &Shared, member: &MemberStatus) -> Option<String> {
     known.get(&member.id).cloned().flatten()
 }
 
-pub async fn members(app: &Shared, _: &ClientRequest) -> Result {
-    let members = app.raft.status().members;
-    let scheme = if app.tls.is_some() { "https" } else { "http" };
-    let urls = join_all(members.iter().map(|member| url_of(app, member))).await;
-    let members = members.iter().zip(urls).map(|(member, url)| {
-        object([
-            ("ID", member.id.into()),
-            ("name", format!("node-{}", member.id).into()),
-            (
-                "peerURLs",
-                json!([format!("{scheme}://{}", member.member.peer_addr)]),
-            ),
-            ("clientURLs", Value::from_iter(url)),
-            ("isLearner", (!member.voter).into()),
-        ])
-    });
-    Ok(answer(app, 0, object([("members", members.collect())])))
+
+impl ReadMethod for MemberListRequest {
+    type Response = MemberListResponse;
+    const ROUTE: &str = "/v3/cluster/member/list";
+
+    async fn serve(&self, app: &Shared, _: &ClientRequest) -> Result<Self::Response> {
+let members = app.raft.status().members;
+let scheme = if app.tls.is_some() { "https" } else { "http" };
+let urls = join_all(members.iter().map(|member| url_of(app, member))).await;
+let members = members.iter().zip(urls).map(|(member, url)| Member {
+    id: member.id,
+    name: format!("node-{}", member.id),
+    peer_ur_ls: vec![format!("{scheme}://{}", member.member.peer_addr)],
+    client_ur_ls: Vec::from_iter(url),
+    is_learner: !member.voter,
+});
+Ok(MemberListResponse { header: header(app, 0), members: members.collect() })
+    }
 }
 
-pub async fn status(app: &Shared, call: &ClientRequest) -> Result {
-    let revision = catch_up(app, call, true).await?.revision;
-    let (standing, view) = (app.raft.standing(), app.raft.view());
-    let bytes = blocking(move || view.disk_bytes()).await?;
-    let message = object([
-        ("version", VERSION.into()),
-        ("dbSize", bytes.into()),
-        ("dbSizeInUse", bytes.into()),
-        ("leader", standing.leader.map(|(id, _)| id).into()),
-        ("raftIndex", standing.committed_index.into()),
-        ("raftTerm", standing.term.into()),
-        ("raftAppliedIndex", app.raft.view().index().into()),
-    ]);
-    Ok(answer(app, revision, message))
+/// Like etcd, a node knows only the empty name, which stands for the whole server.
+impl ReadMethod for HealthCheckRequest {
+    type Response = HealthCheckResponse;
+    const ROUTE: &str = "/v3/health";
+
+    async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
+if !self.service.is_empty() {
+    return Err(verbatim(Code::NotFound, "unknown service".to_owned()));
+}
+let status = match catch_up(app, call, ReadLevel::Leader).await {
+    Ok(_) => ServingStatus::Serving,
+    Err(_) => ServingStatus::NotServing,
+};
+Ok(HealthCheckResponse { status: status.into() })
+    }
+}
+
+impl ReadMethod for StatusRequest {
+    type Response = StatusResponse;
+    const ROUTE: &str = "/v3/maintenance/status";
+
+    async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
+let revision = catch_up(app, call, ReadLevel::Follower).await?.revision;
+let (standing, view) = (app.raft.standing(), app.raft.view());
+let bytes = blocking(move || view.disk_bytes()).await?.cast_signed();
+let members = app.raft.status().members;
+Ok(StatusResponse {
+    header: header(app, revision),
+    version: VERSION.to_owned(),
+    db_size: bytes,
+    db_size_in_use: bytes,
+    leader: standing.leader.map_or(0, |(id, _)| id),
+    raft_index: standing.committed_index.unwrap_or(0),
+    raft_term: standing.term,
+    raft_applied_index: app.raft.view().index(),
+    is_learner: members.iter().any(|member| member.id == standing.node && !member.voter),
+})
+    }
 }
 
 /// Does nothing, because a node returns space by itself.
-pub async fn defragment(_: &Shared, _: &ClientRequest) -> Result {
-    Ok(Response::json(&object([])))
+impl ReadMethod for DefragmentRequest {
+    type Response = DefragmentResponse;
+    const ROUTE: &str = "/v3/maintenance/defragment";
+
+    async fn serve(&self, _: &Shared, _: &ClientRequest) -> Result<Self::Response> {Ok(DefragmentResponse {})
+    }
 }
 
 /// Returns a checksum of all keys at a revision, with which clients compare the nodes.
-pub async fn hash(app: &Shared, call: &ClientRequest) -> Result {
-    call.check_access(Scope::Keys, Access::Read, "")?;
-    let asked = u64::try_from(Message(&body(call)?).number("revision")?).unwrap_or(0);
-    let counter = catch_up(app, call, true).await?;
-    app.take_turn(call).await?;
-    let (view, at) = (
-        app.raft.view(),
-        if asked == 0 { counter.revision } else { asked },
-    );
+impl ReadMethod for HashKvRequest {
+    type Response = HashKvResponse;
+    const ROUTE: &str = "/v3/maintenance/hash";
+
+    async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
+call.check_access(Scope::Keys, Access::Read, "")?;
+let counter = catch_up(app, call, ReadLevel::Follower).await?;
+app.take_turn(call).await?;
+let view = app.raft.view();
+let at = match unsigned(self.revision) { 0 => counter.revision, asked => asked };
     let hash = blocking(move || {
         // With 0, the answer for a store without keys would lack the field.
         let mut hash = 1;
@@ -127,67 +140,65 @@ pub async fn hash(app: &Shared, call: &ClientRequest) -> Result {
         })?;
         Ok(scanned.map(|_| hash))
     });
-    let compacted = Some(counter.compacted).filter(|compacted| *compacted > 0);
-    let message = object([
-        ("hash", hash.await?.map_err(refusal)?.into()),
-        (
-            "compact_revision",
-            compacted.map_or((-1).into(), Value::from),
-        ),
-    ]);
-    Ok(answer(app, counter.revision, message))
-}
-
-pub async fn move_leader(app: &Shared, call: &ClientRequest) -> Result {
-    let to = Message(&body(call)?).number("targetID")?.cast_unsigned();
-    match app.raft.transfer(Some(to), deadline(call)).await {
-        Err(MemberError::NoSuchMember(_) | MemberError::NoVoter(_)) => {
-            Err(error(PRECONDITION, "bad leader transferee"))
-        }
-        moved => Ok(moved.map(|_| Response::json(&object([])))?),
+Ok(HashKvResponse {
+    hash: hash.await?.map_err(refusal)?,
+    header: header(app, counter.revision),
+    compact_revision: match counter.compacted { 0 => -1, compacted => compacted.cast_signed() },
+})
     }
 }
 
-pub async fn alarms(app: &Shared, call: &ClientRequest) -> Result {
-    let action = Message(&body(call)?).choice("action", &["GET", "ACTIVATE", "DEACTIVATE"])?;
-    let revision = catch_up(app, call, true).await?.revision;
-    let status = app.raft.status();
-    if action == 1 || (action == 2 && status.writes_refused.is_some()) {
-        return Err(error(
-            UNIMPLEMENTED,
-            "alarms of Quorate begin and end by themselves",
-        ));
+impl WriteMethod for MoveLeaderRequest {
+    type Response = MoveLeaderResponse;
+    const ROUTE: &str = "/v3/maintenance/transfer-leadership";
+
+    async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<Self::Response>> {
+match app.raft.transfer(Some(self.target_id), deadline(call)).await {
+    Ok(_) => Ok(Applied { index: None, response: MoveLeaderResponse {} }),
+    Err(MemberError::NoSuchMember(_) | MemberError::NoVoter(_)) => {
+        Err(error(Code::FailedPrecondition, "bad leader transferee"))
     }
-    let full = object([
-        ("memberID", status.node.into()),
-        ("alarm", "NOSPACE".into()),
-    ]);
-    let alarms = Value::from_iter(status.writes_refused.map(|_| full));
-    Ok(answer(app, revision, object([("alarms", alarms)])))
+    Err(other) => Err(other.into()),
+}
+    }
+}
+
+impl ReadMethod for AlarmRequest {
+    type Response = AlarmResponse;
+    const ROUTE: &str = "/v3/maintenance/alarm";
+
+    async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
+let action = known(self.action, "action")?;
+let revision = catch_up(app, call, ReadLevel::Follower).await?.revision;
+let status = app.raft.status();
+let is_full = status.writes_refused.is_some();
+if let (AlarmAction::Activate, _) | (AlarmAction::Deactivate, true) = (action, is_full) {
+    let why = "alarms of Quorate begin and end by themselves";
+    return Err(error(Code::Unimplemented, why));
+}
+let alarm = AlarmMember { member_id: status.node, alarm: AlarmType::Nospace.into() };
+Ok(AlarmResponse { header: header(app, revision), alarms: Vec::from_iter(is_full.then_some(alarm)) })
+    }
 }
 
 /// Checks the name and the secret of a token. The client then sends this secret with each request.
-pub async fn authenticate(app: &Shared, call: &ClientRequest) -> Result {
-    let body = body(call)?;
-    let (name, secret) = (
-        Message(&body).text("name")?,
-        Message(&body).text("password")?,
-    );
-    if !app.access.requires_tokens {
-        return Err(error(PRECONDITION, "authentication is not enabled"));
-    }
-    let revision = catch_up(app, call, false).await?.revision;
-    let row = app.raft.view().kv(ACCESS_KEY)?.value;
-    let list = row
-        .and_then(|row| AccessList::read(&row.value))
-        .unwrap_or_default();
-    match Tokens::new(&list).by_secret(secret, now_ns()) {
-        Some(caller) if caller.name() == Some(name) => {
-            Ok(answer(app, revision, object([("token", secret.into())])))
-        }
-        _ => Err(error(
-            INVALID,
-            "authentication failed, invalid user ID or password",
-        )),
+impl ReadMethod for AuthenticateRequest {
+    type Response = AuthenticateResponse;
+    const ROUTE: &str = "/v3/auth/authenticate";
+
+    async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
+if !app.access.requires_tokens {
+    return Err(error(Code::FailedPrecondition, "authentication is not enabled"));
+}
+let revision = catch_up(app, call, ReadLevel::Leader).await?.revision;
+let row = app.raft.view().kv(ACCESS_KEY)?.value;
+let list = row.and_then(|row| AccessList::read(&row.value)).unwrap_or_default();
+match Tokens::new(&list).by_secret(&self.password, now_ns()) {
+    Some(caller) if caller.name() == Some(&self.name) => Ok(AuthenticateResponse {
+        header: header(app, revision),
+        token: self.password.clone(),
+    }),
+    _ => Err(invalid("authentication failed, invalid user ID or password")),
+}
     }
 }

@@ -1,126 +1,115 @@
 //! Leases of etcd.
 
-use quorate_client::api::text::Text;
+use quorate_etcd::{LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseLeasesRequest, LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, LeaseStatus};
 use quorate_machine::{Done, KeyCommand, LEASES_MAX, TTL_MAX};
-use serde::Serialize;
-use serde_json::{Value, json};
+use quorate_raft::ReadLevel;
+use tonic::Code;
 
-use super::message::{
-    Message, OUT_OF_RANGE, answer, body, catch_up, encoded, error, execute, header, object,
-    refusal, too_large, with_header,
-};
+use super::error::{error, refusal, too_large};
+use super::method::{Applied, ReadMethod, WriteMethod, catch_up, execute, header, unsigned};
 use crate::access::{Access, Scope};
 use crate::app::{Shared, blocking};
-use crate::core::{ClientRequest, Response, Result};
+use crate::core::{ClientRequest, Result};
 use crate::kv::leases::{Keys, find_lease};
 
 /// Shortest time to live that etcd grants with its default settings, in seconds.
 const TTL_MIN: u64 = 2;
 
-fn id(body: &Value) -> Result<u64> {
-    Ok(Message(body).number("ID")?.cast_unsigned())
-}
-
-/// Returns the message for the lease in `results`. A lease that has ended has only the id that the client has asked for.
-fn granted(asked: u64, results: &[Done]) -> Value {
-    let (id, ttl) = match results {
-        [Done::Lease { id, ttl }] => (*id, *ttl),
+/// Returns the id and the time to live of the lease in `results`. A lease that has ended has only
+/// the id that the client has asked for.
+fn granted(asked: i64, results: &[Done]) -> (i64, i64) {
+    match results {
+        [Done::Lease { id, ttl }] => (id.cast_signed(), ttl.cast_signed()),
         _ => (asked, 0),
-    };
-    object([("ID", id.cast_signed().into()), ("TTL", ttl.into())])
-}
-
-pub async fn grant(app: &Shared, call: &ClientRequest) -> Result {
-    let (id, ttl) = {
-        let body = body(call)?;
-        (id(&body)?, Message(&body).number("TTL")?)
-    };
-    let ttl = u64::try_from(ttl).unwrap_or(0).max(TTL_MIN);
-    if ttl > TTL_MAX {
-        return Err(error(OUT_OF_RANGE, "too large lease TTL"));
     }
-    let (index, done) = execute(app, call, KeyCommand::Grant { id, ttl }).await?;
-    let (revision, results) = done.map_err(refusal)?;
-    Ok(answer(app, revision, granted(id, &results)).index(index))
 }
 
-pub async fn renew(app: &Shared, call: &ClientRequest) -> Result {
-    let id = id(&body(call)?)?;
-    let (index, done) = execute(app, call, KeyCommand::Renew(id)).await?;
-    let (revision, results) = match done {
-        Ok(done) => done,
-        Err(_) => (catch_up(app, call, true).await?.revision, Vec::new()),
-    };
-    let result = with_header(app, revision, granted(id, &results));
-    Ok(Response::json(&json!({ "result": result })).index(index))
-}
+impl WriteMethod for LeaseGrantRequest {
+    type Response = LeaseGrantResponse;
+    const ROUTE: &str = "/v3/lease/grant";
 
-pub async fn revoke(app: &Shared, call: &ClientRequest) -> Result {
-    let id = id(&body(call)?)?;
-    let (index, done) = execute(app, call, KeyCommand::Revoke(id)).await?;
-    Ok(answer(app, done.map_err(refusal)?.0, object([])).index(index))
-}
-
-pub async fn show(app: &Shared, call: &ClientRequest) -> Result {
-    let (id, has_keys) = {
-        let body = body(call)?;
-        (id(&body)?, Message(&body).flag("keys")?)
-    };
-    let counter = catch_up(app, call, false).await?;
-    let keys = if has_keys {
-        Keys::Listed
-    } else {
-        Keys::Omitted
-    };
-    let lease = find_lease(app, call, id, keys).await?.value;
-    let keys = lease.iter().flat_map(|lease| &lease.keys);
-    let message = object([
-        ("ID", id.cast_signed().into()),
-        (
-            "TTL",
-            lease
-                .as_ref()
-                .map_or(-1, |lease| lease.left.cast_signed())
-                .into(),
-        ),
-        ("grantedTTL", lease.as_ref().map(|lease| lease.ttl).into()),
-        ("keys", keys.map(encoded).collect()),
-    ]);
-    Ok(answer(app, counter.revision, message))
-}
-
-/// The answer with all leases.
-#[derive(Serialize)]
-struct LeaseList {
-    header: Value,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    leases: Vec<ListedLease>,
-}
-
-#[derive(Serialize)]
-struct ListedLease {
-    #[serde(rename = "ID")]
-    id: Text<i64>,
-}
-
-pub async fn list(app: &Shared, call: &ClientRequest) -> Result {
-    call.check_access(Scope::Keys, Access::Read, "")?;
-    let counter = catch_up(app, call, false).await?;
-    app.take_turn(call).await?;
-    let view = app.raft.view();
-    let leases = blocking(move || {
-        let mut leases = Vec::new();
-        view.scan_leases(&mut |id| {
-            let id = Text(id.cast_signed());
-            leases.push(ListedLease { id });
-            leases.len() as u64 <= LEASES_MAX
-        })?;
-        Ok(leases)
-    })
-    .await?;
-    if leases.len() as u64 > LEASES_MAX {
-        return Err(too_large(&format!("a list can have {LEASES_MAX} leases")));
+    async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<Self::Response>> {
+let (id, ttl) = (self.id.cast_unsigned(), unsigned(self.ttl).max(TTL_MIN));
+if ttl > TTL_MAX { return Err(error(Code::OutOfRange, "too large lease TTL")); }
+let (index, done) = execute(app, call, KeyCommand::Grant { id, ttl }).await?;
+let (revision, results) = done.map_err(refusal)?;
+let (id, ttl) = granted(self.id, &results);
+let header = header(app, revision);
+Ok(Applied::at(index, LeaseGrantResponse { header, id, ttl }))
     }
-    let header = header(app, counter.revision);
-    Ok(Response::json(&LeaseList { header, leases }))
+}
+
+impl WriteMethod for LeaseKeepAliveRequest {
+    type Response = LeaseKeepAliveResponse;
+    const ROUTE: &str = "/v3/lease/keepalive";
+const IS_STREAMED: bool = true;
+
+    async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<Self::Response>> {
+let (index, done) = execute(app, call, KeyCommand::Renew(self.id.cast_unsigned())).await?;
+let (revision, results) = match done {
+    Ok(done) => done,
+    Err(_) => (catch_up(app, call, ReadLevel::Follower).await?.revision, Vec::new()),
+};
+let (id, ttl) = granted(self.id, &results);
+let header = header(app, revision);
+Ok(Applied::at(index, LeaseKeepAliveResponse { header, id, ttl }))
+    }
+}
+
+impl WriteMethod for LeaseRevokeRequest {
+    type Response = LeaseRevokeResponse;
+    const ROUTE: &str = "/v3/lease/revoke";
+
+    async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<Self::Response>> {
+let (index, done) = execute(app, call, KeyCommand::Revoke(self.id.cast_unsigned())).await?;
+let header = header(app, done.map_err(refusal)?.0);
+Ok(Applied::at(index, LeaseRevokeResponse { header }))
+    }
+}
+
+impl ReadMethod for LeaseTimeToLiveRequest {
+    type Response = LeaseTimeToLiveResponse;
+    const ROUTE: &str = "/v3/lease/timetolive";
+
+    async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
+let counter = catch_up(app, call, ReadLevel::Leader).await?;
+let keys = if self.keys { Keys::Listed } else { Keys::Omitted };
+let found = find_lease(app, call, self.id.cast_unsigned(), keys).await?;
+let ended = LeaseTimeToLiveResponse { header: header(app, counter.revision), id: self.id, ttl: -1, ..Default::default() };
+Ok(match found.value {
+    Some(lease) => LeaseTimeToLiveResponse {
+        ttl: lease.left.cast_signed(),
+        granted_ttl: lease.ttl.cast_signed(),
+        keys: lease.keys.into_iter().map(Into::into).collect(),
+        ..ended
+    },
+    None => ended,
+})
+    }
+}
+
+impl ReadMethod for LeaseLeasesRequest {
+    type Response = LeaseLeasesResponse;
+    const ROUTE: &str = "/v3/lease/leases";
+
+    async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
+call.check_access(Scope::Keys, Access::Read, "")?;
+let counter = catch_up(app, call, ReadLevel::Leader).await?;
+app.take_turn(call).await?;
+let view = app.raft.view();
+let leases = blocking(move || {
+    let mut leases = Vec::new();
+    view.scan_leases(&mut |id| {
+        let id = id.cast_signed();
+        leases.push(LeaseStatus { id });
+        leases.len() as u64 <= LEASES_MAX
+    })?;
+    Ok(leases)
+}).await?;
+if leases.len() as u64 > LEASES_MAX {
+    return Err(too_large(&format!("a list can have {LEASES_MAX} leases")));
+}
+let header = header(app, counter.revision);
+Ok(LeaseLeasesResponse { header, leases })
+    }
 }

@@ -1,33 +1,23 @@
-//! A call of gRPC: its sender, its limits, and the requests to the JSON gateway that serve it.
+//! A call of gRPC: its sender, its limits, and its requests to the service.
 
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use axum::body::Body;
 use axum::http::request::Parts;
-use axum::http::{HeaderValue, Request, header};
-use axum::response::Response;
-use bytes::Bytes;
-use futures_util::stream::{self, BoxStream};
-use futures_util::{StreamExt, TryStreamExt};
-use http_body_util::Full;
+use axum::http::{HeaderMap, HeaderValue, header};
+use futures_util::stream::BoxStream;
+use quorate_etcd::{LeaseKeepAliveRequest, LeaseKeepAliveResponse, StatusRequest};
 use quorate_net::tls::names::Owner;
-use serde_json::{Value, json};
 use tokio::sync::Semaphore;
+use tonic::Status;
 
 use crate::access::Caller;
-use crate::core::Share;
-use crate::core::budget::convert;
-use crate::etcd;
+use crate::core::{ClientRequest, Result, Share};
+use crate::etcd::method::{ReadMethod, WriteMethod};
+use crate::gateway::with_scheme;
 use crate::listener::{Connection, InUse, Remote};
 use crate::service::ClientService;
 use crate::streams::{Holder, Lot};
-
-pub const INVALID: u64 = 3;
-pub const DENIED: u64 = 7;
-pub const EXHAUSTED: u64 = 8;
-pub const UNIMPLEMENTED: u64 = 12;
-pub const UNAVAILABLE: u64 = 14;
 
 /// Interval at which a long call checks that its token is still valid.
 const TOKEN_CHECK: Duration = Duration::from_secs(5);
@@ -36,48 +26,62 @@ const HEAD_BYTES_FREE: usize = 2 << 10;
 /// Memory for a header besides its text, in bytes.
 const HEADER_BYTES: usize = 100;
 
-/// The code and the text of an error of gRPC.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Status(pub u64, pub String);
-
-impl Status {
-    /// Returns an error after which a client tries again, perhaps on another node.
-    pub fn unavailable(why: &str) -> Status {
-        Status(UNAVAILABLE, format!("etcdserver: {why}"))
-    }
-
-    pub fn stopped() -> Status {
-        Status::unavailable("server stopped")
-    }
-
-    pub fn interrupted() -> Status {
-        Status::unavailable("this node cannot continue the call")
-    }
-
-    /// Returns the one error with the code 14 after which clients give up their watches and renewals.
-    pub fn no_leader() -> Status {
-        Status::unavailable("no leader")
-    }
-
-    /// Returns the error in a response of the gateway.
-    async fn of(refusal: Response) -> Status {
-        match next(&mut messages(refusal.into_body())).await {
-            Ok(error) => Status(
-                error["code"].as_u64().unwrap_or(UNAVAILABLE),
-                error["error"].as_str().unwrap_or_default().to_owned(),
-            ),
-            Err(status) => status,
-        }
-    }
+/// Returns an error after which a client tries again, perhaps on another node.
+pub fn unavailable(why: &str) -> Status {
+    Status::unavailable(format!("etcdserver: {why}"))
 }
 
-/// Messages in their JSON form. The first error ends the call.
-pub type Messages = BoxStream<'static, Result<Value, Status>>;
+pub fn stopped() -> Status {
+    unavailable("server stopped")
+}
+
+pub fn interrupted() -> Status {
+    unavailable("this node cannot continue the call")
+}
+
+/// Returns the one error with this code after which clients give up their watches and renewals.
+pub fn no_leader() -> Status {
+    unavailable("no leader")
+}
+
+/// The messages of a call in one direction. The first error ends the call.
+pub type Messages<T> = BoxStream<'static, Result<T, Status>>;
+
+/// The kinds of methods.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// A call has one response.
+    Unary,
+    /// The same, but it needs no token.
+    Public,
+    /// A call has many responses, and its client resumes it after a transient fault.
+    Stream,
+}
+
+/// Returns the duration in the header `grpc-timeout`: up to eight digits, and a unit.
+fn parse_timeout(text: &str) -> Option<Duration> {
+    let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
+    let unit = match unit {
+        "H" => Duration::from_secs(3600),
+        "M" => Duration::from_secs(60),
+        "S" => Duration::from_secs(1),
+        "m" => Duration::from_millis(1),
+        "u" => Duration::from_micros(1),
+        "n" => Duration::from_nanos(1),
+        _ => return None,
+    };
+    unit.checked_mul(digits.parse().ok()?)
+}
 
 /// What the head of a call says about its sender.
 pub struct Origin {
     pub service: ClientService,
     pub remote: Remote,
+    pub kind: Kind,
+    /// The time at which the client gives up.
+    pub deadline: Option<Instant>,
+    /// Set if the client wants its stream to end while this node has no leader.
+    pub needs_leader: bool,
     connection: Arc<Connection>,
     token: Option<HeaderValue>,
     certificate: Option<Owner>,
@@ -85,7 +89,7 @@ pub struct Origin {
 }
 
 impl Origin {
-    pub fn new(service: ClientService, head: &Parts, remote: Remote) -> Origin {
+    pub fn new(service: ClientService, head: &Parts, remote: Remote, kind: Kind) -> Origin {
         let headers = &head.headers;
         let token = headers
             .get("token")
@@ -93,41 +97,53 @@ impl Origin {
         let sizes = headers
             .iter()
             .map(|(name, value)| HEADER_BYTES + name.as_str().len() + value.len());
+        let timeout = headers.get("grpc-timeout").and_then(|text| parse_timeout(text.to_str().ok()?));
         Origin {
             service,
             remote,
+            kind,
+            deadline: timeout.and_then(|timeout| Instant::now().checked_add(timeout)),
+            needs_leader: kind == Kind::Stream && headers.get("hasleader").is_some_and(|value| value == "true"),
             connection: head.extensions.get().cloned().unwrap_or_default(),
-            token: token.cloned(),
+            token: token.map(with_scheme),
             certificate: head.extensions.get().cloned(),
             head_bytes: sizes.sum(),
         }
     }
 
-    fn request<B>(&self, path: &str, body: B) -> Request<B> {
-        let mut request = Request::post(format!("/v3/{path}")).header(header::HOST, "localhost");
-        if let Some(token) = &self.token {
-            request = request.header(header::AUTHORIZATION, token);
+    /// Returns the context for a request of this sender to the method with this `route`.
+    fn context(&self, route: &'static str) -> Box<ClientRequest> {
+        let token = self.token.clone().map(|token| (header::AUTHORIZATION, token));
+        let mut context = self.service.context(route, HeaderMap::from_iter(token));
+        context.certificate = self.certificate.clone();
+        if self.remote.is_encrypted || context.rules().is_audited {
+            context.remote = Some(self.remote.address);
         }
-        if let Some(owner) = &self.certificate {
-            request = request.extension(owner.clone());
+        if let (Kind::Unary, Some(deadline)) = (self.kind, self.deadline) {
+            // If this node is cut off, the client needs the rest of its time to ask another one.
+            let patience = deadline.saturating_duration_since(context.received) / 4 * 3;
+            context.timeout_default = patience.min(context.timeout_max).max(context.timeout_default);
         }
-        etcd::adopt(request.body(body).expect("the path is one of the gateway"))
+        context
     }
 
     /// Returns the sender, if it has a valid token or needs none.
     pub async fn identify(&self) -> Result<Caller, Status> {
-        // Every token may use this endpoint. The scopes are checked for each message.
-        let request = self.request("maintenance/status", ());
-        let found = tokio::select! {
+        // Every token may use this method. The scopes are checked for each message.
+        let context = self.context(StatusRequest::ROUTE);
+        tokio::select! {
             // A known token needs no wait, and thus no room in the lobby.
             biased;
-            found = Box::pin(self.service.identify(request, self.remote)) => found,
-            why = self.service.calls().lobby.stay() => return Err(Status::unavailable(&why)),
-        };
-        match found {
-            Ok(caller) => Ok(caller),
-            Err(refusal) => Err(Status::of(refusal).await),
+            found = self.service.identify(context) => found,
+            why = self.service.calls().lobby.stay() => Err(unavailable(&why)),
         }
+    }
+
+    /// Returns whether the sender still has the permissions of `caller`.
+    pub fn is_still(&self, caller: &Caller) -> bool {
+        let mut context = self.context(StatusRequest::ROUTE);
+        context.caller = caller.clone();
+        self.service.is_unchanged(&context)
     }
 
     /// Counts the call as one of `caller`, or as one without a token.
@@ -138,7 +154,7 @@ impl Origin {
             None => vec![Holder::Anonymous(address)],
         };
         let lot = self.service.calls().open.take(holders);
-        let lot = lot.map_err(|full| Status::unavailable(&full.detail))?;
+        let lot = lot.map_err(|full| unavailable(&full.detail))?;
         let head = self.buffer(self.head_bytes.saturating_sub(HEAD_BYTES_FREE))?;
         Ok(Arc::new(Call {
             origin: self,
@@ -160,7 +176,7 @@ impl Origin {
     }
 
     pub fn no_memory(&self) -> Status {
-        Status::unavailable(&self.service.budget().exhausted().detail)
+        unavailable(&self.service.budget().exhausted().detail)
     }
 }
 
@@ -172,7 +188,7 @@ pub struct Call {
     _held: (Lot, Share),
 }
 
-/// Sends requests to the gateway, with the permissions of a call.
+/// Sends requests to the service, with the permissions of a call.
 pub type Sender = Arc<Call>;
 
 impl Call {
@@ -187,7 +203,7 @@ impl Call {
     /// Returns when the sender may no longer keep this call open.
     pub async fn expelled(&self) -> Status {
         let Some(caller) = &self.caller else {
-            return Status::unavailable(&self.origin.service.calls().lobby.stay().await);
+            return unavailable(&self.origin.service.calls().lobby.stay().await);
         };
         if caller.name().is_none() {
             return std::future::pending().await;
@@ -196,89 +212,52 @@ impl Call {
             tokio::time::sleep(TOKEN_CHECK).await;
             if Box::pin(self.origin.identify()).await.is_err() {
                 // The client learns the reason when it tries again.
-                return Status::interrupted();
+                return interrupted();
             }
         }
     }
 
-    async fn send_in_turn(
+    /// Runs `serve` with the context for `route`, once it has one of these `turns`.
+    async fn in_turn<F: Future>(
         &self,
         turns: &Semaphore,
-        path: &str,
-        message: &Value,
-    ) -> Result<Body, Status> {
+        route: &'static str,
+        serve: impl FnOnce(Box<ClientRequest>) -> F,
+    ) -> F::Output {
         self.begin_work();
         let _turn = turns.acquire().await;
-        let origin = &self.origin;
-        let request = origin.request(path, Full::new(Bytes::from(message.to_string())));
         // Without the box, a call would have the size of this future even while it waits for something else.
-        let response = Box::pin(origin.service.answer(request, Some(origin.remote))).await;
-        if response.status().is_success() {
-            Ok(response.into_body())
-        } else {
-            Err(Status::of(response).await)
-        }
+        Box::pin(serve(self.origin.context(route))).await
     }
 
-    /// Sends `message` to the gateway at `/v3/` and `path`, and returns the body of the answer.
-    pub async fn send(&self, path: &str, message: &Value) -> Result<Body, Status> {
-        self.send_in_turn(&self.origin.connection.turns, path, message)
-            .await
+    pub async fn read<R: ReadMethod>(&self, request: &R) -> Result<R::Response, Status> {
+        self.read_with(request, |_, response| Ok(response)).await
     }
 
-    /// Does the same as [`Call::send`], and returns the messages of the answer.
-    pub async fn open(&self, path: &str, message: &Value) -> Result<Messages, Status> {
-        self.send(path, message).await.map(messages)
+    /// Serves a read as [`ClientService::read`] does.
+    pub async fn read_with<R: ReadMethod, T>(
+        &self,
+        request: &R,
+        finish: impl Fn(&ClientRequest, R::Response) -> Result<T>,
+    ) -> Result<T, Status> {
+        let serve = |context| self.origin.service.read(context, request, finish);
+        self.in_turn(&self.origin.connection.turns, R::ROUTE, serve).await
     }
 
-    /// Does the same as [`Call::send`], and returns the only message.
-    pub async fn ask(&self, path: &str, message: &Value) -> Result<Value, Status> {
-        next(&mut self.open(path, message).await?).await
+    pub async fn write<W: WriteMethod>(&self, request: &W) -> Result<W::Response, Status> {
+        let serve = |context| self.origin.service.write(context, request);
+        self.in_turn(&self.origin.connection.turns, W::ROUTE, serve).await
+    }
+
+    pub async fn write_audited<W: WriteMethod>(&self, request: &W) -> Result<W::Response, Status> {
+        let serve = |context| self.origin.service.write_audited(context, request);
+        self.in_turn(&self.origin.connection.turns, W::ROUTE, serve).await
     }
 
     /// Renews a lease, without waiting for the other requests of the connection.
-    pub async fn renew(&self, lease: i64) -> Result<Value, Status> {
-        let (turns, request) = (
-            &self.origin.service.calls().renewals,
-            json!({ "ID": lease }),
-        );
-        let answer = self
-            .send_in_turn(turns, "lease/keepalive", &request)
-            .await?;
-        next(&mut messages(answer)).await
+    pub async fn renew(&self, id: i64) -> Result<LeaseKeepAliveResponse, Status> {
+        let (service, request) = (&self.origin.service, LeaseKeepAliveRequest { id });
+        let serve = |context| service.write(context, &request);
+        self.in_turn(&service.calls().renewals, LeaseKeepAliveRequest::ROUTE, serve).await
     }
-}
-
-/// Returns the messages in an answer of the gateway. Each piece of it has whole messages.
-fn messages(answer: Body) -> Messages {
-    // A message stays text, which the budget counts, until it is needed.
-    let parse = |mut piece: Bytes| {
-        stream::iter(std::iter::from_fn(move || {
-            let mut all = serde_json::Deserializer::from_slice(&piece).into_iter::<Value>();
-            let message = convert(piece.len(), || all.next())?.map_err(|_| Status::interrupted());
-            piece = piece.slice_ref(piece[all.byte_offset()..].trim_ascii_start());
-            Some(message)
-        }))
-    };
-    let unwrap = |mut message: Value| {
-        message
-            .get_mut("result")
-            .map(Value::take)
-            .unwrap_or(message)
-    };
-    let pieces = answer.into_data_stream().map_err(|_| Status::interrupted());
-    pieces.map_ok(parse).try_flatten().map_ok(unwrap).boxed()
-}
-
-/// Returns the next item of a stream that should not end.
-pub async fn next<T>(items: &mut BoxStream<'static, Result<T, Status>>) -> Result<T, Status> {
-    items.next().await.ok_or_else(Status::interrupted)?
-}
-
-/// Returns a number in an answer of the gateway.
-pub fn number(value: &Value) -> i64 {
-    value
-        .as_str()
-        .and_then(|text| text.parse().ok())
-        .unwrap_or(0)
 }

@@ -2,15 +2,15 @@
 
 use axum::body::{Body, BodyDataStream};
 use bytes::Bytes;
-use futures_util::StreamExt;
-use futures_util::stream::{self, BoxStream};
-use http_body_util::BodyExt;
-use serde_json::Value;
+use futures_util::{StreamExt, stream};
+use quorate_etcd::Message;
+use quorate_etcd::shape::{DEPTH_MAX, FIELDS_MAX, Shape};
+use tonic::Status;
 
-use super::call::{Call, INVALID, Messages, Sender, Status, UNIMPLEMENTED};
-use super::wire;
+use super::call::{Call, Messages, Sender, interrupted, unavailable};
 use crate::core::budget::{SMALL_BYTES_MAX, convert};
-use crate::core::{Purpose, Share};
+use crate::core::{ClientRequest, Purpose, Result, Share};
+use crate::etcd::error::TOO_LARGE;
 
 /// Maximum length of a message of a client, in bytes.
 pub const MESSAGE_LEN_MAX: usize = 2 << 20;
@@ -18,16 +18,17 @@ pub const MESSAGE_LEN_MAX: usize = 2 << 20;
 pub const PUBLIC_LEN_MAX: usize = 4 << 10;
 /// Length of the flag and the length before a message.
 const PREFIX_LEN: usize = 5;
+/// Maximum memory of a decoded field besides its content, in bytes.
+const FIELD_BYTES: usize = 160;
 
-/// A message of a client in its JSON form.
-pub struct Received {
-    pub message: Value,
+/// A message of a client.
+pub struct Received<T> {
+    pub message: T,
     pub share: Share,
 }
 
-pub type Requests = BoxStream<'static, Result<Received, Status>>;
-/// Encoded messages for a client. The first error ends the call.
-pub type Answers = BoxStream<'static, Result<Bytes, Status>>;
+/// Encoded messages for a client, or pieces of one.
+pub type Frames = Messages<Bytes>;
 
 /// Reads the messages of a client.
 pub struct Reader {
@@ -35,24 +36,33 @@ pub struct Reader {
     pieces: BodyDataStream,
     /// The rest of the last piece.
     unread: Bytes,
-    /// The type of the messages.
-    message: &'static str,
+    shape: Shape,
     len_max: usize,
 }
 
 impl Reader {
-    pub fn new(sender: Sender, body: Body, message: &'static str, len_max: usize) -> Reader {
+    pub fn new(sender: Sender, body: Body, len_max: usize) -> Reader {
         Reader {
             sender,
             pieces: body.into_data_stream(),
             unread: Bytes::new(),
-            message,
+            shape: Shape::Flat,
             len_max,
         }
     }
 
+    /// Prepares the reader for messages with repeated fields.
+    pub fn of(self, shape: Shape) -> Reader {
+        Reader { shape, ..self }
+    }
+
+    /// Returns the first message. The library then discards whatever else the client sends.
+    pub async fn only<T: Message + Default>(mut self) -> Result<Received<T>, Status> {
+        self.one().await
+    }
+
     /// Returns all messages. The client may pause between them for as long as it likes.
-    pub fn all(self) -> Requests {
+    pub fn all<T: Message + Default + 'static>(self) -> Messages<Received<T>> {
         let all = stream::try_unfold(self, |mut reader| async move {
             if !reader.has_more().await? {
                 return Ok(None);
@@ -63,50 +73,48 @@ impl Reader {
     }
 
     /// Returns the next message, which must arrive in the time for a body.
-    pub async fn one(&mut self) -> Result<Received, Status> {
+    async fn one<T: Message + Default>(&mut self) -> Result<Received<T>, Status> {
         let limit = self.sender.origin.service.limits().body_timeout;
         let read = tokio::time::timeout(limit, self.read()).await;
         read.map_err(|_| {
-            Status::unavailable(&format!(
+            unavailable(&format!(
                 "the message did not arrive within body_timeout, which is {limit:?}"
             ))
         })?
     }
 
-    async fn read(&mut self) -> Result<Received, Status> {
+    async fn read<T: Message + Default>(&mut self) -> Result<Received<T>, Status> {
         let mut share = self.sender.origin.service.share();
         let prefix = self.take(PREFIX_LEN, &mut share).await?;
         let [is_compressed, len @ ..] =
-            <[u8; PREFIX_LEN]>::try_from(prefix).expect("it has this length");
+            <[u8; PREFIX_LEN]>::try_from(&*prefix).expect("it has this length");
         if is_compressed != 0 {
-            return Err(Status(
-                UNIMPLEMENTED,
-                "Quorate takes no compressed messages".to_owned(),
-            ));
+            return Err(Status::unimplemented("Quorate takes no compressed messages"));
         }
         let len = u32::from_be_bytes(len) as usize;
         if len > self.len_max {
-            // Clients compare this text.
-            return Err(Status(
-                INVALID,
-                "etcdserver: request is too large".to_owned(),
-            ));
+            return Err(Status::invalid_argument(format!("etcdserver: {TOO_LARGE}")));
         }
         let bytes = self.take(len, &mut share).await?;
-        let message =
-            wire::decode(self.message, &bytes).ok_or_else(|| Status(INVALID, wire::refusal()))?;
-        if !share.grow(footprint(&message).saturating_sub(len)) {
+        let invalid = || {
+            let limits = format!("more than {FIELDS_MAX} fields or {DEPTH_MAX} levels");
+            Status::invalid_argument(format!("the message is not valid, or has {limits}"))
+        };
+        let fields = self.shape.fields(&bytes).ok_or_else(invalid)?;
+        if !share.grow(fields * FIELD_BYTES) {
             return Err(self.sender.origin.no_memory());
         }
+        // The fields are copied. A name that a call keeps would otherwise keep all these bytes.
+        let message = T::decode(&*bytes).map_err(|_| invalid())?;
         Ok(Received { message, share })
     }
 
     /// Returns the next `len` bytes. They are counted as they arrive, so that a client cannot occupy memory by announcing them.
-    async fn take(&mut self, len: usize, share: &mut Share) -> Result<Vec<u8>, Status> {
+    async fn take(&mut self, len: usize, share: &mut Share) -> Result<Bytes, Status> {
         let mut bytes = Vec::new();
         while bytes.len() < len {
             if !self.has_more().await? {
-                return Err(Status::interrupted());
+                return Err(interrupted());
             }
             let piece = self
                 .unread
@@ -114,9 +122,12 @@ impl Reader {
             if !share.grow(piece.len()) {
                 return Err(self.sender.origin.no_memory());
             }
+            if piece.len() == len {
+ return Ok(piece);
+}
             bytes.extend_from_slice(&piece);
         }
-        Ok(bytes)
+        Ok(bytes.into())
     }
 
     /// Waits for a byte. Returns false if the client has ended its half of the call.
@@ -125,76 +136,54 @@ impl Reader {
             let Some(piece) = self.pieces.next().await else {
                 return Ok(false);
             };
-            self.unread = piece.map_err(|_| Status::interrupted())?;
+            self.unread = piece.map_err(|_| interrupted())?;
         }
         Ok(true)
     }
 }
 
-/// Returns the approximate memory of `value`, in bytes.
-fn footprint(value: &Value) -> usize {
-    /// A map allocates room for eleven fields at once.
-    const OBJECT_BYTES: usize = 700;
-    size_of::<Value>()
-        + match value {
-            Value::Object(fields) => OBJECT_BYTES + fields.values().map(footprint).sum::<usize>(),
-            Value::Array(items) => items.iter().map(footprint).sum(),
-            Value::String(text) => text.len(),
-            Value::Null | Value::Bool(_) | Value::Number(_) => 0,
-        }
+/// Encodes `message` with its prefix. `later` further bytes of it will follow.
+pub fn frame(message: &impl Message, later: usize) -> Bytes {
+    let len = message.encoded_len();
+    let announced = u32::try_from(len + later).expect("a response is below 4 GiB");
+    let mut frame = Vec::with_capacity(PREFIX_LEN + len);
+    frame.push(0);
+    frame.extend_from_slice(&announced.to_be_bytes());
+    convert(len, || message.encode(&mut frame)).expect("a vector has room");
+    frame.into()
 }
 
-/// Encodes `messages`, which are of the type `message`.
-pub fn encoded(sender: Sender, message: &'static str, messages: Messages) -> Answers {
-    let encode = move |answer: Result<Value, Status>| {
-        let answer = answer?;
-        let frame = convert(footprint(&answer), move || {
-            [&[0; PREFIX_LEN][..], &wire::encode(message, &answer)].concat()
-        });
-        finish(&sender, frame, Purpose::Stream)
-    };
-    messages.map(encode).boxed()
+/// Encodes the responses of a stream, and counts each until it is sent.
+pub fn encoded<T: Message + 'static>(sender: Sender, messages: Messages<T>) -> Frames {
+    messages.map(move |message| hold(&sender, frame(&message?, 0), Purpose::Stream)).boxed()
 }
 
-/// Encodes the only message in an answer of the gateway, which can be very large.
-pub async fn transcoded(
-    sender: Sender,
-    message: &'static str,
-    answer: Body,
-) -> Result<Bytes, Status> {
-    let text = answer
-        .collect()
-        .await
-        .map_err(|_| Status::interrupted())?
-        .to_bytes();
-    let (is_heavy, budget) = (
-        text.len() > SMALL_BYTES_MAX,
-        sender.origin.service.budget().clone(),
-    );
-    let transcode = async move {
-        let mut frame = vec![0; PREFIX_LEN];
-        wire::transcode(message, &text, &mut frame).map_err(|_| Status::interrupted())?;
-        // The text is longer than the frame, so this makes room for it.
-        drop(text);
-        finish(&sender, frame, Purpose::Finished)
-    };
-    budget.run_if(is_heavy, transcode).await
+/// Encodes the response to a write, and counts it until it is sent.
+pub fn of_write(call: &Call, response: &impl Message) -> Result<Bytes, Status> {
+    hold(call, frame(response, 0), Purpose::Finished)
 }
 
-/// Fills in the prefix of `frame`, and counts the frame until it is sent.
-fn finish(call: &Call, mut frame: Vec<u8>, purpose: Purpose) -> Result<Bytes, Status> {
-    let len = u32::try_from(frame.len() - PREFIX_LEN).expect("an answer is far below 4 GiB");
-    frame[1..PREFIX_LEN].copy_from_slice(&len.to_be_bytes());
-    frame.shrink_to_fit();
+/// Counts the `frame` of a read until it is sent. If a large one does not fit, the read can wait
+/// for memory.
+pub fn of_read(call: &Call, request: &ClientRequest, frame: Bytes) -> Result<Bytes> {
+    let service = &call.origin.service;
+    if frame.len() > SMALL_BYTES_MAX {
+        return service.hold(request, frame);
+    }
+    let share = call.origin.buffer(frame.len());
+    Ok(share.map_err(|_| service.budget().exhausted())?.hold(frame))
+}
+
+fn hold(call: &Call, frame: Bytes, purpose: Purpose) -> Result<Bytes, Status> {
     let held = if frame.len() <= SMALL_BYTES_MAX {
         let share = call.origin.buffer(frame.len()).ok();
-        share.map(|share| share.hold(frame.into()))
+        share.map(|share| share.hold(frame))
     } else {
-        call.origin.service.budget().hold(frame.into(), purpose)
+        call.origin.service.budget().hold(frame, purpose)
     };
     held.ok_or_else(|| {
         // The request was executed, and this text tells the client that a write may have been applied.
         let limit = call.origin.service.budget().exhausted().detail;
-        Status::unavailable(&format!("request timed out: the answer is lost: {limit}"))
+        unavailable(&format!("request timed out: the answer is lost: {limit}"))
     })
 }

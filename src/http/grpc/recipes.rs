@@ -1,102 +1,140 @@
 //! The services for locks and elections, for clients that have no recipes of their own. The keys are those of `quorate lock`.
 
-use base64::prelude::{BASE64_STANDARD, Engine as _};
+use bytes::Bytes;
 use futures_util::{StreamExt, stream};
+use quorate_etcd::compare::CompareTarget;
+use quorate_etcd::range_request::{SortOrder, SortTarget};
+use quorate_etcd::request_op::Request;
+use quorate_etcd::{
+    CampaignRequest, CampaignResponse, Compare, DeleteRangeRequest, LeaderKey, LeaderRequest, LeaderResponse,
+    LeaseGrantRequest, LockRequest, LockResponse, ProclaimRequest, ProclaimResponse, PutRequest, RangeRequest,
+    RequestOp, ResignRequest, ResignResponse, ResponseHeader, TxnRequest, UnlockRequest, UnlockResponse,
+    WatchCreateRequest,
+};
 use quorate_machine::KEY_LEN_MAX;
-use serde_json::{Value, json};
+use tonic::{Result, Status};
 
-use super::call::{INVALID, Messages, Sender, Status, next, number};
+use super::call::{Messages, Sender, interrupted, stopped};
 use super::frames::Received;
-use crate::core::Share;
+use crate::etcd::watch::Update;
+use crate::listener::Phase;
 
 /// Time to live of a candidate that has brought no lease, in seconds.
-const TTL_DEFAULT: u64 = 60;
+const TTL_DEFAULT: i64 = 60;
 
-fn failed(text: &str) -> Status {
-    Status(2, text.to_owned())
-}
+/// The name of a lock or an election.
+struct Name(Bytes);
 
-/// Executes the `method` of one of these services.
-pub async fn run(sender: Sender, method: &str, received: Received) -> Result<Messages, Status> {
-    let Received {
-        message: request,
-        share,
-    } = received;
-    if name(&request).len() > KEY_LEN_MAX {
-        return Err(Status(
-            INVALID,
-            format!("a name can have at most {KEY_LEN_MAX} bytes"),
-        ));
+impl Name {
+    fn new(name: Bytes) -> Result<Name> {
+        if name.len() > KEY_LEN_MAX {
+            let why = format!("a name can have at most {KEY_LEN_MAX} bytes");
+            return Err(Status::invalid_argument(why));
+        }
+        Ok(Name(name))
     }
-    let leader = &request["leader"];
-    let if_leads = |change: Value| {
-        let leads =
-            json!({ "key": leader["key"], "target": "CREATE", "create_revision": leader["rev"] });
-        json!({ "compare": [leads], "success": [change] })
+
+    fn with(&self, end: &str) -> Bytes {
+        [&self.0, end.as_bytes()].concat().into()
+    }
+
+    /// Returns a range with the oldest or the newest candidate.
+    fn candidate(&self, order: SortOrder) -> RangeRequest {
+        RangeRequest {
+            key: self.with("/"),
+            range_end: self.with("0"),
+            sort_target: SortTarget::Create.into(),
+            sort_order: order.into(),
+            limit: 1,
+            ..Default::default()
+        }
+    }
+
+    /// Returns the elected candidate, if there is one.
+    async fn first(&self, sender: &Sender) -> Result<LeaderResponse> {
+        let mut found = sender.read(&self.candidate(SortOrder::Ascend)).await?.message;
+        Ok(LeaderResponse { header: found.header, kv: found.kvs.pop() })
+    }
+}
+
+fn revision(header: Option<ResponseHeader>) -> i64 {
+    header.unwrap_or_default().revision
+}
+
+fn removal(key: Bytes) -> DeleteRangeRequest {
+    DeleteRangeRequest { key, ..Default::default() }
+}
+
+fn only_if(condition: Compare, change: Request) -> TxnRequest {
+    TxnRequest {
+        compare: vec![condition],
+        success: vec![RequestOp { request: Some(change) }],
+        failure: Vec::new(),
+    }
+}
+
+/// Returns a transaction that makes a `change` if the key of `leader` still exists.
+fn as_leader(leader: Option<LeaderKey>, change: impl FnOnce(LeaderKey) -> Request) -> Result<TxnRequest> {
+    let leader = leader.ok_or_else(|| Status::unknown("\"leader\" field must be provided"))?;
+    let leads = Compare {
+        key: leader.key.clone(),
+        target: CompareTarget::Create.into(),
+        create_revision: leader.rev,
+        ..Default::default()
     };
-    let answer = match method.rsplit('/').next() {
-        Some("Lock" | "Campaign") => Box::pin(campaign(&sender, request, share)).await?,
-        Some("Unlock") => sender.ask("kv/deleterange", &request).await?,
-        Some("Proclaim" | "Resign") if leader.is_null() => {
-            return Err(failed("\"leader\" field must be provided"));
-        }
-        Some("Proclaim") => {
-            let put = json!({ "key": leader["key"], "value": request["value"], "lease": leader["lease"] });
-            let done = sender
-                .ask("kv/txn", &if_leads(json!({ "request_put": put })))
-                .await?;
-            Some(done)
-                .filter(|done| done["succeeded"] == true)
-                .ok_or_else(|| failed("election: not leader"))?
-        }
-        Some("Resign") => {
-            let delete = json!({ "request_delete_range": { "key": leader["key"] } });
-            sender.ask("kv/txn", &if_leads(delete)).await?
-        }
-        Some("Leader") => {
-            let first = first(&sender, &request).await?;
-            Some(first)
-                .filter(|first| first["kv"].is_object())
-                .ok_or_else(|| failed("election: no leader"))?
-        }
-        _ => return Ok(observe(sender, json!({ "name": request["name"] }))),
-    };
-    Ok(stream::iter([Ok(answer)]).boxed())
+    Ok(only_if(leads, change(leader)))
 }
 
-fn name(request: &Value) -> Vec<u8> {
-    BASE64_STANDARD
-        .decode(request["name"].as_str().unwrap_or_default())
-        .unwrap_or_default()
+pub async fn lock(sender: Sender, request: Received<LockRequest>) -> Result<LockResponse> {
+    let Received { message, share } = request;
+    let message = CampaignRequest { name: message.name, lease: message.lease, value: Bytes::new() };
+    let elected = campaign(sender, Received { message, share }).await?;
+    Ok(LockResponse { header: elected.header, key: elected.leader.unwrap_or_default().key })
 }
 
-/// Returns the name in `request` with `end` after it, in the form of a message.
-fn named(request: &Value, end: &str) -> String {
-    BASE64_STANDARD.encode([&name(request), end.as_bytes()].concat())
+pub async fn unlock(sender: Sender, request: Received<UnlockRequest>) -> Result<UnlockResponse> {
+    let header = sender.write(&removal(request.message.key)).await?.header;
+    Ok(UnlockResponse { header })
 }
 
-/// Returns a range with the oldest or the newest candidate for the name in `request`.
-fn candidates(request: &Value, order: &str) -> Value {
-    json!({ "key": named(request, "/"), "range_end": named(request, "0"), "sort_target": "CREATE", "sort_order": order, "limit": 1 })
+pub async fn proclaim(sender: Sender, request: Received<ProclaimRequest>) -> Result<ProclaimResponse> {
+    let ProclaimRequest { leader, value } = request.message;
+    let txn = as_leader(leader, |LeaderKey { key, lease, .. }| {
+        Request::RequestPut(PutRequest { key, value, lease, ..Default::default() })
+    })?;
+    let done = sender.write(&txn).await?;
+    if !done.succeeded {
+        return Err(Status::unknown("election: not leader"));
+    }
+    Ok(ProclaimResponse { header: done.header })
 }
 
-/// Returns the elected candidate as `kv`, and the header of the read.
-async fn first(sender: &Sender, request: &Value) -> Result<Value, Status> {
-    let found = sender
-        .ask("kv/range", &candidates(request, "ASCEND"))
-        .await?;
-    Ok(json!({ "header": found["header"], "kv": found["kvs"][0] }))
+pub async fn resign(sender: Sender, request: Received<ResignRequest>) -> Result<ResignResponse> {
+    let txn = as_leader(request.message.leader, |leader| Request::RequestDeleteRange(removal(leader.key)))?;
+    let header = sender.write(&txn).await?.header;
+    Ok(ResignResponse { header })
 }
 
-/// Waits until a key of `range` changes after the read with this `header`.
-async fn wait(sender: &Sender, mut range: Value, header: &Value) -> Result<(), Status> {
-    range["start_revision"] = (number(&header["revision"]) + 1).into();
-    let mut messages = sender
-        .open("watch", &json!({ "create_request": range }))
-        .await?;
+pub async fn leader(sender: Sender, request: Received<LeaderRequest>) -> Result<LeaderResponse> {
+    let first = Name::new(request.message.name)?.first(&sender).await?;
+    if first.kv.is_none() {
+        return Err(Status::unknown("election: no leader"));
+    }
+    Ok(first)
+}
+
+/// Waits until a key from `key` to `range_end` changes after `revision`.
+async fn wait(sender: &Sender, key: Bytes, range_end: Bytes, revision: i64) -> Result<()> {
+    let create = WatchCreateRequest { key, range_end, start_revision: revision + 1, ..Default::default() };
+    let mut watch = sender.read(&create).await?.watch.ok_or_else(interrupted)?;
+    let mut phase = sender.origin.service.phase();
     loop {
-        let message = next(&mut messages).await?;
-        if message["events"].is_array() || message["canceled"] == true {
+        let update = tokio::select! {
+            update = watch.next() => update.ok_or_else(interrupted)?,
+            // A node that stops waits for its unary calls, and this one could take for ever.
+            _ = phase.wait_for(|phase| *phase > Phase::Serving) => return Err(stopped()),
+        };
+        if let Update::Response(_) = update {
             return Ok(());
         }
     }
@@ -104,75 +142,77 @@ async fn wait(sender: &Sender, mut range: Value, header: &Value) -> Result<(), S
 
 /// Removes the key of a candidate whose client has stopped waiting. A later call with the same lease may have been elected meanwhile, so
 /// the key must not have changed.
-struct Leaving<'a>(&'a Sender, Option<Value>);
+struct Leaving<'a>(&'a Sender, Option<TxnRequest>);
 
 impl Drop for Leaving<'_> {
     fn drop(&mut self) {
         if let Some(txn) = self.1.take() {
             let sender = self.0.clone();
             // If this fails, the key ends with its lease.
-            tokio::spawn(async move { sender.ask("kv/txn", &txn).await });
+            tokio::spawn(async move { sender.write(&txn).await });
         }
     }
 }
 
-async fn campaign(sender: &Sender, mut request: Value, share: Share) -> Result<Value, Status> {
-    let lease = match request["lease"].as_i64() {
-        None | Some(0) => number(
-            &sender
-                .ask("lease/grant", &json!({ "TTL": TTL_DEFAULT }))
-                .await?["ID"],
-        ),
-        Some(lease) => lease,
+pub async fn campaign(sender: Sender, request: Received<CampaignRequest>) -> Result<CampaignResponse> {
+    let Received { message, share } = request;
+    let name = Name::new(message.name)?;
+    let lease = match message.lease {
+        0 => sender.write(&LeaseGrantRequest { ttl: TTL_DEFAULT, id: 0 }).await?.id,
+        lease => lease,
     };
-    let key = json!({ "key": named(&request, &format!("/{lease:x}")) });
-    let put = json!({ "key": key["key"], "value": request["value"].take(), "lease": lease, "prev_kv": true });
-    let stored = sender.ask("kv/put", &put).await?;
-    let written = stored["header"]["revision"].clone();
-    let revision = stored["prev_kv"]
-        .get("create_revision")
-        .unwrap_or(&written)
-        .clone();
+    let key = name.with(&format!("/{lease:x}"));
+    let put = PutRequest { key: key.clone(), value: message.value, lease, prev_kv: true, ..Default::default() };
+    let stored = sender.write(&put).await?;
+    let written = revision(stored.header);
+    let created = stored.prev_kv.map_or(written, |old| old.create_revision);
     // A waiting candidate must not keep values in memory.
-    drop((put, stored, share));
-    let unchanged = json!({ "key": key["key"], "target": "MOD", "mod_revision": written });
-    let leave = json!({ "compare": [unchanged], "success": [{ "request_delete_range": key }] });
+    drop((put, share));
+
+    let unchanged = Compare {
+        key: key.clone(),
+        target: CompareTarget::Mod.into(),
+        mod_revision: written,
+        ..Default::default()
+    };
+    let leave = only_if(unchanged, Request::RequestDeleteRange(removal(key.clone())));
     // If the key was there before, an earlier call with this lease could be the holder.
-    let mut leaving = Leaving(sender, Some(leave).filter(|_| revision == written));
-    let mut ahead = candidates(&request, "DESCEND");
-    ahead["max_create_revision"] = (number(&revision) - 1).into();
-    ahead["keys_only"] = true.into();
+    let mut leaving = Leaving(&sender, (created == written).then_some(leave));
+    let ahead = RangeRequest { max_create_revision: created - 1, keys_only: true, ..name.candidate(SortOrder::Descend) };
     loop {
-        let found = sender.ask("kv/range", &ahead).await?;
-        let Some(before) = found["kvs"].get(0) else {
+        let mut found = sender.read(&ahead).await?.message;
+        let Some(before) = found.kvs.pop() else {
             break;
         };
-        wait(sender, json!({ "key": before["key"] }), &found["header"]).await?;
+        wait(&sender, before.key, Bytes::new(), revision(found.header)).await?;
     }
-    let own = sender.ask("kv/range", &key).await?;
-    if own["kvs"][0]["create_revision"] != revision {
-        return Err(failed("mutex: session is expired"));
+
+    // The lease may have ended during the wait.
+    let own = RangeRequest { key: key.clone(), keys_only: true, ..Default::default() };
+    let own = sender.read(&own).await?.message;
+    if own.kvs.first().is_none_or(|own| own.create_revision != created) {
+        return Err(Status::unknown("mutex: session is expired"));
     }
     leaving.1 = None;
-    let leader = json!({ "name": request["name"], "key": key["key"], "rev": revision, "lease": lease.to_string() });
-    Ok(json!({ "header": own["header"], "key": key["key"], "leader": leader }))
+    Ok(CampaignResponse {
+        header: own.header,
+        leader: Some(LeaderKey { name: name.0, key, rev: created, lease }),
+    })
 }
 
 /// Returns the elected candidate whenever it or its value has changed. Values that follow each other quickly can be left out.
-fn observe(sender: Sender, request: Value) -> Messages {
-    let changes = stream::try_unfold(
-        (sender, request, Value::Null),
-        |(sender, request, last)| async move {
-            loop {
-                let mut now = first(&sender, &request).await?;
-                let version = json!([now["kv"]["key"], now["kv"]["mod_revision"]]);
-                if now["kv"].is_object() && version != last {
-                    return Ok(Some((now, (sender, request, version))));
-                }
-                now["kv"] = Value::Null;
-                wait(&sender, candidates(&request, "NONE"), &now["header"]).await?;
+pub fn observe(sender: Sender, request: LeaderRequest) -> Result<Messages<LeaderResponse>> {
+    let start = (sender, Name::new(request.name)?, None);
+    let changes = stream::try_unfold(start, |(sender, name, last)| async move {
+        loop {
+            let now = name.first(&sender).await?;
+            let version = now.kv.as_ref().map(|kv| (kv.key.clone(), kv.mod_revision));
+            if version.is_some() && version != last {
+                return Ok(Some((now, (sender, name, version))));
             }
-        },
-    );
-    changes.boxed()
+            drop(now.kv);
+            wait(&sender, name.with("/"), name.with("0"), revision(now.header)).await?;
+        }
+    });
+    Ok(changes.boxed())
 }

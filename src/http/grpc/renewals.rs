@@ -6,12 +6,13 @@
 use std::collections::{HashMap, HashSet};
 
 use futures_util::{StreamExt, stream};
-use serde_json::{Value, json};
+use quorate_etcd::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
+use tonic::Status;
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::call::{Messages, Sender, Status, next, number};
-use super::frames::Requests;
+use super::call::{Messages, Sender, interrupted, stopped};
+use super::frames::Received;
 use crate::core::Share;
 
 /// Maximum number of requests that wait for the next round. The client must wait with further ones.
@@ -21,11 +22,13 @@ const REQUEST_BYTES: usize = 128;
 /// Maximum number of renewals that one call has in progress. A follower keeps this many connections to the leader open.
 const CONCURRENT_MAX: usize = 64;
 
+type Requests = Messages<Received<LeaseKeepAliveRequest>>;
+type Responses = Messages<LeaseKeepAliveResponse>;
 /// The lease of a request, or the error that ends the call.
 type Asked = Result<(i64, Share), Status>;
 
 /// Returns the answers to `requests`.
-pub fn renewals(sender: Sender, requests: Requests) -> Messages {
+pub fn renewals(sender: Sender, requests: Requests) -> Responses {
     let (queue, waiting) = mpsc::channel(WAITING_MAX);
     // Repeated requests can only be merged if they are read during the round.
     let reader = AbortOnDropHandle::new(tokio::spawn(read(sender.clone(), requests, queue)));
@@ -41,7 +44,7 @@ pub fn renewals(sender: Sender, requests: Requests) -> Messages {
 
 async fn read(sender: Sender, mut requests: Requests, queue: mpsc::Sender<Asked>) {
     while let Some(request) = requests.next().await {
-        let lease = request.map(|request| request.message["ID"].as_i64().unwrap_or(0));
+        let lease = request.map(|request| request.message.id);
         let asked = lease.and_then(|lease| Ok((lease, sender.origin.buffer(REQUEST_BYTES)?)));
         if queue.send(asked).await.is_err() {
             return;
@@ -51,14 +54,12 @@ async fn read(sender: Sender, mut requests: Requests, queue: mpsc::Sender<Asked>
 
 struct Round {
     /// One result for each lease, in the order of their first requests.
-    results: Messages,
-    /// The time to live of the leases that have a result. It is 0 if the lease has ended.
-    renewed: HashMap<i64, i64>,
-    /// The header of the last result.
-    header: Value,
+    results: Responses,
+    /// The results so far.
+    renewed: HashMap<i64, LeaseKeepAliveResponse>,
 }
 
-fn round(sender: Sender, asked: Vec<Asked>) -> Messages {
+fn round(sender: Sender, asked: Vec<Asked>) -> Responses {
     let mut seen = HashSet::new();
     let leases = asked.iter().flatten().map(|(lease, _)| *lease);
     let leases: Vec<i64> = leases.filter(|lease| seen.insert(*lease)).collect();
@@ -66,7 +67,6 @@ fn round(sender: Sender, asked: Vec<Asked>) -> Messages {
     let round = Round {
         results: results.buffered(CONCURRENT_MAX).boxed(),
         renewed: HashMap::new(),
-        header: Value::Null,
     };
     let answers = stream::unfold(
         (round, asked.into_iter()),
@@ -78,24 +78,21 @@ fn round(sender: Sender, asked: Vec<Asked>) -> Messages {
 }
 
 impl Round {
-    async fn answer(&mut self, asked: Asked) -> Result<Value, Status> {
+    async fn answer(&mut self, asked: Asked) -> Result<LeaseKeepAliveResponse, Status> {
         let (lease, _share) = asked?;
-        if let Some(ttl) = self.renewed.get(&lease) {
-            return Ok(
-                json!({ "header": self.header, "ID": lease.to_string(), "TTL": ttl.to_string() }),
-            );
+        if let Some(result) = self.renewed.get(&lease) {
+            return Ok(*result);
         }
-        let result = next(&mut self.results).await?;
-        self.renewed.insert(lease, number(&result["TTL"]));
-        self.header = result["header"].clone();
+        let result = self.results.next().await.ok_or_else(interrupted)??;
+        self.renewed.insert(lease, result);
         Ok(result)
     }
 }
 
 /// Renews a lease in a task of its own. The call of a client that does not read is not polled, and would keep its turns.
-async fn renew(sender: Sender, lease: i64) -> Result<Value, Status> {
+async fn renew(sender: Sender, lease: i64) -> Result<LeaseKeepAliveResponse, Status> {
     const TASK_BYTES: usize = 2 << 10;
     let _share = sender.origin.buffer(TASK_BYTES)?;
     let renewal = AbortOnDropHandle::new(tokio::spawn(async move { sender.renew(lease).await }));
-    renewal.await.map_err(|_| Status::stopped())?
+    renewal.await.map_err(|_| stopped())?
 }

@@ -1,108 +1,115 @@
-//! A call that has many watches. Each of them is a watch of the gateway, and they take turns.
+//! A call that has many watches. They take turns.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::stream::{self, AbortHandle, BoxStream, SelectAll};
-use futures_util::{StreamExt, TryStreamExt};
-use serde_json::{Value, json};
+use futures_util::future::{AbortHandle, Abortable, BoxFuture, abortable};
+use futures_util::stream::{self, FuturesUnordered};
+use futures_util::{FutureExt, StreamExt};
+use quorate_etcd::watch_request::RequestUnion;
+use quorate_etcd::{WatchCreateRequest, WatchRequest, WatchResponse};
+use quorate_storage::state::At;
+use tonic::{Code, Status};
 
-use super::call::{DENIED, EXHAUSTED, Messages, Sender, Status, next, number};
-use super::frames::Requests;
+use super::call::{Messages, Sender, interrupted};
+use super::frames::Received;
+use crate::etcd::method::unsigned;
+use crate::etcd::watch::{NO_WATCH, Opened, Update, Watch, present, refused, response_at};
 use crate::streams::{Holder, Lot};
 
 /// Maximum number of watches in one call.
 const WATCHES_MAX: usize = 10_000;
 
-/// One watch.
-struct Watch {
-    end: AbortHandle,
+/// What the call knows of one watch.
+struct Known {
+    /// Ends the wait for the next update, and thus the watch.
+    end: Option<AbortHandle>,
     /// The client has all changes up to this revision.
-    revision: i64,
+    revision: u64,
     /// The first wanted revision, or 0.
-    start: i64,
+    start: u64,
     wants_progress: bool,
-    /// Counts the watch for its connection. The gateway counts it for the token and the node.
+    /// Counts the watch for its connection. The watch counts itself for the token and the node.
     _lot: Lot,
 }
 
-impl Watch {
+impl Known {
     /// Returns whether the client may hear of the progress. It resumes after that revision, which must not be before its start.
     fn has_begun(&self) -> bool {
         self.revision + 1 >= self.start
     }
 }
 
+/// A watch with its next update.
+struct Updated {
+    id: i64,
+    watch: Box<Watch>,
+    update: Option<Update>,
+}
+
+/// A request for progress that has no response yet.
+struct Progress {
+    /// The watches that have not reached the revision of that moment.
+    behind: BTreeSet<i64>,
+    /// Set if the client has asked again. If that moved the goal, steady writes would keep it out of reach.
+    is_repeated: bool,
+}
+
 struct Watches {
     sender: Sender,
     /// The requests, until the client has sent its last one.
-    requests: Option<Requests>,
-    watches: BTreeMap<i64, Watch>,
-    messages: SelectAll<BoxStream<'static, Result<(i64, Value), Status>>>,
+    requests: Option<Messages<Received<WatchRequest>>>,
+    watches: BTreeMap<i64, Known>,
+    updates: FuturesUnordered<Abortable<BoxFuture<'static, Updated>>>,
+    /// The update that must come before anything else.
+    continued: Option<BoxFuture<'static, Updated>>,
     next_id: i64,
-    /// The header at the time of a request for progress, until all watches have reached its revision.
-    progress: Option<Value>,
-    /// Answers that must be sent before any further event.
-    notices: Vec<Value>,
+    progress: Option<Progress>,
+    /// The revision of the node at the last request for progress.
+    goal: tokio::sync::watch::Sender<At<u64>>,
+    /// Responses that must be sent before any further event.
+    notices: Vec<WatchResponse>,
 }
 
-/// Returns the answers to `requests`.
-pub fn watches(sender: Sender, requests: Requests) -> Messages {
+/// Returns the responses to `requests`.
+pub fn watches(sender: Sender, requests: Messages<Received<WatchRequest>>) -> Messages<WatchResponse> {
     let watches = Watches {
         sender,
         requests: Some(requests),
         watches: BTreeMap::new(),
-        messages: SelectAll::new(),
+        updates: FuturesUnordered::new(),
+        continued: None,
         next_id: 0,
         progress: None,
+        goal: tokio::sync::watch::Sender::new(At { index: 0, value: 0 }),
         notices: Vec::new(),
     };
-    let answers = stream::try_unfold(watches, |mut watches| async move {
+    let responses = stream::try_unfold(watches, |mut watches| async move {
         // Java's client closes a watch by cancelling it and ending its own half of the call.
         while watches.requests.is_some() || !watches.watches.is_empty() {
-            if let Some(answer) = watches.step().await? {
-                return Ok(Some((answer, watches)));
+            if let Some(response) = watches.step().await? {
+                return Ok(Some((response, watches)));
             }
         }
         Ok(None)
     });
-    answers.boxed()
-}
-
-/// Returns the answers to a request for progress. A client resumes after the revision of such an answer, so a watch must get its own one.
-/// One answer with the id -1 serves them all if they have the same revision.
-fn notices(watches: &BTreeMap<i64, Watch>, header: &Value) -> Vec<Value> {
-    let notice = |id: i64, revision: i64| {
-        let mut header = header.clone();
-        header["revision"] = revision.to_string().into();
-        json!({ "header": header, "watch_id": id.to_string() })
-    };
-    let first = watches.values().next();
-    let first = first.map_or(number(&header["revision"]), |watch| watch.revision);
-    if watches
-        .values()
-        .all(|watch| watch.has_begun() && watch.revision == first)
-    {
-        return vec![notice(-1, first)];
-    }
-    let begun = watches.iter().filter(|(_, watch)| watch.has_begun());
-    begun
-        .map(|(id, watch)| notice(*id, watch.revision))
-        .collect()
+    responses.boxed()
 }
 
 impl Watches {
-    /// Handles the next request or message. Returns the answer for the client, if there is one.
-    async fn step(&mut self) -> Result<Option<Value>, Status> {
-        let watches = &self.watches;
-        let is_reached = |header: &mut Value| {
-            let revision = number(&header["revision"]);
-            watches.values().all(|watch| watch.revision >= revision)
-        };
-        if let Some(header) = self.progress.take_if(is_reached) {
-            self.notices.extend(notices(watches, &header));
+    /// Handles the next request or update. Returns the response for the client, if there is one.
+    async fn step(&mut self) -> Result<Option<WatchResponse>, Status> {
+        if let Some(continued) = self.continued.take() {
+            return self.pass(continued.await);
         }
         if let Some(notice) = self.notices.pop() {
             return Ok(Some(notice));
+        }
+        if let Some(progress) = self.progress.take_if(|progress| progress.behind.is_empty()) {
+            self.notices = self.notices();
+            if progress.is_repeated {
+                self.ask_for_progress()?;
+            }
+            return Ok(None);
         }
         let request = async { Some(self.requests.as_mut()?.next().await) };
         tokio::select! {
@@ -113,108 +120,153 @@ impl Watches {
                     Ok(None)
                 }
             },
-            Some(message) = self.messages.next() => message.map(|(id, message)| self.pass(id, message)),
-            else => Err(Status::interrupted()),
+            Some(updated) = self.updates.next() => match updated {
+                Ok(updated) => self.pass(updated),
+                Err(_cancelled) => Ok(None),
+            },
+            else => Err(interrupted()),
         }
     }
 
-    fn pass(&mut self, id: i64, mut message: Value) -> Option<Value> {
-        let watch = self.watches.get_mut(&id)?;
-        watch.revision = number(&message["header"]["revision"]);
-        if message["canceled"] == true {
-            self.watches.remove(&id)?.end.abort();
-        } else if message["events"].is_null() && !(watch.wants_progress && watch.has_begun()) {
-            return None;
-        }
-        message["watch_id"] = id.to_string().into();
-        Some(message)
+    fn response(&self, watch_id: i64, revision: u64) -> WatchResponse {
+        WatchResponse { watch_id, ..response_at(self.sender.origin.service.app(), revision) }
     }
 
-    async fn handle(&mut self, request: &Value) -> Result<Option<Value>, Status> {
-        if let Some(create) = request.get("create_request") {
-            return self.create(create.clone()).await.map(Some);
-        }
-        let header = self.sender.ask("maintenance/status", &json!({})).await?["header"].take();
-        if request.get("progress_request").is_some() {
-            self.progress = Some(header.clone());
-        }
-        let id = request
-            .get("cancel_request")
-            .map(|cancel| cancel["watch_id"].as_i64().unwrap_or(0));
-        Ok(id
-            .and_then(|id| self.watches.remove_entry(&id))
-            .map(|(id, watch)| {
-                watch.end.abort();
-                json!({ "header": header, "watch_id": id.to_string(), "canceled": true })
-            }))
+    fn present(&self) -> Result<At<u64>, Status> {
+        present(self.sender.origin.service.app()).map_err(|_| interrupted())
     }
 
-    async fn create(&mut self, mut create: Value) -> Result<Value, Status> {
-        let refused = |why: &str| json!({ "header": {}, "watch_id": "-1", "created": true, "canceled": true, "cancel_reason": why });
-        let asked = create["watch_id"].as_i64().filter(|id| *id != 0);
+    /// Returns the responses to a request for progress. A client resumes after the revision of such a
+    /// response, so a watch must get its own one. One serves them all if they have the same revision.
+    fn notices(&self) -> Vec<WatchResponse> {
+        let first = self.watches.values().next();
+        let first = first.map_or(self.goal.borrow().value, |watch| watch.revision);
+        if self.watches.values().all(|watch| watch.has_begun() && watch.revision == first) {
+            return vec![self.response(NO_WATCH, first)];
+        }
+        let begun = self.watches.iter().filter(|(_, watch)| watch.has_begun());
+        begun.map(|(id, watch)| self.response(*id, watch.revision)).collect()
+    }
+
+    fn ask_for_progress(&mut self) -> Result<(), Status> {
+        if let Some(progress) = &mut self.progress {
+            progress.is_repeated = true;
+            return Ok(());
+        }
+        let goal = self.present()?;
+        let behind = self.watches.iter().filter(|(_, watch)| watch.revision < goal.value);
+        self.progress = Some(Progress {
+            behind: behind.map(|(id, _)| *id).collect(),
+            is_repeated: false,
+        });
+        self.goal.send_replace(goal);
+        Ok(())
+    }
+
+    fn pass(&mut self, Updated { id, watch, update }: Updated) -> Result<Option<WatchResponse>, Status> {
+        // If a watch ends by itself, the client must resume all of them, perhaps on another node.
+        let update = update.ok_or_else(interrupted)?;
+        // The check follows the read, so the access list is never older than the events.
+        if !self.sender.origin.is_still(&watch.caller) {
+            return Err(interrupted());
+        }
+        let known = self.watches.get_mut(&id).ok_or_else(interrupted)?;
+        known.revision = watch.revision();
+        if let Some(progress) = &mut self.progress
+            && known.revision >= self.goal.borrow().value
+        {
+            progress.behind.remove(&id);
+        }
+        let response = match update {
+            Update::Response(response) => Some(WatchResponse { watch_id: id, ..response }),
+            Update::Quiet if known.wants_progress && known.has_begun() => Some(self.response(id, watch.revision())),
+            Update::Quiet | Update::Reached => None,
+        };
+        if response.as_ref().is_some_and(|response| response.canceled) {
+            self.remove(id);
+        } else {
+            self.follow(id, watch);
+        }
+        Ok(response)
+    }
+
+    /// Begins to wait for the next update of a watch.
+    fn follow(&mut self, id: i64, mut watch: Box<Watch>) {
+        let must_continue = watch.must_continue();
+        let updated = async move {
+            let update = watch.next().await;
+            Updated { id, watch, update }
+        };
+        if must_continue {
+            self.continued = Some(updated.boxed());
+        } else if let Some(known) = self.watches.get_mut(&id) {
+            let (updated, end) = abortable(updated.boxed());
+            known.end = Some(end);
+            self.updates.push(updated);
+        }
+    }
+
+    fn remove(&mut self, id: i64) {
+        if let Some(progress) = &mut self.progress {
+            progress.behind.remove(&id);
+        }
+        if let Some(end) = self.watches.remove(&id).and_then(|known| known.end) {
+            end.abort();
+        }
+    }
+
+    async fn handle(&mut self, request: &WatchRequest) -> Result<Option<WatchResponse>, Status> {
+        match &request.request_union {
+            Some(RequestUnion::CreateRequest(create)) => self.create(create).await.map(Some),
+            Some(RequestUnion::ProgressRequest(_)) => self.ask_for_progress().map(|()| None),
+            Some(RequestUnion::CancelRequest(cancel)) if self.watches.contains_key(&cancel.watch_id) => {
+                self.remove(cancel.watch_id);
+                Ok(Some(WatchResponse { canceled: true, ..self.response(cancel.watch_id, self.present()?.value) }))
+            }
+            Some(RequestUnion::CancelRequest(_)) | None => Ok(None),
+        }
+    }
+
+    async fn create(&mut self, create: &WatchCreateRequest) -> Result<WatchResponse, Status> {
+        let asked = Some(create.watch_id).filter(|id| *id != 0);
         if asked.is_some_and(|id| self.watches.contains_key(&id)) {
-            return Ok(refused(
-                "mvcc: duplicate watch ID provided on the WatchStream",
-            ));
+            return Ok(refused("mvcc: duplicate watch ID provided on the WatchStream".to_owned()));
         }
         if self.watches.len() >= WATCHES_MAX {
-            return Ok(refused(&format!(
-                "the watches of this call have reached their limit of {WATCHES_MAX}"
-            )));
+            return Ok(refused(format!("the watches of this call have reached their limit of {WATCHES_MAX}")));
         }
         let origin = &self.sender.origin;
-        let lot = match origin
-            .service
-            .watches()
-            .take(vec![Holder::Connection(origin.remote.address)])
-        {
+        let holders = vec![Holder::Connection(origin.remote.address)];
+        let lot = match origin.service.app().watches.take(holders) {
             Ok(lot) => lot,
-            Err(full) => return Ok(refused(&full.detail)),
+            Err(full) => return Ok(refused(full.detail)),
         };
-        // A request for progress needs the progress of every watch.
-        let wants_progress = std::mem::replace(&mut create["progress_notify"], true.into()) == true;
-        let mut messages = match self
-            .sender
-            .open("watch", &json!({ "create_request": create }))
-            .await
-        {
-            Err(Status(EXHAUSTED, why)) => return Ok(refused(&why)),
-            Err(Status(DENIED, why)) => {
-                return Ok(refused(&format!(
-                    "rpc error: code = PermissionDenied desc = {why}"
-                )));
+        let Opened { created, watch } = match self.sender.read(create).await {
+            Err(full) if full.code() == Code::ResourceExhausted => return Ok(refused(full.message().to_owned())),
+            Err(denied) if denied.code() == Code::PermissionDenied => {
+                let why = denied.message();
+                return Ok(refused(format!("rpc error: code = PermissionDenied desc = {why}")));
             }
             opened => opened?,
         };
-        let mut created = next(&mut messages).await?;
-        if created["canceled"] == true {
+        let Some(mut watch) = watch else {
             return Ok(created);
-        }
+        };
         while self.watches.contains_key(&self.next_id) {
             self.next_id += 1;
         }
-        let id = asked.unwrap_or(self.next_id);
+        let watch_id = asked.unwrap_or(self.next_id);
         self.next_id += i64::from(asked.is_none());
-        // If a watch ends by itself, the client must resume all of them, perhaps on another node.
-        let messages = messages.chain(stream::iter([Err(Status::interrupted())]));
-        let (messages, end) = stream::abortable(messages.map_ok(move |message| (id, message)));
-        self.messages.push(messages.boxed());
-        let start = create["start_revision"].as_i64().unwrap_or(0);
-        let revision = match start {
-            0 => number(&created["header"]["revision"]),
-            _ => 0,
+        let known = Known {
+            end: None,
+            revision: watch.revision(),
+            start: unsigned(create.start_revision),
+            wants_progress: create.progress_notify,
+            _lot: lot,
         };
-        self.watches.insert(
-            id,
-            Watch {
-                end,
-                revision,
-                start,
-                wants_progress,
-                _lot: lot,
-            },
-        );
-        created["watch_id"] = id.to_string().into();
-        Ok(created)
+        self.watches.insert(watch_id, known);
+        watch.report_progress(self.goal.subscribe());
+        self.follow(watch_id, watch);
+        Ok(WatchResponse { watch_id, ..created })
     }
 }

@@ -66,12 +66,12 @@ impl Admission {
     }
 
     /// Counts the request as a write in progress until the returned permit is dropped. The number of these writes is limited,
-    /// because too many of them would delay each other until every answer is late. A large request first waits for its turn.
-    pub async fn place(&self, call: &ClientRequest) -> Result<Option<SemaphorePermit<'_>>> {
+    /// because too many of them would delay each other until every answer is late. A request whose `len` is large first waits for its turn.
+    pub async fn place(&self, call: &ClientRequest, len: usize) -> Result<Option<SemaphorePermit<'_>>> {
         if !call.rules().is_shed {
             return Ok(None);
         }
-        if let Some(bytes) = large_bytes(call, call.body.len() as u64) {
+        if let Some(bytes) = large_bytes(call, len as u64) {
             // The box keeps the futures of all small requests small.
             Box::pin(self.raft.wait_for_turn(bytes, deadline(call))).await?;
         }

@@ -1,18 +1,14 @@
-//! What the calls on all connections in HTTP/2 share, and the check of a sender before its first message.
+//! What the calls on all connections in HTTP/2 share.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use axum::http::Request;
-use axum::response::Response;
-use quorate_net::tls::names::Owner;
 use tokio::sync::{Semaphore, watch};
 
-use crate::access::Caller;
 use crate::app::Shared;
-use crate::core::{Budget, ClientRequest, Limits};
-use crate::listener::{Phase, Remote};
-use crate::service::{ClientService, request_id};
+use crate::core::{Budget, Limits};
+use crate::listener::Phase;
+use crate::service::ClientService;
 use crate::streams::{Lobby, Quota};
 
 /// Maximum number of renewals of leases that all calls have in progress. On a follower, each needs a connection to the leader.
@@ -48,32 +44,8 @@ impl ClientService {
         &self.calls
     }
 
-    pub(crate) fn watches(&self) -> &Arc<Quota> {
-        &self.app.watches
-    }
-
-    /// Returns the sender of a request of a client of etcd, without serving the request.
-    ///
-    /// # Errors
-    /// The response, if the sender may not use the endpoint.
-    pub(crate) async fn identify(
-        &self,
-        request: Request<()>,
-        remote: Remote,
-    ) -> Result<Caller, Response> {
-        let (mut head, ()) = request.into_parts();
-        let id = request_id(&head.headers);
-        let mut call = ClientRequest {
-            certificate: head.extensions.remove::<Owner>(),
-            route: self.router.find(&head.method, head.uri.path()),
-            remote: remote.is_encrypted.then_some(remote.address),
-            is_of_etcd: true,
-            ..ClientRequest::new(head.method, head.uri, head.headers, id, &self.app.limits)
-        };
-        match self.gate.admit(&mut call).await {
-            Ok(()) => Ok(call.caller),
-            Err(refused) => Err(self.finish(&call, Err(refused))),
-        }
+    pub(crate) fn app(&self) -> &Shared {
+        &self.app
     }
 
     /// Returns when this node has been without a leader for longer than an election takes.

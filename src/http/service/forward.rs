@@ -64,16 +64,24 @@ const NEW_PARAMETERS: [&str; 9] = [
 ];
 
 impl ClientService {
-    /// Serves the request with this node's handler. If the handler reports that only the leader can serve the request, forwards
+    /// Serves the request with the handler `here`. If the handler reports that only the leader can serve the request, forwards
     /// the request to the leader. The request is repeated only if the leader certainly did not execute it, or if it is a read. If the
     /// answer to a write is lost, the client learns that the outcome is unknown. It can then decide whether to send the write again.
-    pub(super) async fn serve(&self, call: &ClientRequest) -> Result {
+    ///
+    /// `body` makes the body for the leader, and `of_leader` takes its response.
+    pub(super) async fn serve<T, F: Future<Output = Result<T>>>(
+        &self,
+        call: &ClientRequest,
+        here: impl Fn() -> F,
+        body: impl Fn() -> Bytes,
+        of_leader: impl FnOnce(Response) -> T,
+    ) -> Result<T> {
         let mut why = String::new();
         for attempt in 0..ATTEMPTS {
             if attempt > 0 {
                 tokio::time::sleep(PAUSE * attempt).await;
             }
-            let (leader, check) = match self.route(call).await {
+            let (leader, check) = match here().await {
                 Err(ApiError::NotLeader { leader, check }) => (leader, check),
                 answered => return answered,
             };
@@ -86,7 +94,7 @@ impl ClientService {
                 let detail = "this node knows no leader with a majority";
                 return Err(ApiError::new(Code::NoLeader, detail));
             };
-            match Box::pin(self.forward(call, &leader)).await {
+            match Box::pin(self.forward(call, body(), &leader)).await {
                 Ok(Err(too_old)) => return Err(too_old.into()),
                 Ok(Ok(mut response)) => {
                     if call.is_safe() {
@@ -100,7 +108,7 @@ impl ClientService {
                         let detail = "this node has not applied the write in time";
                         return Err(ApiError::new(Code::CommitTimeout, detail));
                     }
-                    return Ok(response.into());
+                    return Ok(of_leader(response));
                 }
                 Err(SendError::NoAnswer(lost)) if !call.is_safe() => {
                     let detail = format!(
@@ -128,11 +136,12 @@ impl ClientService {
     async fn forward(
         &self,
         call: &ClientRequest,
+        body: Bytes,
         leader: &(u64, Member),
     ) -> Result<Result<Response, Problem>, SendError> {
         let address = authority(&leader.1.client_url).map_err(SendError::NotSent)?;
         let (deadline, sent) = (deadline(call), Instant::now());
-        let request = request(call, deadline);
+        let request = request(call, body, deadline);
         let pool = &self.app.peers;
         let response = pool
             .begin(&address, request, deadline, call.is_safe())
@@ -203,8 +212,8 @@ fn too_old(leader: u64, status: StatusCode, answer: &[u8]) -> Option<Problem> {
     Some(Problem::new(Code::MemberTooOld, detail))
 }
 
-fn request(call: &ClientRequest, deadline: Instant) -> Request<Full<Bytes>> {
-    let mut request = Request::new(Full::new(call.body.clone()));
+fn request(call: &ClientRequest, body: Bytes, deadline: Instant) -> Request<Full<Bytes>> {
+    let mut request = Request::new(Full::new(body));
     *request.method_mut() = call.method.clone();
     let target = match call.uri.path_and_query() {
         Some(target) if call.is_safe() => read_terms(call).forwarded(target),
@@ -268,7 +277,7 @@ mod tests {
             ("quorate-timeout", "40s"),
         ];
         let call = call(Method::PUT, "/v1/kv/a%2Fb?timeout=2s", &headers, "value");
-        let sent = request(&call, deadline(&call));
+        let sent = request(&call, call.body.clone(), deadline(&call));
         assert_eq!(sent.uri(), "/v1/kv/a%2Fb?timeout=2s");
         assert_eq!(sent.headers()["if-match"], "\"4.0\"");
         assert_eq!(sent.headers()[FORWARDED_HEADER], "1");

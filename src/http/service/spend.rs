@@ -1,13 +1,13 @@
 //! Serves a request within the [`Budget`] of the node: runs its heavy parts in turns, and counts its answer until it has been sent.
 
 use std::future::poll_fn;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use axum::body::{Body, BodyDataStream};
+use axum::body::Body;
 use bytes::Bytes;
-use futures_util::stream::Fuse;
+use futures_util::stream::BoxStream;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use http_body_util::BodyExt;
 use hyper::body::Body as _;
@@ -29,9 +29,9 @@ const BODY_FACTOR: usize = 3;
 const RESTART_TIME: Duration = Duration::from_millis(500);
 
 impl ClientService {
-    /// Waits for a turn to parse the body of `call`, if it is large.
-    pub(super) async fn parse_turn(&self, call: &ClientRequest) -> Result<Option<Turn>> {
-        if call.body.len() < HEAVY_BODY_LEN_MIN {
+    /// Waits for a turn to parse the body of `call`, if its `len` is large.
+    pub(super) async fn parse_turn(&self, call: &ClientRequest, len: usize) -> Result<Option<Turn>> {
+        if len < HEAVY_BODY_LEN_MIN {
             return Ok(None);
         }
         let budget = &self.app.budget;
@@ -42,7 +42,7 @@ impl ClientService {
         let turn = turn.map_err(|_| no_turn())?;
         // The waiting bodies may fill the memory for requests, and only their end frees it.
         if let Some(share) = &mut call.drawn.lock().request
-            && !share.cover(call.body.len() * BODY_FACTOR, Purpose::Finished)
+            && !share.cover(len * BODY_FACTOR, Purpose::Finished)
         {
             return Err(budget.exhausted().into());
         }
@@ -57,15 +57,9 @@ impl ClientService {
     ) -> Result {
         loop {
             let answer = {
-                let mut serving = pin!(self.serve(call));
-                poll_fn(|context| {
-                    let turn = parse_turn.take().or_else(|| call.drawn.lock().turn.clone());
-                    match turn {
-                        Some(turn) => turn.enter(|| serving.as_mut().poll(context)),
-                        None => serving.as_mut().poll(context),
-                    }
-                })
-                .await
+                let (here, body) = (|| self.route(call), || call.body.clone());
+                let serving = pin!(self.serve(call, here, body, Response::from));
+                in_turns(call, parse_turn.take(), serving).await
             };
             let turn = call.drawn.lock().turn.take();
             let answer = match answer {
@@ -74,27 +68,33 @@ impl ClientService {
                 refused => refused,
             };
             drop(turn);
-            let share = call.drawn.lock().answer.take();
-            let wanted = match (&answer, share.and_then(|share| share.wanted())) {
-                (Err(ApiError::Problem(problem)), Some(wanted))
-                    if problem.code == Code::Overloaded =>
-                {
-                    wanted
-                }
-                _ => return answer,
-            };
-            // The parsed request is gone. If the waiting reads still counted theirs, none of them might find room.
-            if let Some(share) = &mut call.drawn.lock().request {
-                share.shrink_to(call.body.len());
-            }
-            // The data can grow in the meantime.
-            let reserving = self.app.budget.reserve(wanted + wanted / 32);
-            let last_start = deadline(call) - RESTART_TIME;
-            match Box::pin(timeout_at(last_start.into(), reserving)).await {
-                Ok(share) if Instant::now() < last_start => call.drawn.lock().answer = Some(share),
-                _ => return answer,
+            match answer {
+                Err(error) => Box::pin(self.wait_for_memory(call, error)).await?,
+                answer => return answer,
             }
         }
+    }
+
+    /// If a read has failed for lack of memory, waits until it can start again. Otherwise, or if
+    /// that takes too long, returns its `error`.
+    pub(super) async fn wait_for_memory(&self, call: &ClientRequest, error: ApiError) -> Result<()> {
+        let share = call.drawn.lock().answer.take();
+        let wanted = match (&error, share.and_then(|share| share.wanted())) {
+            (ApiError::Problem(problem), Some(wanted)) if problem.code == Code::Overloaded => wanted,
+            _ => return Err(error),
+        };
+        // The parsed request is gone. If the waiting reads still counted theirs, none of them might find room.
+        if let Some(share) = &mut call.drawn.lock().request {
+            share.shrink_to(call.body.len());
+        }
+        // The data can grow in the meantime.
+        let reserving = self.app.budget.reserve(wanted + wanted / 32);
+        let last_start = deadline(call) - RESTART_TIME;
+        match timeout_at(last_start.into(), reserving).await {
+            Ok(share) if Instant::now() < last_start => call.drawn.lock().answer = Some(share),
+            _ => return Err(error),
+        }
+        Ok(())
     }
 
     /// Counts `answer` until it has been sent. Otherwise, clients that do not read their answers could exhaust the memory.
@@ -121,7 +121,9 @@ impl ClientService {
             let first = pieces.by_ref().take(2).try_collect::<Vec<Bytes>>();
             let first = turn.clone().run(first).await;
             let first = first.map_err(|error| ApiError::new(Code::Internal, error.to_string()))?;
-            export(budget, self.hold(call, first.concat().into())?, pieces)
+            let first = self.hold(call, first.concat().into())?;
+            let rest = paced(budget, first.len(), pieces.boxed());
+            Body::from_stream(stream::iter([Ok(first)]).chain(rest))
         } else {
             // Files and the streams of other nodes pass in pieces of a fixed size.
             body
@@ -130,7 +132,8 @@ impl ClientService {
         Ok(answer)
     }
 
-    fn hold(&self, call: &ClientRequest, bytes: Bytes) -> Result<Bytes> {
+    /// Counts `bytes`, the response to `call`, until they have been sent.
+    pub(crate) fn hold(&self, call: &ClientRequest, bytes: Bytes) -> Result<Bytes> {
         let budget = &self.app.budget;
         if call.rules().repeat != Repeat::Read {
             call.drawn.lock().request = None;
@@ -171,9 +174,27 @@ fn in_memory(body: Body) -> Bytes {
     }
 }
 
-/// Returns a body with the piece `first` and the `rest`. Each further piece waits for as much memory as the one before, and for a turn.
-fn export(budget: Arc<Budget>, first: Bytes, rest: Fuse<BodyDataStream>) -> Body {
-    let next = move |(mut rest, expected): (Fuse<BodyDataStream>, usize)| {
+/// Runs `serving` in the turn that `call` has taken, if any. `parse_turn` lasts until it first waits.
+pub(super) fn in_turns<F: Future>(
+    call: &ClientRequest,
+    mut parse_turn: Option<Turn>,
+    mut serving: Pin<&mut F>,
+) -> impl Future<Output = F::Output> {
+    poll_fn(move |context| {
+        let turn = parse_turn.take().or_else(|| call.drawn.lock().turn.clone());
+        match turn {
+            Some(turn) => turn.enter(|| serving.as_mut().poll(context)),
+            None => serving.as_mut().poll(context),
+        }
+    })
+}
+
+type Pieces = BoxStream<'static, Result<Bytes, axum::Error>>;
+
+/// Returns the `pieces` of a long response. Each waits for a turn, and for as much memory as the one
+/// before. The first one waits for `expected` bytes.
+pub fn paced(budget: Arc<Budget>, expected: usize, pieces: Pieces) -> Pieces {
+    let next = move |(mut rest, expected): (Pieces, usize)| {
         let budget = budget.clone();
         // The body is not polled while its client does not read, so a place in a queue must belong to a task.
         let reading = tokio::spawn(async move {
@@ -192,6 +213,5 @@ fn export(budget: Arc<Budget>, first: Bytes, rest: Fuse<BodyDataStream>) -> Body
         });
         reading.map(|read| read.unwrap_or_else(|error| Err(axum::Error::new(error))))
     };
-    let rest = stream::try_unfold((rest, first.len()), next);
-    Body::from_stream(stream::iter([Ok(first)]).chain(rest))
+    stream::try_unfold((pieces, expected), next).boxed()
 }

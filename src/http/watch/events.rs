@@ -6,8 +6,7 @@
 
 use std::convert::Infallible;
 use std::fmt::Write as _;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue};
@@ -15,41 +14,33 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use quorate_client::api::events::{EventBody, EventPage, KeyLog, KeyState, WithPrevious};
 use quorate_client::api::kv::Record;
-use quorate_client::api::ledgers::Ledger;
 use quorate_client::api::schema;
 use quorate_machine::calendar::parse_time;
 use quorate_machine::position::{end_of, parse_event_id};
-use quorate_machine::{Fault, KeyRange, KvRow, Position, Step};
+use quorate_machine::{KeyRange, KvRow, Position};
 use quorate_raft::ReadLevel;
-use quorate_storage::state::{KeyChange, StateChange, TransferRow, View};
+use quorate_storage::state::{KeyChange, StateChange};
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
-use tokio_util::task::AbortOnDropHandle;
 
 use crate::access::{Access, READ_ALL_LEDGERS, READ_KEYS, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::budget::SMALL_BYTES_MAX;
 use crate::core::{
-    ApiError, ClientRequest, Code, JSON, Params, Place, Problem, Purpose, READ_PARAMS, Response,
-    Result, Rules, Turn, choose_media,
+    ApiError, ClientRequest, Code, JSON, Params, Place, READ_PARAMS, Response,
+    Result, Rules, choose_media,
 };
 use crate::kv::keys;
-use crate::ledger::ledgers::account_body;
-use crate::ledger::transfer_row::transfer_body;
 use crate::listener::{Endless, Phase};
 use crate::openapi::Operation;
 use crate::routes::Routes;
-use crate::streams::{Holder, Lot};
-use crate::watch::hub::{Batch, Event, Interest, Subjects};
+use crate::streams::Holder;
+use crate::watch::batches::event_of;
+use crate::watch::hub::Event;
+use crate::watch::subscriber::{Form, PORTION_BYTES, PROGRESS, Portion, Size, Subscriber, Topic};
 
 const EVENTS: &str = "text/event-stream";
 const MADE: &[&str] = &[JSON, EVENTS];
-/// Maximum time between two events of a stream.
-const PROGRESS: Duration = Duration::from_secs(5);
-/// Size of the previous values after which the other changes of a batch come without them, in bytes.
-const PREVIOUS_BYTES_MAX: usize = 16 << 20;
-/// Maximum size of rendered events that the limit on watches already allows for, in bytes.
-const UNCOUNTED_BYTES_MAX: usize = 4 << 10;
 /// Maximum number of changes of one key in a response.
 const LOG_MAX: usize = 1000;
 /// Header that makes nginx pass each event on at once.
@@ -84,7 +75,7 @@ pub fn routes() -> Routes {
                 "getKeyHistory",
                 "kv",
                 "List the last changes of a key",
-                format!("The node reads its whole journal. {keys}"),
+                keys,
             )
             .reads()
             .path("key", "The key, percent-encoded.", schema::key())
@@ -125,15 +116,6 @@ fn about(id: &'static str, tag: &'static str, summary: &'static str, events: &st
         .reads_header("Last-Event-ID", "Replaces `since`.", schema::text())
         .answers_also::<EventPage>(200, "The changes.", &[(EVENTS, schema::text())])
         .sends(&["X-Accel-Buffering"])
-}
-
-/// The changes that a client follows.
-#[derive(Clone, Debug)]
-pub enum Topic {
-    /// Those of these keys.
-    Keys(KeyRange),
-    /// Those of the ledger with this id, or of all ledgers.
-    Ledger(Interest),
 }
 
 async fn watch(app: &Shared, call: &ClientRequest) -> Result {
@@ -226,42 +208,37 @@ async fn follow(
             )
         }
     };
-    let mut subscriber = Subscriber {
-        app: app.clone(),
-        topic,
-        at,
-        wants_previous,
-        needs_leader: terms.level != ReadLevel::Follower,
-    };
+    let mut subscriber = Subscriber::new(app.clone(), topic, at);
+    subscriber.wants_previous = wants_previous;
+    subscriber.needs_leader = terms.level != ReadLevel::Follower;
     // The first changes are read before the answer begins, so that a client that is too late gets an error response.
     let batch = subscriber.read().await?;
     if batch.bytes() > SMALL_BYTES_MAX || (wants_previous && !batch.events.is_empty()) {
         app.take_turn(call).await?;
     }
-    let events = subscriber.take(&batch, event_bodies).await?;
+    let (events, last) = subscriber.take(batch, AsJson(|events, last| (events, last))).await?;
     if choose_media(&call.headers, MADE)? == JSON {
         let page = EventPage {
             events,
-            since: batch.last.to_string(),
-            has_more: batch.last < index,
+            since: last.to_string(),
+            has_more: last < index,
         };
         return Ok(Response::json(&page).read(index, &permit));
     }
-    let first = event_text(&events, batch.last);
-    let rest = stream::unfold(subscriber, |mut subscriber| async move {
-        Some((subscriber.next().await.ok()?, subscriber))
-    });
+    let first = event_text(&events, last);
     let lot = app
         .watches
         .take(Holder::of(&call.caller))
         .map_err(ApiError::Problem)?;
-    Ok(endless(app, lot, EVENTS, first, rest).read(index, &permit))
+    let rest = stream::unfold((subscriber, lot), |(mut subscriber, lot)| async move {
+        Some((next_piece(&mut subscriber).await.ok()?, (subscriber, lot)))
+    });
+    Ok(endless(app, EVENTS, first, rest).read(index, &permit))
 }
 
-/// Returns an answer with the piece `first` and then the `rest`. It ends when this node stops, and keeps `lot` until then.
+/// Returns an answer with the piece `first` and then the `rest`. It ends when this node stops.
 pub fn endless(
     app: &Shared,
-    lot: Lot,
     media: &'static str,
     first: Bytes,
     rest: impl Stream<Item = Bytes> + Send + 'static,
@@ -269,7 +246,6 @@ pub fn endless(
     let mut phase = app.phase.clone();
     let stops = async move {
         drop(phase.wait_for(|phase| *phase > Phase::Serving).await);
-        drop(lot);
     };
     let pieces = stream::iter([first]).chain(rest.take_until(stops));
     let mut answer = Response::stream(media, Body::from_stream(pieces.map(Ok::<_, Infallible>)));
@@ -277,128 +253,46 @@ pub fn endless(
     answer.header(BUFFERING, HeaderValue::from_static("no"))
 }
 
-/// A client that follows changes.
-pub struct Subscriber {
-    pub app: Shared,
-    pub topic: Topic,
-    /// The client has all changes up to this position.
-    pub at: Position,
-    /// Set if the client also wants the keys as they were before their changes.
-    pub wants_previous: bool,
-    /// Set if the stream must end when this node has lost touch with the leader.
-    pub needs_leader: bool,
+/// Events as JSON. The function makes a message of them, and gets the log index that they complete.
+struct AsJson<T>(fn(Vec<EventBody>, u64) -> T);
+
+impl<T: Send + 'static> Form for AsJson<T> {
+    type Message = T;
+
+    fn wants(&self, _: &Event) -> bool {
+        true
+    }
+
+    fn ends_between(&self, size: Size, last: &Event, next: &Event) -> bool {
+        // Pages and the event `progress` name whole entries.
+        size.previous >= PORTION_BYTES && last.at.index < next.at.index
+    }
+
+    fn render(&self, portion: Portion<'_>) -> T {
+        let changes = portion.changes.into_iter();
+        let bodies = changes.map(|(event, previous)| event_body(event, previous));
+        self.0(bodies.collect(), portion.end.index)
+    }
 }
 
-impl Subscriber {
-    /// Returns the next changes that this node has applied, which may be none.
-    async fn read(&self) -> Result<Arc<Batch>> {
-        let after = match self.at.record {
-            u32::MAX => self.at.index,
-            _ => self.at.index.saturating_sub(1),
-        };
-        // Clients that connect to an idle node must not each take a turn in the hub.
-        if after >= self.app.raft.view().index() {
-            return Ok(Arc::new(Batch {
-                after,
-                last: after,
-                has_more: false,
-                subjects: None,
-                events: Vec::new(),
-            }));
-        }
-        let is_of_keys = matches!(self.topic, Topic::Keys(_));
-        let (hub, wanted) = match &self.topic {
-            Topic::Keys(_) => (&self.app.key_changes, None),
-            Topic::Ledger(id) => (&self.app.ledger_changes, id.as_deref()),
-        };
-        let read = |subjects| read_batch(self.app.raft.view(), is_of_keys, after, subjects);
-        // The box keeps a waiting stream small.
-        Box::pin(hub.after(after, wanted, read)).await
-    }
-
-    /// Returns the time by which a client must get a sign of life.
-    pub fn due() -> Instant {
-        Instant::now() + PROGRESS
-    }
-
-    /// Waits for the next changes, but only until `due`.
-    ///
-    /// # Errors
-    /// If the stream must end.
-    pub async fn wait(&self, due: Instant) -> Result<Option<Arc<Batch>>> {
-        if Instant::now() < due && self.app.raft.wait_applied(self.at.index + 1, due).await {
-            return self.read().await.map(Some);
-        }
-        // On a partitioned node, silence would look as if nothing had changed.
-        let deadline = Instant::now() + self.app.silence_max;
-        let terms = quorate_raft::ReadTerms {
-            level: ReadLevel::Follower,
-            local: true,
-            age_max: self.needs_leader.then_some(PROGRESS),
-            index_min: 0,
-            patience: deadline,
-            deadline,
-        };
-        self.app.raft.read_with(&terms).await?;
-        Ok(None)
-    }
-
-    /// Passes the changes in `batch` that the client lacks to `render`, and moves on to the end of the batch. Large changes are rendered
-    /// in a turn.
-    pub async fn take<T: Send + 'static>(
-        &mut self,
-        batch: &Arc<Batch>,
-        render: impl FnOnce(Changes<'_>) -> T + Send + 'static,
-    ) -> Result<T> {
-        let is_wanted = |place: &usize| {
-            let event = &batch.events[*place];
-            let is_of_topic = match &self.topic {
-                Topic::Keys(range) => range.contains(&event.subject),
-                Topic::Ledger(id) => id.as_deref().is_none_or(|id| id == event.subject),
-            };
-            is_of_topic && event.at > self.at
-        };
-        let places: Vec<usize> = (0..batch.events.len()).filter(is_wanted).collect();
-        let wanted = places.iter().map(|place| &batch.events[*place]);
-        let bytes: usize = wanted.clone().map(|event| event.data.get().len()).sum();
-        let wants_previous = self.wants_previous;
-        self.at = end_of(batch.last);
-        if places.is_empty() || (bytes <= SMALL_BYTES_MAX && !wants_previous) {
-            return Ok(render(wanted.map(|event| (event, None)).collect()));
-        }
-        let (view, batch) = (self.app.raft.view(), batch.clone());
-        let work = move || {
-            let mut changes =
-                Vec::from_iter(places.iter().map(|place| (&batch.events[*place], None)));
-            let previous_bytes = if wants_previous {
-                add_previous(&view, &mut changes)?
-            } else {
-                0
-            };
-            Ok((render(changes), bytes + previous_bytes))
-        };
-        // The box keeps a waiting stream small.
-        Box::pin(in_turn(self.app.clone(), work)).await
-    }
-
-    /// Waits for the next events.
-    async fn next(&mut self) -> Result<Bytes> {
-        let due = Subscriber::due();
-        while let Some(batch) = self.wait(due).await? {
-            let last = batch.last;
-            let render = move |changes: Changes<'_>| {
-                (!changes.is_empty()).then(|| event_text(&event_bodies(changes), last))
-            };
-            if let Some(text) = self.take(&batch, render).await? {
+/// Waits for the next piece of a stream.
+async fn next_piece(subscriber: &mut Subscriber) -> Result<Bytes> {
+    let due = Instant::now() + PROGRESS;
+    while Instant::now() < due {
+        if subscriber.skip_to_changes() {
+            let form = AsJson(|events, last| (!events.is_empty()).then(|| event_text(&events, last)));
+            let batch = subscriber.read().await?;
+            if let Some(text) = subscriber.take(batch, form).await? {
                 return Ok(text);
             }
+        } else {
+            subscriber.wait(due).await;
         }
-        Ok(event_text(&[], self.at.index))
     }
+    subscriber.check_leader().await?;
+    subscriber.skip_to_changes();
+    Ok(event_text(&[], subscriber.index()))
 }
-
-/// Changes for a client. Each comes with the previous state of its key, if the client wants that and this node still has it.
-pub type Changes<'b> = Vec<(&'b Event, Option<KvRow>)>;
 
 /// Returns `events` as text. The event `progress` follows, which tells the client that it has all changes up to the log `index`.
 fn event_text(events: &[EventBody], index: u64) -> Bytes {
@@ -413,83 +307,33 @@ fn event_text(events: &[EventBody], index: u64) -> Bytes {
     text.into()
 }
 
-/// Reads the keys as they were before these `changes`, up to [`PREVIOUS_BYTES_MAX`]. Returns their memory, in bytes.
-fn add_previous(view: &View, changes: &mut Changes<'_>) -> Result<usize, Fault> {
-    let (mut value_bytes, mut other_bytes) = (0, 0);
-    for (event, previous) in changes {
-        if value_bytes < PREVIOUS_BYTES_MAX
-            && let Some(change) = &event.change
-            && let Ok(Some(row)) = view.previous(change, 0)?
-        {
-            value_bytes += row.value.len();
-            other_bytes += size_of::<KvRow>() + row.key.len();
-            *previous = Some(row);
-        }
-    }
-    Ok(value_bytes + other_bytes)
-}
-
-/// Runs `work`, which returns a result and its size, in a turn. It gets a task of its own, because the stream of a client that does not
-/// read is not polled, and would keep the turn. For the same reason, the result is counted until the caller takes it.
-async fn in_turn<T: Send + 'static>(
-    app: Shared,
-    work: impl FnOnce() -> Result<(T, usize), Fault> + Send + 'static,
-) -> Result<T> {
-    if Turn::current().is_some() {
-        return Ok(work()?.0);
-    }
-    let task = tokio::spawn(async move {
-        let turn = app.budget.turn().await;
-        let (result, bytes) = blocking(move || {
-            let _turn = turn;
-            work()
-        })
-        .await?;
-        let mut share = app.budget.share();
-        // Thousands of small shares would take the room of small writes, so this one counts as large.
-        if bytes > UNCOUNTED_BYTES_MAX
-            && !share.cover(bytes.max(SMALL_BYTES_MAX + 1), Purpose::Stream)
-        {
-            return Err(ApiError::from(app.budget.exhausted()));
-        }
-        Ok((result, share))
-    });
-    let finished = AbortOnDropHandle::new(task).await;
-    let (result, _share) =
-        finished.map_err(|_| ApiError::new(Code::ShuttingDown, "this node stops"))??;
-    Ok(result)
-}
-
-fn event_bodies(changes: Changes<'_>) -> Vec<EventBody> {
-    let bodies = changes
-        .into_iter()
-        .map(|(event, previous)| event_body(event, previous));
-    bodies.collect()
-}
-
 fn event_body(event: &Event, previous: Option<KvRow>) -> EventBody {
-    let data = event.change.as_ref().zip(previous);
-    let data = data.and_then(|(change, previous)| key_data(change, Some(previous)).ok());
+    let data = match (&event.change, previous) {
+        (Some(change), None) => event.data.get_or_init(|| key_data(change, None)).clone(),
+        (Some(change), previous) => key_data(change, previous),
+        (None, _) => event.data.get().cloned().unwrap_or_default(),
+    };
     EventBody {
         id: event.at.to_string(),
         event: event.name.into(),
-        data: data.unwrap_or_else(|| event.data.clone()),
+        data,
     }
 }
 
 /// Returns the object of the event for a change of a key.
-fn key_data(change: &KeyChange, previous: Option<KvRow>) -> serde_json::Result<Box<RawValue>> {
+fn key_data(change: &KeyChange, previous: Option<KvRow>) -> Box<RawValue> {
     let state = match &change.new {
         Some(row) => KeyState::Written(row.clone().into()),
         None => KeyState::Removed {
             key: change.key.clone(),
         },
     };
-    match previous.map(Record::from) {
+    let data = match previous.map(Record::from) {
         None => to_raw_value(&state),
         // The fields of such an event are sorted by name, as those of a JSON value are.
         Some(prev) => to_raw_value(&json!(WithPrevious { state, prev })),
-    }
+    };
+    data.expect("our own types are JSON")
 }
 
 async fn log(app: &Shared, call: &ClientRequest) -> Result {
@@ -513,74 +357,3 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
     Ok(Response::json(&log).read(found.index, &permit))
 }
 
-/// Reads the changes of keys, or else those of the ledgers in `subjects`, after the entry at `after`.
-async fn read_batch(view: View, is_of_keys: bool, after: u64, subjects: Subjects) -> Result<Batch> {
-    let read = blocking(move || {
-        let applied = view.index();
-        let found = match is_of_keys {
-            true => view.key_changes(after)?,
-            false => Some(view.changes_of_ledgers(after, subjects.as_ref())?),
-        };
-        Ok(match found {
-            Some(found) => Ok(Batch {
-                after,
-                last: found.index,
-                has_more: found.index < applied,
-                subjects,
-                events: found.value.into_iter().map(event_of).collect(),
-            }),
-            None => Err(view.history()?.floor),
-        })
-    });
-    read.await?.map_err(|floor| {
-        let detail = format!("this node has the changes of keys only after log index {floor}");
-        let problem = Problem::new(Code::HistoryCompacted, detail);
-        problem.with("oldest_index", floor.to_string()).into()
-    })
-}
-
-fn event_of((at, state_change): (Position, StateChange)) -> Event {
-    let of_transfer = |name, row: TransferRow| {
-        let ledger = row.ledger.clone().unwrap_or_default();
-        (name, ledger, to_raw_value(&transfer_body(row)))
-    };
-    let mut change = None;
-    let (name, subject, data) = match state_change {
-        StateChange::Key(of_key) => {
-            let name = if of_key.new.is_some() {
-                "put"
-            } else {
-                "delete"
-            };
-            let of_key = change.insert(Arc::new(of_key));
-            (name, of_key.key.clone(), key_data(of_key, None))
-        }
-        StateChange::Ledger(row) => ("ledger", row.id.clone(), to_raw_value(&Ledger::from(row))),
-        StateChange::Account(row) => (
-            "account",
-            row.ledger.clone(),
-            to_raw_value(&account_body(row)),
-        ),
-        StateChange::AccountChanged(row) => (
-            "account_changed",
-            row.ledger.clone(),
-            to_raw_value(&account_body(row)),
-        ),
-        StateChange::Transfer(row) => match row.step.as_ref().map(|step| step.step) {
-            None | Some(Step::Transfer) => of_transfer("transfer", row),
-            Some(Step::Hold { .. }) => of_transfer("hold", row),
-            Some(Step::Capture { .. }) => of_transfer("capture", row),
-            Some(Step::Void { .. }) => of_transfer("void", row),
-            Some(Step::Refund { .. }) => of_transfer("refund", row),
-        },
-        StateChange::TransferChanged(row) => of_transfer("transfer_changed", row),
-        StateChange::Expired(row) => of_transfer("expired", row),
-    };
-    Event {
-        at,
-        name,
-        subject,
-        data: data.expect("our own types are JSON"),
-        change,
-    }
-}

@@ -4,11 +4,11 @@
 //! task of its own, because the stream of a client that does not read is not polled, and must therefore hold nothing that others need.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use quorate_machine::Position;
+use quorate_machine::{KeyRange, Position};
 use quorate_storage::state::KeyChange;
 use serde_json::value::RawValue;
 use tokio::sync::watch;
@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::core::Result;
 
-/// Minimum time between two reads of new changes. Each batch wakes all clients, so their work does not grow with the number of entries.
+/// Minimum time between two reads of new changes. A batch wakes a client once, so its work does not grow with the number of entries.
 const PAUSE: Duration = Duration::from_millis(10);
 /// Maximum number of batches that a cache keeps.
 const KEPT_MAX: usize = 64;
@@ -32,9 +32,24 @@ pub struct Event {
     pub name: &'static str,
     /// The key, or the id of the ledger.
     pub subject: String,
-    pub data: Box<RawValue>,
-    /// The change of a key, for clients that get it in another form.
-    pub change: Option<Arc<KeyChange>>,
+    /// The object of the event. For a key, the first client that wants JSON makes it.
+    pub data: OnceLock<Box<RawValue>>,
+    /// The change of a key.
+    pub change: Option<Box<KeyChange>>,
+}
+
+impl Event {
+    /// Returns the approximate size of the event in a response, in bytes.
+    pub fn bytes(&self) -> usize {
+        /// Room for the numbers and the names of the fields.
+        const FIXED_BYTES: usize = 128;
+        match &self.change {
+            Some(change) => {
+                FIXED_BYTES + change.key.len() + change.new.as_ref().map_or(0, |row| row.value.len())
+            }
+            None => self.data.get().map_or(0, |data| data.get().len()),
+        }
+    }
 }
 
 /// The only subject whose changes a client wants, or `None` for all subjects.
@@ -44,13 +59,15 @@ pub type Interest = Arc<Option<String>>;
 pub type Subjects = Option<BTreeSet<String>>;
 
 /// All changes of `subjects` in the entries after `after` and up to `last`.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Batch {
     pub after: u64,
     pub last: u64,
     /// Set if the node had applied later entries when it read these.
     pub has_more: bool,
     pub subjects: Subjects,
+    /// The only keys whose changes were read, or `None` for all keys.
+    pub keys: Option<KeyRange>,
     pub events: Vec<Event>,
 }
 
@@ -60,21 +77,33 @@ impl Batch {
         let size = |event: &Event| {
             size_of::<Event>()
                 + event.subject.len()
-                + event.data.get().len()
+                + event.bytes()
                 + event.change.as_deref().map_or(0, KeyChange::bytes)
         };
         self.events.iter().map(size).sum()
     }
 
-    fn covers(&self, wanted: Option<&str>) -> bool {
-        self.subjects
-            .as_ref()
-            .is_none_or(|subjects| wanted.is_some_and(|one| subjects.contains(one)))
+    fn covers(&self, wanted: &Wanted) -> bool {
+        match wanted {
+            Wanted::All => self.subjects.is_none() && self.keys.is_none(),
+            Wanted::Subject(one) => self.subjects.as_ref().is_none_or(|all| all.contains(one)),
+            Wanted::Keys { from, to } => {
+                self.keys.as_ref().is_none_or(|read| read.from <= *from && *to <= read.to)
+            }
+        }
     }
 }
 
+/// The changes that a batch must have for a client.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum Wanted {
+    All,
+    Subject(String),
+    Keys { from: Vec<u8>, to: Vec<u8> },
+}
+
 /// The changes of one kind.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Hub {
     /// The newest changes.
     new: Arc<BatchCache>,
@@ -84,8 +113,8 @@ pub struct Hub {
     interests: Mutex<BTreeSet<Interest>>,
 }
 
-/// The log index after which a read begins, and the subject of its clients if they have only one.
-type ReadKey = (u64, Option<String>);
+/// The log index after which a read begins, and what its clients want.
+type ReadKey = (u64, Wanted);
 
 /// The result of a read, once it has ended.
 type Read = watch::Sender<Option<Result<Arc<Batch>>>>;
@@ -98,6 +127,21 @@ struct BatchCache {
     reads: Mutex<HashMap<ReadKey, Read>>,
     /// Held during a read. The value is the time of the last one, if it has reached the present.
     turn: tokio::sync::Mutex<Option<Instant>>,
+    /// Minimum time from such a read to the next one.
+    pause: Option<Duration>,
+}
+
+impl Default for Hub {
+    fn default() -> Hub {
+        Hub {
+            new: Arc::new(BatchCache {
+                pause: Some(PAUSE),
+                ..BatchCache::default()
+            }),
+            old: Arc::default(),
+            interests: Mutex::default(),
+        }
+    }
 }
 
 impl Hub {
@@ -124,21 +168,18 @@ impl Hub {
     }
 
     /// Returns a batch with the entry after `index`, unless that entry is not applied yet. The batch can begin earlier, and can have more
-    /// than the `wanted` subject. `read` reads the batch after `index`, and runs only if no other client has asked for it.
+    /// than the wanted `subject`. `read` reads the batch after `index`, and runs only if no other client has asked for it.
     pub async fn after<F>(
         &self,
         index: u64,
-        wanted: Option<&str>,
+        subject: Option<&str>,
         read: impl Fn(Subjects) -> F,
     ) -> Result<Arc<Batch>>
     where
         F: Future<Output = Result<Batch>> + Send + 'static,
     {
-        if let Some(batch) = self
-            .new
-            .find(index, wanted)
-            .or_else(|| self.old.find(index, wanted))
-        {
+        let wanted = &subject.map_or(Wanted::All, |one| Wanted::Subject(one.to_owned()));
+        if let Some(batch) = self.find(index, wanted) {
             return Ok(batch);
         }
         let is_behind = self
@@ -150,19 +191,32 @@ impl Hub {
         if !is_behind {
             let batch = self
                 .new
-                .join((index, None), wanted, || read(self.with_others(wanted)))
+                .join((index, Wanted::All), wanted, || read(self.with_others(subject)))
                 .await?;
             // The read may have begun before this client came.
             if batch.covers(wanted) {
                 return Ok(batch);
             }
         }
-        let own = wanted.map(str::to_owned);
-        self.old
-            .join((index, own.clone()), wanted, || {
-                read(own.map(|one| BTreeSet::from([one])))
-            })
-            .await
+        let own = subject.map(|one| BTreeSet::from([one.to_owned()]));
+        self.old.join((index, wanted.clone()), wanted, || read(own)).await
+    }
+
+    /// Does the same as [`Hub::after`] for a client that wants these `keys`. `read` reads only them.
+    pub async fn after_in<F>(&self, index: u64, keys: &KeyRange, read: impl FnOnce() -> F) -> Result<Arc<Batch>>
+    where
+        F: Future<Output = Result<Batch>> + Send + 'static,
+    {
+        let KeyRange { from, to } = keys.clone();
+        let wanted = &Wanted::Keys { from, to };
+        match self.find(index, wanted) {
+            Some(batch) => Ok(batch),
+            None => self.old.join((index, wanted.clone()), wanted, read).await,
+        }
+    }
+
+    fn find(&self, index: u64, wanted: &Wanted) -> Option<Arc<Batch>> {
+        self.new.find(index, wanted).or_else(|| self.old.find(index, wanted))
     }
 }
 
@@ -171,7 +225,7 @@ impl BatchCache {
     async fn join<F>(
         self: &Arc<BatchCache>,
         key: ReadKey,
-        wanted: Option<&str>,
+        wanted: &Wanted,
         read: impl FnOnce() -> F,
     ) -> Result<Arc<Batch>>
     where
@@ -180,7 +234,7 @@ impl BatchCache {
         let mut result = {
             let mut reads = self.reads.lock();
             let begin = |key: &ReadKey| {
-                tokio::spawn(Arc::clone(self).read(key.clone(), wanted.map(str::to_owned), read()));
+                tokio::spawn(Arc::clone(self).read(key.clone(), wanted.clone(), read()));
                 Read::default()
             };
             reads.entry(key).or_insert_with_key(begin).subscribe()
@@ -194,7 +248,7 @@ impl BatchCache {
     async fn read(
         self: Arc<BatchCache>,
         key: ReadKey,
-        wanted: Option<String>,
+        wanted: Wanted,
         read: impl Future<Output = Result<Batch>>,
     ) {
         let mut turn = self.turn.lock().await;
@@ -206,11 +260,11 @@ impl BatchCache {
                 return;
             }
         }
-        let result = match self.find(key.0, wanted.as_deref()) {
+        let result = match self.find(key.0, &wanted) {
             Some(batch) => Ok(batch),
             None => {
-                if let Some(last) = *turn {
-                    sleep_until(last + PAUSE).await;
+                if let Some((last, pause)) = turn.zip(self.pause) {
+                    sleep_until(last + pause).await;
                 }
                 let result = read.await.map(|batch| self.keep(batch));
                 *turn = matches!(&result, Ok(batch) if !batch.has_more).then(Instant::now);
@@ -222,7 +276,7 @@ impl BatchCache {
         }
     }
 
-    fn find(&self, index: u64, wanted: Option<&str>) -> Option<Arc<Batch>> {
+    fn find(&self, index: u64, wanted: &Wanted) -> Option<Arc<Batch>> {
         let kept = self.kept.lock();
         let mut batches = kept.iter().rev().map(|(batch, _)| batch);
         batches
@@ -274,6 +328,7 @@ mod tests {
                     last: after + 5,
                     has_more: true,
                     subjects,
+                    keys: None,
                     events: Vec::new(),
                 })
             }
@@ -296,6 +351,22 @@ mod tests {
         assert_eq!(ask(0, Some("b")).await, "b");
         drop(b);
         assert_eq!(ask(105, Some("a")).await, "a");
+    }
+
+    #[tokio::test]
+    async fn a_read_of_some_keys_serves_only_clients_of_these_keys() {
+        let hub = Hub::default();
+        for (prefix, served_by) in [("b/", "b/"), ("b/1", "b/"), ("b", "b"), ("c", "c")] {
+            let keys = KeyRange::prefix(prefix);
+            let batch = Batch {
+                keys: Some(keys.clone()),
+                last: 5,
+                ..Batch::default()
+            };
+            let found = hub.after_in(0, &keys, || async { Ok(batch) }).await;
+            assert_eq!(found.unwrap().keys, Some(KeyRange::prefix(served_by)));
+        }
+        assert_eq!(ask_for(&hub, &Arc::default(), 0, None).await.keys, None);
     }
 
     #[tokio::test]

@@ -1,5 +1,15 @@
-//! Watches of keys, and the feed of the ledger. [`events`] has the endpoints and serves each
-//! subscriber. [`hub`] reads the changes once for all of them.
+//! Watches of keys, and the feed of the ledger.
+//!
+//! | file | content |
+//! |---|---|
+//! | `hub` | shares the reads of changes between all clients |
+//! | `dispatch` | wakes the watches that a write concerns |
+//! | `batches` | reads changes from the state |
+//! | `subscriber` | the position of one client, in any protocol |
+//! | `events` | the endpoints of the native API |
 
+mod batches;
+pub mod dispatch;
 pub mod events;
 pub mod hub;
+pub mod subscriber;

@@ -1,0 +1,131 @@
+//! What the methods have in common. Each is a trait implementation on the type of its request.
+
+use quorate_etcd::{KeyValue, Message, ResponseHeader};
+use quorate_machine::{Counter, Done, KeyCommand, KeyRange, KvRow, Rejection, Reply};
+use quorate_raft::{ReadLevel, ReadTerms};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::error::{invalid, invalid_field};
+use crate::app::{Served, Shared};
+use crate::core::{ApiError, ClientRequest, Code, Result, deadline};
+use crate::idempotency::Terms;
+use crate::kv::key_commands;
+
+/// A request that each node serves itself.
+pub trait ReadMethod: Message + Default + 'static {
+    type Response: Send;
+    /// The path of the method in the gateway.
+    const ROUTE: &'static str;
+
+    fn serve(&self, app: &Shared, call: &ClientRequest) -> impl Future<Output = Result<Self::Response>> + Send;
+}
+
+/// A request that only the leader serves.
+pub trait WriteMethod: Message + Default + Serialize + DeserializeOwned + 'static {
+    type Response: Message + Serialize + DeserializeOwned;
+    /// The path of the method in the gateway.
+    const ROUTE: &'static str;
+    /// Set if the responses are a stream in gRPC. They then have an envelope in JSON.
+    const IS_STREAMED: bool = false;
+
+    fn serve(&self, app: &Shared, call: &ClientRequest) -> impl Future<Output = Result<Applied<Self::Response>>> + Send;
+}
+
+/// The response to a write.
+pub struct Applied<T> {
+    /// The log index of its entry, if it has one. A follower waits for it.
+    pub index: Option<u64>,
+    pub response: T,
+}
+
+impl<T> Applied<T> {
+    pub fn at(index: u64, response: T) -> Applied<T> {
+        Applied { index: Some(index), response }
+    }
+}
+
+/// Returns the keys that the fields `key` and `range_end` name.
+pub fn key_range(key: &[u8], range_end: &[u8]) -> KeyRange {
+    let to = match range_end {
+        [] => return KeyRange::key(key),
+        [0] => KeyRange::prefix("").to,
+        end => end.to_vec(),
+    };
+    KeyRange { from: key.to_vec(), to }
+}
+
+pub fn required(key: &[u8]) -> Result<&[u8]> {
+    if key.is_empty() {
+        return Err(invalid("key is not provided"));
+    }
+    Ok(key)
+}
+
+/// Returns the value of an enumeration in the field `name`. The getters of the messages would take
+/// an unknown number for the default, and so change the meaning of a condition.
+pub fn known<E: TryFrom<i32>>(number: i32, name: &str) -> Result<E> {
+    E::try_from(number).map_err(|_| invalid_field(name))
+}
+
+/// Returns a revision or a duration of a client. A negative one counts as 0.
+pub fn unsigned(number: i64) -> u64 {
+    u64::try_from(number).unwrap_or(0)
+}
+
+pub fn key_value(row: KvRow) -> KeyValue {
+    KeyValue {
+        key: row.key.into(),
+        create_revision: row.revisions.created.cast_signed(),
+        mod_revision: row.revisions.modified.cast_signed(),
+        version: row.version.cast_signed(),
+        value: row.value,
+        lease: row.revisions.lease.cast_signed(),
+    }
+}
+
+/// Returns the header of a response, in the form of its field.
+pub fn header(app: &Served, revision: u64) -> Option<ResponseHeader> {
+    let standing = app.raft.standing();
+    Some(ResponseHeader {
+        // A restored cluster gets another id, so that clients do not trust their old revisions.
+        cluster_id: standing.history.map_or(0, |of| u64::from(of.cluster) << 32 | of.epoch),
+        member_id: standing.node,
+        revision: revision.cast_signed(),
+        raft_term: standing.term,
+    })
+}
+
+/// Waits until this node can serve a read at `level`. Returns the counter of revisions.
+pub async fn catch_up(app: &Shared, call: &ClientRequest, level: ReadLevel) -> Result<Counter> {
+    let deadline = deadline(call);
+    let terms = ReadTerms {
+        level,
+        local: true,
+        age_max: None,
+        index_min: 0,
+        patience: deadline,
+        deadline,
+    };
+    let permit = app.raft.read_with(&terms).await;
+    // The request must not be forwarded, because a stream would not arrive.
+    permit.map_err(|error| ApiError::new(Code::NoLeader, error.to_string()))?;
+    app.raft.view().counter()?.value.ok_or_else(|| {
+        let detail = "keys have no revisions until the upgrade is finished: see `quorate status`";
+        ApiError::new(Code::UpgradePending, detail)
+    })
+}
+
+/// Executes a command. Returns the log index of its entry, and the revision with the results unless the command was refused.
+pub async fn execute(
+    app: &Shared,
+    call: &ClientRequest,
+    command: KeyCommand,
+) -> Result<(u64, Result<(u64, Vec<Done>), Rejection>)> {
+    let written = key_commands::execute(app, call, &Terms::plain(deadline(call)), command).await?;
+    match written.reply {
+        Reply::Keys { revision, results } => Ok((written.index, Ok((revision, results)))),
+        Reply::Rejected(rejection) => Ok((written.index, Err(rejection))),
+        _ => Err(ApiError::lost("key")),
+    }
+}

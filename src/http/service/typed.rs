@@ -1,0 +1,168 @@
+//! Serves a typed request of etcd, with the same admission, tokens, budget and forwarding as a
+//! request with a body. Each method takes its rules and its counters from its route in the gateway.
+
+use std::pin::pin;
+
+use axum::http::{HeaderMap, Method, StatusCode, Uri, Version};
+use axum::response::Response as HttpResponse;
+use http_body_util::{BodyExt, Full};
+use tokio::time::timeout_at;
+use tonic::Status;
+
+use crate::access::Caller;
+use crate::core::budget::convert;
+use crate::core::{ApiError, ClientRequest, Code, Result, deadline};
+use crate::etcd::error;
+use crate::etcd::method::{ReadMethod, WriteMethod};
+use crate::gateway::json;
+use crate::service::spend::in_turns;
+use crate::service::{ClientService, Line, request_id};
+
+/// The response to a write.
+enum Executed<T> {
+    Here(T),
+    ByLeader(HttpResponse),
+}
+
+impl ClientService {
+    /// Returns the context for a request to the method with this `route`. `headers` have the token.
+    pub(crate) fn context(&self, route: &'static str, headers: HeaderMap) -> Box<ClientRequest> {
+        let (uri, id) = (Uri::from_static(route), request_id(&headers));
+        Box::new(ClientRequest {
+            route: self.router.find(&Method::POST, route),
+            is_of_etcd: true,
+            ..ClientRequest::new(Method::POST, uri, headers, id, &self.app.limits)
+        })
+    }
+
+    /// Returns the sender of `call`, if it may use the route.
+    pub(crate) async fn identify(&self, mut call: Box<ClientRequest>) -> Result<Caller, Status> {
+        match self.gate.admit(&mut call).await {
+            Ok(()) => Ok(call.caller),
+            Err(refused) => self.conclude(&call, None, Err(refused)),
+        }
+    }
+
+    /// Returns whether the sender of `call` still has the permissions in it.
+    pub(crate) fn is_unchanged(&self, call: &ClientRequest) -> bool {
+        self.gate.is_unchanged(call)
+    }
+
+    /// Serves a read. `finish` gets the response within the turn of the read, if it has one.
+    pub(crate) async fn read<R: ReadMethod, T>(
+        &self,
+        mut call: Box<ClientRequest>,
+        request: &R,
+        finish: impl Fn(&ClientRequest, R::Response) -> Result<T>,
+    ) -> Result<T, Status> {
+        let (_in_flight, line) = (self.app.meter.begin(), self.line(&call));
+        let serving = async {
+            self.admit(&mut call, request.encoded_len()).await?;
+            loop {
+                let reading = pin!(async {
+                    let response = request.serve(&self.app, &call).await;
+                    // An error can also show data.
+                    self.gate.confirm(&call)?;
+                    finish(&call, response?)
+                });
+                let error = match in_turns(&call, None, reading).await {
+                    Ok(found) => return Ok(found),
+                    Err(error) => error,
+                };
+                call.drawn.lock().turn = None;
+                Box::pin(self.wait_for_memory(&call, error)).await?;
+            }
+        };
+        let result = serving.await;
+        self.conclude(&call, line, result)
+    }
+
+    /// Serves a write. A follower forwards it as JSON, which leaders of all versions understand.
+    pub(crate) async fn write<W: WriteMethod>(
+        &self,
+        mut call: Box<ClientRequest>,
+        request: &W,
+    ) -> Result<W::Response, Status> {
+        let (_in_flight, line) = (self.app.meter.begin(), self.line(&call));
+        let serving = async {
+            let len = request.encoded_len();
+            self.admit(&mut call, len).await?;
+            call.drawn.get_mut().request = Some(self.share());
+            let turn = self.parse_turn(&call, len).await?;
+            let _place = self.admission.place(&call, len).await?;
+            let here = || async {
+                self.gate.confirm_write(&call).await?;
+                let applied = request.serve(&self.app, &call).await?;
+                Ok(Executed::Here(applied.response))
+            };
+            let body = || json::line(request);
+            let writing = pin!(self.serve(&call, here, body, Executed::ByLeader));
+            match in_turns(&call, turn, writing).await? {
+                Executed::Here(response) => Ok(response),
+                Executed::ByLeader(response) => Box::pin(of_json::<W>(&call, response)).await,
+            }
+        };
+        let result = serving.await;
+        self.conclude(&call, line, result)
+    }
+
+    /// Serves a write that the audit log records. It goes through the gateway, because that log has
+    /// requests and responses as JSON.
+    pub(crate) async fn write_audited<W: WriteMethod>(
+        &self,
+        call: Box<ClientRequest>,
+        request: &W,
+    ) -> Result<W::Response, Status> {
+        let (body, line) = (Full::new(json::line(request)), self.line(&call));
+        // Only this version needs no host.
+        let response = self.respond(call, Version::HTTP_10, body).await;
+        if let Some(line) = line {
+            line.end(response.status());
+        }
+        let call = self.context(W::ROUTE, HeaderMap::new());
+        let result = of_json::<W>(&call, response).await;
+        result.map_err(|refused| error::status(&call, &self.report(&call, refused)))
+    }
+
+    async fn admit(&self, call: &mut ClientRequest, len: usize) -> Result<()> {
+        // Without a route, the request would have no rules.
+        if call.route.is_none() {
+            return Err(ApiError::new(Code::Internal, "the method has no route"));
+        }
+        let bound = self.app.limits.body(call.rules().body);
+        self.admission.by_head(call, bound, len as u64)?;
+        self.gate.admit(call).await
+    }
+
+    /// Counts and logs the end of a request.
+    fn conclude<T>(
+        &self,
+        call: &ClientRequest,
+        line: Option<Box<Line>>,
+        result: Result<T>,
+    ) -> Result<T, Status> {
+        let result = result.map_err(|refused| error::status(call, &self.report(call, refused)));
+        let status = result.as_ref().map_or_else(json::http_status, |_| StatusCode::OK);
+        let place = call.route.map(|route| route.place);
+        self.app.meter.count(place, status, call.received.elapsed());
+        if let Some(line) = line {
+            line.end(status);
+        }
+        result
+    }
+}
+
+/// Reads the response of a gateway to a write.
+async fn of_json<W: WriteMethod>(call: &ClientRequest, response: HttpResponse) -> Result<W::Response> {
+    let lost = || ApiError::new(Code::CommitTimeout, "the response to the write is lost");
+    let (head, body) = response.into_parts();
+    let Ok(Ok(body)) = timeout_at(deadline(call).into(), body.collect()).await else {
+        return Err(lost());
+    };
+    let body = body.to_bytes();
+    if head.status.is_success() {
+        convert(body.len(), || json::response::<W>(&body)).ok_or_else(lost)
+    } else {
+        Err(json::refusal(&body).unwrap_or_else(lost))
+    }
+}
