@@ -9,6 +9,7 @@ use hyper::body::Incoming;
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate::config::Config;
+use quorate_etcd::{Message, WatchResponse};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
@@ -205,7 +206,7 @@ fn field(number: u8, bytes: &[u8]) -> Vec<u8> {
 }
 
 /// Begins a call of gRPC with these messages, on a connection of its own.
-async fn begin(address: &str, method: &str, messages: &[&[u8]]) -> Incoming {
+async fn begin(address: &str, method: &str, messages: &[&[u8]]) -> http::Response<Incoming> {
     let stream = TokioIo::new(TcpStream::connect(address).await.unwrap());
     let (mut sender, connection) = http2::handshake(TokioExecutor::new(), stream)
         .await
@@ -217,19 +218,22 @@ async fn begin(address: &str, method: &str, messages: &[&[u8]]) -> Incoming {
     let request = http::Request::post(format!("http://{address}/{method}"))
         .header("content-type", "application/grpc");
     let request = request.body(Full::new(bytes::Bytes::from(body))).unwrap();
-    sender.send_request(request).await.unwrap().into_body()
+    sender.send_request(request).await.unwrap()
 }
 
 /// Returns the next message of a call as text, or its status.
-async fn receive(call: &mut Incoming) -> Result<String, String> {
-    let frame = tokio::time::timeout(Duration::from_secs(30), call.frame()).await;
-    match frame.unwrap().unwrap().unwrap().into_data() {
-        Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
-        Err(end) => Err(end.trailers_ref().unwrap()["grpc-status"]
-            .to_str()
-            .unwrap()
-            .to_owned()),
+async fn receive(call: &mut http::Response<Incoming>) -> Result<String, String> {
+    Ok(String::from_utf8_lossy(&receive_bytes(call).await?).into_owned())
+}
+
+async fn receive_bytes(call: &mut http::Response<Incoming>) -> Result<bytes::Bytes, String> {
+    let status = |headers: &http::HeaderMap| headers["grpc-status"].to_str().unwrap().to_owned();
+    if call.headers().contains_key("grpc-status") {
+        return Err(status(call.headers()));
     }
+    let frame = tokio::time::timeout(Duration::from_secs(30), call.frame()).await;
+    let data = frame.unwrap().unwrap().unwrap().into_data();
+    data.map_err(|end| status(end.trailers_ref().unwrap()))
 }
 
 #[test]
@@ -299,14 +303,14 @@ fn the_progress_of_a_watch_is_neither_before_its_events_nor_before_its_start() {
         nodes.put(1, "/v1/kv/a", &[], "event").await;
         let mut answers = Vec::new();
         for _ in 0..3 {
-            answers.push(receive(&mut call).await.unwrap());
+            let frame = receive_bytes(&mut call).await.unwrap();
+            answers.push(WatchResponse::decode(&frame[5..]).unwrap());
         }
-        // A notice ends with the revision, the term and the id of its watch.
-        let place = |part: &str| answers.iter().position(|answer| answer.ends_with(part));
-        let [event, of_a, of_b] = ["event", "\x10\x00", "\x10\x01"].map(place);
+        let place = |(id, events)| answers.iter().position(|answer| (answer.watch_id, answer.events.len()) == (id, events));
+        let [event, of_a, of_b] = [(0, 1), (0, 0), (1, 0)].map(place);
         assert!(event.is_some() && of_b.is_some(), "{answers:?}");
-        let notice = answers[of_a.expect("a notice for the first watch")].as_bytes();
-        assert_eq!(notice[notice.len() - 5], if event < of_a { 2 } else { 1 });
+        let notice = &answers[of_a.expect("a notice for the first watch")];
+        assert_eq!(notice.header.unwrap().revision, if event < of_a { 2 } else { 1 });
         nodes.end().await;
     });
 }

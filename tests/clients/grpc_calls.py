@@ -1,6 +1,7 @@
 """Long calls, many calls and silent calls of gRPC against real nodes. tests/clients/grpc.sh sets the environment."""
 
 import asyncio
+import base64
 import collections
 import http.client
 import json
@@ -24,14 +25,15 @@ PORT = int(os.environ["QUORATE_PORT"])
 ETCD_PORT = PORT + 10
 PATIENCE = 30
 OPTIONS = [("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0), ("grpc.enable_retries", 0)]
+ANY_LENGTH = [("grpc.max_receive_message_length", -1)]
 HAS_LEADER = [("hasleader", "true")]
 RANGE, PUT, DELETE, TXN = (f"/etcdserverpb.KV/{name}" for name in ("Range", "Put", "DeleteRange", "Txn"))
 GRANT, RENEW, LEASES = (f"/etcdserverpb.Lease/Lease{name}" for name in ("Grant", "KeepAlive", "Leases"))
 WATCH, LOGIN = "/etcdserverpb.Watch/Watch", "/etcdserverpb.Auth/Authenticate"
 LOCK, CAMPAIGN, OBSERVE = "/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign", "/v3electionpb.Election/Observe"
 # Numbers of fields in the answers of a watch, of a range and of a renewal.
-CANCELED, REASON, EVENTS = 4, 6, 11
-KEYS = 2
+WATCH_ID, CANCELED, REASON, FRAGMENT, EVENTS = 2, 4, 6, 7, 11
+KEYS, MORE, COUNT = 2, 3, 4
 ID, TTL = 2, 3
 
 
@@ -69,6 +71,14 @@ def parse(data):
 
 def create(key):
     return message(message(key))
+
+
+def revision(answer):
+    return parse(answer[1][0])[3][0]
+
+
+def previous_values(answer):
+    return [value for event in answer[EVENTS] for row in parse(event)[3] for value in parse(row)[5]]
 
 
 def request(port, method, target, body=None, headers=()):
@@ -147,6 +157,14 @@ class Case(unittest.IsolatedAsyncioTestCase):
         _, token = request(PORT + 1, "POST", "/v1/tokens", {"name": name, "scopes": ["admin"]}, cls.admin)
         return [("authorization", f"Bearer {token['secret']}")]
 
+    def revoke(self, name):
+        subprocess.run(
+            [os.environ["QUORATE_BIN"], "token", "revoke", name, "--endpoint", f"http://127.0.0.1:{PORT + 1}"],
+            env={**os.environ, "QUORATE_TOKEN": self.admin[0][1].removeprefix("Bearer ")},
+            check=True,
+            capture_output=True,
+        )
+
     async def asyncSetUp(self):
         # The debug mode records a stack for each of the thousands of calls.
         asyncio.get_running_loop().set_debug(False)
@@ -154,7 +172,7 @@ class Case(unittest.IsolatedAsyncioTestCase):
         self.addAsyncCleanup(asyncio.sleep, 0.2)
 
     def connect(self, node=1, options=()):
-        channel = grpc.aio.insecure_channel(f"127.0.0.1:{ETCD_PORT + node}", [*OPTIONS, *options])
+        channel = grpc.aio.insecure_channel(f"127.0.0.1:{ETCD_PORT + node}", list(dict([*OPTIONS, *options]).items()))
         self.addAsyncCleanup(channel.close)
         return channel
 
@@ -243,6 +261,103 @@ class OneNode(Case):
         executed = await ask(channel, TXN, field(2, message(message(b"large/", b"large0"))))
         self.assertTrue(parse(parse(executed[3][0])[1][0])[KEYS] == found[KEYS])
 
+    async def test_a_long_range_shows_one_state_in_both_protocols(self):
+        channel, values = self.connect(options=ANY_LENGTH), [bytes([n]) * 200_000 for n in range(100)]
+        for number, value in enumerate(values):
+            await ask(channel, PUT, message(b"long/%02d" % number, value))
+        found = await ask(channel, RANGE, message(b"long/", b"long0", 70))
+        self.assertTrue([parse(row)[5][0] for row in found[KEYS]] == values[:70])
+        self.assertEqual((found[MORE], found[COUNT]), ([1], [100]))
+        with closing(http.client.HTTPConnection("127.0.0.1", ETCD_PORT + 1, timeout=PATIENCE)) as connection:
+            connection.request("POST", "/v3/kv/range", json.dumps({"key": "bG9uZy8=", "range_end": "bG9uZzA="}))
+            unread = connection.getresponse()
+            changed = await ask(channel, PUT, message(b"long/99", bytes(200_000)))
+            await ask(channel, "/etcdserverpb.KV/Compact", message(revision(changed)))
+            self.assertTrue([base64.b64decode(row["value"]) for row in json.load(unread)["kvs"]] == values)
+
+    async def test_a_request_for_progress_needs_no_event_and_no_timer(self):
+        channel = self.connect()
+        watch = begin(channel, WATCH)
+        await exchange(watch, create(b"never written"))
+        # With the regular notices alone, the call would reach its deadline.
+        for _ in range(40):
+            written = await ask(channel, PUT, message(b"elsewhere"))
+            self.assertEqual(revision(await exchange(watch, field(3, b""))), revision(written))
+
+    async def test_each_event_has_its_previous_value_in_messages_that_clients_accept(self):
+        channel, values = self.connect(), [bytes([n]) * 1_000_000 for n in range(20)]
+        for number, value in enumerate(values):
+            written = await ask(channel, PUT, message(b"each/%02d" % number, value))
+        for number in range(20):
+            await ask(channel, DELETE, message(b"each/%02d" % number))
+        watch = begin(channel, WATCH)
+        await exchange(watch, message(message(b"each/", b"each0", revision(written) + 1) + field(6, 1)))
+        self.assertTrue([previous_values(parse(await watch.read())) for _ in values] == [[value] for value in values])
+
+    async def test_the_fragments_of_a_revision_follow_each_other(self):
+        channel, values = self.connect(options=ANY_LENGTH), [bytes([n]) * 500_000 for n in range(40)]
+        for number, value in enumerate(values):
+            await ask(channel, PUT, message(b"parts/%02d" % number, value))
+        watch = begin(channel, WATCH)
+        for fragment in (1, 1, 0):
+            await exchange(watch, message(message(b"parts/", b"parts0") + field(6, 1) + field(8, fragment)))
+        await ask(channel, DELETE, message(b"parts/", b"parts0"))
+        counts = {}
+        for _ in range(3):
+            parts = [parse(await watch.read())]
+            while parts[-1][FRAGMENT]:
+                parts.append(parse(await watch.read()))
+            (watch_id,) = {sum(part[WATCH_ID]) for part in parts}
+            self.assertTrue([value for part in parts for value in previous_values(part)] == values)
+            counts[watch_id] = len(parts)
+        self.assertEqual(counts, {0: 20, 1: 20, 2: 2})
+
+    async def test_an_error_leaves_the_call_to_the_policy_of_retries(self):
+        def refused():
+            with closing(http.client.HTTPConnection("127.0.0.1", PORT + 1, timeout=PATIENCE)) as connection:
+                connection.request("GET", "/metrics")
+                lines = connection.getresponse().read().decode().splitlines()
+            return sum(int(line.split()[-1]) for line in lines if "/v3/kv/range" in line and "4xx" in line)
+
+        pauses = {"initialBackoff": "0.01s", "maxBackoff": "0.01s", "backoffMultiplier": 1}
+        policy = {"name": [{}], "retryPolicy": {"maxAttempts": 3, "retryableStatusCodes": ["OUT_OF_RANGE"], **pauses}}
+        options, before = [("grpc.enable_retries", 1), ("grpc.service_config", json.dumps({"methodConfig": [policy]}))], refused()
+        await self.assert_ends(self.connect(options=options).unary_stream(RANGE)(message(b"a", b"", 0, 1 << 40)), StatusCode.OUT_OF_RANGE)
+        self.assertEqual(refused() - before, 3)
+
+    async def test_an_unknown_comparison_is_refused(self):
+        call = self.connect().unary_stream(TXN)(message(message(9, 0, b"a")))
+        await self.assert_ends(call, StatusCode.INVALID_ARGUMENT, "the field result")
+
+
+class ThreeNodes(Case):
+    SIZE = 3
+
+    async def test_each_node_takes_the_longest_value_and_refuses_a_longer_one_as_etcd_does(self):
+        for node in (1, 2, 3):
+            channel, value = self.connect(node), bytes([node]) * (3 << 19)
+            await ask(channel, TXN, message(message(2, 0, b"longest", 100), field(2, message(b"longest", value))))
+            replaced = await ask(channel, PUT, message(b"longest", value, 0, 1))
+            self.assertTrue(parse(replaced[2][0])[5] == [value])
+            refused = channel.unary_stream(PUT)(message(b"longest", value + b"x"))
+            self.assertEqual(await end_of(refused), (StatusCode.INVALID_ARGUMENT, "etcdserver: request is too large"))
+            refused = channel.unary_stream(PUT)(message(b"leased", b"", 77))
+            self.assertEqual(await end_of(refused), (StatusCode.NOT_FOUND, "etcdserver: requested lease not found"))
+
+
+class ShortTimeout(Case):
+    SIZE = 3
+    FLAGS = "--timeout-default 300ms"
+
+    async def test_a_call_with_a_deadline_outlasts_the_timeout_of_the_node(self):
+        channel = self.connect()
+        await ask(channel, RANGE, message(b"a"))
+        with paused(2), paused(3):
+            patient = asyncio.ensure_future(ask(channel, RANGE, message(b"a")))
+            for _ in range(2):
+                await self.assert_ends(channel.unary_stream(RANGE)(message(b"a")), StatusCode.UNAVAILABLE)
+        self.assertEqual(revision(await patient), 1)
+
 
 class FullCall(Case):
     async def test_a_call_takes_10000_watches_in_one_burst(self):
@@ -305,12 +420,22 @@ class Limits(Case):
 class Logins(Case):
     FLAGS = "--require-tokens"
 
+    async def test_a_watch_gets_no_event_after_its_token_was_revoked(self):
+        channel = self.connect()
+        watch = begin(channel, WATCH, self.token("watcher"))
+        await exchange(watch, create(b"secret"))
+        self.revoke("watcher")
+        await ask(channel, PUT, message(b"secret"), self.admin)
+        with self.assertRaises(grpc.RpcError):
+            await watch.read()
+
     async def test_silent_logins_keep_nobody_from_logging_in(self):
         held = []
         for count in (1000, 1000, 100):
             channel = self.connect()
             calls = [begin(channel, LOGIN) for _ in range(count)]
-            await asyncio.gather(*(call.initial_metadata() for call in calls))
+            # A unary call gets no headers before its result. This one follows the others on their connection.
+            await ask(channel, PUT, message(b"after the logins"), self.admin)
             held += calls
             if count == 1000:
                 await self.assert_ends(begin(channel, LOGIN), StatusCode.UNAVAILABLE, "connection have reached their limit of 1000")
@@ -326,12 +451,7 @@ class Silence(Case):
         channel = self.connect()
         revoked = begin(channel, RENEW, self.token("revoked"))
         await exchange(revoked, message(1))
-        subprocess.run(
-            [os.environ["QUORATE_BIN"], "token", "revoke", "revoked", "--endpoint", f"http://127.0.0.1:{PORT + 1}"],
-            env={**os.environ, "QUORATE_TOKEN": self.admin[0][1].removeprefix("Bearer ")},
-            check=True,
-            capture_output=True,
-        )
+        self.revoke("revoked")
         for method in (WATCH, RENEW, RANGE, LOCK, OBSERVE):
             await self.assert_ends(begin(channel, method), StatusCode.INVALID_ARGUMENT, "user name is empty")
             await self.assert_ends(begin(channel, method, [("token", "wrong")]), StatusCode.UNAUTHENTICATED)

@@ -202,7 +202,7 @@ class Cases:
             above("the body", lambda: b"{}".ljust(4 * KIB + 1), "4096")
         elif path.startswith("/v3/"):
             is_write = re.search("put|delete|txn|compaction|grant|keepalive|revoke", path)
-            above("the body", lambda: b"{}".ljust((2 * MIB if is_write else MIB) + 1), "request is too large")
+            above("the body", lambda: b"{}".ljust((3 * MIB if is_write else MIB) + 1), "request is too large")
         else:
             above("the body", lambda: b"{}".ljust((8 * MIB if path in LARGE_BODIES else MIB) + 1), "(body|value)_bytes_max")
         parses_nothing = re.search("^GET|^DELETE|/v1/kv/|renew|lease/leases|member/list|status|defragment|health", target)
@@ -215,6 +215,7 @@ class Cases:
         """The cost of these routes depends only on the length of the request."""
         pages = "/ /console /docs /errors /livez /metrics /openapi.json /readyz /version /v1/backup /v1/cluster /v1/cluster/consistency"
         pages += " /v1/cluster/replication /v1/history /v1/periods /v1/tokens /v3/version /v3/health /v3/url"
+        pages += " /v3/metrics /v3/livez /v3/readyz"
         for path in pages.split():
             self.permitted(f"GET {path}", "plain", lambda: None)
         self.permitted("GET /console/{file}", "a library", lambda: "/console/vendor/uplot.js")
@@ -338,11 +339,12 @@ class Cases:
             return Http("POST", "/v3/watch", {"create_request": keys(b"gone/", prev_kv=True, start_revision=data.deletion()["revision"])}, lines=2)
 
         target = "POST /v3/kv/range"
-        add(target, "largest answer", lambda: keys(data.large))
+        add(target, "long answer", lambda: keys(data.large[:-1]))
+        add(target, "largest sorted answer", lambda: keys(data.large, sort_order="DESCEND"))
         add(target, "many keys", lambda: keys(data.many, sort_order="DESCEND", sort_target="MOD"))
-        above(target, "the answer", lambda: keys(data.large[:-1]), "64 MiB")
-        add("POST /v3/kv/put", "largest value", lambda: {"key": b64(b"put"), "value": b64(data.value), "prev_kv": True})
-        above("POST /v3/kv/put", "the value", lambda: {"key": b64(b"put"), "value": b64(data.value + b"x")}, "1048576|1 MiB")
+        above(target, "the answer", lambda: keys(data.large[:-1], sort_order="DESCEND"), "64 MiB")
+        add("POST /v3/kv/put", "largest value", lambda: {"key": b64(b"put"), "value": b64(bytes(3 * MIB // 2)), "prev_kv": True})
+        above("POST /v3/kv/put", "the value", lambda: {"key": b64(b"put"), "value": b64(bytes(3 * MIB // 2 + 1))}, "request is too large")
         add("POST /v3/kv/deleterange", "most keys", lambda: keys(data.fill("json/", TXN_KEYS)))
         above("POST /v3/kv/deleterange", "the answer", lambda: keys(data.large, prev_kv=True), "request is too large")
         target = "POST /v3/kv/txn"
@@ -388,10 +390,11 @@ class Cases:
             return proto((2, proto((4, nested(count - 1))))) if count else b""
 
         target = "/etcdserverpb.KV/Range"
-        add(target, "largest answer", lambda: proto_keys(data.large))
+        add(target, "long answer", lambda: proto_keys(data.large[:-1]))
+        add(target, "largest sorted answer", lambda: proto_keys(data.large, (5, 2)))
         add(target, "many keys", lambda: proto_keys(data.many))
-        above(target, "the answer", lambda: proto_keys(data.large[:-1]), "64 MiB")
-        add("/etcdserverpb.KV/Put", "largest value", lambda: proto((1, b"put"), (2, data.value), (4, 1)))
+        above(target, "the answer", lambda: proto_keys(data.large[:-1], (5, 2)), "64 MiB")
+        add("/etcdserverpb.KV/Put", "largest value", lambda: proto((1, b"put"), (2, bytes(3 * MIB // 2)), (4, 1)))
         add("/etcdserverpb.KV/DeleteRange", "largest answer", lambda: proto_keys(data.fill("grpc/", 45_000), (3, 1)))
         add("/etcdserverpb.KV/Compact", "all", lambda: proto((1, self.node.revision())), ("OK", "OUT_OF_RANGE"))
         target = "/etcdserverpb.KV/Txn"

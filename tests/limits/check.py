@@ -14,7 +14,7 @@ from pathlib import Path
 from cases import Cases
 from harness import MEMORY_BUDGET, MIB, Http, Node
 
-SOURCE = Path(__file__).resolve().parents[2] / "src" / "http"
+SOURCE = Path(__file__).resolve().parents[2] / "src"
 BUSY = (429, 503, 504, "UNAVAILABLE")
 NAMES_LIMIT = re.compile(r"[a-z]_max|timeout|timed out|deadline|at most 1 |backup_in_progress")
 
@@ -23,11 +23,11 @@ def targets(node):
     """Returns all routes and gRPC methods. Those of etcd are in no document that the node serves."""
 
     def in_source(folder, pattern):
-        return {name for file in (SOURCE / folder).rglob("*.rs") for name in re.findall(pattern, file.read_text())}
+        return {name for file in (SOURCE / folder).rglob("*.rs*") for name in re.findall(pattern, file.read_text())}
 
     paths = node.must("GET", "/openapi.json")["paths"]
     native = {f"{method.upper()} {path}" for path, methods in paths.items() for method in methods}
-    return native | in_source("etcd", r'"([A-Z]+ /v3/[^"]+)"') | in_source("grpc", r'"(/[a-z][\w.]+\.[A-Z]\w+/\w+)"')
+    return native | in_source("http/gateway", r'"([A-Z]+ /v3/[^"]+)"') | in_source("etcd/generated", r'"(/[a-z][\w.]+\.[A-Z]\w+/\w+)"')
 
 
 def keep_writing(node, pipe):

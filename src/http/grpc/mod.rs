@@ -129,7 +129,7 @@ async fn end_of(call: Sender) -> Status {
     let (last_phase, stopped): (_, fn() -> Status) = match kind {
         // This text tells the client that its write may have been applied.
         Kind::Unary | Kind::Public => (Phase::Closing, || unavailable("request timed out")),
-        Kind::Stream => (Phase::Serving, stopped),
+        Kind::Stream => (Phase::Draining, stopped),
     };
     let overdue = OptionFuture::from(deadline.map(|deadline| sleep_until(deadline.into())));
     tokio::select! {
