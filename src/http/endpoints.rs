@@ -2,7 +2,7 @@
 
 use crate::admin::{backup, cluster, faults, pages, replication, retention, tokens};
 use crate::core::Limits;
-use crate::kv::{keys, txn};
+use crate::kv::{keys, revision, txn};
 use crate::ledger::{batch, changes, ledgers, statement, transactions, transfer_list, transfers};
 use crate::routes::Routes;
 use crate::watch::events;
@@ -19,6 +19,7 @@ pub fn routes(limits: &Limits) -> Routes {
         .merge(statement::routes())
         .merge(keys::routes(limits))
         .merge(txn::routes())
+        .merge(revision::routes())
         .merge(events::routes())
         .merge(idempotency::routes())
         .merge(cluster::routes())

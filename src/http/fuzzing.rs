@@ -82,7 +82,12 @@ fn json(bytes: &[u8]) {
                 .ok()
                 .and_then(|txn| etcd::txn::ops(&txn)),
         ),
-        b'G' => check_txn(Shape::Txn.fields(body).and_then(|_| TxnRequest::decode(body).ok()).and_then(|txn| etcd::txn::ops(&txn))),
+        b'G' => check_txn(
+            Shape::Txn
+                .fields(body)
+                .and_then(|_| TxnRequest::decode(body).ok())
+                .and_then(|txn| etcd::txn::ops(&txn)),
+        ),
         b'0' => {
             if let Ok(draft) = read_object(body, draft::Draft::read) {
                 check_command(Command::Transfers(vec![draft.command()]));

@@ -19,20 +19,20 @@ use crate::nodes::{Nodes, run};
 use crate::permissions::create;
 use crate::window::{set_age, wait_closed};
 
-fn listen(config: &mut Config) {
+pub(crate) fn listen(config: &mut Config) {
     config.etcd_listen = Some("127.0.0.1:0".parse().unwrap());
     config.raft.cut_every = Duration::from_secs(1);
 }
 
-fn bytes(text: &str) -> String {
+pub(crate) fn bytes(text: &str) -> String {
     BASE64_STANDARD.encode(text)
 }
 
 /// The answer of the gateway, as a sequence of messages.
-struct Messages(tokio::io::Lines<BufReader<TcpStream>>);
+pub(crate) struct Messages(tokio::io::Lines<BufReader<TcpStream>>);
 
 impl Messages {
-    async fn open(address: &str, headers: &str, path: &str, body: &Value) -> Messages {
+    pub(crate) async fn open(address: &str, headers: &str, path: &str, body: &Value) -> Messages {
         let (mut stream, body) = (TcpStream::connect(address).await.unwrap(), body.to_string());
         let head = format!(
             "POST /v3/{path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n{headers}"
@@ -42,7 +42,7 @@ impl Messages {
         Messages(BufReader::new(stream).lines())
     }
 
-    async fn next(&mut self) -> Value {
+    pub(crate) async fn next(&mut self) -> Value {
         loop {
             let line = tokio::time::timeout(Duration::from_secs(30), self.0.next_line()).await;
             let line = line.unwrap().unwrap().expect("a message");
@@ -53,7 +53,7 @@ impl Messages {
     }
 }
 
-async fn call(address: &str, headers: &str, path: &str, body: Value) -> Value {
+pub(crate) async fn call(address: &str, headers: &str, path: &str, body: Value) -> Value {
     Messages::open(address, headers, path, &body)
         .await
         .next()
@@ -306,11 +306,18 @@ fn the_progress_of_a_watch_is_neither_before_its_events_nor_before_its_start() {
             let frame = receive_bytes(&mut call).await.unwrap();
             answers.push(WatchResponse::decode(&frame[5..]).unwrap());
         }
-        let place = |(id, events)| answers.iter().position(|answer| (answer.watch_id, answer.events.len()) == (id, events));
+        let place = |(id, events)| {
+            answers
+                .iter()
+                .position(|answer| (answer.watch_id, answer.events.len()) == (id, events))
+        };
         let [event, of_a, of_b] = [(0, 1), (0, 0), (1, 0)].map(place);
         assert!(event.is_some() && of_b.is_some(), "{answers:?}");
         let notice = &answers[of_a.expect("a notice for the first watch")];
-        assert_eq!(notice.header.unwrap().revision, if event < of_a { 2 } else { 1 });
+        assert_eq!(
+            notice.header.unwrap().revision,
+            if event < of_a { 2 } else { 1 }
+        );
         nodes.end().await;
     });
 }

@@ -34,6 +34,7 @@ mod permissions;
 mod postings;
 mod problems;
 mod reasons;
+mod revision;
 mod search;
 mod transactions;
 mod values;

@@ -12,6 +12,7 @@ from harness import KIB, MIB, Grpc, Http, compact, proto
 VALUES, OPS, POSTINGS, BATCH, PAGE, TXN_KEYS = 20_000, 128, 1000, 8190, 1000, 100_000
 DONE = (200, 201, 207, "OK")
 REFUSED = (400, 413, 414, 422, 431, "INVALID_ARGUMENT", "OUT_OF_RANGE", "RESOURCE_EXHAUSTED")
+VALUE = 3 * MIB // 2
 LARGE_BODIES = ("/v1/kv-txn", "/v1/transactions", "/v1/transactions/batch", "/v1/transfers/batch")
 # 16 KiB, the most that an account or a transfer can have.
 METADATA = {f"k{number:02}": "v" * 500 for number in range(32)}
@@ -203,8 +204,10 @@ class Cases:
         elif path.startswith("/v3/"):
             is_write = re.search("put|delete|txn|compaction|grant|keepalive|revoke", path)
             above("the body", lambda: b"{}".ljust((3 * MIB if is_write else MIB) + 1), "request is too large")
+        elif path.startswith("/v1/kv/"):
+            above("the body", lambda: bytes(VALUE + 1), "value_bytes_max")
         else:
-            above("the body", lambda: b"{}".ljust((8 * MIB if path in LARGE_BODIES else MIB) + 1), "(body|value)_bytes_max")
+            above("the body", lambda: b"{}".ljust((8 * MIB if path in LARGE_BODIES else MIB) + 1), "body_bytes_max")
         parses_nothing = re.search("^GET|^DELETE|/v1/kv/|renew|lease/leases|member/list|status|defragment|health", target)
         if not parses_nothing:
             above("the depth", lambda: b'{"x":' + b"[" * 127 + b"]" * 127 + b"}", "127 levels")
@@ -223,7 +226,7 @@ class Cases:
         for target in ["GET /v1/periods/{number}", "GET /v1/idempotency/{key}", "DELETE /v1/tokens/{name}", "DELETE /v1/cluster/members/{id}"]:
             self.permitted(target, "unknown", lambda: None, (404, 422), "not_found")
         changes = ["init", "leader/transfer", "members", "upgrade", "members/{id}/demote", "members/{id}/promote", "members/{id}/replace"]
-        others = ["PUT /v1/cluster/members/{id}", "PUT /v1/history", "POST /v1/tokens/{name}/rotate", "POST /v1/ledgers", "POST /v1/leases"]
+        others = ["PUT /v1/cluster/members/{id}", "PUT /v1/history", "PUT /v1/kv-revision", "POST /v1/tokens/{name}/rotate", "POST /v1/ledgers", "POST /v1/leases"]
         fields = compact({f"x{number}": 0 for number in range(VALUES - 1)}).ljust(MIB)
         for target in [*(f"POST /v1/cluster/{path}" for path in changes), *others, "POST /v1/tokens"]:
             self.permitted(target, "most fields", lambda: fields, (400,), "unknown_field")
@@ -311,7 +314,7 @@ class Cases:
             return {"success": [{"op": "put", "key": f"put/{number}", "value": "v" * length} for number in range(count)]}
 
         add("GET /v1/kv/{key}", "largest value", lambda: Http("GET", f"/v1/kv/{data.pair.decode()}0", None, {"Accept": "application/json"}))
-        add("PUT /v1/kv/{key}", "largest value", lambda: Http("PUT", "/v1/kv/" + "k" * KIB, data.value))
+        add("PUT /v1/kv/{key}", "largest value", lambda: Http("PUT", "/v1/kv/" + "k" * KIB, bytes(VALUE)))
         above("PUT /v1/kv/{key}", "the key", lambda: "/v1/kv/" + "k" * (KIB + 1), "1024")
         add("DELETE /v1/kv/{key}", "largest value", lambda: f"/v1/kv/{data.leader()[0].decode()}/1", (200, 404))
         add("GET /v1/kv-watch", "previous values", lambda: f"/v1/kv-watch?prev=true&since={int(data.deletion()['index']) - 1}")
@@ -343,8 +346,8 @@ class Cases:
         add(target, "largest sorted answer", lambda: keys(data.large, sort_order="DESCEND"))
         add(target, "many keys", lambda: keys(data.many, sort_order="DESCEND", sort_target="MOD"))
         above(target, "the answer", lambda: keys(data.large[:-1], sort_order="DESCEND"), "64 MiB")
-        add("POST /v3/kv/put", "largest value", lambda: {"key": b64(b"put"), "value": b64(bytes(3 * MIB // 2)), "prev_kv": True})
-        above("POST /v3/kv/put", "the value", lambda: {"key": b64(b"put"), "value": b64(bytes(3 * MIB // 2 + 1))}, "request is too large")
+        add("POST /v3/kv/put", "largest value", lambda: {"key": b64(b"put"), "value": b64(bytes(VALUE)), "prev_kv": True})
+        above("POST /v3/kv/put", "the value", lambda: {"key": b64(b"put"), "value": b64(bytes(VALUE + 1))}, "request is too large")
         add("POST /v3/kv/deleterange", "most keys", lambda: keys(data.fill("json/", TXN_KEYS)))
         above("POST /v3/kv/deleterange", "the answer", lambda: keys(data.large, prev_kv=True), "request is too large")
         target = "POST /v3/kv/txn"
@@ -394,7 +397,7 @@ class Cases:
         add(target, "largest sorted answer", lambda: proto_keys(data.large, (5, 2)))
         add(target, "many keys", lambda: proto_keys(data.many))
         above(target, "the answer", lambda: proto_keys(data.large[:-1], (5, 2)), "64 MiB")
-        add("/etcdserverpb.KV/Put", "largest value", lambda: proto((1, b"put"), (2, bytes(3 * MIB // 2)), (4, 1)))
+        add("/etcdserverpb.KV/Put", "largest value", lambda: proto((1, b"put"), (2, bytes(VALUE)), (4, 1)))
         add("/etcdserverpb.KV/DeleteRange", "largest answer", lambda: proto_keys(data.fill("grpc/", 45_000), (3, 1)))
         add("/etcdserverpb.KV/Compact", "all", lambda: proto((1, self.node.revision())), ("OK", "OUT_OF_RANGE"))
         target = "/etcdserverpb.KV/Txn"

@@ -8,7 +8,12 @@ use http_body_util::Full;
 use quorate_client::{Content, authority};
 use quorate_etcd::alarm_request::AlarmAction;
 use quorate_etcd::health_check_response::ServingStatus;
-use quorate_etcd::{AlarmRequest, AlarmResponse, AuthenticateRequest, AuthenticateResponse, DefragmentRequest, DefragmentResponse, HashKvRequest, HashKvResponse, HealthCheckRequest, HealthCheckResponse, MemberListRequest, MemberListResponse, MoveLeaderRequest, MoveLeaderResponse, StatusRequest, StatusResponse, AlarmMember, AlarmType, Member};
+use quorate_etcd::{
+    AlarmMember, AlarmRequest, AlarmResponse, AlarmType, AuthenticateRequest, AuthenticateResponse,
+    DefragmentRequest, DefragmentResponse, HashKvRequest, HashKvResponse, HealthCheckRequest,
+    HealthCheckResponse, Member, MemberListRequest, MemberListResponse, MoveLeaderRequest,
+    MoveLeaderResponse, StatusRequest, StatusResponse,
+};
 use quorate_machine::{ACCESS_KEY, KeyRange};
 use quorate_raft::{MemberError, MemberStatus, ReadLevel};
 use quorate_storage::now_ns;
@@ -50,23 +55,25 @@ async fn url_of(app: &Shared, member: &MemberStatus) -> Option<String> {
     known.get(&member.id).cloned().flatten()
 }
 
-
 impl ReadMethod for MemberListRequest {
     type Response = MemberListResponse;
     const ROUTE: &str = "/v3/cluster/member/list";
 
     async fn serve(&self, app: &Shared, _: &ClientRequest) -> Result<Self::Response> {
-let members = app.raft.status().members;
-let scheme = if app.tls.is_some() { "https" } else { "http" };
-let urls = join_all(members.iter().map(|member| url_of(app, member))).await;
-let members = members.iter().zip(urls).map(|(member, url)| Member {
-    id: member.id,
-    name: format!("node-{}", member.id),
-    peer_ur_ls: vec![format!("{scheme}://{}", member.member.peer_addr)],
-    client_ur_ls: Vec::from_iter(url),
-    is_learner: !member.voter,
-});
-Ok(MemberListResponse { header: header(app, 0), members: members.collect() })
+        let members = app.raft.status().members;
+        let scheme = if app.tls.is_some() { "https" } else { "http" };
+        let urls = join_all(members.iter().map(|member| url_of(app, member))).await;
+        let members = members.iter().zip(urls).map(|(member, url)| Member {
+            id: member.id,
+            name: format!("node-{}", member.id),
+            peer_ur_ls: vec![format!("{scheme}://{}", member.member.peer_addr)],
+            client_ur_ls: Vec::from_iter(url),
+            is_learner: !member.voter,
+        });
+        Ok(MemberListResponse {
+            header: header(app, 0),
+            members: members.collect(),
+        })
     }
 }
 
@@ -76,14 +83,16 @@ impl ReadMethod for HealthCheckRequest {
     const ROUTE: &str = "/v3/health";
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
-if !self.service.is_empty() {
-    return Err(verbatim(Code::NotFound, "unknown service".to_owned()));
-}
-let status = match catch_up(app, call, ReadLevel::Leader).await {
-    Ok(_) => ServingStatus::Serving,
-    Err(_) => ServingStatus::NotServing,
-};
-Ok(HealthCheckResponse { status: status.into() })
+        if !self.service.is_empty() {
+            return Err(verbatim(Code::NotFound, "unknown service".to_owned()));
+        }
+        let status = match catch_up(app, call, ReadLevel::Leader).await {
+            Ok(_) => ServingStatus::Serving,
+            Err(_) => ServingStatus::NotServing,
+        };
+        Ok(HealthCheckResponse {
+            status: status.into(),
+        })
     }
 }
 
@@ -92,21 +101,23 @@ impl ReadMethod for StatusRequest {
     const ROUTE: &str = "/v3/maintenance/status";
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
-let revision = catch_up(app, call, ReadLevel::Follower).await?.revision;
-let (standing, view) = (app.raft.standing(), app.raft.view());
-let bytes = blocking(move || view.disk_bytes()).await?.cast_signed();
-let members = app.raft.status().members;
-Ok(StatusResponse {
-    header: header(app, revision),
-    version: VERSION.to_owned(),
-    db_size: bytes,
-    db_size_in_use: bytes,
-    leader: standing.leader.map_or(0, |(id, _)| id),
-    raft_index: standing.committed_index.unwrap_or(0),
-    raft_term: standing.term,
-    raft_applied_index: app.raft.view().index(),
-    is_learner: members.iter().any(|member| member.id == standing.node && !member.voter),
-})
+        let revision = catch_up(app, call, ReadLevel::Follower).await?.revision;
+        let (standing, view) = (app.raft.standing(), app.raft.view());
+        let bytes = blocking(move || view.disk_bytes()).await?.cast_signed();
+        let members = app.raft.status().members;
+        Ok(StatusResponse {
+            header: header(app, revision),
+            version: VERSION.to_owned(),
+            db_size: bytes,
+            db_size_in_use: bytes,
+            leader: standing.leader.map_or(0, |(id, _)| id),
+            raft_index: standing.committed_index.unwrap_or(0),
+            raft_term: standing.term,
+            raft_applied_index: app.raft.view().index(),
+            is_learner: members
+                .iter()
+                .any(|member| member.id == standing.node && !member.voter),
+        })
     }
 }
 
@@ -115,7 +126,8 @@ impl ReadMethod for DefragmentRequest {
     type Response = DefragmentResponse;
     const ROUTE: &str = "/v3/maintenance/defragment";
 
-    async fn serve(&self, _: &Shared, _: &ClientRequest) -> Result<Self::Response> {Ok(DefragmentResponse {})
+    async fn serve(&self, _: &Shared, _: &ClientRequest) -> Result<Self::Response> {
+        Ok(DefragmentResponse {})
     }
 }
 
@@ -125,26 +137,32 @@ impl ReadMethod for HashKvRequest {
     const ROUTE: &str = "/v3/maintenance/hash";
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
-call.check_access(Scope::Keys, Access::Read, "")?;
-let counter = catch_up(app, call, ReadLevel::Follower).await?;
-app.take_turn(call).await?;
-let view = app.raft.view();
-let at = match unsigned(self.revision) { 0 => counter.revision, asked => asked };
-    let hash = blocking(move || {
-        // With 0, the answer for a store without keys would lack the field.
-        let mut hash = 1;
-        let scanned = view.kv_scan(&KeyRange::prefix(""), When::Revision(at), &mut |row| {
-            let bytes = postcard::to_allocvec(&row).expect("a key is plain data");
-            hash = crc32c::crc32c_append(hash, &bytes);
-            true
-        })?;
-        Ok(scanned.map(|_| hash))
-    });
-Ok(HashKvResponse {
-    hash: hash.await?.map_err(refusal)?,
-    header: header(app, counter.revision),
-    compact_revision: match counter.compacted { 0 => -1, compacted => compacted.cast_signed() },
-})
+        call.check_access(Scope::Keys, Access::Read, "")?;
+        let counter = catch_up(app, call, ReadLevel::Follower).await?;
+        app.take_turn(call).await?;
+        let view = app.raft.view();
+        let at = match unsigned(self.revision) {
+            0 => counter.revision,
+            asked => asked,
+        };
+        let hash = blocking(move || {
+            // With 0, the answer for a store without keys would lack the field.
+            let mut hash = 1;
+            let scanned = view.kv_scan(&KeyRange::prefix(""), When::Revision(at), &mut |row| {
+                let bytes = postcard::to_allocvec(&row).expect("a key is plain data");
+                hash = crc32c::crc32c_append(hash, &bytes);
+                true
+            })?;
+            Ok(scanned.map(|_| hash))
+        });
+        Ok(HashKvResponse {
+            hash: hash.await?.map_err(refusal)?,
+            header: header(app, counter.revision),
+            compact_revision: match counter.compacted {
+                0 => -1,
+                compacted => compacted.cast_signed(),
+            },
+        })
     }
 }
 
@@ -153,13 +171,20 @@ impl WriteMethod for MoveLeaderRequest {
     const ROUTE: &str = "/v3/maintenance/transfer-leadership";
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<Self::Response>> {
-match app.raft.transfer(Some(self.target_id), deadline(call)).await {
-    Ok(_) => Ok(Applied { index: None, response: MoveLeaderResponse {} }),
-    Err(MemberError::NoSuchMember(_) | MemberError::NoVoter(_)) => {
-        Err(error(Code::FailedPrecondition, "bad leader transferee"))
-    }
-    Err(other) => Err(other.into()),
-}
+        match app
+            .raft
+            .transfer(Some(self.target_id), deadline(call))
+            .await
+        {
+            Ok(_) => Ok(Applied {
+                index: None,
+                response: MoveLeaderResponse {},
+            }),
+            Err(MemberError::NoSuchMember(_) | MemberError::NoVoter(_)) => {
+                Err(error(Code::FailedPrecondition, "bad leader transferee"))
+            }
+            Err(other) => Err(other.into()),
+        }
     }
 }
 
@@ -168,16 +193,22 @@ impl ReadMethod for AlarmRequest {
     const ROUTE: &str = "/v3/maintenance/alarm";
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
-let action = known(self.action, "action")?;
-let revision = catch_up(app, call, ReadLevel::Follower).await?.revision;
-let status = app.raft.status();
-let is_full = status.writes_refused.is_some();
-if let (AlarmAction::Activate, _) | (AlarmAction::Deactivate, true) = (action, is_full) {
-    let why = "alarms of Quorate begin and end by themselves";
-    return Err(error(Code::Unimplemented, why));
-}
-let alarm = AlarmMember { member_id: status.node, alarm: AlarmType::Nospace.into() };
-Ok(AlarmResponse { header: header(app, revision), alarms: Vec::from_iter(is_full.then_some(alarm)) })
+        let action = known(self.action, "action")?;
+        let revision = catch_up(app, call, ReadLevel::Follower).await?.revision;
+        let status = app.raft.status();
+        let is_full = status.writes_refused.is_some();
+        if let (AlarmAction::Activate, _) | (AlarmAction::Deactivate, true) = (action, is_full) {
+            let why = "alarms of Quorate begin and end by themselves";
+            return Err(error(Code::Unimplemented, why));
+        }
+        let alarm = AlarmMember {
+            member_id: status.node,
+            alarm: AlarmType::Nospace.into(),
+        };
+        Ok(AlarmResponse {
+            header: header(app, revision),
+            alarms: Vec::from_iter(is_full.then_some(alarm)),
+        })
     }
 }
 
@@ -187,18 +218,25 @@ impl ReadMethod for AuthenticateRequest {
     const ROUTE: &str = "/v3/auth/authenticate";
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
-if !app.access.requires_tokens {
-    return Err(error(Code::FailedPrecondition, "authentication is not enabled"));
-}
-let revision = catch_up(app, call, ReadLevel::Leader).await?.revision;
-let row = app.raft.view().kv(ACCESS_KEY)?.value;
-let list = row.and_then(|row| AccessList::read(&row.value)).unwrap_or_default();
-match Tokens::new(&list).by_secret(&self.password, now_ns()) {
-    Some(caller) if caller.name() == Some(&self.name) => Ok(AuthenticateResponse {
-        header: header(app, revision),
-        token: self.password.clone(),
-    }),
-    _ => Err(invalid("authentication failed, invalid user ID or password")),
-}
+        if !app.access.requires_tokens {
+            return Err(error(
+                Code::FailedPrecondition,
+                "authentication is not enabled",
+            ));
+        }
+        let revision = catch_up(app, call, ReadLevel::Leader).await?.revision;
+        let row = app.raft.view().kv(ACCESS_KEY)?.value;
+        let list = row
+            .and_then(|row| AccessList::read(&row.value))
+            .unwrap_or_default();
+        match Tokens::new(&list).by_secret(&self.password, now_ns()) {
+            Some(caller) if caller.name() == Some(&self.name) => Ok(AuthenticateResponse {
+                header: header(app, revision),
+                token: self.password.clone(),
+            }),
+            _ => Err(invalid(
+                "authentication failed, invalid user ID or password",
+            )),
+        }
     }
 }

@@ -41,10 +41,14 @@ pub fn too_large(limit: &str) -> ApiError {
 /// Returns the error for a refusal of the state machine.
 pub fn refusal(rejection: Rejection) -> ApiError {
     match rejection {
-        Rejection::Compacted => error(Grpc::OutOfRange, "mvcc: required revision has been compacted"),
-        Rejection::FutureRevision => {
-            error(Grpc::OutOfRange, "mvcc: required revision is a future revision")
-        }
+        Rejection::Compacted => error(
+            Grpc::OutOfRange,
+            "mvcc: required revision has been compacted",
+        ),
+        Rejection::FutureRevision => error(
+            Grpc::OutOfRange,
+            "mvcc: required revision is a future revision",
+        ),
         Rejection::LeaseNotFound => error(Grpc::NotFound, "requested lease not found"),
         Rejection::LeaseExists => error(Grpc::FailedPrecondition, "lease already exists"),
         Rejection::KeyNotFound => invalid("key not found"),

@@ -1,6 +1,10 @@
 //! Leases of etcd.
 
-use quorate_etcd::{LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseLeasesRequest, LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, LeaseStatus};
+use quorate_etcd::{
+    LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse,
+    LeaseLeasesRequest, LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseStatus,
+    LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
+};
 use quorate_machine::{Done, KeyCommand, LEASES_MAX, TTL_MAX};
 use quorate_raft::ReadLevel;
 use tonic::Code;
@@ -29,30 +33,38 @@ impl WriteMethod for LeaseGrantRequest {
     const ROUTE: &str = "/v3/lease/grant";
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<Self::Response>> {
-let (id, ttl) = (self.id.cast_unsigned(), unsigned(self.ttl).max(TTL_MIN));
-if ttl > TTL_MAX { return Err(error(Code::OutOfRange, "too large lease TTL")); }
-let (index, done) = execute(app, call, KeyCommand::Grant { id, ttl }).await?;
-let (revision, results) = done.map_err(refusal)?;
-let (id, ttl) = granted(self.id, &results);
-let header = header(app, revision);
-Ok(Applied::at(index, LeaseGrantResponse { header, id, ttl }))
+        let (id, ttl) = (self.id.cast_unsigned(), unsigned(self.ttl).max(TTL_MIN));
+        if ttl > TTL_MAX {
+            return Err(error(Code::OutOfRange, "too large lease TTL"));
+        }
+        let (index, done) = execute(app, call, KeyCommand::Grant { id, ttl }).await?;
+        let (revision, results) = done.map_err(refusal)?;
+        let (id, ttl) = granted(self.id, &results);
+        let header = header(app, revision);
+        Ok(Applied::at(index, LeaseGrantResponse { header, id, ttl }))
     }
 }
 
 impl WriteMethod for LeaseKeepAliveRequest {
     type Response = LeaseKeepAliveResponse;
     const ROUTE: &str = "/v3/lease/keepalive";
-const IS_STREAMED: bool = true;
+    const IS_STREAMED: bool = true;
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<Self::Response>> {
-let (index, done) = execute(app, call, KeyCommand::Renew(self.id.cast_unsigned())).await?;
-let (revision, results) = match done {
-    Ok(done) => done,
-    Err(_) => (catch_up(app, call, ReadLevel::Follower).await?.revision, Vec::new()),
-};
-let (id, ttl) = granted(self.id, &results);
-let header = header(app, revision);
-Ok(Applied::at(index, LeaseKeepAliveResponse { header, id, ttl }))
+        let (index, done) = execute(app, call, KeyCommand::Renew(self.id.cast_unsigned())).await?;
+        let (revision, results) = match done {
+            Ok(done) => done,
+            Err(_) => (
+                catch_up(app, call, ReadLevel::Follower).await?.revision,
+                Vec::new(),
+            ),
+        };
+        let (id, ttl) = granted(self.id, &results);
+        let header = header(app, revision);
+        Ok(Applied::at(
+            index,
+            LeaseKeepAliveResponse { header, id, ttl },
+        ))
     }
 }
 
@@ -61,9 +73,9 @@ impl WriteMethod for LeaseRevokeRequest {
     const ROUTE: &str = "/v3/lease/revoke";
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<Self::Response>> {
-let (index, done) = execute(app, call, KeyCommand::Revoke(self.id.cast_unsigned())).await?;
-let header = header(app, done.map_err(refusal)?.0);
-Ok(Applied::at(index, LeaseRevokeResponse { header }))
+        let (index, done) = execute(app, call, KeyCommand::Revoke(self.id.cast_unsigned())).await?;
+        let header = header(app, done.map_err(refusal)?.0);
+        Ok(Applied::at(index, LeaseRevokeResponse { header }))
     }
 }
 
@@ -72,19 +84,28 @@ impl ReadMethod for LeaseTimeToLiveRequest {
     const ROUTE: &str = "/v3/lease/timetolive";
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
-let counter = catch_up(app, call, ReadLevel::Leader).await?;
-let keys = if self.keys { Keys::Listed } else { Keys::Omitted };
-let found = find_lease(app, call, self.id.cast_unsigned(), keys).await?;
-let ended = LeaseTimeToLiveResponse { header: header(app, counter.revision), id: self.id, ttl: -1, ..Default::default() };
-Ok(match found.value {
-    Some(lease) => LeaseTimeToLiveResponse {
-        ttl: lease.left.cast_signed(),
-        granted_ttl: lease.ttl.cast_signed(),
-        keys: lease.keys.into_iter().map(Into::into).collect(),
-        ..ended
-    },
-    None => ended,
-})
+        let counter = catch_up(app, call, ReadLevel::Leader).await?;
+        let keys = if self.keys {
+            Keys::Listed
+        } else {
+            Keys::Omitted
+        };
+        let found = find_lease(app, call, self.id.cast_unsigned(), keys).await?;
+        let ended = LeaseTimeToLiveResponse {
+            header: header(app, counter.revision),
+            id: self.id,
+            ttl: -1,
+            ..Default::default()
+        };
+        Ok(match found.value {
+            Some(lease) => LeaseTimeToLiveResponse {
+                ttl: lease.left.cast_signed(),
+                granted_ttl: lease.ttl.cast_signed(),
+                keys: lease.keys.into_iter().map(Into::into).collect(),
+                ..ended
+            },
+            None => ended,
+        })
     }
 }
 
@@ -93,23 +114,24 @@ impl ReadMethod for LeaseLeasesRequest {
     const ROUTE: &str = "/v3/lease/leases";
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
-call.check_access(Scope::Keys, Access::Read, "")?;
-let counter = catch_up(app, call, ReadLevel::Leader).await?;
-app.take_turn(call).await?;
-let view = app.raft.view();
-let leases = blocking(move || {
-    let mut leases = Vec::new();
-    view.scan_leases(&mut |id| {
-        let id = id.cast_signed();
-        leases.push(LeaseStatus { id });
-        leases.len() as u64 <= LEASES_MAX
-    })?;
-    Ok(leases)
-}).await?;
-if leases.len() as u64 > LEASES_MAX {
-    return Err(too_large(&format!("a list can have {LEASES_MAX} leases")));
-}
-let header = header(app, counter.revision);
-Ok(LeaseLeasesResponse { header, leases })
+        call.check_access(Scope::Keys, Access::Read, "")?;
+        let counter = catch_up(app, call, ReadLevel::Leader).await?;
+        app.take_turn(call).await?;
+        let view = app.raft.view();
+        let leases = blocking(move || {
+            let mut leases = Vec::new();
+            view.scan_leases(&mut |id| {
+                let id = id.cast_signed();
+                leases.push(LeaseStatus { id });
+                leases.len() as u64 <= LEASES_MAX
+            })?;
+            Ok(leases)
+        })
+        .await?;
+        if leases.len() as u64 > LEASES_MAX {
+            return Err(too_large(&format!("a list can have {LEASES_MAX} leases")));
+        }
+        let header = header(app, counter.revision);
+        Ok(LeaseLeasesResponse { header, leases })
     }
 }

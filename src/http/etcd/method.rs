@@ -18,7 +18,11 @@ pub trait ReadMethod: Message + Default + 'static {
     /// The path of the method in the gateway.
     const ROUTE: &'static str;
 
-    fn serve(&self, app: &Shared, call: &ClientRequest) -> impl Future<Output = Result<Self::Response>> + Send;
+    fn serve(
+        &self,
+        app: &Shared,
+        call: &ClientRequest,
+    ) -> impl Future<Output = Result<Self::Response>> + Send;
 }
 
 /// A request that only the leader serves.
@@ -29,7 +33,11 @@ pub trait WriteMethod: Message + Default + Serialize + DeserializeOwned + 'stati
     /// Set if the responses are a stream in gRPC. They then have an envelope in JSON.
     const IS_STREAMED: bool = false;
 
-    fn serve(&self, app: &Shared, call: &ClientRequest) -> impl Future<Output = Result<Applied<Self::Response>>> + Send;
+    fn serve(
+        &self,
+        app: &Shared,
+        call: &ClientRequest,
+    ) -> impl Future<Output = Result<Applied<Self::Response>>> + Send;
 }
 
 /// The response to a write.
@@ -41,7 +49,10 @@ pub struct Applied<T> {
 
 impl<T> Applied<T> {
     pub fn at(index: u64, response: T) -> Applied<T> {
-        Applied { index: Some(index), response }
+        Applied {
+            index: Some(index),
+            response,
+        }
     }
 }
 
@@ -52,7 +63,10 @@ pub fn key_range(key: &[u8], range_end: &[u8]) -> KeyRange {
         [0] => KeyRange::prefix("").to,
         end => end.to_vec(),
     };
-    KeyRange { from: key.to_vec(), to }
+    KeyRange {
+        from: key.to_vec(),
+        to,
+    }
 }
 
 pub fn required(key: &[u8]) -> Result<&[u8]> {
@@ -89,7 +103,9 @@ pub fn header(app: &Served, revision: u64) -> Option<ResponseHeader> {
     let standing = app.raft.standing();
     Some(ResponseHeader {
         // A restored cluster gets another id, so that clients do not trust their old revisions.
-        cluster_id: standing.history.map_or(0, |of| u64::from(of.cluster) << 32 | of.epoch),
+        cluster_id: standing
+            .history
+            .map_or(0, |of| u64::from(of.cluster) << 32 | of.epoch),
         member_id: standing.node,
         revision: revision.cast_signed(),
         raft_term: standing.term,

@@ -12,12 +12,16 @@ use futures_util::{StreamExt, TryStreamExt};
 use quorate_client::api::schema::size;
 use quorate_etcd::range_request::{self, SortTarget};
 use quorate_etcd::{KeyValue, RangeRequest, RangeResponse};
-use quorate_machine::{KeyRange, KvRow, Rejection, Selection, SortBy, SortOrder, TXN_BYTES_MAX, TXN_KEYS_MAX};
+use quorate_machine::{
+    KeyRange, KvRow, Rejection, Selection, SortBy, SortOrder, TXN_BYTES_MAX, TXN_KEYS_MAX,
+};
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{View, When};
 
 use super::error::{refusal, too_large};
-use super::method::{ReadMethod, catch_up, header, key_range, key_value, known, required, unsigned};
+use super::method::{
+    ReadMethod, catch_up, header, key_range, key_value, known, required, unsigned,
+};
 use crate::access::{Access, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::budget::SMALL_BYTES_MAX;
@@ -77,11 +81,18 @@ impl ReadMethod for RangeRequest {
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<FoundRange> {
         let range = RangeQuery::new(self)?;
         call.check_access(Scope::Keys, Access::Read, range.keys.start())?;
-        let level = if self.serializable { ReadLevel::Follower } else { ReadLevel::Leader };
+        let level = if self.serializable {
+            ReadLevel::Follower
+        } else {
+            ReadLevel::Leader
+        };
         catch_up(app, call, level).await?;
         // A short range, such as the queue of a lock, must not wait behind long ones.
         if let Some(message) = range.read_light(app).await? {
-            return Ok(FoundRange { message, pages: None });
+            return Ok(FoundRange {
+                message,
+                pages: None,
+            });
         }
         app.take_turn(call).await?;
         let (app, mut share) = (app.clone(), app.answer_share(call));
@@ -200,7 +211,10 @@ impl RangeQuery {
             let wants_more = |last| self.wants_more(rows.len(), last);
             is_light && self.selection.limit > 0 && rows.last().is_none_or(wants_more)
         };
-        let scanned = app.raft.view().kv_scan_counted(&self.keys, When::Now, LIGHT_KEYS_MAX, each)?;
+        let scanned =
+            app.raft
+                .view()
+                .kv_scan_counted(&self.keys, When::Now, LIGHT_KEYS_MAX, each)?;
         let counted = scanned.map_err(refusal)?.value;
         Ok(match counted.count {
             Some(count) if is_light => Some(RangeResponse {
@@ -214,7 +228,9 @@ impl RangeQuery {
     /// Reads the range, and counts its rows and their encoding in `share`. If they are too many, the
     /// scan continues without them, to find the length of the response or the memory to wait for.
     fn scan(self, app: &Shared, share: &mut Share) -> Result<FoundRange> {
-        let Selection { by, order, limit, .. } = self.selection;
+        let Selection {
+            by, order, limit, ..
+        } = self.selection;
         let is_in_key_order = by == SortBy::Key && order != SortOrder::Descending;
         let (held_max, bytes_max, what) = if is_in_key_order {
             (SHORT_BYTES_MAX, RANGE_BYTES_MAX, "a range")
@@ -235,7 +251,11 @@ impl RangeQuery {
             }
             let wants_more = self.wants_more(kept, &row);
             match &mut rows {
-                Some(rows) if bytes <= held_max && share.cover(with_encoding(bytes), Purpose::Read) => rows.push(row),
+                Some(rows)
+                    if bytes <= held_max && share.cover(with_encoding(bytes), Purpose::Read) =>
+                {
+                    rows.push(row)
+                }
                 _ => rows = None,
             }
             wants_more && bytes <= bytes_max
@@ -271,7 +291,11 @@ impl RangeQuery {
     }
 
     /// Reads a range of the past for a transaction. The inner error tells that this node does not have the revision.
-    pub fn recall(&self, view: &View, left: &mut Allowance) -> Result<Result<RangeResponse, Rejection>> {
+    pub fn recall(
+        &self,
+        view: &View,
+        left: &mut Allowance,
+    ) -> Result<Result<RangeResponse, Rejection>> {
         if Instant::now() > left.deadline {
             let detail = "the ranges of the past need more time than the timeout of the request";
             return Err(ApiError::new(Code::Overloaded, detail));
@@ -296,7 +320,11 @@ impl RangeQuery {
             return Ok(Err(rejection));
         }
         let message = self.message(rows, count as u64);
-        let returned = message.kvs.iter().map(|row| cost(&row.key, &row.value)).sum::<usize>();
+        let returned = message
+            .kvs
+            .iter()
+            .map(|row| cost(&row.key, &row.value))
+            .sum::<usize>();
         if count > left.keys || held > held_max || returned > left.bytes {
             let max = size(TXN_BYTES_MAX);
             return Err(too_large(&format!(
@@ -329,7 +357,9 @@ impl Pages {
             }
             match blocking(move || Ok((pages.next(), pages))).await {
                 Ok((Some(page), pages)) => Ok(Some((page, pages))),
-                _ => Err(axum::Error::new("this node no longer has the state of the range")),
+                _ => Err(axum::Error::new(
+                    "this node no longer has the state of the range",
+                )),
             }
         });
         pages.map_ok(encode).boxed()
@@ -338,15 +368,17 @@ impl Pages {
     /// Reads the next page. Returns `None` unless its keys fit the length that was announced.
     fn next(&mut self) -> Option<Vec<KeyValue>> {
         let (mut page, mut bytes, mut len) = (Vec::new(), 0, 0);
-        let scanned = self.view.kv_scan(&self.rest.keys, self.rest.when, &mut |row| {
-            if let Some(row) = self.rest.keep(0, row) {
-                bytes += row_bytes(&row);
-                let row = key_value(row);
-                len += row.len_in_range();
-                page.push(row);
-            }
-            bytes < PAGE_BYTES && len < self.encoded_len
-        });
+        let scanned = self
+            .view
+            .kv_scan(&self.rest.keys, self.rest.when, &mut |row| {
+                if let Some(row) = self.rest.keep(0, row) {
+                    bytes += row_bytes(&row);
+                    let row = key_value(row);
+                    len += row.len_in_range();
+                    page.push(row);
+                }
+                bytes < PAGE_BYTES && len < self.encoded_len
+            });
         scanned.ok()?.ok()?;
         self.rest.keys.from = KeyRange::key(&page.last()?.key).to;
         self.encoded_len = self.encoded_len.checked_sub(len)?;

@@ -4,17 +4,22 @@ use quorate_etcd::compare::{CompareResult, CompareTarget};
 use quorate_etcd::request_op::Request as Asked;
 use quorate_etcd::response_op::Response;
 use quorate_etcd::{
-    CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, Message, PutRequest, PutResponse,
-    RangeResponse, RequestOp, ResponseHeader, ResponseOp, TxnRequest, TxnResponse,
+    CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, Message,
+    PutRequest, PutResponse, RangeResponse, RequestOp, ResponseHeader, ResponseOp, TxnRequest,
+    TxnResponse,
 };
 use quorate_machine::{
-    Attach, Compare, Done, KeyCommand, LARGE_VALUE_LEN_MAX, OPS_MAX, Op, Rejection, Relation, Target, since, value_len_max,
+    Attach, Compare, Done, KeyCommand, LARGE_VALUE_LEN_MAX, OPS_MAX, Op, Rejection, Relation,
+    Target, since, value_len_max,
 };
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{View, When};
 
 use super::error::{TOO_LARGE, invalid, refusal};
-use super::method::{Applied, WriteMethod, catch_up, execute, header, key_range, key_value, known, required, unsigned};
+use super::method::{
+    Applied, WriteMethod, catch_up, execute, header, key_range, key_value, known, required,
+    unsigned,
+};
 use super::range::{Allowance, RangeQuery};
 use crate::access::{Access, Scope};
 use crate::app::Shared;
@@ -46,7 +51,11 @@ impl Request {
         Ok(Request::Change(Op::Put {
             key,
             value: (!put.ignore_value).then(|| put.value.clone()),
-            lease: if put.ignore_lease { Attach::Keep } else { Attach::To(put.lease.cast_unsigned()) },
+            lease: if put.ignore_lease {
+                Attach::Keep
+            } else {
+                Attach::To(put.lease.cast_unsigned())
+            },
             previous: put.prev_kv,
         }))
     }
@@ -61,7 +70,11 @@ impl Request {
     /// Reads a transaction whose lists can have `max` items. The transactions within it can have as many as its longest list leaves.
     fn txn(txn: &TxnRequest, max: usize) -> Result<Request> {
         let too_many = || invalid("too many operations in txn request");
-        let longest = txn.compare.len().max(txn.success.len()).max(txn.failure.len());
+        let longest = txn
+            .compare
+            .len()
+            .max(txn.success.len())
+            .max(txn.failure.len());
         let left = max.checked_sub(longest).ok_or_else(too_many)?;
         let conditions = txn.compare.iter().map(compare).collect::<Result<_>>()?;
         let branch = |list: &[RequestOp]| {
@@ -153,7 +166,10 @@ impl Request {
     /// the past, this must run in a turn.
     fn response(&self, results: &mut Results) -> Result<Response> {
         let of_range = |message, results: &Results| {
-            Response::ResponseRange(RangeResponse { header: results.header(), ..message })
+            Response::ResponseRange(RangeResponse {
+                header: results.header(),
+                ..message
+            })
         };
         if let Request::Range(range) = self
             && matches!(range.when, When::Revision(_))
@@ -169,21 +185,25 @@ impl Request {
                 }
                 of_range(range.message(rows, count), results)
             }
-            (_, Some(Done::Selected { count, rows, more })) => Response::ResponseRange(RangeResponse {
-                header: results.header(),
-                kvs: rows.into_iter().map(key_value).collect(),
-                more,
-                count: (count as u64).cast_signed(),
-            }),
+            (_, Some(Done::Selected { count, rows, more })) => {
+                Response::ResponseRange(RangeResponse {
+                    header: results.header(),
+                    kvs: rows.into_iter().map(key_value).collect(),
+                    more,
+                    count: (count as u64).cast_signed(),
+                })
+            }
             (_, Some(Done::Put(_, previous))) => Response::ResponsePut(PutResponse {
                 header: results.header(),
                 prev_kv: previous.map(|row| key_value(*row)),
             }),
-            (_, Some(Done::Deleted(deleted, previous))) => Response::ResponseDeleteRange(DeleteRangeResponse {
-                header: results.header(),
-                deleted: deleted.cast_signed(),
-                prev_kvs: previous.into_iter().map(key_value).collect(),
-            }),
+            (_, Some(Done::Deleted(deleted, previous))) => {
+                Response::ResponseDeleteRange(DeleteRangeResponse {
+                    header: results.header(),
+                    deleted: deleted.cast_signed(),
+                    prev_kvs: previous.into_iter().map(key_value).collect(),
+                })
+            }
             (Request::Txn(_, [success, failure]), Some(Done::If(succeeded))) => {
                 let branch = if succeeded { success } else { failure };
                 let responses = branch.iter().map(|request| {
@@ -236,7 +256,10 @@ impl Request {
                 left: Allowance::new(call),
             })?;
             let response = finish(response, header(app, revision));
-            Ok(Applied::at(index, response.ok_or_else(|| ApiError::lost("key"))?))
+            Ok(Applied::at(
+                index,
+                response.ok_or_else(|| ApiError::lost("key"))?,
+            ))
         };
         match app.budget.run_if(is_heavy, answer).await {
             // A refusal would tell the client that nothing has changed.
@@ -275,7 +298,10 @@ impl Results {
 
     /// Returns the header of an operation, which has only the revision.
     fn header(&self) -> Option<ResponseHeader> {
-        Some(ResponseHeader { revision: self.revision.cast_signed(), ..ResponseHeader::default() })
+        Some(ResponseHeader {
+            revision: self.revision.cast_signed(),
+            ..ResponseHeader::default()
+        })
     }
 }
 
@@ -336,7 +362,11 @@ impl WriteMethod for DeleteRangeRequest {
     type Response = DeleteRangeResponse;
     const ROUTE: &str = "/v3/kv/deleterange";
 
-    async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<DeleteRangeResponse>> {
+    async fn serve(
+        &self,
+        app: &Shared,
+        call: &ClientRequest,
+    ) -> Result<Applied<DeleteRangeResponse>> {
         let finish = |response, header| match response {
             Response::ResponseDeleteRange(own) => Some(DeleteRangeResponse { header, ..own }),
             _ => None,
@@ -365,7 +395,8 @@ impl WriteMethod for CompactionRequest {
     const ROUTE: &str = "/v3/kv/compaction";
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<Self::Response>> {
-        let (index, done) = execute(app, call, KeyCommand::Compact(unsigned(self.revision))).await?;
+        let (index, done) =
+            execute(app, call, KeyCommand::Compact(unsigned(self.revision))).await?;
         let header = header(app, done.map_err(refusal)?.0);
         Ok(Applied::at(index, CompactionResponse { header }))
     }

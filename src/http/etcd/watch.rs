@@ -20,7 +20,9 @@ use crate::app::{Served, Shared, blocking};
 use crate::core::{ApiError, ClientRequest, Code, Result};
 use crate::streams::{Holder, Lot};
 use crate::watch::hub::Event;
-use crate::watch::subscriber::{Form, PORTION_BYTES, PREVIOUS_BYTES_MAX, PROGRESS, Portion, Size, Subscriber, Topic};
+use crate::watch::subscriber::{
+    Form, PORTION_BYTES, PREVIOUS_BYTES_MAX, PROGRESS, Portion, Size, Subscriber, Topic,
+};
 
 /// The id in a response that belongs to no single watch.
 pub const NO_WATCH: i64 = -1;
@@ -78,11 +80,18 @@ pub fn refused(why: String) -> WatchResponse {
 
 /// Returns a response with only a header. As it is, it tells a client that it has all changes up to `revision`.
 pub fn response_at(app: &Served, revision: u64) -> WatchResponse {
-    WatchResponse { header: header(app, revision), ..Default::default() }
+    WatchResponse {
+        header: header(app, revision),
+        ..Default::default()
+    }
 }
 
 fn compacted_before(app: &Served, revision: u64) -> WatchResponse {
-    WatchResponse { canceled: true, compact_revision: revision.cast_signed(), ..response_at(app, 0) }
+    WatchResponse {
+        canceled: true,
+        compact_revision: revision.cast_signed(),
+        ..response_at(app, 0)
+    }
 }
 
 /// Returns the revision of this node.
@@ -107,7 +116,10 @@ impl ReadMethod for WatchCreateRequest {
                 header: header(app, counter.revision),
                 ..refused("mvcc: watcher range is empty".to_owned())
             };
-            return Ok(Opened { created, watch: None });
+            return Ok(Opened {
+                created,
+                watch: None,
+            });
         }
         let lot = app.watches.take(Holder::of(&call.caller));
         let lot = lot.map_err(|full| error(tonic::Code::ResourceExhausted, &full.detail))?;
@@ -139,7 +151,10 @@ impl ReadMethod for WatchCreateRequest {
                 kv: Some(key_value(row)),
                 ..Default::default()
             });
-            Some(WatchResponse { events: events.collect(), ..response_at(app, start) })
+            Some(WatchResponse {
+                events: events.collect(),
+                ..response_at(app, start)
+            })
         } else {
             None
         };
@@ -159,7 +174,10 @@ impl ReadMethod for WatchCreateRequest {
             _lot: lot,
         };
         Ok(Opened {
-            created: WatchResponse { created: true, ..response_at(app, counter.revision) },
+            created: WatchResponse {
+                created: true,
+                ..response_at(app, counter.revision)
+            },
             watch: Some(Box::new(watch)),
         })
     }
@@ -192,7 +210,11 @@ impl Start {
             })?;
             compacted += u64::from(scanned.is_err());
         }
-        Ok(Start { after, compacted, puts })
+        Ok(Start {
+            after,
+            compacted,
+            puts,
+        })
     }
 }
 
@@ -220,7 +242,8 @@ impl Watch {
             Err(ApiError::Problem(problem)) if problem.code == Code::HistoryCompacted => {
                 let app = &self.subscriber.app;
                 let compacted = app.raft.view().counter().ok()?.value?.compacted;
-                (self.revision < compacted).then(|| Update::Response(compacted_before(app, compacted + 1)))
+                (self.revision < compacted)
+                    .then(|| Update::Response(compacted_before(app, compacted + 1)))
             }
             Err(_) => None,
         }
@@ -236,11 +259,14 @@ impl Watch {
         loop {
             if Instant::now() >= self.due {
                 self.subscriber.check_leader().await?;
-                self.quiet_until.get_or_insert(present(&self.subscriber.app)?);
+                self.quiet_until
+                    .get_or_insert(present(&self.subscriber.app)?);
                 self.due = Instant::now() + PROGRESS;
             }
             let has_changes = self.subscriber.skip_to_changes();
-            if !self.is_within_revision && let Some(update) = self.progress() {
+            if !self.is_within_revision
+                && let Some(update) = self.progress()
+            {
                 return Ok(update);
             }
             if !has_changes && !self.is_within_revision {
@@ -293,7 +319,9 @@ impl Watch {
             return Ok(None);
         };
         let last = unsigned(last.mod_revision);
-        self.revision = self.revision.max(last.saturating_sub(response.fragment.into()));
+        self.revision = self
+            .revision
+            .max(last.saturating_sub(response.fragment.into()));
         response.header = header(&self.subscriber.app, last.max(self.revision));
         Ok(Some(response))
     }
@@ -314,7 +342,11 @@ impl Form for Filter {
 
     fn wants(&self, event: &Event) -> bool {
         event.change.as_ref().is_some_and(|change| {
-            let wants_kind = if change.new.is_some() { self.wants_puts } else { self.wants_deletes };
+            let wants_kind = if change.new.is_some() {
+                self.wants_puts
+            } else {
+                self.wants_deletes
+            };
             wants_kind && change.revision >= self.start
         })
     }
@@ -332,8 +364,13 @@ impl Form for Filter {
         let around_end = portion.changes.last().zip(portion.next);
         let fragment = around_end.is_some_and(|((last, _), next)| share_revision(last, next));
         let changes = portion.changes.into_iter();
-        let events = changes.filter_map(|(event, previous)| Some(event_of(event.change.as_ref()?, previous)));
-        WatchResponse { events: events.collect(), fragment, ..Default::default() }
+        let events = changes
+            .filter_map(|(event, previous)| Some(event_of(event.change.as_ref()?, previous)));
+        WatchResponse {
+            events: events.collect(),
+            fragment,
+            ..Default::default()
+        }
     }
 }
 
@@ -355,5 +392,9 @@ fn event_of(change: &KeyChange, previous: Option<KvRow>) -> quorate_etcd::Event 
             (EventType::Delete, removed)
         }
     };
-    quorate_etcd::Event { r#type: kind.into(), kv: Some(kv), prev_kv: previous.map(key_value) }
+    quorate_etcd::Event {
+        r#type: kind.into(),
+        kv: Some(kv),
+        prev_kv: previous.map(key_value),
+    }
 }

@@ -35,7 +35,10 @@ where
 }
 
 /// Serves a read whose request has no fields, and ignores the body.
-pub async fn show<R: ReadMethod<Response: Serialize>>(app: &Shared, call: &ClientRequest) -> Result {
+pub async fn show<R: ReadMethod<Response: Serialize>>(
+    app: &Shared,
+    call: &ClientRequest,
+) -> Result {
     Ok(Response::json(&R::default().serve(app, call).await?))
 }
 
@@ -43,7 +46,11 @@ pub async fn write<W: WriteMethod>(app: &Shared, call: &ClientRequest) -> Result
     let Applied { index, response } = request::<W>(call)?.serve(app, call).await?;
     let is_large = response.encoded_len() > SMALL_BYTES_MAX;
     let encoding = async move {
-        if W::IS_STREAMED { line(&Streamed { result: response }) } else { line(&response) }
+        if W::IS_STREAMED {
+            line(&Streamed { result: response })
+        } else {
+            line(&response)
+        }
     };
     let response = Response::bytes(JSON, app.budget.run_if(is_large, encoding).await);
     Ok(match index {
@@ -77,8 +84,12 @@ pub async fn range(app: &Shared, call: &ClientRequest) -> Result {
 
 /// Creates one watch, whose responses are lines.
 pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
-    let Some(RequestUnion::CreateRequest(create)) = request::<WatchRequest>(call)?.request_union else {
-        return Err(error(Code::Unimplemented, "a request can only create a watch"));
+    let Some(RequestUnion::CreateRequest(create)) = request::<WatchRequest>(call)?.request_union
+    else {
+        return Err(error(
+            Code::Unimplemented,
+            "a request can only create a watch",
+        ));
     };
     let Opened { created, watch } = create.serve(app, call).await?;
     if watch.is_none() {
@@ -86,7 +97,10 @@ pub async fn watch(app: &Shared, call: &ClientRequest) -> Result {
     }
     let watch_id = create.watch_id;
     let encode = move |response| {
-        let result = WatchResponse { watch_id, ..response };
+        let result = WatchResponse {
+            watch_id,
+            ..response
+        };
         convert(result.encoded_len(), || line(&Streamed { result }))
     };
     let quiet_max = if create.progress_notify { 1 } else { QUIET_MAX };
@@ -109,7 +123,9 @@ async fn next_response(app: &Shared, watch: &mut Watch, quiet_max: u32) -> Optio
 }
 
 pub async fn version(_: &Shared, _: &ClientRequest) -> Result {
-    Ok(Response::json(&json!({ "etcdserver": VERSION, "etcdcluster": "3.5.0" })))
+    Ok(Response::json(
+        &json!({ "etcdserver": VERSION, "etcdcluster": "3.5.0" }),
+    ))
 }
 
 pub async fn health(app: &Shared, call: &ClientRequest) -> Result {

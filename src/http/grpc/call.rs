@@ -97,13 +97,18 @@ impl Origin {
         let sizes = headers
             .iter()
             .map(|(name, value)| HEADER_BYTES + name.as_str().len() + value.len());
-        let timeout = headers.get("grpc-timeout").and_then(|text| parse_timeout(text.to_str().ok()?));
+        let timeout = headers
+            .get("grpc-timeout")
+            .and_then(|text| parse_timeout(text.to_str().ok()?));
         Origin {
             service,
             remote,
             kind,
             deadline: timeout.and_then(|timeout| Instant::now().checked_add(timeout)),
-            needs_leader: kind == Kind::Stream && headers.get("hasleader").is_some_and(|value| value == "true"),
+            needs_leader: kind == Kind::Stream
+                && headers
+                    .get("hasleader")
+                    .is_some_and(|value| value == "true"),
             connection: head.extensions.get().cloned().unwrap_or_default(),
             token: token.map(with_scheme),
             certificate: head.extensions.get().cloned(),
@@ -113,7 +118,10 @@ impl Origin {
 
     /// Returns the context for a request of this sender to the method with this `route`.
     fn context(&self, route: &'static str) -> Box<ClientRequest> {
-        let token = self.token.clone().map(|token| (header::AUTHORIZATION, token));
+        let token = self
+            .token
+            .clone()
+            .map(|token| (header::AUTHORIZATION, token));
         let mut context = self.service.context(route, HeaderMap::from_iter(token));
         context.certificate = self.certificate.clone();
         if self.remote.is_encrypted || context.rules().is_audited {
@@ -122,7 +130,9 @@ impl Origin {
         if let (Kind::Unary, Some(deadline)) = (self.kind, self.deadline) {
             // If this node is cut off, the client needs the rest of its time to ask another one.
             let patience = deadline.saturating_duration_since(context.received) / 4 * 3;
-            context.timeout_default = patience.min(context.timeout_max).max(context.timeout_default);
+            context.timeout_default = patience
+                .min(context.timeout_max)
+                .max(context.timeout_default);
         }
         context
     }
@@ -241,23 +251,31 @@ impl Call {
         finish: impl Fn(&ClientRequest, R::Response) -> Result<T>,
     ) -> Result<T, Status> {
         let serve = |context| self.origin.service.read(context, request, finish);
-        self.in_turn(&self.origin.connection.turns, R::ROUTE, serve).await
+        self.in_turn(&self.origin.connection.turns, R::ROUTE, serve)
+            .await
     }
 
     pub async fn write<W: WriteMethod>(&self, request: &W) -> Result<W::Response, Status> {
         let serve = |context| self.origin.service.write(context, request);
-        self.in_turn(&self.origin.connection.turns, W::ROUTE, serve).await
+        self.in_turn(&self.origin.connection.turns, W::ROUTE, serve)
+            .await
     }
 
     pub async fn write_audited<W: WriteMethod>(&self, request: &W) -> Result<W::Response, Status> {
         let serve = |context| self.origin.service.write_audited(context, request);
-        self.in_turn(&self.origin.connection.turns, W::ROUTE, serve).await
+        self.in_turn(&self.origin.connection.turns, W::ROUTE, serve)
+            .await
     }
 
     /// Renews a lease, without waiting for the other requests of the connection.
     pub async fn renew(&self, id: i64) -> Result<LeaseKeepAliveResponse, Status> {
         let (service, request) = (&self.origin.service, LeaseKeepAliveRequest { id });
         let serve = |context| service.write(context, &request);
-        self.in_turn(&service.calls().renewals, LeaseKeepAliveRequest::ROUTE, serve).await
+        self.in_turn(
+            &service.calls().renewals,
+            LeaseKeepAliveRequest::ROUTE,
+            serve,
+        )
+        .await
     }
 }

@@ -89,7 +89,9 @@ impl Reader {
         let [is_compressed, len @ ..] =
             <[u8; PREFIX_LEN]>::try_from(&*prefix).expect("it has this length");
         if is_compressed != 0 {
-            return Err(Status::unimplemented("Quorate takes no compressed messages"));
+            return Err(Status::unimplemented(
+                "Quorate takes no compressed messages",
+            ));
         }
         let len = u32::from_be_bytes(len) as usize;
         if len > self.len_max {
@@ -123,8 +125,8 @@ impl Reader {
                 return Err(self.sender.origin.no_memory());
             }
             if piece.len() == len {
- return Ok(piece);
-}
+                return Ok(piece);
+            }
             bytes.extend_from_slice(&piece);
         }
         Ok(bytes.into())
@@ -155,7 +157,9 @@ pub fn frame(message: &impl Message, later: usize) -> Bytes {
 
 /// Encodes the responses of a stream, and counts each until it is sent.
 pub fn encoded<T: Message + 'static>(sender: Sender, messages: Messages<T>) -> Frames {
-    messages.map(move |message| hold(&sender, frame(&message?, 0), Purpose::Stream)).boxed()
+    messages
+        .map(move |message| hold(&sender, frame(&message?, 0), Purpose::Stream))
+        .boxed()
 }
 
 /// Encodes the response to a write, and counts it until it is sent.

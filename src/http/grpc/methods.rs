@@ -22,7 +22,9 @@ pub fn find(path: &str) -> Option<(Kind, Serve)> {
         etcd::KV_RANGE => (Unary, range),
         etcd::KV_PUT => (Unary, write::<etcd::PutRequest>),
         etcd::KV_DELETE_RANGE => (Unary, write::<etcd::DeleteRangeRequest>),
-        etcd::KV_TXN => (Unary, |sender, reader| write::<etcd::TxnRequest>(sender, reader.of(Shape::Txn))),
+        etcd::KV_TXN => (Unary, |sender, reader| {
+            write::<etcd::TxnRequest>(sender, reader.of(Shape::Txn))
+        }),
         etcd::KV_COMPACT => (Unary, write::<etcd::CompactionRequest>),
         etcd::WATCH_WATCH => (Stream, watches),
         etcd::LEASE_GRANT => (Unary, write::<etcd::LeaseGrantRequest>),
@@ -65,7 +67,10 @@ where
 
 fn write<W: WriteMethod>(sender: Sender, reader: Reader) -> Serving {
     unary(sender, reader, |sender, request: Received<W>| async move {
-        let Received { message, share: _share } = request;
+        let Received {
+            message,
+            share: _share,
+        } = request;
         sender.write(&message).await
     })
 }
@@ -100,9 +105,18 @@ fn range(sender: Sender, reader: Reader) -> Serving {
         let Some(pages) = pages else {
             return Ok(first.boxed());
         };
-        let pages = pages.encode(|kvs| RangeResponse { kvs, ..Default::default() }.encode_to_vec().into());
+        let pages = pages.encode(|kvs| {
+            RangeResponse {
+                kvs,
+                ..Default::default()
+            }
+            .encode_to_vec()
+            .into()
+        });
         let pages = paced(sender.origin.service.budget().clone(), PAGE_BYTES, pages);
-        Ok(first.chain(pages.map_err(|why| unavailable(&why.to_string()))).boxed())
+        Ok(first
+            .chain(pages.map_err(|why| unavailable(&why.to_string())))
+            .boxed())
     })
 }
 

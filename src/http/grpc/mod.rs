@@ -91,7 +91,11 @@ async fn answer_json(
 
 /// Answers a call. An error from here has no headers before it, which lets the client's own policy
 /// of retries apply.
-async fn answer_grpc(service: ClientService, request: Request<Incoming>, remote: Remote) -> Result<Response, Status> {
+async fn answer_grpc(
+    service: ClientService,
+    request: Request<Incoming>,
+    remote: Remote,
+) -> Result<Response, Status> {
     let (head, body) = request.into_parts();
     let Some((kind, serve)) = methods::find(head.uri.path()) else {
         return Err(Status::unimplemented(format!("etcdserver: {LEFT_OUT}")));
@@ -103,7 +107,10 @@ async fn answer_grpc(service: ClientService, request: Request<Incoming>, remote:
         Kind::Unary | Kind::Stream => (Some(origin.identify().await?), MESSAGE_LEN_MAX),
     };
     let call = origin.admit(caller)?;
-    let serving = serve(call.clone(), Reader::new(call.clone(), Body::new(body), len_max));
+    let serving = serve(
+        call.clone(),
+        Reader::new(call.clone(), Body::new(body), len_max),
+    );
     let mut end = end_of(call).boxed();
     if kind == Kind::Stream {
         // The headers go out at once, because some clients send no request before they have them.
@@ -124,7 +131,13 @@ async fn answer_grpc(service: ClientService, request: Request<Incoming>, remote:
 
 /// Returns when the call must end early.
 async fn end_of(call: Sender) -> Status {
-    let Origin { service, kind, deadline, needs_leader, .. } = &call.origin;
+    let Origin {
+        service,
+        kind,
+        deadline,
+        needs_leader,
+        ..
+    } = &call.origin;
     let mut phase = service.phase();
     let (last_phase, stopped): (_, fn() -> Status) = match kind {
         // This text tells the client that its write may have been applied.
@@ -159,10 +172,14 @@ fn respond(
             None => Status::ok(""),
         };
         let mut trailers = HeaderMap::new();
-        status.add_header(&mut trailers).expect("the text is escaped");
+        status
+            .add_header(&mut trailers)
+            .expect("the text is escaped");
         Some((Frame::trailers(trailers), None))
     });
     let mut response = Response::new(Body::new(StreamBody::new(frames.map(Ok::<_, Infallible>))));
-    response.headers_mut().insert(header::CONTENT_TYPE, GRPC_CONTENT_TYPE);
+    response
+        .headers_mut()
+        .insert(header::CONTENT_TYPE, GRPC_CONTENT_TYPE);
     response
 }

@@ -6,10 +6,10 @@ use quorate_etcd::compare::CompareTarget;
 use quorate_etcd::range_request::{SortOrder, SortTarget};
 use quorate_etcd::request_op::Request;
 use quorate_etcd::{
-    CampaignRequest, CampaignResponse, Compare, DeleteRangeRequest, LeaderKey, LeaderRequest, LeaderResponse,
-    LeaseGrantRequest, LockRequest, LockResponse, ProclaimRequest, ProclaimResponse, PutRequest, RangeRequest,
-    RequestOp, ResignRequest, ResignResponse, ResponseHeader, TxnRequest, UnlockRequest, UnlockResponse,
-    WatchCreateRequest,
+    CampaignRequest, CampaignResponse, Compare, DeleteRangeRequest, LeaderKey, LeaderRequest,
+    LeaderResponse, LeaseGrantRequest, LockRequest, LockResponse, ProclaimRequest,
+    ProclaimResponse, PutRequest, RangeRequest, RequestOp, ResignRequest, ResignResponse,
+    ResponseHeader, TxnRequest, UnlockRequest, UnlockResponse, WatchCreateRequest,
 };
 use quorate_machine::KEY_LEN_MAX;
 use tonic::{Result, Status};
@@ -52,8 +52,14 @@ impl Name {
 
     /// Returns the elected candidate, if there is one.
     async fn first(&self, sender: &Sender) -> Result<LeaderResponse> {
-        let mut found = sender.read(&self.candidate(SortOrder::Ascend)).await?.message;
-        Ok(LeaderResponse { header: found.header, kv: found.kvs.pop() })
+        let mut found = sender
+            .read(&self.candidate(SortOrder::Ascend))
+            .await?
+            .message;
+        Ok(LeaderResponse {
+            header: found.header,
+            kv: found.kvs.pop(),
+        })
     }
 }
 
@@ -62,19 +68,27 @@ fn revision(header: Option<ResponseHeader>) -> i64 {
 }
 
 fn removal(key: Bytes) -> DeleteRangeRequest {
-    DeleteRangeRequest { key, ..Default::default() }
+    DeleteRangeRequest {
+        key,
+        ..Default::default()
+    }
 }
 
 fn only_if(condition: Compare, change: Request) -> TxnRequest {
     TxnRequest {
         compare: vec![condition],
-        success: vec![RequestOp { request: Some(change) }],
+        success: vec![RequestOp {
+            request: Some(change),
+        }],
         failure: Vec::new(),
     }
 }
 
 /// Returns a transaction that makes a `change` if the key of `leader` still exists.
-fn as_leader(leader: Option<LeaderKey>, change: impl FnOnce(LeaderKey) -> Request) -> Result<TxnRequest> {
+fn as_leader(
+    leader: Option<LeaderKey>,
+    change: impl FnOnce(LeaderKey) -> Request,
+) -> Result<TxnRequest> {
     let leader = leader.ok_or_else(|| Status::unknown("\"leader\" field must be provided"))?;
     let leads = Compare {
         key: leader.key.clone(),
@@ -87,9 +101,16 @@ fn as_leader(leader: Option<LeaderKey>, change: impl FnOnce(LeaderKey) -> Reques
 
 pub async fn lock(sender: Sender, request: Received<LockRequest>) -> Result<LockResponse> {
     let Received { message, share } = request;
-    let message = CampaignRequest { name: message.name, lease: message.lease, value: Bytes::new() };
+    let message = CampaignRequest {
+        name: message.name,
+        lease: message.lease,
+        value: Bytes::new(),
+    };
     let elected = campaign(sender, Received { message, share }).await?;
-    Ok(LockResponse { header: elected.header, key: elected.leader.unwrap_or_default().key })
+    Ok(LockResponse {
+        header: elected.header,
+        key: elected.leader.unwrap_or_default().key,
+    })
 }
 
 pub async fn unlock(sender: Sender, request: Received<UnlockRequest>) -> Result<UnlockResponse> {
@@ -97,20 +118,32 @@ pub async fn unlock(sender: Sender, request: Received<UnlockRequest>) -> Result<
     Ok(UnlockResponse { header })
 }
 
-pub async fn proclaim(sender: Sender, request: Received<ProclaimRequest>) -> Result<ProclaimResponse> {
+pub async fn proclaim(
+    sender: Sender,
+    request: Received<ProclaimRequest>,
+) -> Result<ProclaimResponse> {
     let ProclaimRequest { leader, value } = request.message;
     let txn = as_leader(leader, |LeaderKey { key, lease, .. }| {
-        Request::RequestPut(PutRequest { key, value, lease, ..Default::default() })
+        Request::RequestPut(PutRequest {
+            key,
+            value,
+            lease,
+            ..Default::default()
+        })
     })?;
     let done = sender.write(&txn).await?;
     if !done.succeeded {
         return Err(Status::unknown("election: not leader"));
     }
-    Ok(ProclaimResponse { header: done.header })
+    Ok(ProclaimResponse {
+        header: done.header,
+    })
 }
 
 pub async fn resign(sender: Sender, request: Received<ResignRequest>) -> Result<ResignResponse> {
-    let txn = as_leader(request.message.leader, |leader| Request::RequestDeleteRange(removal(leader.key)))?;
+    let txn = as_leader(request.message.leader, |leader| {
+        Request::RequestDeleteRange(removal(leader.key))
+    })?;
     let header = sender.write(&txn).await?.header;
     Ok(ResignResponse { header })
 }
@@ -125,7 +158,12 @@ pub async fn leader(sender: Sender, request: Received<LeaderRequest>) -> Result<
 
 /// Waits until a key from `key` to `range_end` changes after `revision`.
 async fn wait(sender: &Sender, key: Bytes, range_end: Bytes, revision: i64) -> Result<()> {
-    let create = WatchCreateRequest { key, range_end, start_revision: revision + 1, ..Default::default() };
+    let create = WatchCreateRequest {
+        key,
+        range_end,
+        start_revision: revision + 1,
+        ..Default::default()
+    };
     let mut watch = sender.read(&create).await?.watch.ok_or_else(interrupted)?;
     let mut phase = sender.origin.service.phase();
     loop {
@@ -154,15 +192,32 @@ impl Drop for Leaving<'_> {
     }
 }
 
-pub async fn campaign(sender: Sender, request: Received<CampaignRequest>) -> Result<CampaignResponse> {
+pub async fn campaign(
+    sender: Sender,
+    request: Received<CampaignRequest>,
+) -> Result<CampaignResponse> {
     let Received { message, share } = request;
     let name = Name::new(message.name)?;
     let lease = match message.lease {
-        0 => sender.write(&LeaseGrantRequest { ttl: TTL_DEFAULT, id: 0 }).await?.id,
+        0 => {
+            sender
+                .write(&LeaseGrantRequest {
+                    ttl: TTL_DEFAULT,
+                    id: 0,
+                })
+                .await?
+                .id
+        }
         lease => lease,
     };
     let key = name.with(&format!("/{lease:x}"));
-    let put = PutRequest { key: key.clone(), value: message.value, lease, prev_kv: true, ..Default::default() };
+    let put = PutRequest {
+        key: key.clone(),
+        value: message.value,
+        lease,
+        prev_kv: true,
+        ..Default::default()
+    };
     let stored = sender.write(&put).await?;
     let written = revision(stored.header);
     let created = stored.prev_kv.map_or(written, |old| old.create_revision);
@@ -178,7 +233,11 @@ pub async fn campaign(sender: Sender, request: Received<CampaignRequest>) -> Res
     let leave = only_if(unchanged, Request::RequestDeleteRange(removal(key.clone())));
     // If the key was there before, an earlier call with this lease could be the holder.
     let mut leaving = Leaving(&sender, (created == written).then_some(leave));
-    let ahead = RangeRequest { max_create_revision: created - 1, keys_only: true, ..name.candidate(SortOrder::Descend) };
+    let ahead = RangeRequest {
+        max_create_revision: created - 1,
+        keys_only: true,
+        ..name.candidate(SortOrder::Descend)
+    };
     loop {
         let mut found = sender.read(&ahead).await?.message;
         let Some(before) = found.kvs.pop() else {
@@ -188,15 +247,28 @@ pub async fn campaign(sender: Sender, request: Received<CampaignRequest>) -> Res
     }
 
     // The lease may have ended during the wait.
-    let own = RangeRequest { key: key.clone(), keys_only: true, ..Default::default() };
+    let own = RangeRequest {
+        key: key.clone(),
+        keys_only: true,
+        ..Default::default()
+    };
     let own = sender.read(&own).await?.message;
-    if own.kvs.first().is_none_or(|own| own.create_revision != created) {
+    if own
+        .kvs
+        .first()
+        .is_none_or(|own| own.create_revision != created)
+    {
         return Err(Status::unknown("mutex: session is expired"));
     }
     leaving.1 = None;
     Ok(CampaignResponse {
         header: own.header,
-        leader: Some(LeaderKey { name: name.0, key, rev: created, lease }),
+        leader: Some(LeaderKey {
+            name: name.0,
+            key,
+            rev: created,
+            lease,
+        }),
     })
 }
 
@@ -211,7 +283,13 @@ pub fn observe(sender: Sender, request: LeaderRequest) -> Result<Messages<Leader
                 return Ok(Some((now, (sender, name, version))));
             }
             drop(now.kv);
-            wait(&sender, name.with("/"), name.with("0"), revision(now.header)).await?;
+            wait(
+                &sender,
+                name.with("/"),
+                name.with("0"),
+                revision(now.header),
+            )
+            .await?;
         }
     });
     Ok(changes.boxed())

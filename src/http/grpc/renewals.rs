@@ -7,9 +7,9 @@ use std::collections::{HashMap, HashSet};
 
 use futures_util::{StreamExt, stream};
 use quorate_etcd::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
-use tonic::Status;
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
+use tonic::Status;
 
 use super::call::{Messages, Sender, interrupted, stopped};
 use super::frames::Received;

@@ -71,7 +71,10 @@ struct Watches {
 }
 
 /// Returns the responses to `requests`.
-pub fn watches(sender: Sender, requests: Messages<Received<WatchRequest>>) -> Messages<WatchResponse> {
+pub fn watches(
+    sender: Sender,
+    requests: Messages<Received<WatchRequest>>,
+) -> Messages<WatchResponse> {
     let watches = Watches {
         sender,
         requests: Some(requests),
@@ -129,7 +132,10 @@ impl Watches {
     }
 
     fn response(&self, watch_id: i64, revision: u64) -> WatchResponse {
-        WatchResponse { watch_id, ..response_at(self.sender.origin.service.app(), revision) }
+        WatchResponse {
+            watch_id,
+            ..response_at(self.sender.origin.service.app(), revision)
+        }
     }
 
     fn present(&self) -> Result<At<u64>, Status> {
@@ -141,11 +147,17 @@ impl Watches {
     fn notices(&self) -> Vec<WatchResponse> {
         let first = self.watches.values().next();
         let first = first.map_or(self.goal.borrow().value, |watch| watch.revision);
-        if self.watches.values().all(|watch| watch.has_begun() && watch.revision == first) {
+        if self
+            .watches
+            .values()
+            .all(|watch| watch.has_begun() && watch.revision == first)
+        {
             return vec![self.response(NO_WATCH, first)];
         }
         let begun = self.watches.iter().filter(|(_, watch)| watch.has_begun());
-        begun.map(|(id, watch)| self.response(*id, watch.revision)).collect()
+        begun
+            .map(|(id, watch)| self.response(*id, watch.revision))
+            .collect()
     }
 
     fn ask_for_progress(&mut self) -> Result<(), Status> {
@@ -154,7 +166,10 @@ impl Watches {
             return Ok(());
         }
         let goal = self.present()?;
-        let behind = self.watches.iter().filter(|(_, watch)| watch.revision < goal.value);
+        let behind = self
+            .watches
+            .iter()
+            .filter(|(_, watch)| watch.revision < goal.value);
         self.progress = Some(Progress {
             behind: behind.map(|(id, _)| *id).collect(),
             is_repeated: false,
@@ -163,7 +178,10 @@ impl Watches {
         Ok(())
     }
 
-    fn pass(&mut self, Updated { id, watch, update }: Updated) -> Result<Option<WatchResponse>, Status> {
+    fn pass(
+        &mut self,
+        Updated { id, watch, update }: Updated,
+    ) -> Result<Option<WatchResponse>, Status> {
         // If a watch ends by itself, the client must resume all of them, perhaps on another node.
         let update = update.ok_or_else(interrupted)?;
         // The check follows the read, so the access list is never older than the events.
@@ -178,8 +196,13 @@ impl Watches {
             progress.behind.remove(&id);
         }
         let response = match update {
-            Update::Response(response) => Some(WatchResponse { watch_id: id, ..response }),
-            Update::Quiet if known.wants_progress && known.has_begun() => Some(self.response(id, watch.revision())),
+            Update::Response(response) => Some(WatchResponse {
+                watch_id: id,
+                ..response
+            }),
+            Update::Quiet if known.wants_progress && known.has_begun() => {
+                Some(self.response(id, watch.revision()))
+            }
             Update::Quiet | Update::Reached => None,
         };
         if response.as_ref().is_some_and(|response| response.canceled) {
@@ -219,9 +242,14 @@ impl Watches {
         match &request.request_union {
             Some(RequestUnion::CreateRequest(create)) => self.create(create).await.map(Some),
             Some(RequestUnion::ProgressRequest(_)) => self.ask_for_progress().map(|()| None),
-            Some(RequestUnion::CancelRequest(cancel)) if self.watches.contains_key(&cancel.watch_id) => {
+            Some(RequestUnion::CancelRequest(cancel))
+                if self.watches.contains_key(&cancel.watch_id) =>
+            {
                 self.remove(cancel.watch_id);
-                Ok(Some(WatchResponse { canceled: true, ..self.response(cancel.watch_id, self.present()?.value) }))
+                Ok(Some(WatchResponse {
+                    canceled: true,
+                    ..self.response(cancel.watch_id, self.present()?.value)
+                }))
             }
             Some(RequestUnion::CancelRequest(_)) | None => Ok(None),
         }
@@ -230,10 +258,14 @@ impl Watches {
     async fn create(&mut self, create: &WatchCreateRequest) -> Result<WatchResponse, Status> {
         let asked = Some(create.watch_id).filter(|id| *id != 0);
         if asked.is_some_and(|id| self.watches.contains_key(&id)) {
-            return Ok(refused("mvcc: duplicate watch ID provided on the WatchStream".to_owned()));
+            return Ok(refused(
+                "mvcc: duplicate watch ID provided on the WatchStream".to_owned(),
+            ));
         }
         if self.watches.len() >= WATCHES_MAX {
-            return Ok(refused(format!("the watches of this call have reached their limit of {WATCHES_MAX}")));
+            return Ok(refused(format!(
+                "the watches of this call have reached their limit of {WATCHES_MAX}"
+            )));
         }
         let origin = &self.sender.origin;
         let holders = vec![Holder::Connection(origin.remote.address)];
@@ -242,10 +274,14 @@ impl Watches {
             Err(full) => return Ok(refused(full.detail)),
         };
         let Opened { created, watch } = match self.sender.read(create).await {
-            Err(full) if full.code() == Code::ResourceExhausted => return Ok(refused(full.message().to_owned())),
+            Err(full) if full.code() == Code::ResourceExhausted => {
+                return Ok(refused(full.message().to_owned()));
+            }
             Err(denied) if denied.code() == Code::PermissionDenied => {
                 let why = denied.message();
-                return Ok(refused(format!("rpc error: code = PermissionDenied desc = {why}")));
+                return Ok(refused(format!(
+                    "rpc error: code = PermissionDenied desc = {why}"
+                )));
             }
             opened => opened?,
         };
@@ -267,6 +303,9 @@ impl Watches {
         self.watches.insert(watch_id, known);
         watch.report_progress(self.goal.subscribe());
         self.follow(watch_id, watch);
-        Ok(WatchResponse { watch_id, ..created })
+        Ok(WatchResponse {
+            watch_id,
+            ..created
+        })
     }
 }

@@ -67,7 +67,11 @@ impl Admission {
 
     /// Counts the request as a write in progress until the returned permit is dropped. The number of these writes is limited,
     /// because too many of them would delay each other until every answer is late. A request whose `len` is large first waits for its turn.
-    pub async fn place(&self, call: &ClientRequest, len: usize) -> Result<Option<SemaphorePermit<'_>>> {
+    pub async fn place(
+        &self,
+        call: &ClientRequest,
+        len: usize,
+    ) -> Result<Option<SemaphorePermit<'_>>> {
         if !call.rules().is_shed {
             return Ok(None);
         }

@@ -16,7 +16,7 @@ use std::time::Instant;
 
 use parking_lot::RwLock;
 use quorate_machine::{ACCESS_KEY, ModIndex};
-use quorate_net::tls::names::Owner;
+use quorate_net::tls::names::{ADMIN, Owner};
 use quorate_raft::{ReadLevel, ReadTerms};
 use quorate_storage::now_ns;
 
@@ -24,10 +24,6 @@ use crate::access::{AccessList, AccessRules, CHANGE_CLUSTER, Caller, Need, Token
 use crate::core::{ApiError, ClientRequest, Code, Credential, Result, deadline};
 use crate::listener::limit::{Failures, delay};
 use crate::service::site::{expect_known, is_in_url};
-
-/// The user whose certificate permits everything. An operator needs this user to create the first token, and if all tokens are
-/// lost.
-const ADMIN: &str = "admin";
 
 /// Checks the senders of requests. It keeps a copy of the access list.
 pub struct Gate {

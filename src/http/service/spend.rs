@@ -30,7 +30,11 @@ const RESTART_TIME: Duration = Duration::from_millis(500);
 
 impl ClientService {
     /// Waits for a turn to parse the body of `call`, if its `len` is large.
-    pub(super) async fn parse_turn(&self, call: &ClientRequest, len: usize) -> Result<Option<Turn>> {
+    pub(super) async fn parse_turn(
+        &self,
+        call: &ClientRequest,
+        len: usize,
+    ) -> Result<Option<Turn>> {
         if len < HEAVY_BODY_LEN_MIN {
             return Ok(None);
         }
@@ -77,10 +81,16 @@ impl ClientService {
 
     /// If a read has failed for lack of memory, waits until it can start again. Otherwise, or if
     /// that takes too long, returns its `error`.
-    pub(super) async fn wait_for_memory(&self, call: &ClientRequest, error: ApiError) -> Result<()> {
+    pub(super) async fn wait_for_memory(
+        &self,
+        call: &ClientRequest,
+        error: ApiError,
+    ) -> Result<()> {
         let share = call.drawn.lock().answer.take();
         let wanted = match (&error, share.and_then(|share| share.wanted())) {
-            (ApiError::Problem(problem), Some(wanted)) if problem.code == Code::Overloaded => wanted,
+            (ApiError::Problem(problem), Some(wanted)) if problem.code == Code::Overloaded => {
+                wanted
+            }
             _ => return Err(error),
         };
         // The parsed request is gone. If the waiting reads still counted theirs, none of them might find room.

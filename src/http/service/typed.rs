@@ -142,7 +142,9 @@ impl ClientService {
         result: Result<T>,
     ) -> Result<T, Status> {
         let result = result.map_err(|refused| error::status(call, &self.report(call, refused)));
-        let status = result.as_ref().map_or_else(json::http_status, |_| StatusCode::OK);
+        let status = result
+            .as_ref()
+            .map_or_else(json::http_status, |_| StatusCode::OK);
         let place = call.route.map(|route| route.place);
         self.app.meter.count(place, status, call.received.elapsed());
         if let Some(line) = line {
@@ -153,7 +155,10 @@ impl ClientService {
 }
 
 /// Reads the response of a gateway to a write.
-async fn of_json<W: WriteMethod>(call: &ClientRequest, response: HttpResponse) -> Result<W::Response> {
+async fn of_json<W: WriteMethod>(
+    call: &ClientRequest,
+    response: HttpResponse,
+) -> Result<W::Response> {
     let lost = || ApiError::new(Code::CommitTimeout, "the response to the write is lost");
     let (head, body) = response.into_parts();
     let Ok(Ok(body)) = timeout_at(deadline(call).into(), body.collect()).await else {

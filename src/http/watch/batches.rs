@@ -22,7 +22,10 @@ pub async fn of_keys(view: View, after: u64, keys: Option<KeyRange>) -> Result<B
             None => view.key_changes(after)?,
         };
         Ok(match found {
-            Some(found) => Ok(Batch { keys, ..batch(after, applied, found) }),
+            Some(found) => Ok(Batch {
+                keys,
+                ..batch(after, applied, found)
+            }),
             None => Err(view.history()?.floor),
         })
     });
@@ -38,7 +41,10 @@ pub async fn of_ledgers(view: View, after: u64, subjects: Subjects) -> Result<Ba
     blocking(move || {
         let applied = view.index();
         let found = view.changes_of_ledgers(after, subjects.as_ref())?;
-        Ok(Batch { subjects, ..batch(after, applied, found) })
+        Ok(Batch {
+            subjects,
+            ..batch(after, applied, found)
+        })
     })
     .await
 }
@@ -62,7 +68,11 @@ pub fn event_of((at, state_change): (Position, StateChange)) -> Event {
         StateChange::Key(change) => {
             return Event {
                 at,
-                name: if change.new.is_some() { "put" } else { "delete" },
+                name: if change.new.is_some() {
+                    "put"
+                } else {
+                    "delete"
+                },
                 subject: change.key.clone(),
                 data: OnceLock::new(),
                 change: Some(Box::new(change)),

@@ -77,7 +77,8 @@ impl Dispatcher {
     ) -> Registration {
         let mut registry = self.registry.lock();
         if registry.reader.is_none() {
-            self.dispatched.send_modify(|last| *last = applied.max(*last));
+            self.dispatched
+                .send_modify(|last| *last = applied.max(*last));
             registry.reader = Some(AbortOnDropHandle::new(tokio::spawn(reader)));
         }
         registry.next_id += 1;
@@ -88,7 +89,10 @@ impl Dispatcher {
             wake: Arc::clone(&wake),
         };
         let of_length = registry.groups.entry(prefix.len()).or_default();
-        of_length.entry(prefix.clone()).or_default().insert(id, slot);
+        of_length
+            .entry(prefix.clone())
+            .or_default()
+            .insert(id, slot);
         Registration {
             dispatcher: Arc::clone(self),
             prefix,
@@ -116,7 +120,8 @@ impl Dispatcher {
                 for keys in changed.chunk_by(|a, b| a.get(..len) == b.get(..len)) {
                     let group = keys[0].get(..len).and_then(|prefix| groups.get_mut(prefix));
                     for slot in group.into_iter().flat_map(Group::values_mut) {
-                        let first = keys.partition_point(|key| key.as_bytes() < &slot.keys.from[..]);
+                        let first =
+                            keys.partition_point(|key| key.as_bytes() < &slot.keys.from[..]);
                         if keys.get(first).is_some_and(|key| slot.keys.contains(key)) {
                             slot.mark(entries);
                         }
@@ -215,7 +220,10 @@ mod tests {
                 let is_wanted = changed.iter().any(|key| range.contains(key));
                 let is_woken = watch.woken().now_or_never().is_some();
                 assert_eq!(is_woken, is_wanted, "{range:?} {changed:?}");
-                assert_eq!(watch.ahead(index - 1) == Ahead::Changes(index - 1), is_wanted);
+                assert_eq!(
+                    watch.ahead(index - 1) == Ahead::Changes(index - 1),
+                    is_wanted
+                );
             }
         }
         drop(watches);

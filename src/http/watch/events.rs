@@ -27,8 +27,8 @@ use crate::access::{Access, READ_ALL_LEDGERS, READ_KEYS, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::budget::SMALL_BYTES_MAX;
 use crate::core::{
-    ApiError, ClientRequest, Code, JSON, Params, Place, READ_PARAMS, Response,
-    Result, Rules, choose_media,
+    ApiError, ClientRequest, Code, JSON, Params, Place, READ_PARAMS, Response, Result, Rules,
+    choose_media,
 };
 use crate::kv::keys;
 use crate::listener::{Endless, Phase};
@@ -216,7 +216,9 @@ async fn follow(
     if batch.bytes() > SMALL_BYTES_MAX || (wants_previous && !batch.events.is_empty()) {
         app.take_turn(call).await?;
     }
-    let (events, last) = subscriber.take(batch, AsJson(|events, last| (events, last))).await?;
+    let (events, last) = subscriber
+        .take(batch, AsJson(|events, last| (events, last)))
+        .await?;
     if choose_media(&call.headers, MADE)? == JSON {
         let page = EventPage {
             events,
@@ -280,7 +282,8 @@ async fn next_piece(subscriber: &mut Subscriber) -> Result<Bytes> {
     let due = Instant::now() + PROGRESS;
     while Instant::now() < due {
         if subscriber.skip_to_changes() {
-            let form = AsJson(|events, last| (!events.is_empty()).then(|| event_text(&events, last)));
+            let form =
+                AsJson(|events, last| (!events.is_empty()).then(|| event_text(&events, last)));
             let batch = subscriber.read().await?;
             if let Some(text) = subscriber.take(batch, form).await? {
                 return Ok(text);
@@ -356,4 +359,3 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
     };
     Ok(Response::json(&log).read(found.index, &permit))
 }
-

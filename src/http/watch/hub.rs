@@ -45,7 +45,9 @@ impl Event {
         const FIXED_BYTES: usize = 128;
         match &self.change {
             Some(change) => {
-                FIXED_BYTES + change.key.len() + change.new.as_ref().map_or(0, |row| row.value.len())
+                FIXED_BYTES
+                    + change.key.len()
+                    + change.new.as_ref().map_or(0, |row| row.value.len())
             }
             None => self.data.get().map_or(0, |data| data.get().len()),
         }
@@ -87,9 +89,10 @@ impl Batch {
         match wanted {
             Wanted::All => self.subjects.is_none() && self.keys.is_none(),
             Wanted::Subject(one) => self.subjects.as_ref().is_none_or(|all| all.contains(one)),
-            Wanted::Keys { from, to } => {
-                self.keys.as_ref().is_none_or(|read| read.from <= *from && *to <= read.to)
-            }
+            Wanted::Keys { from, to } => self
+                .keys
+                .as_ref()
+                .is_none_or(|read| read.from <= *from && *to <= read.to),
         }
     }
 }
@@ -191,7 +194,9 @@ impl Hub {
         if !is_behind {
             let batch = self
                 .new
-                .join((index, Wanted::All), wanted, || read(self.with_others(subject)))
+                .join((index, Wanted::All), wanted, || {
+                    read(self.with_others(subject))
+                })
                 .await?;
             // The read may have begun before this client came.
             if batch.covers(wanted) {
@@ -199,11 +204,18 @@ impl Hub {
             }
         }
         let own = subject.map(|one| BTreeSet::from([one.to_owned()]));
-        self.old.join((index, wanted.clone()), wanted, || read(own)).await
+        self.old
+            .join((index, wanted.clone()), wanted, || read(own))
+            .await
     }
 
     /// Does the same as [`Hub::after`] for a client that wants these `keys`. `read` reads only them.
-    pub async fn after_in<F>(&self, index: u64, keys: &KeyRange, read: impl FnOnce() -> F) -> Result<Arc<Batch>>
+    pub async fn after_in<F>(
+        &self,
+        index: u64,
+        keys: &KeyRange,
+        read: impl FnOnce() -> F,
+    ) -> Result<Arc<Batch>>
     where
         F: Future<Output = Result<Batch>> + Send + 'static,
     {
@@ -216,7 +228,9 @@ impl Hub {
     }
 
     fn find(&self, index: u64, wanted: &Wanted) -> Option<Arc<Batch>> {
-        self.new.find(index, wanted).or_else(|| self.old.find(index, wanted))
+        self.new
+            .find(index, wanted)
+            .or_else(|| self.old.find(index, wanted))
     }
 }
 

@@ -110,7 +110,8 @@ impl Subscriber {
             return app.raft.view().index() > index;
         };
         let registration = self.registration.get_or_insert_with(|| {
-            app.key_watches.register(keys, app.raft.view().index(), dispatch(app.clone()))
+            app.key_watches
+                .register(keys, app.raft.view().index(), dispatch(app.clone()))
         });
         let ahead @ (Ahead::Changes(index) | Ahead::Nothing(index)) = registration.ahead(index);
         self.at = self.at.max(end_of(index));
@@ -302,4 +303,3 @@ async fn in_turn<T: Send + 'static>(
         finished.map_err(|_| ApiError::new(Code::ShuttingDown, "this node stops"))??;
     Ok(result)
 }
-
