@@ -48,6 +48,7 @@ missing_packages() {
   python3 -m pip --version >/dev/null 2>&1 || say python3-pip
   has npm || say npm
   has jq || say jq
+  has openssl || say openssl
   [[ ${1:-} != required ]] || return 0
   # Some tests need these and are skipped without them: a browser, wrong clocks, network namespaces, and programs that read journals.
   has chromium || has chromium-browser || has google-chrome || say chromium
