@@ -186,10 +186,10 @@ etcdctl --endpoints "$OLD" --user root:secret lease keep-alive "$short" >/dev/nu
 renewer_pid=$!
 quietly old put leased/short value --lease "$short"
 eventually has_key ours leased/short
-written=$(ours get leased/short --write-out fields | grep ModRevision)
+created=$(ours get leased/short --write-out fields | grep CreateRevision)
 # This lease is younger than the copy, and nobody renews it.
 eventually has_expired ours "$(grant ours 2)"
-[[ $(ours get leased/short --write-out fields) == *"$written"* ]] || die "the copy of a renewed lease has expired"
+[[ $(ours get leased/short --write-out fields) == *"$created"* ]] || die "the copy of a renewed lease has expired: $(<copy.log)"
 quietly ours lease revoke "$short"
 logs 'has lost lease'
 eventually has_key ours leased/short
