@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Moves keys and leases from a real etcd with a password to three nodes of Quorate, and on to an etcd with certificates. Clients
-# write meanwhile, and both sides fail. etcdctl judges the results. Takes less than half a minute.
+# write meanwhile, and both sides fail. etcdctl judges the results.
 #
 #   tests/compat/migration.sh
 #
@@ -84,6 +84,7 @@ write_steadily() {
   while [[ -e writing ]]; do
     printf '\nput bulk/%d/1 %d\ndel bulk/%d/2%d\n\n\n' $((RANDOM % 6)) "$RANDOM" $((RANDOM % 6)) $((RANDOM % 10)) |
       "$1" txn >/dev/null 2>&1 || true
+    sleep 0.05
   done &
   writer_pid=$!
 }
