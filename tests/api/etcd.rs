@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use futures_util::FutureExt;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
@@ -218,7 +217,8 @@ async fn begin(address: &str, method: &str, messages: &[&[u8]]) -> http::Respons
     let request = http::Request::post(format!("http://{address}/{method}"))
         .header("content-type", "application/grpc");
     let request = request.body(Full::new(bytes::Bytes::from(body))).unwrap();
-    sender.send_request(request).await.unwrap()
+    let response = tokio::time::timeout(Duration::from_secs(60), sender.send_request(request));
+    response.await.unwrap().unwrap()
 }
 
 /// Returns the next message of a call as text, or its status.
@@ -378,18 +378,16 @@ fn the_election_service_elects_one_candidate_at_a_time() {
         let (mut observer, mut calls) = (election("Observe", &name).await, Vec::new());
         for (lease, value) in [(1, "first"), (2, "leaves"), (3, "ended"), (4, "last")] {
             call(&at, "", "lease/grant", json!({ "ID": lease, "TTL": 600 })).await;
-            calls.push(
-                election(
-                    "Campaign",
-                    &[&name[..], &[2 << 3, lease], &field(3, value.as_bytes())].concat(),
-                )
-                .await,
-            );
+            let message = [&name[..], &[2 << 3, lease], &field(3, value.as_bytes())].concat();
+            let at = at.clone();
+            calls.push(tokio::spawn(async move {
+                receive(&mut begin(&at, "v3electionpb.Election/Campaign", &[&message]).await).await
+            }));
             queued(lease.into()).await;
         }
-        assert!(receive(&mut calls[0]).await.unwrap().contains("e/1"));
+        assert!((&mut calls[0]).await.unwrap().unwrap().contains("e/1"));
         assert!(receive(&mut observer).await.unwrap().contains("first"));
-        drop(calls.remove(1));
+        calls.remove(1).abort();
         queued(3).await;
         call(&at, "", "lease/revoke", json!({ "ID": 3 })).await;
         // The key of the first candidate has revision 2.
@@ -410,12 +408,12 @@ fn the_election_service_elects_one_candidate_at_a_time() {
             (Err("2".to_owned()), true)
         );
         assert!(receive(&mut observer).await.unwrap().contains("news"));
-        assert!(calls[2].frame().now_or_never().is_none());
+        assert!(!calls[2].is_finished());
         receive(&mut election("Resign", &leader(2)).await)
             .await
             .unwrap();
-        assert_eq!(receive(&mut calls[1]).await, Err("2".to_owned()));
-        assert!(receive(&mut calls[2]).await.unwrap().contains("e/4"));
+        assert_eq!((&mut calls[1]).await.unwrap(), Err("2".to_owned()));
+        assert!((&mut calls[2]).await.unwrap().unwrap().contains("e/4"));
         assert!(receive(&mut observer).await.unwrap().contains("last"));
         nodes.end().await;
         assert_eq!(receive(&mut observer).await, Err("14".to_owned()));

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::future::OptionFuture;
 use quorate_etcd::event::EventType;
 use quorate_etcd::watch_create_request::FilterType;
-use quorate_etcd::{KeyValue, WatchCreateRequest, WatchResponse};
+use quorate_etcd::{KeyValue, Message, WatchCreateRequest, WatchResponse};
 use quorate_machine::position::end_of;
 use quorate_machine::{Fault, KEY_LEN_MAX, KeyRange, KvRow};
 use quorate_raft::ReadLevel;
@@ -17,7 +17,7 @@ use super::error::error;
 use super::method::{ReadMethod, catch_up, header, key_range, key_value, known, unsigned};
 use crate::access::{Access, Caller, Scope};
 use crate::app::{Served, Shared, blocking};
-use crate::core::{ApiError, ClientRequest, Code, Result};
+use crate::core::{ApiError, ClientRequest, Code, Purpose, Result, Share};
 use crate::streams::{Holder, Lot};
 use crate::watch::hub::Event;
 use crate::watch::subscriber::{
@@ -42,8 +42,8 @@ pub struct Watch {
     filter: Filter,
     /// The client has all changes up to this revision.
     revision: u64,
-    /// A response that comes before the changes from the journal.
-    first: Option<WatchResponse>,
+    /// A response that comes before the changes from the journal, with its memory.
+    first: Option<(WatchResponse, Share)>,
     is_within_revision: bool,
     /// The end of the present interval without events.
     due: Instant,
@@ -158,6 +158,14 @@ impl ReadMethod for WatchCreateRequest {
         } else {
             None
         };
+        // A client that does not read would keep this response in memory.
+        let mut share = app.budget.share();
+        if !share.cover(
+            first.as_ref().map_or(0, Message::encoded_len),
+            Purpose::Stream,
+        ) {
+            return Err(app.budget.exhausted().into());
+        }
         let mut subscriber = Subscriber::new(app.clone(), Topic::Keys(range), end_of(found.after));
         subscriber.wants_previous = self.prev_kv;
         let watch = Watch {
@@ -165,7 +173,7 @@ impl ReadMethod for WatchCreateRequest {
             subscriber,
             filter,
             revision: counter.revision.min(start.saturating_sub(1)).max(1),
-            first,
+            first: first.map(|first| (first, share)),
             is_within_revision: false,
             due: Instant::now() + PROGRESS,
             quiet_until: None,
@@ -250,7 +258,7 @@ impl Watch {
     }
 
     async fn advance(&mut self) -> Result<Update> {
-        if let Some(first) = self.first.take() {
+        if let Some((first, _share)) = self.first.take() {
             if !first.canceled {
                 self.revision = self.filter.start;
             }

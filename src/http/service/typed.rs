@@ -10,7 +10,7 @@ use tokio::time::timeout_at;
 use tonic::Status;
 
 use crate::access::Caller;
-use crate::core::budget::convert;
+use crate::core::budget::SMALL_BYTES_MAX;
 use crate::core::{ApiError, ClientRequest, Code, Result, deadline};
 use crate::etcd::error;
 use crate::etcd::method::{ReadMethod, WriteMethod};
@@ -99,7 +99,7 @@ impl ClientService {
             let writing = pin!(self.serve(&call, here, body, Executed::ByLeader));
             match in_turns(&call, turn, writing).await? {
                 Executed::Here(response) => Ok(response),
-                Executed::ByLeader(response) => Box::pin(of_json::<W>(&call, response)).await,
+                Executed::ByLeader(response) => Box::pin(self.of_json::<W>(&call, response)).await,
             }
         };
         let result = serving.await;
@@ -120,7 +120,7 @@ impl ClientService {
             line.end(response.status());
         }
         let call = self.context(W::ROUTE, HeaderMap::new());
-        let result = of_json::<W>(&call, response).await;
+        let result = self.of_json::<W>(&call, response).await;
         result.map_err(|refused| error::status(&call, &self.report(&call, refused)))
     }
 
@@ -152,22 +152,26 @@ impl ClientService {
         }
         result
     }
-}
 
-/// Reads the response of a gateway to a write.
-async fn of_json<W: WriteMethod>(
-    call: &ClientRequest,
-    response: HttpResponse,
-) -> Result<W::Response> {
-    let lost = || ApiError::new(Code::CommitTimeout, "the response to the write is lost");
-    let (head, body) = response.into_parts();
-    let Ok(Ok(body)) = timeout_at(deadline(call).into(), body.collect()).await else {
-        return Err(lost());
-    };
-    let body = body.to_bytes();
-    if head.status.is_success() {
-        convert(body.len(), || json::response::<W>(&body)).ok_or_else(lost)
-    } else {
-        Err(json::refusal(&body).unwrap_or_else(lost))
+    /// Reads the response of a gateway to a write.
+    async fn of_json<W: WriteMethod>(
+        &self,
+        call: &ClientRequest,
+        response: HttpResponse,
+    ) -> Result<W::Response> {
+        let lost = || ApiError::new(Code::CommitTimeout, "the response to the write is lost");
+        let (head, body) = response.into_parts();
+        let Ok(Ok(body)) = timeout_at(deadline(call).into(), body.collect()).await else {
+            return Err(lost());
+        };
+        let body = body.to_bytes();
+        if head.status.is_success() {
+            let body = self.hold(call, body)?;
+            let is_large = body.len() > SMALL_BYTES_MAX;
+            let decoding = async { json::response::<W>(&body).ok_or_else(lost) };
+            self.app.budget.run_if(is_large, decoding).await
+        } else {
+            Err(json::refusal(&body).unwrap_or_else(lost))
+        }
     }
 }
