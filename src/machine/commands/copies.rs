@@ -11,15 +11,15 @@ use crate::since;
 /// Maximum length of an old value that is copied, in bytes, before cluster version 4 and while a
 /// disk is nearly full. Larger copies would let deletions fill that disk.
 pub const COPIED_LEN_MAX: usize = 16 << 10;
-/// Length of the copies that use up a budget, in bytes.
-const BUDGET: usize = 16 << 20;
+/// Length of the copies of old values that use up one budget of an entry, in bytes.
+pub const COPY_BUDGET: usize = 16 << 20;
 
 /// The kind of command that changes a key.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Cause {
     /// A put or a delete outside a transaction. It is deferred if their budget is used up.
     Plain,
-    /// A transaction. The budget of work limits the values of small ones. A large one cannot be
+    /// A transaction. A small one is deferred if their budget is used up. A large one cannot be
     /// split, so the values beyond its budget get no copy.
     Txn(Effort),
     /// The end of a lease. The budget of work leaves further keys to later entries.
@@ -32,6 +32,7 @@ pub(super) struct Copies {
     saves_space: bool,
     shared: usize,
     plain: usize,
+    small_txns: usize,
     large_txns: usize,
 }
 
@@ -45,10 +46,14 @@ impl Copies {
         }
     }
 
-    /// Returns true if a plain command that replaces a value must wait for a later entry.
+    /// Returns true if a command that replaces a value must wait for a later entry.
     #[inline]
-    pub(super) fn defers_plain(&self) -> bool {
-        self.plain >= BUDGET
+    pub(super) fn defers(&self, cause: Cause) -> bool {
+        match cause {
+            Cause::Plain => self.plain >= COPY_BUDGET,
+            Cause::Txn(Effort::Small) => self.small_txns >= COPY_BUDGET,
+            Cause::Txn(Effort::Full) | Cause::LeaseEnd => false,
+        }
     }
 
     /// Returns the maximum length of the next copy, or `None` if there can be none.
@@ -56,9 +61,9 @@ impl Copies {
     pub(super) fn len_max(&self, cluster_version: u8, cause: Cause) -> Option<usize> {
         match cause {
             _ if self.is_shared(cluster_version) => {
-                (self.shared < BUDGET).then_some(COPIED_LEN_MAX)
+                (self.shared < COPY_BUDGET).then_some(COPIED_LEN_MAX)
             }
-            Cause::Txn(Effort::Full) => (self.large_txns < BUDGET).then_some(usize::MAX),
+            Cause::Txn(Effort::Full) => (self.large_txns < COPY_BUDGET).then_some(usize::MAX),
             Cause::Plain | Cause::Txn(Effort::Small) | Cause::LeaseEnd => Some(usize::MAX),
         }
     }
@@ -70,7 +75,8 @@ impl Copies {
             _ if self.is_shared(cluster_version) => &mut self.shared,
             Cause::Plain => &mut self.plain,
             Cause::Txn(Effort::Full) => &mut self.large_txns,
-            Cause::Txn(Effort::Small) | Cause::LeaseEnd => return,
+            Cause::Txn(Effort::Small) => &mut self.small_txns,
+            Cause::LeaseEnd => return,
         };
         *used = used.saturating_add(len);
     }

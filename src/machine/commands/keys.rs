@@ -353,7 +353,7 @@ impl<'a> KvDelete<'a> {
 /// Returns true if the entry has no room for a copy of the `old` value. The access list gets none.
 #[inline]
 fn is_deferred(reviser: &Reviser, key: &str, old: Option<KvMeta>) -> bool {
-    reviser.copies.defers_plain() && old.is_some() && key != ACCESS_KEY
+    reviser.copies.defers(Cause::Plain) && old.is_some() && key != ACCESS_KEY
 }
 
 /// Takes the revision for a change of `key`. The access list takes none, because clients would see a gap.

@@ -45,7 +45,7 @@ mod work;
 
 pub use accounts::*;
 pub use changes::*;
-pub use copies::COPIED_LEN_MAX;
+pub use copies::{COPIED_LEN_MAX, COPY_BUDGET};
 pub use holds::*;
 pub use keys::*;
 pub use leases::*;

@@ -15,6 +15,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use self::plan::{Stop, TxnPlan};
+use super::copies::Cause;
 use super::leases::{self, Purpose, TTL_MAX};
 use super::revisions::Reviser;
 use super::work::Allowance;
@@ -398,6 +399,9 @@ impl KeyCommand {
                 let planned = plan.make(ops);
                 reviser.work.add(effort, plan.allowance);
                 match planned {
+                    Ok(_) if reviser.copies.defers(Cause::Txn(effort)) && plan.replaces_value() => {
+                        Err(Rejection::Deferred)
+                    }
                     Ok(results) => plan.commit(reviser, effort).map(|()| Ok(results))?,
                     Err(Stop::Refused(rejection)) => Err(rejection),
                     Err(Stop::Failed(fault)) => return Err(fault),

@@ -320,6 +320,11 @@ impl<'s, S: Store> TxnPlan<'s, S> {
         Ok(Done::Deleted(count, rows))
     }
 
+    /// Returns whether the plan overwrites or removes an existing key.
+    pub(super) fn replaces_value(&self) -> bool {
+        self.order.iter().any(|(_, old)| old.is_some())
+    }
+
     pub(super) fn commit(self, reviser: &mut Reviser, effort: Effort) -> Result<(), Fault> {
         if self.order.is_empty() {
             return Ok(());

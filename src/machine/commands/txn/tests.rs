@@ -662,3 +662,20 @@ fn an_entry_that_saves_space_has_the_limits_of_version_3() {
         assert_eq!(keys.revisions("k/1029"), None);
     }
 }
+
+#[test]
+fn small_transactions_are_deferred_after_16_mib_of_copies() {
+    let (mut keys, value) = (Keys::new(), vec![0; 16 << 10]);
+    let names = Vec::from_iter((0..1025).map(|key| format!("k/{key:04}")));
+    keys.entry(&Vec::from_iter(names.iter().map(|key| put(key, &value))));
+    keys.now_ns += 60 * SECOND_NS;
+    let small = |op| from("a", Effort::Small, KeyCommand::Txn(vec![op]));
+    let mut commands = Vec::from_iter(names.iter().map(|key| small(remove(key))));
+    commands.extend([write("new", PLAIN), get("old")].map(small));
+    let mut wanted = vec![None; 1027];
+    wanted[1024] = Some(Rejection::Deferred);
+    assert_eq!(refusals(keys.entry(&commands)), wanted);
+    assert_eq!(keys.copies(), 1024);
+    assert_eq!(refusals(keys.entry(&commands[1024..1025])), [None]);
+    assert_eq!(keys.copies(), 1025);
+}
