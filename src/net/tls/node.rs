@@ -64,7 +64,7 @@ struct NodeFiles {
 }
 
 /// The content of [`NodeFiles`].
-#[derive(PartialEq)]
+#[derive(Clone, PartialEq)]
 struct NodeContent {
     node: Content,
     etcd: Option<Content>,
@@ -331,8 +331,32 @@ impl NodeTls {
     }
 
     /// Loads the files if they have changed. Returns whether they have.
+    ///
+    /// After an error, the files of the node or those for etcd are still loaded alone if they are
+    /// valid, so that one set cannot block the renewal of the other.
     pub(super) fn reload(&self) -> Result<bool, String> {
-        let content = self.files.read()?;
+        let both = self.files.read().and_then(|content| self.install(content));
+        if both.is_err()
+            && let Some(etcd) = &self.files.etcd
+        {
+            self.reload_alone(&self.files.node, |content, new| content.node = new);
+            self.reload_alone(etcd, |content, new| content.etcd = Some(new));
+        }
+        both
+    }
+
+    /// Loads one set of `files` if it is valid together with the other set that is in use.
+    fn reload_alone(&self, files: &TlsFiles, replace: fn(&mut NodeContent, Content)) {
+        let Ok(new) = files.read() else { return };
+        let mut content = self.current.read().content.clone();
+        replace(&mut content, new);
+        if self.install(content) == Ok(true) {
+            tracing::info!("the new certificate in {} is in use", files.cert.display());
+        }
+    }
+
+    /// Uses `content` for new connections. Returns whether it has changed.
+    fn install(&self, content: NodeContent) -> Result<bool, String> {
         if content == self.current.read().content {
             return Ok(false);
         }

@@ -475,3 +475,29 @@ async fn the_listener_for_etcd_follows_its_own_files() {
     assert_eq!(node.reload(), Ok(true));
     assert!(certified.has_ended());
 }
+
+#[test]
+fn one_set_of_files_is_renewed_while_the_other_is_invalid_or_missing() {
+    for (renewed, broken) in [(0, 1), (1, 0)] {
+        let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let issue = |set: usize, days| {
+            let authority = Authority::open(dirs[set].path()).unwrap();
+            let Issued { cert, key } = authority.issue(1, &[], days).unwrap();
+            let ca = dirs[set].path().join("ca.pem");
+            TlsFiles { cert, key, ca }
+        };
+        let files = [issue(0, 99), issue(1, 99)];
+        let [own, etcd] = files.clone();
+        let node = NodeTls::load_with_etcd(own, Some(etcd), 1, false).unwrap();
+
+        fs::write(&files[broken].cert, "invalid").unwrap();
+        issue(renewed, 9);
+        assert!(node.reload().is_err());
+        assert!(node.warning().is_some());
+
+        fs::remove_file(&files[broken].cert).unwrap();
+        issue(renewed, 99);
+        assert!(node.reload().is_err());
+        assert_eq!(node.warning(), None);
+    }
+}
