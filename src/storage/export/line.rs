@@ -5,13 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_machine::entry::Entry;
 use quorate_machine::reply::Existence;
 use quorate_machine::{
-    AccountRef, ChangeOf, Command, Expect, Fault, Memory, NewTransfer, Past, Record, Rejection,
-    Reply, Step, Store, TransferResult,
+    AccountRef, COPY_BUDGET, ChangeOf, Command, Expect, Fault, Memory, NewTransfer, Past, Record,
+    Rejection, Reply, Step, Store, TransferResult,
 };
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::{Kind, LogEntry, LogId};
+
+#[cfg(test)]
+mod tests;
 
 /// A command that a node has applied. A batch of transfers has one line for each transfer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -146,6 +149,9 @@ pub(super) fn replied(
 /// Returns the lines for the commands of `entry` from its `records` alone. These show the outcome of every put, of every command that was
 /// executed under an idempotency key, and of every other command that left a record, unless another command of the entry names the same
 /// object. The outcome of all other commands, such as repetitions, is unknown.
+///
+/// If the entry has copied [`COPY_BUDGET`] bytes of old values, a refused conditional put gets no
+/// reason: it may have been deferred although its condition held.
 pub(crate) fn pair(
     entry: &LogEntry,
     time_ns: u64,
@@ -155,8 +161,13 @@ pub(crate) fn pair(
     let mut stored_replies = BTreeMap::new();
     // The refusal in each record, by the type of its command and its object. A put is identified by its position instead.
     let mut recorded = BTreeMap::new();
+    let mut copied = 0;
     for record in records {
         let (f, object) = match record {
+            Record::KvWas(old) => {
+                copied += old.value.len();
+                continue;
+            }
             Record::Answered(stored) => {
                 stored_replies.insert(stored.key, stored.reply);
                 continue;
@@ -212,6 +223,10 @@ pub(crate) fn pair(
             None if line.f == "put" && line.expect.is_none() => {
                 line.told(Some(Rejection::Deferred))
             }
+            None if line.f == "put" && copied >= COPY_BUDGET => Line {
+                result: Some(false),
+                ..line
+            },
             None if line.f == "put" => {
                 line.told(Some(Rejection::PreconditionFailed { current: None }))
             }
