@@ -23,6 +23,8 @@ use crate::state::memory::live::Live;
 const PROBED_ENTRIES: u64 = 16;
 /// Number of journal bytes for a probe of this search, and for the first turn of a catch-up.
 const PROBED_BYTES: usize = 16 << 10;
+/// Budget of the last turn in one call of a catch-up, in bytes. Other watches wait for the call.
+const TURN_BYTES_MAX: usize = 8 << 20;
 
 /// Changes of a key, the newest first, and the log index after which they are complete.
 pub type KeyLog = (Vec<(Position, KeyChange)>, u64);
@@ -138,31 +140,9 @@ impl View {
         let last = self.core.before_next_mark(&live, revision)?;
         drop(live);
         Ok((
-            (self.approach([after, last], revision)?, is_complete),
+            (self.core.approach([after, last], revision)?, is_complete),
             counter,
         ))
-    }
-
-    /// Raises `after` towards `last`, as long as the changes from `revision` on stay after it. Marks are many thousands of changes apart,
-    /// and each watch that resumes would have to read them.
-    fn approach(&self, [mut after, mut last]: [u64; 2], revision: u64) -> Result<u64, Fault> {
-        while last.saturating_sub(after) > PROBED_ENTRIES {
-            let (middle, mut is_earlier) = (after.midpoint(last), false);
-            let probed = [middle, middle + PROBED_ENTRIES / 2];
-            let read = self
-                .core
-                .follow_keys(probed, PROBED_BYTES, &mut |_, record| {
-                    is_earlier |=
-                        ChangeSummary::of(record).is_some_and(|change| change.revision < revision);
-                });
-            // Entries without changes of keys prove nothing. The result can then be earlier than necessary.
-            if recalled(read)?.is_ok() && is_earlier {
-                after = middle;
-            } else {
-                last = middle;
-            }
-        }
-        Ok(after)
     }
 
     /// Returns the last changes of `key` that the journal has, the newest first. They are at most `limit`, and have at most `bytes_max`
@@ -191,7 +171,7 @@ impl View {
         };
         let mut links = LinkReader::new(core, &range);
         let (mut link, mut end) = (None, LAST);
-        keys.scan(Visited::Present, Caching::Fill, |key| {
+        keys.scan(&range, Visited::Present, Caching::Fill, |key| {
             link = key.present.map(|row| row.meta.modified);
             Ok(false)
         })?;
@@ -242,6 +222,9 @@ impl View {
     /// A scan of the journal pays for the writes to other keys, and the links pay for all keys in
     /// the range. Neither cost is known in advance. Both ways therefore take turns with a budget
     /// that doubles, which costs a small multiple of the cheaper one.
+    ///
+    /// After [`TURN_BYTES_MAX`], the call returns what the scan has found. The scan has done about
+    /// half of the work, so repeated calls stay linear in the length of the journal.
     fn catch_up(&self, range: &KeyRange, after: u64) -> Result<StateChanges, PastError> {
         let At {
             index: last,
@@ -279,7 +262,10 @@ impl View {
                     value,
                 });
             }
-            budget = budget.saturating_mul(2);
+            if budget >= TURN_BYTES_MAX {
+                return Ok(At { index, value });
+            }
+            budget *= 2;
         }
     }
 
@@ -303,11 +289,16 @@ impl View {
             last: keys.index,
         };
         let mut links = LinkReader::new(core, range);
-        keys.scan(Visited::WithPast, Caching::for_past_of(range), |key| {
-            links.cost += STEP_COST + key.present.map_or(0, |row| row.value.len());
-            found.add_key(key, after, &mut links, budget)?;
-            Ok(links.cost <= budget)
-        })?;
+        keys.scan(
+            range,
+            Visited::WithPast,
+            Caching::for_past_of(range),
+            |key| {
+                links.cost += STEP_COST + key.present.map_or(0, |row| row.value.len());
+                found.add_key(key, after, &mut links, budget)?;
+                Ok(links.cost <= budget)
+            },
+        )?;
         Ok((links.cost <= budget).then_some(found))
     }
 
@@ -330,6 +321,30 @@ impl View {
 }
 
 impl Core {
+    /// Raises `after` towards `last`, as long as the changes from `revision` on stay after it. Marks are many thousands of changes apart,
+    /// and each watch that resumes would have to read them.
+    pub(super) fn approach(
+        &self,
+        [mut after, mut last]: [u64; 2],
+        revision: u64,
+    ) -> Result<u64, Fault> {
+        while last.saturating_sub(after) > PROBED_ENTRIES {
+            let (middle, mut is_earlier) = (after.midpoint(last), false);
+            let probed = [middle, middle + PROBED_ENTRIES / 2];
+            let read = self.follow_keys(probed, PROBED_BYTES, &mut |_, record| {
+                is_earlier |=
+                    ChangeSummary::of(record).is_some_and(|change| change.revision < revision);
+            });
+            // Entries without changes of keys prove nothing. The result can then be earlier than necessary.
+            if recalled(read)?.is_ok() && is_earlier {
+                after = middle;
+            } else {
+                last = middle;
+            }
+        }
+        Ok(after)
+    }
+
     /// Returns the log index before the last mark up to `revision`. Without such a mark, uses the first one and returns false.
     pub(super) fn before_mark(&self, live: &Live, revision: u64) -> Result<(u64, bool), Fault> {
         let [first, next] = [0, revision + 1].map(revision_key);

@@ -2,11 +2,12 @@
 //!
 //! A read of the past visits the present keys and those with [anchors](crate::state::db::anchors).
 //! For a key that has changed since then, it follows the links back from the first later anchor, or
-//! else from the present row. Writes to keys that the scan does not reach cost nothing.
+//! else from the present row. If that becomes expensive, [`FirstChanges`] finds closer anchors.
 
 use quorate_machine::{Fault, KeyRange, KvRow, Rejection};
 
-use super::key_snapshot::{KeySnapshot, Visited, VisitedKey};
+use super::first_changes::FirstChanges;
+use super::key_snapshot::{KeySnapshot, STEP_COST, Visited, VisitedKey};
 use super::links::{LinkReader, PastError, Recalled, recalled};
 use super::{At, View};
 use crate::state::archive::rows::after;
@@ -216,14 +217,34 @@ impl<'a> RangeRead<'a> {
         &self,
         mut each: impl FnMut(&mut VisitedKey<'_, '_>, &mut LinkReader<'_>) -> Result<bool, PastError>,
     ) -> Result<(), PastError> {
-        let visited = if self.point.after < self.keys.index {
-            Visited::WithPast
-        } else {
-            Visited::Present
-        };
-        let mut links = LinkReader::new(self.core, self.keys.range);
-        self.keys
-            .scan(visited, self.caching, |key| each(key, &mut links))
+        let (keys, range, caching) = (&self.keys, self.keys.range, self.caching);
+        let mut links = LinkReader::new(self.core, range);
+        if self.point.after >= keys.index {
+            return keys.scan(range, Visited::Present, caching, |key| {
+                each(key, &mut links)
+            });
+        }
+        let mut first = FirstChanges::new(self.point.after, self.point.revision);
+        let mut rest = None;
+        keys.scan(range, Visited::WithPast, caching, |key| {
+            if first.advance(self.core, keys, links.cost)? {
+                rest = Some(KeyRange {
+                    from: key.key.bytes().collect(),
+                    to: range.to.clone(),
+                });
+                return Ok(false);
+            }
+            if key.present.is_none() {
+                links.cost += STEP_COST;
+            }
+            match first.anchors.get(key.key) {
+                Some(anchors) => each(&mut key.with_anchors(anchors), &mut links),
+                None => each(key, &mut links),
+            }
+        })?;
+        let Some(rest) = rest else { return Ok(()) };
+        let visited = Visited::With(&first.anchors);
+        keys.scan(&rest, visited, caching, |key| each(key, &mut links))
     }
 
     /// Does the work of [`View::kv_scan_counted`].

@@ -37,11 +37,13 @@ impl PresentRow<'_> {
 
 /// The keys that a scan visits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Visited {
+pub enum Visited<'a> {
     /// Those that exist. The scan reads no anchors.
     Present,
     /// Also those that were removed.
     WithPast,
+    /// Those that exist or have one of these anchors. The scan reads no other anchors.
+    With(&'a BTreeMap<String, Vec<Anchor>>),
 }
 
 /// A key that a scan has reached.
@@ -52,7 +54,17 @@ pub struct VisitedKey<'a, 'db> {
     stored: Option<&'a mut AnchorCursor<'db>>,
 }
 
-impl VisitedKey<'_, '_> {
+impl<'db> VisitedKey<'_, 'db> {
+    /// Returns the same key with only these `anchors`.
+    pub fn with_anchors<'b>(&'b self, anchors: &'b [Anchor]) -> VisitedKey<'b, 'db> {
+        VisitedKey {
+            key: self.key,
+            present: self.present,
+            recent: anchors,
+            stored: None,
+        }
+    }
+
     /// Returns the first anchor of the key at or after `from`, which must not fall between calls.
     pub fn anchor_from(&mut self, from: Position) -> Result<Option<Anchor>, Fault> {
         let stored = match &mut self.stored {
@@ -176,11 +188,12 @@ impl<'a> KeySnapshot<'a> {
         self.core.db.rows(table, range, Some(&self.tables))
     }
 
-    fn stored_anchors(&self, caching: Caching) -> Result<AnchorCursor<'a>, Fault> {
-        let (from, to) = (
-            anchors::bound(&self.range.from),
-            anchors::bound(&self.range.to),
-        );
+    fn stored_anchors(
+        &self,
+        range: &KeyRange,
+        caching: Caching,
+    ) -> Result<AnchorCursor<'a>, Fault> {
+        let (from, to) = (anchors::bound(&range.from), anchors::bound(&range.to));
         let mut cursor = AnchorCursor {
             db: &self.core.db,
             rows: self.rows(Table::Meta, [&from, &to], caching),
@@ -191,19 +204,21 @@ impl<'a> KeySnapshot<'a> {
         Ok(cursor)
     }
 
-    /// Calls `each` with the keys in byte order, until it returns false. `caching` applies to the
-    /// first rows only.
+    /// Calls `each` with the keys of `range` in byte order, until it returns false. The snapshot
+    /// must cover `range`. `caching` applies to the first rows only.
     pub fn scan(
         &self,
-        visited: Visited,
+        range: &KeyRange,
+        visited: Visited<'_>,
         mut caching: Caching,
         mut each: impl FnMut(&mut VisitedKey<'_, 'a>) -> Result<bool, PastError>,
     ) -> Result<(), PastError> {
-        let (db, range) = (&self.core.db, self.range);
+        let db = &self.core.db;
         let no_anchors = BTreeMap::new();
         let (recent, mut stored) = match visited {
             Visited::Present => (&no_anchors, None),
-            Visited::WithPast => (&*self.anchors, Some(self.stored_anchors(caching)?)),
+            Visited::WithPast => (&*self.anchors, Some(self.stored_anchors(range, caching)?)),
+            Visited::With(anchors) => (anchors, None),
         };
         let mut recent = range.of(recent).peekable();
         let mut cells = range.of(&self.cells).peekable();

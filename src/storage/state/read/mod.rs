@@ -19,6 +19,7 @@
 //! | `retention.rs` | retention limits, periods, and the next truncation |
 
 pub mod changes;
+mod first_changes;
 pub mod key_history;
 pub mod key_ranges;
 mod key_snapshot;

@@ -252,3 +252,64 @@ fn long_scans_do_not_fill_the_block_cache() {
     }
     assert!(cached() < before + (128 << 10), "{before} {}", cached());
 }
+
+#[test]
+fn a_list_before_many_rewrites_costs_about_one_scan_of_the_journal() {
+    let (store, range) = (Measured::new(), KeyRange::prefix("a/"));
+    let keys = Vec::from_iter((0..64).map(|number| format!("a/{number}")));
+    let rewrite = |round| {
+        let value = [round; 4096];
+        store.write(&Vec::from_iter(keys.iter().map(|key| put(key, &value))))
+    };
+    let list = |view: &View, when| {
+        view.kv_list(&range, when, 99, usize::MAX)
+            .unwrap()
+            .unwrap()
+            .value
+    };
+    let points = [When::Index(rewrite(0)), When::Revision(store.revision())];
+    let wanted = list(&store.state.view(), When::Now);
+    for round in 1..=32 {
+        rewrite(round);
+    }
+    for when in points {
+        let cost = store.cost(|view| assert!(list(view, when) == wanted));
+        assert!(cost < 3 * 32 * 64 * 4096, "{cost}");
+    }
+}
+
+#[test]
+fn a_page_of_the_recent_past_skips_the_keys_that_were_removed_before() {
+    let [few, many] = [2000, 10_000].map(|removed| {
+        let store = Measured::new();
+        store.fill("a/", removed);
+        let keys = Vec::from_iter((0..removed).map(|number| format!("a/{number:06}")));
+        for some in keys.chunks(50) {
+            store.write(&Vec::from_iter(some.iter().map(|key| delete(key))));
+        }
+        store.write(&["a/changed", "a/gone", "a/same"].map(|key| put(key, b"1")));
+        let list = |view: &View, when| {
+            let page = view.kv_list(&KeyRange::prefix("a/"), when, 9, usize::MAX);
+            page.unwrap().unwrap().value
+        };
+        let (wanted, revision) = (list(&store.state.view(), When::Now), store.revision());
+        store.write(&[put("a/changed", b"2"), delete("a/gone"), put("a/new", b"")]);
+        store.cost(|view| assert_eq!(list(view, When::Revision(revision)), wanted))
+    });
+    assert!(many < 2 * few, "{few} {many}");
+}
+
+#[test]
+fn a_catch_up_of_a_large_range_through_a_long_journal_comes_in_parts() {
+    let (store, range, value) = (Measured::new(), KeyRange::prefix("a/"), vec![0; 256 << 10]);
+    for number in 0..40 {
+        store.write(&[put(&format!("a/{number}"), &value)]);
+    }
+    let after = store.state.view().index();
+    for _ in 0..80 {
+        store.write(&[put("other", &value)]);
+    }
+    let last = store.write(&[put("a/new", b"")]);
+    store.cost(|view| assert!(view.key_changes_in(&range, after).unwrap().unwrap().index < last));
+    assert!(store.watch_cost(&range, after) < 3 * 80 * (256 << 10));
+}
