@@ -16,6 +16,7 @@
 //! | `key_history.rs` | the changes of a key or a range |
 //! | `key_snapshot.rs`, `links.rs` | the sources of these two: rows with anchors, and linked changes |
 //! | `changes.rs` | changes in the order of the log, for watches and the feed |
+//! | `first_changes.rs` | the first change of each key after a past state |
 //! | `retention.rs` | retention limits, periods, and the next truncation |
 
 pub mod changes;
