@@ -310,7 +310,12 @@ fn a_snapshot_does_not_keep_old_values_on_the_disk() {
         for _ in 0..80 {
             assert!(nodes.put(1, "/v1/kv/k", &[], &value).await.status < 300);
         }
-        nodes.wait_for(|| async { bytes().await > 30e6 }).await;
+        // One truncation must take all values. A second one could free too little for a new snapshot.
+        let written = std::time::Instant::now();
+        let are_old = || written.elapsed() > Duration::from_secs(1);
+        nodes
+            .wait_for(|| async { bytes().await > 30e6 && are_old() })
+            .await;
         set_age(&nodes, "1s").await;
         nodes.wait_for(|| async { bytes().await < 10e6 }).await;
         nodes.end().await;
