@@ -36,6 +36,8 @@ step rules 10 unit-build "names and wording of the source, and the links of the 
   'cargo test --locked --quiet --test tidy'
 step units 300 unit-build "plain cargo test: unit tests, the state machine, the API and the checkers" \
   'cargo test --locked --quiet --no-fail-fast'
+step crashes 60 unit-build "a crash of the state at every point, of which plain cargo test takes a sample" \
+  'QUORATE_ALL_CRASHES=1 cargo test --locked --quiet --lib state::tests::crashes::a_crash_'
 
 step test-tools 60 setup "the tools that only the following steps need, such as a browser" \
   'scripts/setup.sh tests'

@@ -44,7 +44,8 @@ fn crash_at(
     })
 }
 
-/// Crashes at every point of a run whose name begins with `prefix`, one run each.
+/// Crashes at every point of a run whose name begins with `prefix`, one run each. A plain
+/// `cargo test` takes only every fifth point, and the complete test run all of them.
 fn crash_everywhere(
     entries: &[LogEntry],
     tuning: Tuning,
@@ -54,7 +55,8 @@ fn crash_everywhere(
 ) {
     let last = memory(entries).dump();
     let mut seen = std::collections::BTreeSet::new();
-    for at in 0.. {
+    let is_sample = cfg!(debug_assertions) && std::env::var_os("QUORATE_ALL_CRASHES").is_none();
+    for at in (0..).step_by(if is_sample { 5 } else { 1 }) {
         let dir = unsynced_dir();
         let root = dir.path().join("state");
         let names = Arc::default();
