@@ -1,7 +1,9 @@
 //! Connections in HTTP/2, which gRPC needs.
 
 use std::convert::Infallible;
+use std::future::poll_fn;
 use std::sync::{Arc, Weak};
+use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use axum::response::Response;
@@ -20,6 +22,7 @@ use quorate_net::tls::node::Certified;
 use tokio::sync::{Semaphore, watch};
 
 use crate::core::Budget;
+use crate::listener::batched::Batched;
 use crate::listener::limit::ConnectionLimit;
 use crate::listener::stream::{PRESSED, TICK};
 use crate::listener::{ConnectionLimits, Phase};
@@ -199,11 +202,20 @@ pub async fn connection(
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_send_buf_size(SEND_BUFFER)
         .max_header_list_size(u32::try_from(limits.head_len_max).unwrap_or(u32::MAX));
-    let mut serving = std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
+    let stream = Batched::new(stream);
+    let mut serving =
+        std::pin::pin!(builder.serve_connection(TokioIo::new(stream.clone()), service));
     let (mut is_told, mut was_due) = (false, false);
     loop {
+        let ended =
+            poll_fn(
+                |context| match (serving.as_mut().poll(context), stream.poll_send(context)) {
+                    (Poll::Ready(_), _) | (_, Poll::Ready(Err(_))) => Poll::Ready(()),
+                    (Poll::Pending, _) => Poll::Pending,
+                },
+            );
         let is_closing = tokio::select! {
-            _ = serving.as_mut() => return,
+            () = ended => return,
             () = tokio::time::sleep(TICK) => false,
             _ = phase.wait_for(|phase| *phase >= Phase::Closing), if !is_told => true,
         };

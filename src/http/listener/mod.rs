@@ -7,6 +7,7 @@
 //! A node stops in several steps (see [`Phase`]). Clients that use several nodes therefore have time to switch to another node,
 //! and see no failed requests.
 
+mod batched;
 mod http2;
 pub(crate) mod limit;
 mod stream;
