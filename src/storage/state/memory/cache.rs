@@ -160,7 +160,7 @@ impl<V: Clone> BoundedCache<V> {
 }
 
 /// Maximum size of a cached value, in bytes. Of larger values, only the metadata is cached.
-pub const VALUE_BYTES_MAX: usize = 4 << 10;
+pub const VALUE_BYTES_MAX: usize = 16 << 10;
 /// Approximate memory that a row takes in addition to its key and its value, in bytes.
 const ROW_BYTES: usize = size_of::<Entry<Held>>() + 32;
 
