@@ -324,7 +324,7 @@ def errors():
     )):
         kv("txn", **{branch: operations})
     # etcd accepts these, so only Quorate gets them.
-    for body in {"key": b"\xff"}, {"key": b"k" * 1025}, {"key": b"a", "value": b"v" * (2**20 + 1)}:
+    for body in {"key": b"\xff"}, {"key": b"k" * 1025}, {"key": b"a", "value": b"v" * (3 * 2**19 + 1)}:
         judge("/v3/kv/put", body, 3, QUORATE.ask("/v3/kv/put", body).get("code"))
     # etcd overlooks these duplicates, and changes the key twice in one revision.
     for operations in [delete(b"a", range_end=b"\0"), put(b"b")], [nested(success=[put(b"a")]), nested(success=[delete(b"a")])]:
