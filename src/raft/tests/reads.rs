@@ -35,6 +35,10 @@ async fn a_lease_read_becomes_a_leader_read_when_the_lease_is_old() {
     .await;
     let handle = cluster.handle(1).clone();
     let read = tokio::spawn(async move { handle.read(ReadLevel::Lease, soon()).await });
+    // A heartbeat would renew the lease, so the node stays cut off until a later read has failed.
+    let brief = Instant::now() + Duration::from_millis(100);
+    let later = cluster.handle(1).read(ReadLevel::Lease, brief).await;
+    assert!(later.is_err(), "{later:?}");
     // Healed within the lease: nobody else leads yet.
     cluster.net.heal();
     match read.await.unwrap() {
