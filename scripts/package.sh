@@ -67,7 +67,8 @@ notices() {
   while IFS='|' read -r crate licence; do
     read -r name version _ <<<"$crate"
     [[ " ${CRATES[*]} " != *" $name "* ]] || continue
-    folder=$(grep --fixed-strings "/$name-${version#v}/Cargo.toml" "$WORK/manifests")
+    folder=$(grep --fixed-strings "/$name-${version#v}/Cargo.toml" "$WORK/manifests") ||
+      die "$name is neither a foreign crate nor in CRATES of scripts/lib/lib.sh"
     printf '\n==== %s %s: %s ====\n\n' "$name" "${version#v}" "$licence"
     find "${folder%/*}" -maxdepth 2 -type f '(' -iname 'licen[cs]e*' -o -iname 'copyright*' -o -iname 'notice*' ')' -print0 |
       sort --zero-terminated | xargs --null --no-run-if-empty cat
