@@ -242,7 +242,8 @@ signal_node() {
 ready() { curl --silent --fail --max-time 2 --output /dev/null "$(client_url "$1")/readyz"; }
 
 # settled N: whether node N is ready or has ended. In both cases, waiting longer would not help.
-settled() { ! running "$1" || ready "$1"; }
+# A node executes itself again when it starts. It has no arguments meanwhile, so only `stopped` can tell that it has ended.
+settled() { stopped "$1" || ready "$1"; }
 
 wait_ready() {
   wait_until "$READY_SECONDS" settled "$1" || give_up "$1" "was not ready after $READY_SECONDS s"
@@ -309,7 +310,7 @@ up() {
   done
   if [[ -z $is_formed ]]; then
     for node in "${started[@]}"; do
-      running "$node" || give_up "$node" "stopped"
+      ! stopped "$node" || give_up "$node" "stopped"
       flags+=(--member "$(member "$node")")
     done
     "$(binary)" init --endpoint "$(client_url "${started[0]}")" "${flags[@]}" >/dev/null
