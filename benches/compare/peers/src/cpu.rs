@@ -40,10 +40,11 @@ pub(crate) fn add(args: &[String]) -> io::Result<String> {
     let mut readings = VecDeque::new();
     let text = loop {
         let now = Instant::now();
-        readings.push_back((
-            now,
-            servers.iter().map(|&server| ticks(server)).sum::<u64>(),
-        ));
+        let used = servers.iter().map(|&server| ticks(server)).sum::<u64>();
+        // A child that ends during a reading is missing in it, until its parent has its time.
+        if readings.back().is_none_or(|&(_, before)| used >= before) {
+            readings.push_back((now, used));
+        }
         // One reading before the window remains.
         while readings.get(1).is_some_and(|(at, _)| now - *at >= window) {
             readings.pop_front();
