@@ -27,9 +27,9 @@ const PING_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The way in which a client names its user.
 pub enum Login {
-    /// By the certificate of the connection, or not at all.
+    /// The client sends no token. The certificate of its connection can identify it.
     Implicit,
-    /// By a token that does not change, as Quorate has them.
+    /// The client sends a fixed token, such as one of Quorate.
     Token(String),
     /// By a name and a password, for which each connection gets a token.
     Password(AuthenticateRequest),

@@ -40,7 +40,7 @@ const LIGHT_KEYS_MAX: u64 = 1000;
 /// Size that each key in the answer to a transaction counts in addition, in bytes.
 const TXN_ROW_BYTES: usize = 32;
 
-/// What the ranges of the past in one transaction may still read together.
+/// The remaining budget for all ranges of the past in one transaction.
 pub struct Allowance {
     keys: usize,
     bytes: usize,

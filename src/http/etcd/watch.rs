@@ -56,7 +56,7 @@ pub struct Watch {
     _lot: Lot,
 }
 
-/// What a watch has to report.
+/// A report of a watch to its call.
 pub enum Update {
     /// Events, or the cancellation after which the watch must be dropped.
     Response(WatchResponse),

@@ -19,7 +19,7 @@ use crate::streams::{Holder, Lot};
 /// Maximum number of watches in one call.
 const WATCHES_MAX: usize = 10_000;
 
-/// What the call knows of one watch.
+/// The state that the call keeps for one watch.
 struct Known {
     /// Ends the wait for the next update, and thus the watch.
     end: Option<AbortHandle>,

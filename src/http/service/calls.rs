@@ -1,4 +1,4 @@
-//! What the calls on all connections in HTTP/2 share.
+//! The limits and the state that all calls over HTTP/2 share.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

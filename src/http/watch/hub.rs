@@ -116,7 +116,7 @@ pub struct Hub {
     interests: Mutex<BTreeSet<Interest>>,
 }
 
-/// The log index after which a read begins, and what its clients want.
+/// The log index after which a read begins, and the changes that its clients want.
 type ReadKey = (u64, Wanted);
 
 /// The result of a read, once it has ended.
