@@ -28,6 +28,7 @@ pub mod revision;
 pub mod schema;
 #[doc(hidden)]
 pub mod status;
+pub mod sums;
 pub mod tokens;
 pub mod transfers;
 

@@ -1,0 +1,58 @@
+//! Types of the sums over the accounts whose ids share a prefix.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::{schema, text};
+
+/// The sums over the accounts of a ledger whose ids start with a prefix, all at one log index.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct PrefixSums {
+    /// Id of the ledger.
+    #[schema(schema_with = schema::id)]
+    pub ledger: String,
+    /// Asset code, such as `USD`.
+    #[schema(schema_with = schema::asset)]
+    pub asset: String,
+    /// Decimal places of the minor unit.
+    #[schema(maximum = 38)]
+    pub scale: u8,
+    /// Only in answers about the past: false if a later transfer could still count.
+    #[serde(rename = "final", skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::flag, required = false)]
+    pub is_final: Option<bool>,
+    /// The sums for the requested prefix.
+    #[serde(flatten)]
+    pub total: Group,
+}
+
+/// The accounts whose ids start with a prefix.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = AccountGroup)]
+pub struct Group {
+    /// The beginning that the ids share.
+    #[schema(schema_with = schema::id_prefix)]
+    pub prefix: String,
+    /// The number of accounts, including those of `groups`.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::digits)]
+    pub accounts: u64,
+    /// The sum of all debits, in minor units.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::minor_units)]
+    pub debits_posted: u128,
+    /// The sum of all credits, in minor units.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::minor_units)]
+    pub credits_posted: u128,
+    /// The credits minus the debits, in minor units. It can exceed the range of an `i128`.
+    #[schema(schema_with = schema::signed_minor_units)]
+    pub balance: String,
+    /// The balance as a decimal number, such as `12.50`.
+    #[schema(schema_with = schema::display)]
+    pub display: String,
+    /// The longer prefixes that end with the next `:`, sorted. An account without a further `:` is
+    /// in none of them.
+    #[schema(no_recursion)]
+    pub groups: Vec<Group>,
+}
