@@ -18,15 +18,19 @@
 //! | [`refusals`] | the errors for refused transfers |
 //! | [`metadata`] | metadata in requests and responses |
 //! | [`past`] | finds the state at a past moment |
+//! | [`dates`] | the date of a transfer |
+//! | [`spreadsheet`] | the CSV layout for people |
 
 pub mod batch;
 pub mod changes;
+pub mod dates;
 pub mod draft;
 pub mod ledgers;
 pub mod metadata;
 pub mod past;
 pub mod references;
 pub mod refusals;
+pub mod spreadsheet;
 pub mod statement;
 pub mod transactions;
 pub mod transfer_list;

@@ -1,0 +1,156 @@
+//! The CSV layout for people: decimal amounts, the asset, and a column for each name of metadata.
+//!
+//! The header comes before the rows, and a list can be longer than the memory. The node therefore
+//! reads the beginning of a list twice, first for the names. The last column has all other pairs.
+
+use std::collections::BTreeSet;
+
+use quorate_client::api::schema;
+use quorate_interchange::record;
+use quorate_machine::{Fault, decimal};
+use quorate_storage::state::{TransferRow, View};
+
+use crate::core::{Code, Params};
+use crate::ledger::dates::date_of;
+use crate::ledger::metadata::metadata_pairs;
+use crate::ledger::transfer_row::transfer_body;
+use crate::openapi::Operation;
+
+pub const CSV: &str = "text/csv";
+/// The `Content-Type` of an answer in CSV.
+pub const CSV_WITH_HEADER: &str = "text/csv; charset=utf-8; header=present";
+/// Name of the parameter that selects this layout.
+pub const LAYOUT: &str = "layout";
+/// Valid values of that parameter.
+const LAYOUTS: &[&str; 1] = &["spreadsheet"];
+/// Number of rows at the beginning of a list whose names of metadata get columns.
+pub const SURVEYED_ROWS: usize = 10_000;
+/// Maximum number of names with a column.
+const NAMES_MAX: usize = 64;
+
+/// Describes the parameter [`LAYOUT`].
+pub fn describe(operation: Operation) -> Operation {
+    let about = "With `Accept: text/csv`, `spreadsheet` selects the whole list in the layout for \
+        people: decimal amounts, the asset, and a column for each name of metadata.";
+    operation.query(LAYOUT, about, schema::one_of(LAYOUTS))
+}
+
+/// Reads the parameter [`LAYOUT`] of a request whose answer has the type `media`.
+pub fn is_asked(params: &mut Params<'_>, media: &str) -> bool {
+    let layout = params.choice(LAYOUT, Code::InvalidValue, LAYOUTS, [()]);
+    if layout.is_some() && media != CSV {
+        params.wrong(LAYOUT, "a spreadsheet needs the header Accept: text/csv");
+    }
+    layout.is_some()
+}
+
+/// The columns for metadata, which follow the fixed columns of a list.
+#[derive(Clone, Debug, Default)]
+pub struct MetadataColumns {
+    names: BTreeSet<String>,
+}
+
+impl MetadataColumns {
+    /// Gives each name in `metadata` a column, as long as there is room.
+    pub fn add(&mut self, metadata: &str) {
+        for name in metadata_pairs(metadata).into_keys() {
+            if self.names.len() < NAMES_MAX {
+                self.names.insert(name);
+            }
+        }
+    }
+
+    /// Returns the header. Its prefix keeps a name apart from the `fixed` columns.
+    pub fn header(&self, fixed: &[&str]) -> String {
+        let named = self.names.iter().map(|name| format!("metadata.{name}"));
+        let named: Vec<String> = named.collect();
+        let named = named.iter().map(String::as_str);
+        record(fixed.iter().copied().chain(named).chain(["other_metadata"]))
+    }
+
+    /// Returns a row with the `fixed` cells and the values in `metadata`.
+    pub fn row(&self, fixed: &[String], metadata: &str) -> String {
+        let mut pairs = metadata_pairs(metadata);
+        let named = self.names.iter().map(|name| pairs.remove(name));
+        let mut cells: Vec<String> = named.map(Option::unwrap_or_default).collect();
+        cells.push(if pairs.is_empty() {
+            String::new()
+        } else {
+            serde_json::to_string(&pairs).expect("strings are JSON")
+        });
+        record(fixed.iter().chain(&cells).map(String::as_str))
+    }
+}
+
+/// The fixed columns of a list of transfers.
+pub const TRANSFER_COLUMNS: [&str; 13] = [
+    "date",
+    "id",
+    "kind",
+    "status",
+    "debit_account",
+    "credit_account",
+    "amount",
+    "asset",
+    "of",
+    "ledger",
+    "code",
+    "created_at",
+    "created_index",
+];
+
+/// Returns the row of a transfer, with [`TRANSFER_COLUMNS`] and `columns`. Fails if its period file
+/// is missing.
+pub fn transfer_line(
+    view: &View,
+    columns: &MetadataColumns,
+    mut row: TransferRow,
+) -> Result<String, Fault> {
+    if let Some(archived) = row.archived {
+        return Err((*archived).into());
+    }
+    let ledger = row.ledger.as_deref().map(|id| view.ledger(id));
+    // A transfer that was refused for an unknown account has no asset.
+    let ledger = ledger.transpose()?.and_then(|found| found.value);
+    let (amount, asset) = ledger
+        .map(|ledger| (decimal::format(row.amount, ledger.scale), ledger.asset))
+        .unwrap_or_default();
+    let metadata = std::mem::take(&mut row.metadata);
+    let date = date_of(&metadata, row.time_ns).into_owned();
+    let body = transfer_body(row);
+    let cells: [String; TRANSFER_COLUMNS.len()] = [
+        date,
+        body.id,
+        body.kind.as_deref().unwrap_or("transfer").to_owned(),
+        body.status.into_owned(),
+        body.debit_account,
+        body.credit_account,
+        amount,
+        asset,
+        body.of.unwrap_or_default(),
+        body.ledger.unwrap_or_default(),
+        body.code.to_string(),
+        body.created_at,
+        body.created_index.to_string(),
+    ];
+    Ok(columns.row(&cells, &metadata))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_beyond_the_limit_share_the_last_column() {
+        let mut columns = MetadataColumns::default();
+        for number in 0..100 {
+            columns.add(&format!(r#"{{"n{number:02}":""}}"#));
+        }
+        let header = columns.header(&["id"]);
+        assert!(header.starts_with("id,metadata.n00,"), "{header}");
+        assert!(header.ends_with(",metadata.n63,other_metadata\r\n"));
+        let row = columns.row(&["t".to_owned()], r#"{"n00":"=1+1","n99":"x"}"#);
+        let rest = r#""{""n99"":""x""}""#;
+        assert_eq!(row, format!("t,'=1+1{}{rest}\r\n", ",".repeat(NAMES_MAX)));
+    }
+}
