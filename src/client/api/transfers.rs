@@ -78,7 +78,16 @@ pub struct TransferBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::transfer_id, required = false)]
     pub of: Option<String>,
-    /// The amount that a hold still reserves, in minor units.
+    /// The sum of the refunds so far, in minor units. Only in reads of transfers that moved money.
+    #[serde(
+        default,
+        with = "text::option",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schema(schema_with = schema::minor_units, required = false)]
+    pub refunded: Option<u128>,
+    /// The amount that a hold still reserves, in minor units. Together with `refunded`, the amount
+    /// that can still be refunded.
     #[serde(
         default,
         with = "text::option",

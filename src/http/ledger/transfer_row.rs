@@ -27,6 +27,7 @@ pub fn transfer_body(row: TransferRow) -> TransferBody {
         result: None,
         status: status.into(),
         kind: step.and_then(|step| step.step.name()).map(Cow::from),
+        refunded: None,
         remaining: left.map(|left| left.amount),
         expires_at: expires.map(|step| rfc3339(step.ends_ns)),
         of: row.step.and_then(|step| step.of),
