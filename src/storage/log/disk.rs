@@ -7,6 +7,7 @@
 
 use std::fs::OpenOptions;
 use std::io::IoSlice;
+use std::num::NonZeroU64;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -68,6 +69,9 @@ pub trait File: Send + Sync {
 
     /// Returns the length of the file in bytes.
     fn length(&self) -> io::Result<u64>;
+
+    /// Lets the system drop the first `bytes` bytes from its page cache. The content stays.
+    fn evict(&self, _bytes: u64) {}
 }
 
 /// Reserves `bytes` bytes for the new file `file`, and fills it with zeros.
@@ -210,5 +214,14 @@ impl File for RealFile {
 
     fn length(&self) -> io::Result<u64> {
         Ok(self.0.metadata()?.len())
+    }
+
+    fn evict(&self, bytes: u64) {
+        use rustix::fs::{Advice, fadvise};
+        // Without a length, the advice would cover the whole file.
+        if let Some(bytes) = NonZeroU64::new(bytes) {
+            // After a failure, the pages only stay in memory for longer.
+            let _ = fadvise(&self.0, 0, Some(bytes), Advice::DontNeed);
+        }
     }
 }

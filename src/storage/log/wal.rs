@@ -120,9 +120,11 @@ impl<D: Disk> Wal<D> {
         if prepare.is_none() && self.unneeded.is_empty() {
             return None;
         }
+        let previous = self.segments.iter().nth_back(1);
         Some(Chores {
             disk: self.disk.clone(),
             prepare,
+            previous: previous.map(|segment| segment.file.clone()),
             remove: std::mem::take(&mut self.unneeded),
         })
     }
@@ -466,6 +468,8 @@ pub struct Chores<D: Disk> {
     pub disk: D,
     /// The next step in the preparation of the spare file, if it is due.
     pub prepare: Option<Prepare>,
+    /// The segment before the active one.
+    previous: Option<Arc<dyn File>>,
     /// Numbers of the segments to remove, in this order.
     pub remove: Vec<u32>,
 }
@@ -487,6 +491,12 @@ impl<D: Disk> Chores<D> {
         let Some(prepare) = self.prepare else {
             return Ok(None);
         };
+        // A full segment is rarely read again, so the spare gets its share of the page cache. The
+        // log then neither displaces the tables nor needs fresh memory, which is slow to get in a
+        // virtual machine.
+        if let Some(previous) = self.previous {
+            previous.evict(prepare.upto);
+        }
         match prepare.run(&self.disk) {
             Ok(spare) => Ok(Some(Next::Here(spare))),
             Err(error) => {
