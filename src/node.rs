@@ -138,7 +138,13 @@ pub fn raise_open_files(needed: u64) -> anyhow::Result<()> {
 }
 
 fn runtime(name: &str, workers: usize) -> anyhow::Result<Runtime> {
+    /// An idle thread for blocking work ends after this time, which frees its cache in the
+    /// allocator. The threads get their work in turns, so with a longer time, a few requests per
+    /// second would keep all threads of the last burst, and each would collect megabytes.
+    const IDLE_THREAD_MAX: Duration = Duration::from_millis(100);
+
     let mut builder = Builder::new_multi_thread();
+    builder.thread_keep_alive(IDLE_THREAD_MAX);
     builder.enable_all().thread_name(name);
     if workers > 0 {
         builder.worker_threads(workers);
