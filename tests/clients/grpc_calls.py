@@ -275,6 +275,17 @@ class OneNode(Case):
             await ask(channel, "/etcdserverpb.KV/Compact", message(revision(changed)))
             self.assertTrue([base64.b64decode(row["value"]) for row in json.load(unread)["kvs"]] == values)
 
+    async def test_the_parts_of_a_streamed_range_add_up_to_the_range(self):
+        channel = self.connect(options=ANY_LENGTH)
+        for number in range(60):
+            await ask(channel, PUT, message(b"parts/%02d" % number, bytes([number]) * 200_000))
+        for limit in (2, 50, 0):
+            query = message(b"parts/", b"parts0", limit)
+            # This connection refuses messages above 4 MiB.
+            parts = [parse(part)[1][0] async for part in self.connect().unary_stream(RANGE + "Stream")(query, timeout=PATIENCE)]
+            self.assertTrue(parse(b"".join(parts)) == await ask(channel, RANGE, query))
+            self.assertEqual([list(parse(part)) for part in parts[:-1]], [[KEYS]] * (len(parts) - 1))
+
     async def test_a_request_for_progress_needs_no_event_and_no_timer(self):
         channel = self.connect()
         watch = begin(channel, WATCH)

@@ -50,7 +50,7 @@ pub type Messages<T> = BoxStream<'static, Result<T, Status>>;
 /// The kinds of methods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// A call has one response.
+    /// A call has one response, which may come in parts.
     Unary,
     /// The same, but it needs no token.
     Public,

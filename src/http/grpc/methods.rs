@@ -1,5 +1,6 @@
 //! The methods of gRPC by their paths. Each reads its requests, and returns the encoded responses.
 
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use quorate_etcd::shape::Shape;
@@ -10,7 +11,7 @@ use super::call::{Kind, Sender, unavailable};
 use super::frames::{Frames, Reader, Received, encoded, frame, of_read, of_write};
 use super::{recipes, renewals, watch};
 use crate::etcd::method::{ReadMethod, WriteMethod};
-use crate::etcd::range::{FoundRange, PAGE_BYTES};
+use crate::etcd::range::{FoundRange, PAGE_BYTES, Pages};
 use crate::service::spend::paced;
 
 type Serving = BoxFuture<'static, Result<Frames, Status>>;
@@ -20,6 +21,7 @@ pub fn find(path: &str) -> Option<(Kind, Serve)> {
     use Kind::{Public, Stream, Unary};
     Some(match path {
         etcd::KV_RANGE => (Unary, range),
+        etcd::KV_RANGE_STREAM => (Unary, range_stream),
         etcd::KV_PUT => (Unary, write::<etcd::PutRequest>),
         etcd::KV_DELETE_RANGE => (Unary, write::<etcd::DeleteRangeRequest>),
         etcd::KV_TXN => (Unary, |sender, reader| {
@@ -91,8 +93,7 @@ fn read<R: ReadMethod<Response: Message>>(sender: Sender, reader: Reader) -> Ser
     })
 }
 
-/// Serves a range. Messages that follow each other read as one, so each page is encoded as a
-/// response that has only keys.
+/// Serves a range. Messages that follow each other read as one, so the pages share one frame.
 fn range(sender: Sender, reader: Reader) -> Serving {
     Box::pin(async move {
         let request = reader.only::<RangeRequest>().await?;
@@ -105,19 +106,42 @@ fn range(sender: Sender, reader: Reader) -> Serving {
         let Some(pages) = pages else {
             return Ok(first.boxed());
         };
-        let pages = pages.encode(|kvs| {
-            RangeResponse {
-                kvs,
-                ..Default::default()
-            }
-            .encode_to_vec()
-            .into()
-        });
-        let pages = paced(sender.origin.service.budget().clone(), PAGE_BYTES, pages);
-        Ok(first
-            .chain(pages.map_err(|why| unavailable(&why.to_string())))
-            .boxed())
+        let pages = encode_pages(&sender, pages, |page| page.encode_to_vec().into());
+        Ok(first.chain(pages).boxed())
     })
+}
+
+/// Serves a range with one message for each page. The last message has the header and the count.
+fn range_stream(sender: Sender, reader: Reader) -> Serving {
+    fn part(response: RangeResponse) -> Bytes {
+        let range_response = Some(response);
+        frame(&etcd::RangeStreamResponse { range_response }, 0)
+    }
+    Box::pin(async move {
+        let request = reader.only::<RangeRequest>().await?;
+        let encode = |call: &_, FoundRange { message, pages }| {
+            Ok((of_read(&sender, call, part(message))?, pages))
+        };
+        let (last, pages) = sender.read_with(&request.message, encode).await?;
+        let last = stream::iter([Ok(last)]);
+        Ok(match pages {
+            Some(pages) => encode_pages(&sender, pages, part).chain(last).boxed(),
+            None => last.boxed(),
+        })
+    })
+}
+
+/// Encodes each page as a response that has only keys, as fast as the client takes them.
+fn encode_pages(sender: &Sender, pages: Box<Pages>, encode: fn(RangeResponse) -> Bytes) -> Frames {
+    let pages = pages.encode(move |kvs| {
+        encode(RangeResponse {
+            kvs,
+            ..Default::default()
+        })
+    });
+    paced(sender.origin.service.budget().clone(), PAGE_BYTES, pages)
+        .map_err(|why| unavailable(&why.to_string()))
+        .boxed()
 }
 
 fn watches(sender: Sender, reader: Reader) -> Serving {
