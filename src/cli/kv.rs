@@ -4,7 +4,7 @@ use std::io::IsTerminal as _;
 
 use clap::{Args, Subcommand};
 use quorate_client::api::kv::{PutBody, Record, TxnBody};
-use quorate_client::kv::{Condition, Delete, Put, Tag, path};
+use quorate_client::kv::{Condition, Delete, Put, Tag, history_path, path};
 use quorate_client::request::{Ask, Key, Repeat};
 use serde_json::value::RawValue;
 
@@ -168,7 +168,7 @@ impl Once {
 const COLUMNS: &[Column<Record>] = &[
     ("KEY", |row| row.key.clone()),
     ("MOD_INDEX", |row| row.mod_index.to_string()),
-    ("WRITES", |row| row.version.to_string()),
+    ("VERSION", |row| row.version.to_string()),
     ("VALUE", |row| row.encoded().to_owned()),
 ];
 
@@ -207,7 +207,7 @@ impl Kv {
             }
             Kv::Txn { json, once } => txn(global, &json, once).await,
             Kv::Log { key, limit } => {
-                let path = path(&key)?.replacen("/kv/", "/kv-history/", 1);
+                let path = history_path(&key)?;
                 feed::key_log(global, &global.read(&path).param("limit", limit.as_deref())).await
             }
             Kv::Watch {
@@ -298,7 +298,7 @@ async fn put(
     print_record(global.output, &answer, |stored: &PutBody| {
         record_lines(&[
             ("mod_index", stored.mod_index.to_string()),
-            ("writes", stored.version.to_string()),
+            ("version", stored.version.to_string()),
         ])
     });
     Ok(())

@@ -9,6 +9,10 @@ use super::Client;
 use super::answer::{Answer, Error, Page, Read, Written};
 use super::ledgers::Range;
 use super::request::{Ask, Key, Repeat, escaped};
+use super::events::Event;
+use super::pages::Rows;
+use super::time::duration_text;
+use crate::api::events::KeyLog;
 use crate::api::kv::{DeleteBody, PutBody};
 
 pub use crate::api::kv::{Record, Tag};
@@ -157,6 +161,40 @@ impl From<DeleteBody> for Deleted {
     }
 }
 
+/// The last changes of a key.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(from = "KeyLog")]
+#[non_exhaustive]
+pub struct KeyHistory {
+    /// The events `put` and `delete`, the newest first.
+    pub events: Vec<Event>,
+    /// The list has all changes after this log index.
+    pub since: String,
+}
+
+impl From<KeyLog> for KeyHistory {
+    fn from(body: KeyLog) -> KeyHistory {
+        KeyHistory { events: body.events.into_iter().map(Event::from).collect(), since: body.since }
+    }
+}
+
+/// The result that the cluster keeps under an idempotency key.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct StoredReply {
+    /// Log index of the write.
+    #[serde(with = "crate::api::text")]
+    pub written_index: u64,
+    /// The result, whose fields depend on the kind of the write.
+    pub result: serde_json::Value,
+}
+
+/// Returns the API path of the changes of a key.
+#[doc(hidden)]
+pub fn history_path(key: &str) -> Result<String, Error> {
+    Ok(path(key)?.replacen("/kv/", "/kv-history/", 1))
+}
+
 /// Returns the API path of a key.
 ///
 /// # Errors
@@ -177,7 +215,20 @@ impl Client {
     /// See [`Error`].
     pub async fn get(&self, key: &str) -> Result<Option<Read<Value>>, Error> {
         let ask = Ask::read(path(key)?, self.options().level);
-        match self.ask(&ask).await {
+        self.read_value(&ask).await
+    }
+
+    /// Reads a key as it was after the log entry at `index`. Returns `None` if it did not exist then.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn get_at(&self, key: &str, index: u64) -> Result<Option<Read<Value>>, Error> {
+        let ask = Ask::read(path(key)?, self.options().level);
+        self.read_value(&ask.param("at_index", Some(&index.to_string()))).await
+    }
+
+    async fn read_value(&self, ask: &Ask) -> Result<Option<Read<Value>>, Error> {
+        match self.ask(ask).await {
             Ok(answer) => {
                 let value = value(&answer).ok_or_else(|| {
                     Error::Protocol("the value has no ETag or Kv-Version".to_owned())
@@ -204,7 +255,7 @@ impl Client {
     /// # Errors
     /// See [`Client::put`].
     pub async fn put_for(&self, put: &Put, ttl: Duration) -> Result<Written<Stored>, Error> {
-        let ttl = format!("{}ms", ttl.as_millis());
+        let ttl = duration_text(ttl);
         self.write(&put.ask()?.param("ttl", Some(&ttl))).await
     }
 
@@ -221,9 +272,37 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn keys(&self, prefix: &str, range: &Range) -> Result<Read<Page<Record>>, Error> {
-        let prefix = Some(prefix).filter(|prefix| !prefix.is_empty());
-        let ask = Ask::read("/v1/kv", self.options().level).param("prefix", prefix);
-        self.read(&range.of(ask)).await
+        self.read(&range.of(self.keys_ask(prefix))).await
+    }
+
+    /// Lists keys as [`Client::keys`] does, on all pages.
+    pub fn all_keys(&self, prefix: &str) -> Rows<Record> {
+        self.rows(self.keys_ask(prefix))
+    }
+
+    fn keys_ask(&self, prefix: &str) -> Ask {
+        let prefix = (!prefix.is_empty()).then_some(prefix);
+        Ask::read("/v1/kv", self.options().level).param("prefix", prefix)
+    }
+
+    /// Reads the last `limit` changes of a key.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn key_history(&self, key: &str, limit: u32) -> Result<Read<KeyHistory>, Error> {
+        let ask = Ask::read(history_path(key)?, self.options().level);
+        self.read(&ask.param("limit", Some(&limit.to_string()))).await
+    }
+
+    /// Reads the result of the write with this idempotency key. Returns `None` if none is stored,
+    /// which does not rule out a write that is still on its way.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn stored_reply(&self, key: &str) -> Result<Option<Read<StoredReply>>, Error> {
+        let path = format!("/v1/idempotency/{}", escaped(key, ""));
+        let ask = Ask::read(path, self.options().level);
+        self.find(&ask, "idempotency_key_not_found").await
     }
 }
 

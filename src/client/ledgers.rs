@@ -1,4 +1,5 @@
-//! Requests for ledgers, accounts and transfers.
+//! Requests for ledgers, accounts and transfers, with amounts in minor units and one page at a time.
+//! The modules `payments` and `accounts` add decimal amounts, fees, credit limits and whole lists.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -590,6 +591,10 @@ impl TryFrom<TransferBody> for Hold {
     type Error = &'static str;
 
     fn try_from(mut body: TransferBody) -> Result<Hold, Self::Error> {
+        // A payment has `remaining` too.
+        if body.refunded.is_some() {
+            return Err("the transfer is not a hold");
+        }
         Ok(Hold {
             remaining: body.remaining.ok_or("missing field `remaining`")?,
             expires_at: body.expires_at.take(),

@@ -21,10 +21,14 @@
 //!
 //! | module | content |
 //! |---|---|
-//! | [`ledgers`] | ledgers, accounts, transfers, holds and transactions |
-//! | [`kv`], [`lock`] | keys; locks |
+//! | [`payments`] | transfers, holds, captures, refunds and fees, and the search for them |
+//! | [`accounts`] | accounts, credit limits, statements and sums |
+//! | [`ledgers`] | ledgers, changes of metadata, batches with chains, and single pages of lists |
+//! | [`kv`], [`txn`], [`leases`], [`lock`] | keys; their transactions; leases; locks |
 //! | [`events`] | watches of keys, and the feed of the ledger |
 //! | [`cluster`], [`save`] | members and leadership; backups |
+//!
+//! [`Client::ask`] sends any other request of the API, and [`Client::rows`] reads any list.
 //!
 //! Endpoints with `https` need [`Client::encrypted`] and a [`Connector`]. The types of other crates
 //! that occur in signatures are re-exported here.
@@ -57,7 +61,14 @@
 //! to the leader. Items that are hidden from this documentation serve the node and the command
 //! line, and can change with each version.
 
+pub mod accounts;
+mod amount;
 pub mod answer;
+pub mod leases;
+mod pages;
+pub mod payments;
+mod time;
+pub mod txn;
 pub mod api;
 mod attempt;
 mod balancer;
@@ -75,6 +86,10 @@ pub mod session;
 #[cfg(test)]
 mod scenarios;
 
+#[cfg(doctest)]
+#[doc = include_str!("README.md")]
+struct Readme;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -86,6 +101,9 @@ pub use pool::{Content, Pool, SendError, authority, refuse_password, url};
 pub use request as ask;
 pub use request::{Ask, Key, Repeat};
 pub use session::Session;
+pub use amount::{Amount, Quantity};
+pub use pages::Rows;
+pub use time::{AsOf, Time};
 pub use {answer as error, cluster as members, ledgers as transfers};
 
 use balancer::Balancer;

@@ -7,18 +7,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde::Deserialize as _;
-use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::answer::{Error, Page, Read};
-use super::kv::{Condition, Put, Record, Stored, Tag, path};
+use super::kv::{Condition, Put, Record, Tag, path};
 use super::ledgers::Range;
-use super::request::{Ask, Key, Repeat};
+use super::request::Ask;
 use super::{Client, Level};
 use crate::api::events::KeyState;
-use crate::api::kv::LeaseBody;
 
 /// Pause before a failed request is sent again.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -54,21 +52,12 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn campaign(&self, name: &str, value: Bytes, ttl: Duration) -> Result<Lock, Error> {
-        let (sent, body) = (
-            Instant::now(),
-            json!({ "ttl": format!("{}ms", ttl.as_millis()) }),
-        );
-        let grant = Ask::post("/v1/leases", &body, Repeat::ByKey(Key::make()));
-        let lease = self
-            .for_lease(ttl)
-            .write::<LeaseBody>(&grant)
-            .await?
-            .value
-            .id;
+let sent = Instant::now();
+let lease = self.for_lease(ttl).create_lease(ttl).await?.value.id;
         let prefix = format!("{name}/");
         let put = Put::new(format!("{prefix}{lease:x}"), value).only_if(Condition::Absent);
-        let ask = put.ask()?.param("lease", Some(&lease.to_string()));
-        let created = self.for_lease(ttl).write::<Stored>(&ask).await?.value.tag;
+let stored = self.for_lease(ttl).put_with_lease(&put, lease).await?;
+let created = stored.value.tag;
         let (confirmed, valid) = watch::channel(sent + ttl);
         let renewing = tokio::spawn(renew(
             self.for_lease(ttl),
@@ -159,17 +148,12 @@ async fn renew(
     ttl: Duration,
     confirmed: watch::Sender<Instant>,
 ) {
-    let ask = Ask::post(
-        format!("/v1/leases/{lease}/renew"),
-        &json!({}),
-        Repeat::ById,
-    );
     loop {
         let due = *confirmed.borrow() - ttl * 2 / 3;
         sleep_until(due).await;
         // The lease counts from a moment between sending and the answer, so only the time of sending is safe.
         let sent = Instant::now();
-        match timeout(ttl / 3, client.ask(&ask)).await {
+        match timeout(ttl / 3, client.renew_lease(lease)).await {
             Ok(Ok(_)) => confirmed.send_modify(|until| *until = sent + ttl),
             Ok(Err(Error::Rejection(refused))) if refused.problem.code == "lease_not_found" => {
                 return;
@@ -271,14 +255,10 @@ impl Lock {
     /// See [`Error`]. A rejection with the code `lease_not_found` means that the lock was lost before. So does
     /// [`Error::Invalid`], if only the key was deleted.
     pub async fn release(self) -> Result<(), Error> {
-        let ask = Ask::delete(
-            format!("/v1/leases/{}", self.lease),
-            Repeat::ByKey(Key::make()),
-        );
         let key = self.key();
         let time = self.client.options.attempt.min(self.ttl / 12);
         let was_deleted = self.client.lacks(&key, &self.created, time).await;
-        self.client.ask(&ask).await?;
+        self.client.revoke_lease(self.lease).await?;
         if was_deleted { Err(gone(&key)) } else { Ok(()) }
     }
 }

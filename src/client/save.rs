@@ -36,13 +36,13 @@ impl Client {
         self.download(&backup_ask(self.options.level)).await
     }
 
-    /// Sends a request for a backup.
+    /// Sends a request for a backup or another file.
     #[doc(hidden)]
     pub async fn download(&self, ask: &Ask) -> Result<Download, Error> {
         let (response, asked, _) = self.call(ask, true).await?;
         let index = parsed(response.headers(), "quorate-index");
         let Content::Stream(body) = response.into_body() else {
-            return Err(Error::Protocol("it is not a backup".to_owned()));
+            return Err(Error::Protocol("it is not a file".to_owned()));
         };
         Ok(Download {
             asked,
@@ -81,7 +81,7 @@ impl Download {
 
     fn broken(&self, why: &str) -> Error {
         Error::Unavailable(Box::new(Unavailable {
-            why: format!("the backup from {} is incomplete: {why}", url(&self.asked)),
+            why: format!("the download from {} is incomplete: {why}", url(&self.asked)),
             problem: None,
             attempts: 1,
         }))

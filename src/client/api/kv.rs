@@ -199,7 +199,6 @@ pub struct TxnBody {
 /// The result of an operation.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[doc(hidden)]
 pub enum OpResult {
     /// The new `mod_index` of the key.
     ModIndex(String),

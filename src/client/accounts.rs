@@ -1,0 +1,237 @@
+//! Opens accounts, sets their credit limits, and reads their balances and sums.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::Client;
+use super::amount::Amount;
+use super::answer::{Created, Error, Read, Written};
+use super::ledgers::{Account, Ledger, Limits, StatementLine, TrialBalance, path};
+use super::pages::Rows;
+use super::request::{Ask, Key, Repeat};
+use super::time::{AsOf, Time};
+use crate::api::ledgers::AccountBody;
+pub use crate::api::sums::{Group, PrefixSums};
+
+/// An account to be opened.
+#[derive(Clone, Debug, Serialize)]
+#[must_use]
+pub struct AccountTerms {
+    id: String,
+    ledger: String,
+    code: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    credit_limit: Option<Amount>,
+    limits: Limits,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    metadata: BTreeMap<String, String>,
+}
+
+impl AccountTerms {
+    /// Describes an account without limits.
+    pub fn new(id: &str, ledger: &str) -> AccountTerms {
+        AccountTerms { id: id.to_owned(), ledger: ledger.to_owned(), code: 0, credit_limit: None, limits: Limits::default(), metadata: BTreeMap::new() }
+    }
+
+    /// Builds the request to open this account, with a new idempotency key.
+    pub fn ask(&self) -> Ask {
+        Ask::post("/v1/accounts", self, Repeat::ByKey(Key::make()))
+    }
+
+    /// Sets the balance limits.
+    pub fn limits(mut self, limits: Limits) -> AccountTerms {
+        self.limits = limits;
+        self
+    }
+
+    /// Lets the balance go below zero by at most `amount`, holds included.
+    pub fn credit_limit(mut self, amount: Amount) -> AccountTerms {
+        self.credit_limit = Some(amount);
+        self
+    }
+
+    /// Sets a number that the caller chooses.
+    pub fn code(mut self, code: u32) -> AccountTerms {
+        self.code = code;
+        self
+    }
+
+    /// Adds a name and a value to the metadata.
+    pub fn metadata(mut self, name: &str, value: &str) -> AccountTerms {
+        self.metadata.insert(name.to_owned(), value.to_owned());
+        self
+    }
+}
+
+/// An account with all its fields. Amounts are in minor units, and are text if they can be negative.
+/// A read of the past has none of the fields that depend on holds.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(from = "AccountBody")]
+#[non_exhaustive]
+pub struct AccountState {
+    /// The account, with its balance.
+    pub account: Account,
+    /// The present metadata.
+    pub metadata: BTreeMap<String, String>,
+    /// Set if the account is closed now.
+    pub closed: bool,
+    /// Debits that open holds reserve.
+    pub debits_pending: Option<u128>,
+    /// Credits that open holds reserve.
+    pub credits_pending: Option<u128>,
+    /// The balance without the money that is held.
+    pub available: Option<String>,
+    /// The amount by which the balance may go below zero.
+    pub credit_limit: Option<u128>,
+    /// `available` plus the credit limit, if there is one.
+    pub spendable: Option<String>,
+    /// Only in a read of the past: false if a later transfer could still count.
+    pub is_final: Option<bool>,
+}
+
+impl From<AccountBody> for AccountState {
+    fn from(body: AccountBody) -> AccountState {
+        AccountState {
+            account: body.posted,
+metadata: body.metadata,
+closed: body.closed,
+debits_pending: body.debits_pending,
+credits_pending: body.credits_pending,
+available: body.available,
+credit_limit: body.credit_limit,
+spendable: body.spendable,
+is_final: body.is_final,
+        }
+    }
+}
+
+/// A trial balance at a past moment.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct PastTrialBalance {
+    /// The sums at that moment.
+    #[serde(flatten)]
+    pub trial: TrialBalance,
+    /// False if a later transfer could still count.
+    #[serde(rename = "final", default)]
+    pub is_final: bool,
+}
+
+/// A search for accounts. The default finds all of them.
+#[derive(Clone, Debug, Default)]
+#[must_use]
+pub struct AccountQuery {
+    ledger: Option<String>,
+    prefix: Option<String>,
+    code: Option<u32>,
+    metadata: BTreeMap<String, String>,
+    as_of: AsOf,
+}
+
+impl AccountQuery {
+    /// Only accounts of this ledger.
+    pub fn ledger(mut self, id: &str) -> AccountQuery {
+        self.ledger = Some(id.to_owned());
+        self
+    }
+
+    /// Only accounts whose ids begin with this text.
+    pub fn prefix(mut self, prefix: &str) -> AccountQuery {
+        self.prefix = Some(prefix.to_owned());
+        self
+    }
+
+    /// Only accounts with this code.
+    pub fn code(mut self, code: u32) -> AccountQuery {
+        self.code = Some(code);
+        self
+    }
+
+    /// Only accounts with this metadata. Several pairs narrow the result.
+    pub fn metadata(mut self, name: &str, value: &str) -> AccountQuery {
+        self.metadata.insert(name.to_owned(), value.to_owned());
+        self
+    }
+
+    /// Shows past balances.
+    pub fn as_of(mut self, as_of: AsOf) -> AccountQuery {
+        self.as_of = as_of;
+        self
+    }
+}
+
+impl Client {
+    /// Opens an account, or finds the existing one with the same fields.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn open_account(&self, terms: &AccountTerms) -> Result<Written<Created<AccountState>>, Error> {
+        self.write(&terms.ask()).await
+    }
+
+    /// Changes the credit limit of an account that has exactly one of the two balance limits.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn set_credit_limit(&self, id: &str, limit: &Amount) -> Result<Written<AccountState>, Error> {
+        let (body, repeat) = (json!({ "credit_limit": limit }), Repeat::ByKey(Key::make()));
+        self.write(&Ask::patch(path("accounts", id, ""), &body, repeat)).await
+    }
+
+    /// Reads an account with all its fields. Returns `None` if the account does not exist.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn account_state(&self, id: &str) -> Result<Option<Read<AccountState>>, Error> {
+        let ask = Ask::read(path("accounts", id, ""), self.options().level);
+        self.find(&ask, "account_not_found").await
+    }
+
+    /// Lists the accounts that match `query`.
+    pub fn find_accounts(&self, query: &AccountQuery) -> Rows<AccountState> {
+        let ask = Ask::read("/v1/accounts", self.options().level)
+            .param("ledger", query.ledger.as_deref())
+            .param("prefix", query.prefix.as_deref())
+            .param("code", query.code.map(|code| code.to_string()).as_deref())
+            .metadata(&query.metadata);
+        self.rows(query.as_of.of(ask))
+    }
+
+    /// Lists all ledgers in the order of their ids.
+    pub fn all_ledgers(&self) -> Rows<Ledger> {
+        self.rows(Ask::read("/v1/ledgers", self.options().level))
+    }
+
+    /// Lists the statement of an account, from the time `from` until right before the time `to`.
+    pub fn statement_lines(&self, account: &str, from: Option<Time>, to: Option<Time>) -> Rows<StatementLine> {
+        let path = path("accounts", account, "/statement");
+        let ask = Ask::read(path, self.options().level)
+            .param("from", from.map(|time| time.0).as_deref())
+            .param("to", to.map(|time| time.0).as_deref());
+        self.rows(ask)
+    }
+
+    /// Adds up the accounts whose ids begin with `prefix`, with `depth` levels of groups. Returns
+    /// `None` if the ledger does not exist.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn sums(&self, ledger: &str, prefix: &str, depth: u8, as_of: &AsOf) -> Result<Option<Read<PrefixSums>>, Error> {
+        let ask = Ask::read(path("ledgers", ledger, "/sums"), self.options().level)
+            .param("prefix", (!prefix.is_empty()).then_some(prefix))
+            .param("depth", Some(&depth.to_string()));
+        self.find(&as_of.of(ask), "ledger_not_found").await
+    }
+
+    /// Reads the trial balance at a past moment. Returns `None` if the ledger does not exist.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn trial_balance_at(&self, ledger: &str, as_of: &AsOf) -> Result<Option<Read<PastTrialBalance>>, Error> {
+        let path = path("ledgers", ledger, "/trial-balance");
+        let ask = Ask::read(path, self.options().level);
+        self.find(&as_of.of(ask), "ledger_not_found").await
+    }
+}

@@ -1,0 +1,65 @@
+//! Converts the times and durations of the standard library to those of the API, and back.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use quorate_machine::calendar::{parse_time, rfc3339};
+use quorate_machine::units::nanos;
+
+use super::request::Ask;
+
+/// A time in a request: a [`SystemTime`], a text in the format of RFC 3339, or a day such as
+/// `"2026-02-01"`, which stands for its beginning in UTC. The node checks a text.
+#[derive(Clone, Debug)]
+pub struct Time(pub(super) String);
+
+impl From<SystemTime> for Time {
+    fn from(time: SystemTime) -> Time {
+        // No log time is before 1970, so all earlier times select the same transfers.
+        Time(rfc3339(time.duration_since(UNIX_EPOCH).map_or(0, nanos)))
+    }
+}
+
+impl From<&str> for Time {
+    fn from(text: &str) -> Time {
+        Time(text.to_owned())
+    }
+}
+
+/// The transfers that balances include.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub enum AsOf {
+    /// All transfers.
+    #[default]
+    Now,
+    /// Those that were posted before this time.
+    Before(Time),
+    /// Those up to and including the log entry at this index.
+    Index(u64),
+    /// Those whose date is before this day (`YYYY-MM-DD`). The date of a transfer is its metadata
+    /// `date`, or else the day of posting.
+    DatedBefore(String),
+}
+
+impl AsOf {
+    /// Adds the parameters for this moment to the request `ask`.
+    pub fn of(&self, ask: Ask) -> Ask {
+        match self {
+            AsOf::Now => ask,
+            AsOf::Before(time) => ask.param("at", Some(&time.0)),
+            AsOf::Index(index) => ask.param("at_index", Some(&index.to_string())),
+            AsOf::DatedBefore(day) => ask.param("at", Some(day)).param("by", Some("date")),
+        }
+    }
+}
+
+/// Parses a time of a response.
+pub(super) fn system_time(text: &str) -> Result<SystemTime, String> {
+    let since = parse_time(text).ok_or_else(|| format!("{text:?} is not a time"))?;
+    Ok(UNIX_EPOCH + Duration::from_nanos(since))
+}
+
+/// Formats a duration for a request.
+pub(super) fn duration_text(duration: Duration) -> String {
+    format!("{}ms", duration.as_millis())
+}
