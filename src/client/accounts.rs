@@ -32,7 +32,14 @@ pub struct AccountTerms {
 impl AccountTerms {
     /// Describes an account without limits.
     pub fn new(id: &str, ledger: &str) -> AccountTerms {
-        AccountTerms { id: id.to_owned(), ledger: ledger.to_owned(), code: 0, credit_limit: None, limits: Limits::default(), metadata: BTreeMap::new() }
+        AccountTerms {
+            id: id.to_owned(),
+            ledger: ledger.to_owned(),
+            code: 0,
+            credit_limit: None,
+            limits: Limits::default(),
+            metadata: BTreeMap::new(),
+        }
     }
 
     /// Builds the request to open this account, with a new idempotency key.
@@ -83,10 +90,6 @@ pub struct AccountState {
     pub credits_pending: Option<u128>,
     /// The balance without the money that is held.
     pub available: Option<String>,
-    /// The amount by which the balance may go below zero.
-    pub credit_limit: Option<u128>,
-    /// `available` plus the credit limit, if there is one.
-    pub spendable: Option<String>,
     /// Only in a read of the past: false if a later transfer could still count.
     pub is_final: Option<bool>,
 }
@@ -95,14 +98,12 @@ impl From<AccountBody> for AccountState {
     fn from(body: AccountBody) -> AccountState {
         AccountState {
             account: body.posted,
-metadata: body.metadata,
-closed: body.closed,
-debits_pending: body.debits_pending,
-credits_pending: body.credits_pending,
-available: body.available,
-credit_limit: body.credit_limit,
-spendable: body.spendable,
-is_final: body.is_final,
+            metadata: body.metadata,
+            closed: body.closed,
+            debits_pending: body.debits_pending,
+            credits_pending: body.credits_pending,
+            available: body.available,
+            is_final: body.is_final,
         }
     }
 }
@@ -167,7 +168,10 @@ impl Client {
     ///
     /// # Errors
     /// See [`Error`].
-    pub async fn open_account(&self, terms: &AccountTerms) -> Result<Written<Created<AccountState>>, Error> {
+    pub async fn open_account(
+        &self,
+        terms: &AccountTerms,
+    ) -> Result<Written<Created<AccountState>>, Error> {
         self.write(&terms.ask()).await
     }
 
@@ -175,9 +179,14 @@ impl Client {
     ///
     /// # Errors
     /// See [`Error`].
-    pub async fn set_credit_limit(&self, id: &str, limit: &Amount) -> Result<Written<AccountState>, Error> {
+    pub async fn set_credit_limit(
+        &self,
+        id: &str,
+        limit: &Amount,
+    ) -> Result<Written<AccountState>, Error> {
         let (body, repeat) = (json!({ "credit_limit": limit }), Repeat::ByKey(Key::make()));
-        self.write(&Ask::patch(path("accounts", id, ""), &body, repeat)).await
+        self.write(&Ask::patch(path("accounts", id, ""), &body, repeat))
+            .await
     }
 
     /// Reads an account with all its fields. Returns `None` if the account does not exist.
@@ -205,7 +214,12 @@ impl Client {
     }
 
     /// Lists the statement of an account, from the time `from` until right before the time `to`.
-    pub fn statement_lines(&self, account: &str, from: Option<Time>, to: Option<Time>) -> Rows<StatementLine> {
+    pub fn statement_lines(
+        &self,
+        account: &str,
+        from: Option<Time>,
+        to: Option<Time>,
+    ) -> Rows<StatementLine> {
         let path = path("accounts", account, "/statement");
         let ask = Ask::read(path, self.options().level)
             .param("from", from.map(|time| time.0).as_deref())
@@ -218,7 +232,13 @@ impl Client {
     ///
     /// # Errors
     /// See [`Error`].
-    pub async fn sums(&self, ledger: &str, prefix: &str, depth: u8, as_of: &AsOf) -> Result<Option<Read<PrefixSums>>, Error> {
+    pub async fn sums(
+        &self,
+        ledger: &str,
+        prefix: &str,
+        depth: u8,
+        as_of: &AsOf,
+    ) -> Result<Option<Read<PrefixSums>>, Error> {
         let ask = Ask::read(path("ledgers", ledger, "/sums"), self.options().level)
             .param("prefix", (!prefix.is_empty()).then_some(prefix))
             .param("depth", Some(&depth.to_string()));
@@ -229,7 +249,11 @@ impl Client {
     ///
     /// # Errors
     /// See [`Error`].
-    pub async fn trial_balance_at(&self, ledger: &str, as_of: &AsOf) -> Result<Option<Read<PastTrialBalance>>, Error> {
+    pub async fn trial_balance_at(
+        &self,
+        ledger: &str,
+        as_of: &AsOf,
+    ) -> Result<Option<Read<PastTrialBalance>>, Error> {
         let path = path("ledgers", ledger, "/trial-balance");
         let ask = Ask::read(path, self.options().level);
         self.find(&as_of.of(ask), "ledger_not_found").await

@@ -7,10 +7,10 @@ use serde::Deserialize;
 
 use super::Client;
 use super::answer::{Answer, Error, Page, Read, Written};
-use super::ledgers::Range;
-use super::request::{Ask, Key, Repeat, escaped};
 use super::events::Event;
+use super::ledgers::Range;
 use super::pages::Rows;
+use super::request::{Ask, Key, Repeat, escaped};
 use super::time::duration_text;
 use crate::api::events::KeyLog;
 use crate::api::kv::{DeleteBody, PutBody};
@@ -174,7 +174,10 @@ pub struct KeyHistory {
 
 impl From<KeyLog> for KeyHistory {
     fn from(body: KeyLog) -> KeyHistory {
-        KeyHistory { events: body.events.into_iter().map(Event::from).collect(), since: body.since }
+        KeyHistory {
+            events: body.events.into_iter().map(Event::from).collect(),
+            since: body.since,
+        }
     }
 }
 
@@ -224,7 +227,8 @@ impl Client {
     /// See [`Error`].
     pub async fn get_at(&self, key: &str, index: u64) -> Result<Option<Read<Value>>, Error> {
         let ask = Ask::read(path(key)?, self.options().level);
-        self.read_value(&ask.param("at_index", Some(&index.to_string()))).await
+        self.read_value(&ask.param("at_index", Some(&index.to_string())))
+            .await
     }
 
     async fn read_value(&self, ask: &Ask) -> Result<Option<Read<Value>>, Error> {
@@ -291,7 +295,8 @@ impl Client {
     /// See [`Error`].
     pub async fn key_history(&self, key: &str, limit: u32) -> Result<Read<KeyHistory>, Error> {
         let ask = Ask::read(history_path(key)?, self.options().level);
-        self.read(&ask.param("limit", Some(&limit.to_string()))).await
+        self.read(&ask.param("limit", Some(&limit.to_string())))
+            .await
     }
 
     /// Reads the result of the write with this idempotency key. Returns `None` if none is stored,

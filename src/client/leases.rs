@@ -48,7 +48,8 @@ impl Client {
     /// See [`Error`].
     pub async fn create_lease(&self, ttl: Duration) -> Result<Written<Lease>, Error> {
         let body = json!({ "ttl": duration_text(ttl) });
-        self.write(&Ask::post("/v1/leases", &body, Repeat::ByKey(Key::make()))).await
+        self.write(&Ask::post("/v1/leases", &body, Repeat::ByKey(Key::make())))
+            .await
     }
 
     /// Writes the value of a key, which is removed when the lease ends.
@@ -56,7 +57,8 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn put_with_lease(&self, put: &Put, lease: u64) -> Result<Written<Stored>, Error> {
-        self.write(&put.ask()?.param("lease", Some(&lease.to_string()))).await
+        self.write(&put.ask()?.param("lease", Some(&lease.to_string())))
+            .await
     }
 
     /// Reads a lease with its keys. Returns `None` if the lease has ended.

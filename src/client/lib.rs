@@ -64,11 +64,6 @@
 pub mod accounts;
 mod amount;
 pub mod answer;
-pub mod leases;
-mod pages;
-pub mod payments;
-mod time;
-pub mod txn;
 pub mod api;
 mod attempt;
 mod balancer;
@@ -76,12 +71,17 @@ mod call;
 pub mod cluster;
 pub mod events;
 pub mod kv;
+pub mod leases;
 pub mod ledgers;
 pub mod lock;
+mod pages;
+pub mod payments;
 mod pool;
 pub mod request;
 pub mod save;
 pub mod session;
+mod time;
+pub mod txn;
 
 #[cfg(test)]
 mod scenarios;
@@ -93,7 +93,9 @@ struct Readme;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use amount::{Amount, Quantity};
 pub use answer::{Answer, Error, Page, Problem, Read, Rejection, Unavailable, Unknown, Written};
+pub use pages::Rows;
 #[doc(hidden)]
 pub use pool::open;
 pub use pool::{Content, Pool, SendError, authority, refuse_password, url};
@@ -101,8 +103,6 @@ pub use pool::{Content, Pool, SendError, authority, refuse_password, url};
 pub use request as ask;
 pub use request::{Ask, Key, Repeat};
 pub use session::Session;
-pub use amount::{Amount, Quantity};
-pub use pages::Rows;
 pub use time::{AsOf, Time};
 pub use {answer as error, cluster as members, ledgers as transfers};
 

@@ -52,12 +52,12 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn campaign(&self, name: &str, value: Bytes, ttl: Duration) -> Result<Lock, Error> {
-let sent = Instant::now();
-let lease = self.for_lease(ttl).create_lease(ttl).await?.value.id;
+        let sent = Instant::now();
+        let lease = self.for_lease(ttl).create_lease(ttl).await?.value.id;
         let prefix = format!("{name}/");
         let put = Put::new(format!("{prefix}{lease:x}"), value).only_if(Condition::Absent);
-let stored = self.for_lease(ttl).put_with_lease(&put, lease).await?;
-let created = stored.value.tag;
+        let stored = self.for_lease(ttl).put_with_lease(&put, lease).await?;
+        let created = stored.value.tag;
         let (confirmed, valid) = watch::channel(sent + ttl);
         let renewing = tokio::spawn(renew(
             self.for_lease(ttl),

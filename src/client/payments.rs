@@ -57,13 +57,26 @@ pub struct Movement {
 #[derive(Clone, Debug, Serialize)]
 #[serde(untagged)]
 enum Parties {
-    Named { debit_account: String, credit_account: String },
-    OfEarlier { of: String },
+    Named {
+        debit_account: String,
+        credit_account: String,
+    },
+    OfEarlier {
+        of: String,
+    },
 }
 
 impl Movement {
     fn new(kind: Option<TransferKind>, parties: Parties) -> Movement {
-        Movement { kind, parties, quantity: None, code: 0, keep: false, expires_in: None, fee: None }
+        Movement {
+            kind,
+            parties,
+            quantity: None,
+            code: 0,
+            keep: false,
+            expires_in: None,
+            fee: None,
+        }
     }
 
     fn of_earlier(kind: TransferKind, of: &str) -> Movement {
@@ -72,13 +85,22 @@ impl Movement {
 
     /// Moves money from the account `debit` to the account `credit`.
     pub fn transfer(debit: &str, credit: &str, quantity: impl Into<Quantity>) -> Movement {
-        let parties = Parties::Named { debit_account: debit.to_owned(), credit_account: credit.to_owned() };
-        Movement { quantity: Some(quantity.into()), ..Movement::new(None, parties) }
+        let parties = Parties::Named {
+            debit_account: debit.to_owned(),
+            credit_account: credit.to_owned(),
+        };
+        Movement {
+            quantity: Some(quantity.into()),
+            ..Movement::new(None, parties)
+        }
     }
 
     /// Reserves money of the account `debit` for the account `credit`.
     pub fn hold(debit: &str, credit: &str, quantity: impl Into<Quantity>) -> Movement {
-        Movement { kind: Some(TransferKind::Hold), ..Movement::transfer(debit, credit, quantity) }
+        Movement {
+            kind: Some(TransferKind::Hold),
+            ..Movement::transfer(debit, credit, quantity)
+        }
     }
 
     /// Moves all money that the hold `of` still reserves.
@@ -153,7 +175,12 @@ pub enum Remainder {
 impl Fee {
     /// Creates a fee that `account` receives. It still needs an amount or a share.
     pub fn to(account: &str) -> Fee {
-        Fee { account: account.to_owned(), amount: None, share: None, remainder: None }
+        Fee {
+            account: account.to_owned(),
+            amount: None,
+            share: None,
+            remainder: None,
+        }
     }
 
     /// Sets the fixed part.
@@ -198,7 +225,11 @@ struct Single<'a> {
 impl NewPayment {
     /// Creates a payment. Because of `id`, which the caller chooses, it can be repeated safely.
     pub fn new(id: &str, movement: Movement) -> NewPayment {
-        NewPayment { id: id.to_owned(), metadata: BTreeMap::new(), postings: vec![movement] }
+        NewPayment {
+            id: id.to_owned(),
+            metadata: BTreeMap::new(),
+            postings: vec![movement],
+        }
     }
 
     /// Adds a posting.
@@ -230,7 +261,11 @@ impl NewPayment {
     /// Only a single transfer can refer to all postings of an earlier transaction.
     fn single(&self) -> Option<Single<'_>> {
         match self.postings.as_slice() {
-            [movement] if movement.fee.is_none() => Some(Single { id: &self.id, movement, metadata: &self.metadata }),
+            [movement] if movement.fee.is_none() => Some(Single {
+                id: &self.id,
+                movement,
+                metadata: &self.metadata,
+            }),
             _ => None,
         }
     }
@@ -250,7 +285,9 @@ impl TryFrom<PostedBody> for Payment {
 
     fn try_from(body: PostedBody) -> Result<Payment, String> {
         let postings = postings_of(body).into_iter().map(TransferState::try_from);
-        Ok(Payment { postings: postings.collect::<Result<_, _>>()? })
+        Ok(Payment {
+            postings: postings.collect::<Result<_, _>>()?,
+        })
     }
 }
 
@@ -354,7 +391,9 @@ impl TransferQuery {
 
     /// Only transfers with this metadata. Several pairs narrow the result.
     pub fn metadata(mut self, name: &str, value: &str) -> TransferQuery {
-        self.filter.metadata.insert(name.to_owned(), value.to_owned());
+        self.filter
+            .metadata
+            .insert(name.to_owned(), value.to_owned());
         self
     }
 
@@ -420,9 +459,12 @@ impl Client {
         struct Body<'a> {
             transactions: &'a [NewPayment],
         }
-        let body = Body { transactions: payments };
+        let body = Body {
+            transactions: payments,
+        };
         let repeat = Repeat::ByKey(Key::make());
-        self.write(&Ask::post("/v1/transactions/batch", &body, repeat)).await
+        self.write(&Ask::post("/v1/transactions/batch", &body, repeat))
+            .await
     }
 
     /// Reads a payment with all its postings. Returns `None` if no payment has this id.
@@ -437,7 +479,10 @@ impl Client {
     /// Lists the hold, captures, void, refunds and fees that belong together, the oldest first.
     /// `id` can name any of them.
     pub fn steps(&self, id: &str) -> Rows<TransferState> {
-        self.rows(Ask::read(path("transfers", id, "/steps"), self.options().level))
+        self.rows(Ask::read(
+            path("transfers", id, "/steps"),
+            self.options().level,
+        ))
     }
 
     /// Lists the transfers that match `query`.

@@ -81,7 +81,10 @@ impl Download {
 
     fn broken(&self, why: &str) -> Error {
         Error::Unavailable(Box::new(Unavailable {
-            why: format!("the download from {} is incomplete: {why}", url(&self.asked)),
+            why: format!(
+                "the download from {} is incomplete: {why}",
+                url(&self.asked)
+            ),
             problem: None,
             attempts: 1,
         }))

@@ -43,39 +43,58 @@ struct Entry {
 
 impl Entry {
     fn new(key: &str, value: &[u8]) -> Entry {
-        Entry { key: key.to_owned(), value: BASE64_STANDARD.encode(value), encoding: "base64" }
+        Entry {
+            key: key.to_owned(),
+            value: BASE64_STANDARD.encode(value),
+            encoding: "base64",
+        }
     }
 }
 
 /// An empty transaction with a new idempotency key.
 impl Default for Txn {
     fn default() -> Txn {
-        Txn { compare: Vec::new(), success: Vec::new(), failure: Vec::new(), idempotency_key: Key::make() }
+        Txn {
+            compare: Vec::new(),
+            success: Vec::new(),
+            failure: Vec::new(),
+            idempotency_key: Key::make(),
+        }
     }
 }
 
 impl Txn {
     /// Adds the condition that `key` exists.
     pub fn if_present(mut self, key: &str) -> Txn {
-        self.compare.push(Comparison::Exists { key: key.to_owned(), exists: true });
+        self.compare.push(Comparison::Exists {
+            key: key.to_owned(),
+            exists: true,
+        });
         self
     }
 
     /// Adds the condition that `key` does not exist.
     pub fn if_absent(mut self, key: &str) -> Txn {
-        self.compare.push(Comparison::Exists { key: key.to_owned(), exists: false });
+        self.compare.push(Comparison::Exists {
+            key: key.to_owned(),
+            exists: false,
+        });
         self
     }
 
     /// Adds the condition that `key` has this version tag.
     pub fn if_at(mut self, key: &str, mod_index: Tag) -> Txn {
-        self.compare.push(Comparison::At { key: key.to_owned(), mod_index });
+        self.compare.push(Comparison::At {
+            key: key.to_owned(),
+            mod_index,
+        });
         self
     }
 
     /// Adds the condition that `key` has this value.
     pub fn if_value(mut self, key: &str, value: &[u8]) -> Txn {
-        self.compare.push(Comparison::Equals(Entry::new(key, value)));
+        self.compare
+            .push(Comparison::Equals(Entry::new(key, value)));
         self
     }
 
@@ -127,7 +146,11 @@ enum Target {
 
 impl Operation {
     fn new(action: Action) -> Operation {
-        Operation { action, ttl: None, lease: None }
+        Operation {
+            action,
+            ttl: None,
+            lease: None,
+        }
     }
 
     /// Writes the value of a key.
@@ -137,23 +160,23 @@ impl Operation {
 
     /// Reads a key.
     pub fn get(key: &str) -> Operation {
-Operation::new(Action::Get(Target::Key(key.to_owned())))
-}
+        Operation::new(Action::Get(Target::Key(key.to_owned())))
+    }
 
     /// Reads all keys that start with `prefix`.
     pub fn get_prefix(prefix: &str) -> Operation {
-Operation::new(Action::Get(Target::Prefix(prefix.to_owned())))
-}
+        Operation::new(Action::Get(Target::Prefix(prefix.to_owned())))
+    }
 
     /// Deletes a key.
     pub fn delete(key: &str) -> Operation {
-Operation::new(Action::Delete(Target::Key(key.to_owned())))
-}
+        Operation::new(Action::Delete(Target::Key(key.to_owned())))
+    }
 
     /// Deletes all keys that start with `prefix`.
     pub fn delete_prefix(prefix: &str) -> Operation {
-Operation::new(Action::Delete(Target::Prefix(prefix.to_owned())))
-}
+        Operation::new(Action::Delete(Target::Prefix(prefix.to_owned())))
+    }
 
     /// Lets the written key expire after `ttl`, which is in whole seconds.
     pub fn ttl(mut self, ttl: Duration) -> Operation {
@@ -183,7 +206,11 @@ pub struct TxnResult {
 
 impl From<TxnBody> for TxnResult {
     fn from(body: TxnBody) -> TxnResult {
-        TxnResult { succeeded: body.succeeded, results: body.results, revision: body.revision }
+        TxnResult {
+            succeeded: body.succeeded,
+            results: body.results,
+            revision: body.revision,
+        }
     }
 }
 
