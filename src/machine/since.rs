@@ -22,6 +22,8 @@ pub const SKIP_REVISIONS: u8 = 4;
 pub const RAISE_REVISION: u8 = 4;
 /// Values of up to [`LARGE_VALUE_LEN_MAX`](crate::LARGE_VALUE_LEN_MAX) bytes.
 pub const LARGE_VALUES: u8 = 4;
+/// The later steps of a transfer can be found, and so can holds and voids by their metadata.
+pub const STEP_LISTS: u8 = 4;
 /// One change of all postings of a transaction.
 pub const TRANSACTION_CHANGES: u8 = 4;
 /// Transactions of keys have a budget of work.

@@ -10,11 +10,11 @@ pub(crate) fn hold(id: &str, amount: &str) -> Value {
     })
 }
 
-fn step(id: &str, kind: &str, of: &str) -> Value {
+pub(crate) fn step(id: &str, kind: &str, of: &str) -> Value {
     json!({ "id": id, "kind": kind, "of": of })
 }
 
-fn part(id: &str, kind: &str, of: &str, amount: &str) -> Value {
+pub(crate) fn part(id: &str, kind: &str, of: &str, amount: &str) -> Value {
     json!({ "id": id, "kind": kind, "of": of, "amount": amount })
 }
 

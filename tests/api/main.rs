@@ -36,6 +36,7 @@ mod problems;
 mod reasons;
 mod revision;
 mod search;
+mod steps;
 mod transactions;
 mod values;
 mod window;

@@ -332,11 +332,30 @@ fn check_directory(dir: &Path, expected: &Value) {
     if dir.ends_with("3") {
         check_search(&cluster);
     } else {
+        check_old_steps(&cluster);
         write_until_done(&cluster, "POST", "/v1/cluster/upgrade", "{}");
         check_responses(&cluster, dir, expected);
+        check_old_steps(&cluster);
     }
     assert!(cluster.terminate(1).success());
     verified(&own);
+}
+
+/// Format 4 has no lists of steps. An answer says so if a step can be missing.
+fn check_old_steps(cluster: &Cluster) {
+    for (target, count, is_complete) in [
+        ("/v1/transfers/voided/steps", 1, false),
+        ("/v1/transfers/order/steps", 2, true),
+        ("/v1/transfers?metadata.order=none&steps=true", 0, false),
+    ] {
+        let found = cluster.ask(1, "GET", target, "").expect("an answer").json();
+        assert_eq!(
+            found["data"].as_array().map(Vec::len),
+            Some(count),
+            "{found}"
+        );
+        assert_eq!(found["complete_from"].is_null(), is_complete, "{found}");
+    }
 }
 
 /// Finishes the upgrade from format 3, which has no index of metadata. Later transfers can then be

@@ -7,13 +7,15 @@
 //! | [`transactions`] | post and show one transaction |
 //! | [`batch`] | post many transfers or transactions |
 //! | [`changes`] | change metadata; close an account |
-//! | [`transfer_list`] | list and search transfers |
+//! | [`transfer_list`] | list and search transfers; list the steps of a payment |
 //! | [`statement`] | the statement of an account |
 //!
 //! | File | Shared by the endpoints |
 //! |---|---|
 //! | [`draft`] | the fields of a transfer in a request |
 //! | [`transfer_row`] | a stored transfer in a response, and who may see it |
+//! | [`transfer_scan`], [`steps`] | find the transfers of a list |
+//! | [`transfer_stream`] | sends a whole list as CSV or NDJSON |
 //! | [`references`] | finds the earlier transfer that a request names |
 //! | [`refusals`] | the errors for refused transfers |
 //! | [`metadata`] | metadata in requests and responses |
@@ -32,9 +34,12 @@ pub mod references;
 pub mod refusals;
 pub mod spreadsheet;
 pub mod statement;
+pub mod steps;
 pub mod transactions;
 pub mod transfer_list;
 pub mod transfer_row;
+pub mod transfer_scan;
+pub mod transfer_stream;
 pub mod transfers;
 
 use std::fmt::Display;

@@ -12,13 +12,14 @@ use quorate_storage::state::{AccountRow, Order, TransferRow};
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::{ApiError, ClientRequest, Code, JSON, Params, Response, Result, Rules};
+use crate::ledger::dates::date_of;
 use crate::ledger::ledgers::{ACCOUNTS, balance_text};
 use crate::ledger::metadata::metadata_pairs;
 use crate::ledger::past::{self, Moment};
-use crate::ledger::transfer_list::{
-    Asked, CSV, Filter, Found, Layout, MADE, NDJSON, Scan, Search, Side, answer_stream, cursor,
-    step,
-};
+use crate::ledger::spreadsheet::{self, CSV, MetadataColumns};
+use crate::ledger::transfer_list::{Asked, MADE, cursor};
+use crate::ledger::transfer_scan::{Filter, Found, Scan, Search, step};
+use crate::ledger::transfer_stream::{Layout, NDJSON, answer_stream, survey};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -31,12 +32,12 @@ pub fn routes() -> Routes {
         "GET /v1/accounts/{id}/statement",
         Rules::read(READ_LEDGER),
         show,
-        Operation::new(
+        spreadsheet::describe(Operation::new(
             "getStatement",
             "accounts",
             "Get the statement of an account",
             description,
-        )
+        ))
         .reads()
         .pages()
         .makes(MADE)
@@ -112,11 +113,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
 
     let filter = Filter {
         account: id,
-        order: Order::Ascending,
-        side: Side::Any,
-        code: None,
-        from: None,
-        to: None,
+        ..Filter::all(Order::Ascending)
     };
     let first = Position {
         index: start,
@@ -125,6 +122,11 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let begin = asked.begin.unwrap_or((end.index, first));
     let (search, caller) = (Search::default(), call.caller.clone());
     let scan = Scan::new(app.raft.view(), filter, search, caller, Some(begin));
+    if asked.is_spreadsheet {
+        let columns = survey(scan.clone()).await?;
+        let layout = spreadsheet_layout(account, columns, opening, closing);
+        return answer_stream(scan, layout, call.needs_length, permit).await;
+    }
     if asked.media != JSON {
         let media = asked.media;
         let layout = Layout {
@@ -133,7 +135,10 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
                 CSV => record(StatementLine::NAMES) + &text(&opening, media),
                 _ => text(&opening, media),
             },
-            row: Box::new(move |row| text(&transfer(&account, row), media)),
+            lines: Box::new(move |_, rows| {
+                let line = |row| text(&transfer(&account, row), media);
+                Ok(rows.into_iter().map(line).collect())
+            }),
             end: text(&closing, media),
         };
         return answer_stream(scan, layout, call.needs_length, permit).await;
@@ -188,6 +193,61 @@ fn transfer(account: &AccountRow, row: TransferRow) -> StatementLine {
         metadata,
         ..line(account, "transfer", Some(row.time_ns), balance)
     }
+}
+
+/// The fixed columns of the layout for people.
+const SPREADSHEET_COLUMNS: [&str; 10] = [
+    "type",
+    "date",
+    "id",
+    "other_account",
+    "debit",
+    "credit",
+    "balance",
+    "asset",
+    "time",
+    "final",
+];
+
+fn spreadsheet_layout(
+    account: AccountRow,
+    columns: MetadataColumns,
+    opening: StatementLine,
+    closing: StatementLine,
+) -> Layout {
+    Layout {
+        media: CSV,
+        beginning: columns.header(&SPREADSHEET_COLUMNS) + &columns.row(&cells(opening), ""),
+        end: columns.row(&cells(closing), ""),
+        lines: Box::new(move |_, rows| {
+            let line = |mut row: TransferRow| {
+                let metadata = std::mem::take(&mut row.metadata);
+                let date = Some(date_of(&metadata, row.time_ns).into_owned());
+                let line = StatementLine {
+                    date,
+                    ..transfer(&account, row)
+                };
+                columns.row(&cells(line), &metadata)
+            };
+            Ok(rows.into_iter().map(line).collect())
+        }),
+    }
+}
+
+fn cells(line: StatementLine) -> [String; SPREADSHEET_COLUMNS.len()] {
+    let cells = [
+        Some(line.kind),
+        line.date,
+        line.id,
+        line.other_account,
+        line.debit,
+        line.credit,
+        Some(line.balance),
+        Some(line.asset),
+        line.time,
+        line.is_final.map(|is_final| is_final.to_string()),
+    ];
+    cells.map(Option::unwrap_or_default)
 }
 
 /// Returns the text of a line in the format `media`.

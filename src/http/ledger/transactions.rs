@@ -29,7 +29,7 @@ use crate::ledger::draft::{Draft, show_as_made};
 use crate::ledger::metadata::read_metadata;
 use crate::ledger::references::{find_earlier_transfers, postings};
 use crate::ledger::refusals::refused;
-use crate::ledger::transfer_row::{check_seen, transfer_body};
+use crate::ledger::transfer_row::{check_seen, show_refunds, transfer_body};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -266,7 +266,11 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let permit = app.permit(call.only_read_terms()?).await?;
     app.take_turn(call).await?;
     let (view, wanted) = (app.raft.view(), id.clone());
-    let At { index, value } = blocking(move || postings(&view, &wanted)).await?;
+    let (refunded, At { index, value }) = blocking(move || {
+        let rows = postings(&view, &wanted)?;
+        Ok((view.refunded(&rows.value, rows.index)?, rows))
+    })
+    .await?;
     let absent = || ApiError::absent(Code::TransferNotFound, &id, index, &permit);
     let first = value.first().ok_or_else(absent)?;
     for row in &value {
@@ -278,6 +282,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         );
         return Err(absent().explained(detail));
     }
-    let transaction = transaction_body(value, index);
+    let mut transaction = transaction_body(value, index);
+    show_refunds(&mut transaction.postings, &refunded);
     Ok(Response::json(&transaction).read(index, &permit))
 }

@@ -4,14 +4,36 @@ use std::borrow::Cow;
 
 use quorate_client::api::transfers::{ArchivedIn, BalancesAfter, TransferBody};
 use quorate_machine::calendar::rfc3339;
-use quorate_machine::{Ending, refusal};
-use quorate_storage::state::TransferRow;
+use quorate_machine::{Ending, Fault, refusal};
+use quorate_storage::state::{TransferRow, View};
 
 use crate::access::{Access, Caller, Scope};
 use crate::core::{ApiError, ClientRequest, Code, Result};
 use crate::ledger::metadata::metadata_pairs;
 
-/// Returns a transfer as responses show it.
+/// Returns transfers as reads show them at the log index `index`. It may wait for the disk.
+pub fn read_bodies(
+    view: &View,
+    rows: Vec<TransferRow>,
+    index: u64,
+) -> Result<Vec<TransferBody>, Fault> {
+    let refunded = view.refunded(&rows, index)?;
+    let mut bodies: Vec<_> = rows.into_iter().map(transfer_body).collect();
+    show_refunds(&mut bodies, &refunded);
+    Ok(bodies)
+}
+
+/// Adds the result of [`View::refunded`] to the `bodies` of the same transfers.
+pub fn show_refunds(bodies: &mut [TransferBody], refunded: &[Option<u128>]) {
+    for (body, refunded) in bodies.iter_mut().zip(refunded) {
+        if let Some(refunded) = *refunded {
+            body.refunded = Some(refunded);
+            body.remaining = Some(body.amount - refunded);
+        }
+    }
+}
+
+/// Returns a transfer without its refunds, as events and the answers to writes show it.
 pub fn transfer_body(row: TransferRow) -> TransferBody {
     let step = row.step.as_ref();
     let left = step.and_then(|step| step.left);

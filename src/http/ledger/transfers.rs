@@ -24,7 +24,7 @@ use crate::ledger::draft::{Draft, show_as_made};
 use crate::ledger::references::{read_earlier, several_postings};
 use crate::ledger::refusals::refused;
 use crate::ledger::transactions::{self, link};
-use crate::ledger::transfer_row::{check_seen, transfer_body};
+use crate::ledger::transfer_row::{check_seen, show_refunds, transfer_body};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -176,12 +176,17 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id_if(TRANSFERS, id::names_transfer)?.into_owned();
     let permit = app.permit(call.only_read_terms()?).await?;
     let (view, wanted) = (app.raft.view(), id.clone());
-    let row = blocking(move || view.transfer(id::named_transfer(&wanted))).await?;
+    let (refunded, row) = blocking(move || {
+        let row = view.transfer(id::named_transfer(&wanted))?;
+        Ok((view.refunded(row.value.as_slice(), row.index)?, row))
+    })
+    .await?;
     let found = row
         .value
         .ok_or_else(|| ApiError::absent(Code::TransferNotFound, &id, row.index, &permit))?;
     check_seen(call, &found)?;
     let mut transfer = transfer_body(found);
+    show_refunds(slice::from_mut(&mut transfer), &refunded);
     transfer.index = Some(row.index);
     Ok(Response::json(&transfer).read(row.index, &permit))
 }

@@ -112,8 +112,8 @@ const HEADERS: &[(&str, &str)] = &[
     ),
     (
         "Quorate-Complete-From",
-        "The log time from which on the list is complete. Older transfers cannot be found by their metadata alone, because they are from \
-         before an upgrade. Absent if nothing is missing.",
+        "The log time from which on the list is complete. Older transfers cannot be found by their metadata alone or as steps, \
+         because they are from before an upgrade. Absent if nothing is missing.",
     ),
     (
         "X-Accel-Buffering",

@@ -16,7 +16,7 @@ use super::db::layout::{
 };
 use super::db::meta::{
     AnswersRow, AppliedRow, BalancesTally, Floor, FlushPoint, IdsTally, Indexed, Indexing,
-    MembershipRow, Origin, Searchable,
+    MembershipRow, Origin, Searchable, StepLists,
 };
 use super::db::table_checksum::Seed;
 use super::db::{Db, Range, Table, anchors, meta, table_checksum};
@@ -37,6 +37,7 @@ pub struct Stamps {
     pub membership: Option<MembershipRow>,
     pub replies: AnswersRow,
     pub searchable: Option<Searchable>,
+    pub step_lists: Option<StepLists>,
     pub indexed: Indexed,
     pub indexing: Option<Indexing>,
     pub floor: Floor,
@@ -58,6 +59,7 @@ impl Stamps {
             membership: meta::get(db)?,
             replies: meta::get(db)?.unwrap_or_default(),
             searchable: meta::get(db)?,
+            step_lists: meta::get(db)?,
             indexed: meta::get(db)?.unwrap_or_default(),
             indexing: meta::get(db)?,
             floor: meta::get(db)?.unwrap_or_default(),
@@ -83,6 +85,7 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
     live.balanced = stamps.indexed.balances.index;
     live.replies.row = stamps.replies;
     live.searchable = stamps.searchable;
+    live.step_lists = stamps.step_lists;
     live.anchored_after = stamps.anchored_after;
     let counter = db.get(Table::KeyedCommand, &auxiliary_row_key(COUNTER_KEY))?;
     live.stored_counter = counter.map(|row| row.to_vec());

@@ -54,6 +54,7 @@ impl Core {
             return Ok(false);
         }
         let value = value.ok_or_else(|| missing(first))?;
+        self.counters.read_cost.add(value.len() as u64);
         let chunk = Chunk::read(&self.db, &key, &value)?;
         for at in positions {
             let record = chunk.record(at.record).ok_or_else(|| missing(at))?;

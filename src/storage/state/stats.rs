@@ -51,8 +51,8 @@ pub struct Counters {
     pub index_flush_ns: Counter,
     pub journal_bytes: Counter,
     pub rolled_bytes: Counter,
-    /// Work of the scans of keys and changes, in journal bytes or their equivalent. Tests compare
-    /// it, because times vary.
+    /// Work of the reads of records, keys and changes, in journal bytes or their equivalent. Tests
+    /// compare it, because times vary.
     pub read_cost: Counter,
     checks: AtomicU64,
 }

@@ -1,7 +1,7 @@
 //! Rows of the table `meta`. They contain metadata of the database, such as its format version and the last applied entry. All
 //! later versions of Quorate must be able to read this format.
 
-use quorate_machine::{Fault, Position, entry};
+use quorate_machine::{Fault, Position, StepRecord, entry, metadata};
 use rocksdb::Snapshot;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -136,6 +136,34 @@ impl Searchable {
     }
 }
 
+/// Steps that are in transfer lists of the kind that pairs have. A capture, a void or a refund is in
+/// the list of its earlier transfer, and a hold or a void is in the lists of its pairs. The lists
+/// begin with a cluster version, because an older program would not continue them. This row is
+/// written in the same batch as the entry that it names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StepLists(pub(crate) Searchable);
+
+impl StepLists {
+    /// Calls `each` with the number of each such list that contains the record `step` at `at`.
+    pub fn each_of(
+        self,
+        seed: Seed,
+        step: &StepRecord<'_>,
+        at: Position,
+        mut each: impl FnMut(u64),
+    ) {
+        if step.transfer.refusal != 0 || !self.0.covers(at) {
+            return;
+        }
+        if let Some(of) = step.step.of() {
+            each(seed.step_list(of));
+        }
+        if !step.step.moves() {
+            metadata::pairs(step.transfer.metadata).for_each(|pair| each(seed.list(pair)));
+        }
+    }
+}
+
 /// Last applied membership of the cluster, encoded by `quorate_raft`. This row is written when the membership changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MembershipRow(pub(crate) Vec<u8>);
@@ -220,6 +248,10 @@ impl MetaRow for IdsTally {
 
 impl MetaRow for Searchable {
     const KEY: &'static str = "searchable";
+}
+
+impl MetaRow for StepLists {
+    const KEY: &'static str = "steps";
 }
 
 impl MetaRow for MembershipRow {

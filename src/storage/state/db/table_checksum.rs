@@ -276,6 +276,11 @@ impl Seed {
         pair_list(self.hash(pair.as_bytes()))
     }
 
+    /// Returns the number of the transfer list with the steps that refer to the transfer at `of`.
+    pub fn step_list(self, of: Position) -> u64 {
+        pair_list(self.hash(&position(of)))
+    }
+
     /// Returns the hash of a row. Key and value are hashed separately, so the hash changes if a byte moves from the key to the
     /// value.
     #[inline]

@@ -12,7 +12,7 @@ use quorate_machine::timers::Upcoming;
 use quorate_machine::{
     ACCESS_KEY, Account, Balance, COUNTER_KEY, Counter, Fault, ForgottenRecord, KvPutRecord,
     Ledger, ModIndex, OldReply, Position, Record, ReplyRecord, RowChange, StoredReply,
-    TransferRecord, metadata, store,
+    TransferRecord, metadata, since, store,
 };
 
 use super::accounts::{ACCOUNTS_MAX, AccountState, Accounts, slot};
@@ -26,7 +26,7 @@ use crate::state::db::layout::{
     AccountFixed, KvCell, LedgerFixed, account_id_key, as_index, auxiliary_row_key,
     ledger_account_key, old_reply_row, reply_key, reply_order_key, reply_row,
 };
-use crate::state::db::meta::{AnswersRow, Progress, Searchable, Tallies};
+use crate::state::db::meta::{AnswersRow, Progress, Searchable, StepLists, Tallies};
 use crate::state::db::table_checksum::{Seed, TableChecksum};
 use crate::state::db::{Db, DbBatch, Table, table_checksum};
 
@@ -131,6 +131,8 @@ pub struct Live {
     /// Transfers that can be found by their metadata. `None` until the cluster has the version for
     /// this search.
     pub searchable: Option<Searchable>,
+    /// Steps that can be found. `None` until the cluster has the version for their lists.
+    pub step_lists: Option<StepLists>,
     /// Log index of the last entry whose transfers are all in the tables.
     pub indexed: u64,
     /// Filter over the ids of the transfers that are in the tables.
@@ -170,6 +172,7 @@ impl Live {
             transfer_index: TransferIndex::new(1, 0),
             frozen: None,
             searchable: None,
+            step_lists: None,
             indexed: 0,
             filter: Filter::default(),
             balanced: 0,
@@ -207,6 +210,11 @@ impl Live {
             }
             Record::Step(step) => {
                 self.derive_transfer(&step.transfer, step.sides(), at, reach);
+                if let Some(lists) = self.step_lists.filter(|_| reach.transfer_index) {
+                    lists.each_of(self.seed, step, at, |list| {
+                        self.transfer_index.push_pair(list)
+                    });
+                }
                 if reach.rows {
                     self.set_rows(record.rows(at));
                 }
@@ -433,13 +441,24 @@ impl Live {
         }
     }
 
-    /// Lets searches find the transfers after the entry at `index`, whose log time is `time_ns`. Does nothing if they already do.
-    pub fn begin_searches(&mut self, index: u64, time_ns: u64) {
-        let has_transfers = self.transfer_index.next_slot() > 1 || !self.filter.segments.is_empty();
-        self.searchable.get_or_insert(Searchable {
+    /// Lets the searches of `cluster_version` find the transfers after the entry at `index`, whose
+    /// log time is `time_ns`. Does nothing if they already do.
+    pub fn begin_searches(&mut self, cluster_version: u8, index: u64, time_ns: u64) {
+        let later = Searchable {
             after: index,
-            complete_ns: if has_transfers { time_ns } else { 0 },
-        });
+            complete_ns: if self.has_transfers() { time_ns } else { 0 },
+        };
+        if cluster_version >= since::METADATA_SEARCH {
+            self.searchable.get_or_insert(later);
+        }
+        if cluster_version >= since::STEP_LISTS {
+            self.step_lists.get_or_insert(StepLists(later));
+        }
+    }
+
+    /// Returns whether any transfer was recorded.
+    pub fn has_transfers(&self) -> bool {
+        self.transfer_index.next_slot() > 1 || !self.filter.segments.is_empty()
     }
 
     /// Completes the entry at `index`. Its new accounts and ledgers get the log time `time_ns` as their creation time.

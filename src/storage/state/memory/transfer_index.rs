@@ -11,7 +11,8 @@
 //! [`TransferIndex::floor`] belongs to an older index.
 //!
 //! The pairs of metadata have transfer lists, too. They are in a structure of their own, so
-//! transfers without metadata cost nothing more.
+//! transfers without metadata cost nothing more. The lists of steps use the same structure: see
+//! [`StepLists`](crate::state::db::meta::StepLists).
 
 use hashbrown::HashTable;
 use quorate_machine::Position;

@@ -11,6 +11,7 @@
 //! | `mod.rs` | ledgers, accounts, stored replies, and the types of the results |
 //! | `transfers.rs` | single transfers, and the transfer lists of accounts |
 //! | `search.rs` | transfers by ledger, time and metadata |
+//! | `steps.rs` | the steps of payments, and refunded amounts |
 //! | `keys.rs` | single keys and leases |
 //! | `key_ranges.rs` | scans and counts of keys, now and in the past |
 //! | `key_history.rs` | the changes of a key or a range |
@@ -28,6 +29,7 @@ pub mod keys;
 pub mod links;
 pub mod retention;
 pub mod search;
+pub mod steps;
 pub mod transfers;
 
 use std::collections::{BTreeMap, BTreeSet};

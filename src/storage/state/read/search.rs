@@ -200,7 +200,7 @@ impl Core {
         Ok(At { index, value })
     }
 
-    /// Returns the positions of up to `limit` posted transfers that may have `pair` in their metadata, in the given order, beginning
+    /// Returns the positions of up to `limit` transfers that may have `pair` in their metadata, in the given order, beginning
     /// after the position `after`.
     fn positions_with(
         &self,

@@ -28,25 +28,7 @@ const CHAIN_MAX: usize = 4096;
 impl View {
     /// Returns a transfer by id, posted or refused.
     pub fn transfer(&self, id: &str) -> Result<At<Option<TransferRow>>, Fault> {
-        let (index, recent, hash, filter) = {
-            let live = self.core.read()?;
-            let hash = live.seed.hash(id.as_bytes());
-            (
-                live.index,
-                live.find_recent(hash, id),
-                hash,
-                live.filter.clone(),
-            )
-        };
-        let at = match recent {
-            Some(at) => Some(at),
-            // A transfer that was written to the tables after the lock was released may be newer than `index`. Such a transfer is
-            // ignored.
-            None => self
-                .core
-                .find_indexed(&filter, hash, id)?
-                .filter(|at| at.index <= index),
-        };
+        let At { index, value: at } = self.core.transfer_position(id)?;
         let value = at.map(|at| self.row_at(at, id)).transpose()?;
         // The fields that can change may be newer than `index`.
         let index = value.as_ref().map_or(index, |row| index.max(row.index));
@@ -335,6 +317,29 @@ pub fn partition_point(
 }
 
 impl Core {
+    /// Returns the journal position of the transfer `id`.
+    pub fn transfer_position(&self, id: &str) -> Result<At<Option<Position>>, Fault> {
+        let (index, recent, hash, filter) = {
+            let live = self.read()?;
+            let hash = live.seed.hash(id.as_bytes());
+            (
+                live.index,
+                live.find_recent(hash, id),
+                hash,
+                live.filter.clone(),
+            )
+        };
+        let value = match recent {
+            Some(at) => Some(at),
+            // A transfer that was written to the tables after the lock was released may be newer than `index`. Such a transfer is
+            // ignored.
+            None => self
+                .find_indexed(&filter, hash, id)?
+                .filter(|at| at.index <= index),
+        };
+        Ok(At { index, value })
+    }
+
     /// Returns the log index and the log time of the first entry from log index `from` to `last`,
     /// or `None` if there is none. Of the archived entries, only those with ledger records count.
     pub fn next_entry(&self, from: u64, last: u64) -> Result<Option<(u64, u64)>, Fault> {

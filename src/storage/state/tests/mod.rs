@@ -27,6 +27,7 @@ mod key_history;
 mod keys;
 mod pages;
 mod reads;
+mod steps;
 mod table_checksum;
 mod workload;
 

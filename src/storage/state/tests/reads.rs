@@ -13,7 +13,7 @@ use quorate_machine::{
 };
 
 use super::workload::Workload;
-use super::{memory, open, tuning, upto};
+use super::{memory, open, steps, tuning, upto};
 use crate::LogEntry;
 use crate::state::db::Table;
 use crate::state::db::layout::{IdKey, position};
@@ -431,6 +431,7 @@ pub(crate) fn check(state: &State, memory: &Memory) {
     check_metadata(&view, memory, &expected);
     check_found_by_metadata(&view, memory, &expected);
     check_ranges(&view, memory);
+    steps::check(&view, memory);
     let ids = expected
         .accounts
         .iter()

@@ -13,7 +13,7 @@
 //! | keys, idempotency keys and auxiliary rows | with a short hash of each expected row |
 //! | anchors of keys | with the checksum of all expected rows, for the entries that have anchors |
 //! | transfer lists of accounts, filters over transfer ids | with a hash over the expected content in its order |
-//! | transfer lists of metadata | with the checksum of all expected positions, because there can be a transfer list for each transfer |
+//! | transfer lists of metadata and steps | with the checksum of all expected positions, because there can be a transfer list for each transfer |
 //!
 //! Rows that follow from records which are gone are covered only by the table checksums. These are
 //! keys that were last written before the floor, and the ids and auxiliary rows of a period whose
@@ -288,7 +288,7 @@ struct Rebuilt<'a> {
     /// Journal positions in the transfer list of each account. The account with number `n` is at
     /// index `n - 1`.
     list: Vec<Sequence>,
-    /// Checksum of the journal positions in the transfer lists of metadata.
+    /// Checksum of the journal positions in the transfer lists of metadata and steps.
     pairs: TableChecksum,
     /// Checksum of the anchors of keys.
     anchors: TableChecksum,
@@ -556,6 +556,15 @@ impl<'a> Rebuilt<'a> {
         self.report.records += 1;
         if let Some(transfer) = record.transfer() {
             self.transfer(transfer, record.sides().is_some(), at);
+        }
+        if let Record::Step(step) = record
+            && let Some(lists) = self.stamps.step_lists
+            && at.index <= self.stamps.indexed.transfers.index
+        {
+            let seed = self.live.seed;
+            lists.each_of(seed, step, at, |list| {
+                self.pairs.add(seed.row(&list.to_be_bytes(), &position(at)));
+            });
         }
         Ok(())
     }

@@ -20,7 +20,7 @@ use quorate_machine::store::KeyVisitor;
 use quorate_machine::timers::Upcoming;
 use quorate_machine::{
     Account, AccountRef, AuxiliaryRow, COUNTER_KEY, Fault, KeyRange, KvMeta, Ledger, NewTransfer,
-    OldReply, Outcome, Past, Position, Record, Reply, RowChange, Store, StoredReply, since, timers,
+    OldReply, Outcome, Past, Position, Record, Reply, RowChange, Store, StoredReply, timers,
 };
 
 use super::index_flush::Flusher;
@@ -244,9 +244,7 @@ impl Core {
                 self.counters.posted.add(transfers - refused);
                 self.counters.refused.add(refused);
                 live.end_entry(index, outcome.time_ns);
-                if outcome.level >= since::METADATA_SEARCH {
-                    live.begin_searches(index, outcome.time_ns);
-                }
+                live.begin_searches(outcome.level, index, outcome.time_ns);
                 self.index.store(index, Ordering::Release);
                 live.overlay.bytes += ENTRY_BYTES + rows.bytes();
                 live.overlay.entries.insert(index, Arc::clone(&rows));
@@ -303,6 +301,11 @@ impl Core {
                 if let Some(searchable) = &live.searchable {
                     meta::put(&mut batch, searchable);
                 }
+            }
+            if let Some(lists) = &live.step_lists
+                && live.overlay.entries.contains_key(&lists.0.after)
+            {
+                meta::put(&mut batch, lists);
             }
             (journal_bytes, hashes)
         };

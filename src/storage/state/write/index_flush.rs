@@ -552,7 +552,9 @@ fn write_transfer_lists(
             accounts.map(|account| u64::from(account) << 32 | u64::from(number))
         })
         .collect();
-    if postings.is_empty() {
+    let mut pairs: Vec<(u64, u32)> = transfer_index.pairs().collect();
+    // Holds and voids are in lists although they have no postings.
+    if postings.is_empty() && pairs.is_empty() {
         return Ok(());
     }
     postings.sort_unstable();
@@ -575,7 +577,6 @@ fn write_transfer_lists(
             put(account[0] >> 32, &positions)?;
         }
     }
-    let mut pairs: Vec<(u64, u32)> = transfer_index.pairs().collect();
     pairs.sort_unstable();
     for pair in pairs.chunk_by(|a, b| a.0 == b.0) {
         for part in pair.chunks(max) {

@@ -1,0 +1,243 @@
+//! The steps of payments, and their refunded amounts.
+//!
+//! The record of a capture, a void or a refund names the earlier transfer. For the other direction,
+//! that transfer has a transfer list: see [`StepLists`](crate::state::db::meta::StepLists). The
+//! postings of a transaction are found by their ids. A *payment* consists of all transfers that
+//! these three relations connect, so each of them leads to the same steps.
+
+use std::collections::BTreeSet;
+
+use quorate_machine::{Fault, Left, Position, Record, id, left_key};
+
+use super::{At, Order, TransferRow, View};
+use crate::state::archive::rows::Found;
+use crate::state::core::Core;
+use crate::state::db::layout::next_position;
+
+/// The steps of one or more payments.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PaymentSteps {
+    /// Journal positions of the steps, the oldest first.
+    pub positions: Vec<Position>,
+    /// Log time before which steps may be missing, in nanoseconds since 1970, or 0.
+    pub complete_ns: u64,
+}
+
+impl View {
+    /// Returns the steps up to the log entry `last` of the payments that contain the accepted
+    /// transfers `known`. Returns `None` if there are more than `max`. Fails if the period file of
+    /// a step is missing, because only its id would show its transaction.
+    #[doc(hidden)]
+    pub fn steps(
+        &self,
+        known: &[Position],
+        last: u64,
+        max: usize,
+    ) -> Result<Option<PaymentSteps>, Fault> {
+        let core = &self.core;
+        let lists = core.read()?.step_lists;
+        let mut walk = Walk {
+            last,
+            found: BTreeSet::new(),
+            unread: Vec::new(),
+        };
+        walk.add(known.iter().copied());
+        let (mut transactions, mut complete_ns) = (BTreeSet::new(), 0);
+        while !walk.unread.is_empty() {
+            let mut unread = std::mem::take(&mut walk.unread);
+            // Neighbors in the journal are read together.
+            unread.sort_unstable();
+            for step in core.relations(&unread)? {
+                walk.add(step.of);
+                if let Some(id) = step.transaction
+                    && transactions.insert(id.clone())
+                {
+                    walk.add(core.postings(&id)?);
+                }
+                // Each step writes the remainder of its earlier transfer.
+                if core.remainder_row(step.at)?.value.is_some() {
+                    let later = core.later_steps(step.at, None, max)?;
+                    walk.add(later.iter().map(|later| later.at));
+                    if !lists.is_some_and(|lists| lists.0.covers(step.at)) {
+                        complete_ns = self.steps_complete_ns()?;
+                    }
+                }
+                if walk.found.len() > max {
+                    return Ok(None);
+                }
+            }
+        }
+        Ok(Some(PaymentSteps {
+            positions: walk.found.into_iter().collect(),
+            complete_ns,
+        }))
+    }
+
+    /// Returns the log time from which on all steps can be found, or 0 if all of them can.
+    #[doc(hidden)]
+    pub fn steps_complete_ns(&self) -> Result<u64, Fault> {
+        let live = self.core.read()?;
+        Ok(match live.step_lists {
+            Some(lists) => lists.0.complete_ns,
+            None if live.has_transfers() => self.core.applied.lock().time_ns + 1,
+            None => 0,
+        })
+    }
+
+    /// Returns the sum of the refunds of each transfer up to the log entry `last`, or `None` for a
+    /// transfer that moved no money. Until an upgrade has ended, later refunds count too.
+    #[doc(hidden)]
+    pub fn refunded(&self, rows: &[TransferRow], last: u64) -> Result<Vec<Option<u128>>, Fault> {
+        let may_have_refunds = self.core.may_have_remainders(rows)?;
+        let refunded = |row: &TransferRow| {
+            if row.is_posted() && may_have_refunds {
+                return self.core.refunded(row, last).map(Some);
+            }
+            Ok(row.is_posted().then_some(0))
+        };
+        rows.iter().map(refunded).collect()
+    }
+}
+
+impl TransferRow {
+    /// Returns whether the transfer has moved money.
+    #[doc(hidden)]
+    pub fn is_posted(&self) -> bool {
+        self.refusal == 0 && self.step.as_ref().is_none_or(|step| step.step.moves())
+    }
+}
+
+/// A breadth-first search for steps.
+struct Walk {
+    /// Log index of the last entry that counts.
+    last: u64,
+    found: BTreeSet<Position>,
+    /// Found steps whose relations have not been followed yet.
+    unread: Vec<Position>,
+}
+
+impl Walk {
+    fn add(&mut self, positions: impl IntoIterator<Item = Position>) {
+        for at in positions {
+            if at.index <= self.last && self.found.insert(at) {
+                self.unread.push(at);
+            }
+        }
+    }
+}
+
+/// The relations that the record at `at` shows.
+struct Relations {
+    at: Position,
+    /// The earlier transfer.
+    of: Option<Position>,
+    /// Id of the transaction to which the transfer may belong.
+    transaction: Option<String>,
+}
+
+/// A capture, a void or a refund.
+struct LaterStep {
+    at: Position,
+    amount: u128,
+}
+
+fn earlier_transfer(record: &Record<'_>) -> Option<Position> {
+    match record {
+        Record::Step(step) => step.step.of(),
+        _ => None,
+    }
+}
+
+impl Core {
+    fn relations(&self, positions: &[Position]) -> Result<Vec<Relations>, Fault> {
+        let mut relations = Vec::with_capacity(positions.len());
+        self.records(positions, &mut |at, _, found| {
+            let record = match found {
+                Found::Whole(record) => record,
+                Found::Archived(_, period) => return Err(period.archived().into()),
+            };
+            let transaction = record.transfer().and_then(|transfer| {
+                let named = transfer.id.split_once('/').map(|(id, _)| id);
+                named.or(transfer.linked.then_some(transfer.id))
+            });
+            relations.push(Relations {
+                at,
+                of: earlier_transfer(&record),
+                transaction: transaction.map(str::to_owned),
+            });
+            Ok(())
+        })?;
+        Ok(relations)
+    }
+
+    /// Returns the positions of the postings of an accepted transaction.
+    fn postings(&self, id: &str) -> Result<Vec<Position>, Fault> {
+        let (mut positions, mut next) = (Vec::new(), id.to_owned());
+        while let Some(at) = self.transfer_position(&next)?.value {
+            positions.push(at);
+            next = id::posting(id, positions.len() + 1);
+        }
+        Ok(positions)
+    }
+
+    /// Returns up to `limit` steps that refer to the transfer at `of`, beginning after `after`.
+    fn later_steps(
+        &self,
+        of: Position,
+        after: Option<Position>,
+        limit: usize,
+    ) -> Result<Vec<LaterStep>, Fault> {
+        let list = self.read()?.seed.step_list(of);
+        let positions = self.positions_of(list, Order::Ascending, after, limit)?;
+        let mut steps = Vec::new();
+        self.records(&positions.value, &mut |at, _, found| {
+            let record = match &found {
+                Found::Whole(record) => *record,
+                Found::Archived(past, _) => past.record(),
+            };
+            // The number of a list is a hash, so two lists can share it.
+            if earlier_transfer(&record) == Some(of) {
+                let amount = record.transfer().map(|step| step.amount);
+                steps.extend(amount.map(|amount| LaterStep { at, amount }));
+            }
+            Ok(())
+        })?;
+        Ok(steps)
+    }
+
+    /// Returns the auxiliary row with the remainder of the transfer at `at`.
+    fn remainder_row(&self, at: Position) -> Result<At<Option<Vec<u8>>>, Fault> {
+        let live = self.read()?;
+        Ok(live.at(self.auxiliary_row(&live, &left_key(at))?))
+    }
+
+    /// Returns false if one seek shows that none of `rows` has a row with a remainder. A list of
+    /// plain transfers then needs no look-up for each of them.
+    fn may_have_remainders(&self, rows: &[TransferRow]) -> Result<bool, Fault> {
+        let positions = || rows.iter().map(|row| row.position);
+        let ends = positions().min().zip(positions().max());
+        let Some((first, last)) = ends.filter(|(first, last)| first < last) else {
+            return Ok(true);
+        };
+        let [from, to] = [first, next_position(last)].map(left_key);
+        let found = self.auxiliary_rows(&*self.read()?, &from, &to, 1)?;
+        Ok(!found.is_empty())
+    }
+
+    /// Returns the sum of the refunds of `payment` up to the log entry `last`. The state has only
+    /// the present remainder, so the later refunds are taken out.
+    fn refunded(&self, payment: &TransferRow, last: u64) -> Result<u128, Fault> {
+        let At { index, value } = self.remainder_row(payment.position)?;
+        let refunded = payment.amount - Left::of(value.as_deref(), payment.amount).amount;
+        if refunded == 0 || index <= last {
+            return Ok(refunded);
+        }
+        let end = Position {
+            index: last,
+            record: u32::MAX,
+        };
+        let later = self.later_steps(payment.position, Some(end), usize::MAX)?;
+        let counted = later.iter().filter(|step| step.at.index <= index);
+        Ok(refunded - counted.map(|step| step.amount).sum::<u128>())
+    }
+}
