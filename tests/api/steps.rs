@@ -86,8 +86,7 @@ fn each_step_and_the_order_number_lead_to_the_whole_payment() {
             .ask(1, "GET", SEARCH, &[("accept", "text/csv")], "")
             .await;
         assert!(
-            file.text()
-                .contains(",h,hold,voided,alice,shop,100.00,USD,"),
+            String::from_utf8_lossy(&file.body).contains(",h,hold,voided,alice,shop,100.00,USD,"),
             "{file:?}"
         );
 

@@ -345,7 +345,8 @@ fn check_directory(dir: &Path, expected: &Value) {
 fn check_old_steps(cluster: &Cluster) {
     for (target, count, is_complete) in [
         ("/v1/transfers/voided/steps", 1, false),
-        ("/v1/transfers/order/steps", 2, true),
+        ("/v1/transfers/order/steps", 4, false),
+        ("/v1/transfers/t1/steps", 1, true),
         ("/v1/transfers?metadata.order=none&steps=true", 0, false),
     ] {
         let found = cluster.ask(1, "GET", target, "").expect("an answer").json();
