@@ -284,7 +284,9 @@ impl Caller {
                 self.check_keys(command)
             }
             Command::CreateLedger(_) => ledger(""),
-            Command::CreateAccount(account) => ledger(account.id),
+            Command::CreateAccount(account) | Command::CreateAccountWithCredit { account, .. } => {
+                ledger(account.id)
+            }
             Command::Transfers(transfers) => {
                 let account = |account: &AccountRef<'_>| match account {
                     AccountRef::Id(id) => ledger(id),
@@ -296,7 +298,7 @@ impl Caller {
                 })
             }
             Command::Change(change) => match change.of {
-                ChangeOf::Account { id, .. } => ledger(id),
+                ChangeOf::Account { id, .. } | ChangeOf::CreditLimit { id, .. } => ledger(id),
                 // The endpoint has checked both accounts of the transfer.
                 ChangeOf::Transfer { .. } => self.check(WRITE_LEDGER),
             },

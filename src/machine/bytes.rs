@@ -92,6 +92,12 @@ impl<'a> Reader<'a> {
         self.array(what).map(|bytes| u64::from_le_bytes(*bytes))
     }
 
+    /// Reads a sixteen-byte number.
+    #[inline]
+    pub(super) fn u128(&mut self, what: &str) -> Result<u128, DecodeError> {
+        self.array(what).map(|bytes| u128::from_le_bytes(*bytes))
+    }
+
     /// Returns the next `len` bytes as text. Fails if they are not UTF-8.
     #[inline]
     pub(super) fn text(&mut self, len: usize, what: &str) -> Result<&'a str, DecodeError> {

@@ -209,6 +209,7 @@ impl Memory {
                     && new.check(|number| self.account(number)).is_ok()
             }
             Record::Ended(_) | Record::Changed(_) => true,
+            Record::CreditLimit(new) => self.account(new.account).is_some(),
             Record::Answered(new) => !self.replies.contains_key(new.key),
             Record::StoodStill { .. } | Record::Window(_) | Record::Cut { .. } => true,
             Record::AnswerForgotten(old) => self
@@ -284,6 +285,7 @@ impl Memory {
             | Record::Row(..)
             | Record::Ended(_)
             | Record::Changed(_)
+            | Record::CreditLimit(_)
             | Record::Window(_)
             | Record::Cut { .. } => {}
             Record::KvPut(put) => {

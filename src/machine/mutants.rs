@@ -101,6 +101,8 @@ mutants! {
     LateCapture "late-capture" "A hold is open for two seconds after its end."
     VoidKeepsMoney "void-keeps-money" "A void ends a hold and does not release its money."
     RefundBeyondPayment "refund-beyond-payment" "More is refunded than was paid."
+    OldCreditLimit "old-credit-limit" "An account still uses its first credit limit after the limit was lowered."
+    SweepTakesHeld "sweep-takes-held" "A transfer of all that is available also takes held money."
     OldPairFound "old-pair-found" "A search finds an account by metadata that was changed since."
     ClosedAccountPays "closed-account-pays" "A closed account is debited."
     PastOffByOne "past-off-by-one" "A past balance includes the entry after its moment."

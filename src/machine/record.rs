@@ -21,6 +21,7 @@
 //! | 16 auxiliary row removed | key |
 //! | 18 retention | age u64, entries u64, bytes u64 |
 //! | 19 truncation | last truncated log index u64 |
+//! | 20 credit limit | 1 if the account is new u8, account u64, credit limit u128 |
 //!
 //! A modification index has 12 bytes: entry u64, command u32.
 //!
@@ -32,8 +33,8 @@ mod tests;
 
 use super::bytes::{DecodeError, Reader, push, utf8};
 use super::commands::{
-    AccountRecord, ChangeRecord, EndedRecord, KvPutRecord, LedgerRecord, ModIndex, StepRecord,
-    TransferRecord, Window, truncation_key,
+    AccountRecord, ChangeRecord, CreditLimitRecord, EndedRecord, KvPutRecord, LedgerRecord,
+    ModIndex, StepRecord, TransferRecord, Window, truncation_key,
 };
 use super::idempotency::{ForgottenRecord, ReplyRecord};
 use super::store::{self, RowChange, Side};
@@ -64,7 +65,7 @@ pub enum Record<'a> {
     AccountCreated(AccountRecord<'a>),
     /// A transfer was posted or permanently refused.
     Transfer(TransferRecord<'a>),
-    /// A hold, capture, void or refund was executed or permanently refused.
+    /// A hold, capture, void, refund or sweep was executed or permanently refused.
     Step(StepRecord<'a>),
     /// A hold has expired.
     Ended(EndedRecord),
@@ -86,6 +87,8 @@ pub enum Record<'a> {
         /// Log index of the last truncated entry.
         last: u64,
     },
+    /// An account got a new credit limit.
+    CreditLimit(CreditLimitRecord),
 }
 
 const PUT: u8 = 1;
@@ -106,6 +109,7 @@ const ROW_SET: u8 = 15;
 const ROW_REMOVED: u8 = 16;
 const RETENTION: u8 = 18;
 const TRUNCATION: u8 = 19;
+const CREDIT_LIMIT: u8 = 20;
 
 impl<'a> Record<'a> {
     /// Appends the encoded record to `out`.
@@ -142,6 +146,7 @@ impl<'a> Record<'a> {
             Record::Step(step) => step.encode(push(STEP, out)),
             Record::Ended(ended) => ended.encode(push(ENDED, out)),
             Record::Changed(change) => change.encode(push(CHANGED, out)),
+            Record::CreditLimit(limit) => limit.encode(push(CREDIT_LIMIT, out)),
             Record::Answered(stored) => stored.encode(push(STORED_REPLY, out)),
             Record::AnswerForgotten(stored) => stored.encode(push(FORGOTTEN, out)),
             Record::StoodStill { total_ns } => {
@@ -173,6 +178,7 @@ impl<'a> Record<'a> {
                 | Record::Step(_)
                 | Record::Ended(_)
                 | Record::Changed(_)
+                | Record::CreditLimit(_)
         )
     }
 
@@ -202,6 +208,7 @@ impl<'a> Record<'a> {
             Record::Step(step) => step.rows(at),
             Record::Ended(ended) => ended.rows(),
             Record::Changed(change) => change.rows(),
+            Record::CreditLimit(limit) => limit.rows(),
             Record::StoodStill { total_ns } => vec![timers::standstill_row(*total_ns)],
             Record::Window(retention) => vec![retention.row()],
             Record::Cut { last } => vec![(truncation_key(*last), Some(Vec::new()))],
@@ -217,6 +224,7 @@ impl<'a> Record<'a> {
             STEP => Record::Step(StepRecord::decode(bytes)?),
             ENDED => Record::Ended(EndedRecord::decode(&mut reader)?),
             CHANGED => Record::Changed(ChangeRecord::decode(&mut reader)?),
+            CREDIT_LIMIT => Record::CreditLimit(CreditLimitRecord::decode(&mut reader)?),
             PUT => Record::KvPut(KvPutRecord::decode(&mut reader)?),
             DELETED => Record::KvDeleted {
                 key: utf8(reader.remainder(), "key")?,

@@ -179,7 +179,7 @@ pub enum Rejection {
         pending: u128,
     },
     /// The step does not fit the earlier transfer: only a hold can be captured or voided, and only money that moved can be
-    /// refunded.
+    /// refunded. A credit limit gets this refusal unless its account has exactly one limit.
     WrongKind,
     /// Less is left of the earlier transfer than the step needs.
     ExceedsRemaining {

@@ -26,6 +26,10 @@ pub const LARGE_VALUES: u8 = 4;
 pub const STEP_LISTS: u8 = 4;
 /// One change of all postings of a transaction.
 pub const TRANSACTION_CHANGES: u8 = 4;
+/// Credit limits of accounts.
+pub const CREDIT_LIMITS: u8 = 4;
+/// Transfers and holds of all that is available.
+pub const SWEEPS: u8 = 4;
 /// Transactions of keys have a budget of work.
 pub(crate) const WORK_BUDGET: u8 = 4;
 /// The end of a lease has a budget of work, and a revocation reports whether keys are left.

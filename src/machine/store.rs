@@ -124,6 +124,8 @@ pub const CLOSED: u8 = 2;
 pub const HAS_METADATA: u8 = 4;
 /// Mark of an account that was debited by a transfer whose metadata was changed later.
 pub const HAS_CHANGES: u8 = 8;
+/// Mark of an account that has a credit limit. The auxiliary row contains the credit limit.
+pub const HAS_CREDIT_LIMIT: u8 = 16;
 
 /// First byte of the keys of auxiliary rows that mark an account.
 const MARK: u8 = b'm';
@@ -146,6 +148,14 @@ pub fn parse_mark(key: &[u8]) -> Option<(AccountNumber, u8)> {
         return None;
     };
     Some((u64::from_be_bytes(account.try_into().ok()?), mark))
+}
+
+/// Decodes an auxiliary row that contains one amount, such as a credit limit.
+pub fn parse_amount(row: Option<Vec<u8>>) -> Result<Option<u128>, Fault> {
+    let amount = row.map(|row| row.try_into().map(u128::from_le_bytes));
+    amount
+        .transpose()
+        .map_err(|_| Fault::damage("an auxiliary row with an amount has the wrong length"))
 }
 
 impl Account {

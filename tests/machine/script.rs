@@ -299,10 +299,14 @@ fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
     let name = match command {
         Command::KvPut(KvPut { key, .. }) | Command::KvDelete(KvDelete { key, .. }) => key,
         Command::CreateLedger(new) => new.id,
-        Command::CreateAccount(new) => new.id,
+        Command::CreateAccount(new) | Command::CreateAccountWithCredit { account: new, .. } => {
+            new.id
+        }
         Command::Transfers(_) => "",
         Command::Change(change) => match change.of {
-            ChangeOf::Account { id, .. } | ChangeOf::Transfer { id, .. } => id,
+            ChangeOf::Account { id, .. }
+            | ChangeOf::Transfer { id, .. }
+            | ChangeOf::CreditLimit { id, .. } => id,
         },
         Command::Window(_) | Command::Cut { .. } => "journal",
         Command::Keys(_) | Command::KeysFrom(_) | Command::SkipRevisions { .. } => "keys",
@@ -410,6 +414,7 @@ fn show_record(record: &Record<'_>) -> String {
         Record::Transfer(transfer) => show_transfer(transfer),
         Record::Step(step) => format!("{:?} {}", step.step, show_transfer(&step.transfer)),
         Record::Changed(change) => format!("{:?}: {} to {}", change.of, change.old, change.new),
+        Record::CreditLimit(limit) => format!("{limit:?}"),
         Record::Ended(ended) => format!("hold {} expired", ended.hold),
         Record::KvPut(KvPutRecord { key, meta, .. }) => {
             format!("put {key} at {} version {}", meta.modified, meta.version)

@@ -311,7 +311,7 @@ impl Draft<'_> {
                 *of = at;
                 std::mem::swap(&mut self.debit, &mut self.credit);
             }
-            Step::Transfer | Step::Hold { .. } => {}
+            Step::Transfer | Step::Hold { .. } | Step::Sweep | Step::SweepHold { .. } => {}
         }
         Ok(())
     }

@@ -90,8 +90,8 @@ pub fn event_of((at, state_change): (Position, StateChange)) -> Event {
             to_raw_value(&account_body(row)),
         ),
         StateChange::Transfer(row) => match row.step.as_ref().map(|step| step.step) {
-            None | Some(Step::Transfer) => of_transfer("transfer", row),
-            Some(Step::Hold { .. }) => of_transfer("hold", row),
+            None | Some(Step::Transfer | Step::Sweep) => of_transfer("transfer", row),
+            Some(Step::Hold { .. } | Step::SweepHold { .. }) => of_transfer("hold", row),
             Some(Step::Capture { .. }) => of_transfer("capture", row),
             Some(Step::Void { .. }) => of_transfer("void", row),
             Some(Step::Refund { .. }) => of_transfer("refund", row),

@@ -1,13 +1,14 @@
 //! Accounts. An account has two totals that only grow: the sum of its debits and the sum of its credits.
 //!
 //! If a create command is repeated with the same id and fields, it changes nothing, and the reply is that the account
-//! exists. The possible refusals are `exists_with_different_fields` and `ledger_not_found`, checked in this order.
+//! exists. The possible refusals are `exists_with_different_fields`, `ledger_not_found`, and
+//! `wrong_kind` for a credit limit that does not fit the limits, checked in this order.
 
 use serde::{Deserialize, Serialize};
 
 use super::changes::{ChangeRecord, is_original};
+use super::credit::{self, CreditLimitRecord};
 use super::ledgers::{bit, unless_different};
-use super::{Decision, refuse};
 use crate::bytes::{DecodeError, Reader};
 use crate::id::{self, AccountNumber, LedgerNumber};
 use crate::reply::{Existence, fields};
@@ -123,7 +124,11 @@ impl<'a> NewAccount<'a> {
         Ok(new)
     }
 
-    pub(super) fn decide<S: Store>(&self, store: &mut S) -> Result<Decision<'a>, Fault> {
+    pub(super) fn execute<S: Store>(
+        &self,
+        store: &mut S,
+        credit_limit: Option<u128>,
+    ) -> Result<Reply, Fault> {
         let &NewAccount {
             id,
             code,
@@ -138,19 +143,25 @@ impl<'a> NewAccount<'a> {
                     "account {id:?} has number {number}, which does not exist"
                 ))
             })?;
+            let original_limit = credit::original_limit(store, number)?;
             let different = bit(ledger != Some(account.ledger), fields::LEDGER)
                 | bit(account.code != code, fields::CODE)
                 | bit(account.limits != limits, fields::LIMITS)
+                | bit(original_limit != credit_limit, fields::LIMITS)
                 | bit(!is_original(store, number, metadata)?, fields::METADATA);
             let existed = Reply::Account {
                 existence: Existence::Existed,
                 balance: account.balance,
             };
-            return Ok(unless_different(different, existed));
+            let (_, reply) = unless_different(different, existed);
+            return Ok(reply);
         }
         let Some(ledger) = ledger else {
-            return Ok(refuse(Rejection::LedgerNotFound));
+            return Ok(Reply::Rejected(Rejection::LedgerNotFound));
         };
+        if credit_limit.is_some() && !credit::is_possible(limits) {
+            return Ok(Reply::Rejected(Rejection::WrongKind));
+        }
         let number = store.account_count().checked_add(1);
         let number = number.ok_or_else(|| Fault::new("no account numbers are left"))?;
         let created = Record::AccountCreated(AccountRecord {
@@ -160,16 +171,22 @@ impl<'a> NewAccount<'a> {
             code,
             limits,
         });
-        let reply = Reply::Account {
+        store.append(&created)?;
+        if !metadata.is_empty() {
+            let described = ChangeRecord::of_new_account(number, id, metadata);
+            store.append(&Record::Changed(described))?;
+        }
+        if let Some(credit_limit) = credit_limit {
+            store.append(&Record::CreditLimit(CreditLimitRecord {
+                account: number,
+                credit_limit,
+                is_new: true,
+            }))?;
+        }
+        Ok(Reply::Account {
             existence: Existence::Created,
             balance: Balance::default(),
-        };
-        if metadata.is_empty() {
-            return Ok((Some(created), reply));
-        }
-        store.append(&created)?;
-        let described = ChangeRecord::of_new_account(number, id, metadata);
-        Ok((Some(Record::Changed(described)), reply))
+        })
     }
 }
 

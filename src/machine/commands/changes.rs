@@ -1,6 +1,7 @@
 //! Changes: new metadata for an account or a transfer, and the end and the new beginning of an account.
 //!
-//! A change sets some pairs of the metadata, and removes others. No other field of an account or a transfer ever changes. A *closed*
+//! A change sets some pairs of the metadata, and removes others. It can also set a credit limit:
+//! see `commands/credit.rs`. No other field of an account or a transfer ever changes. A *closed*
 //! account takes part in no new transfer, hold or refund. Its open holds can still be captured and voided.
 //!
 //! The possible refusals are `account_not_found` or `transfer_not_found`, `wrong_kind` for a refused transfer or for other
@@ -49,6 +50,7 @@ use std::collections::BTreeMap;
 use std::iter::once;
 
 use super::Past;
+use super::credit::{self, CreditLimitRecord};
 use super::holds::{parse_position, position_bytes};
 use super::transfers::{METADATA_LEN_MAX, METADATA_PAIRS_MAX, account};
 use crate::bytes::{DecodeError, Reader};
@@ -90,6 +92,15 @@ pub enum ChangeOf<'a> {
         /// Metadata with which the transfer was posted. Of an archived transfer, the state has only
         /// the hash. It is ignored if the metadata was changed before.
         original: &'a str,
+    },
+    /// An account that also gets a new credit limit.
+    CreditLimit {
+        /// Id of the account.
+        id: &'a str,
+        /// True closes the account, and false opens it again.
+        closed: Option<bool>,
+        /// Credit limit in minor units of the asset.
+        credit_limit: u128,
     },
 }
 
@@ -189,20 +200,24 @@ pub(super) fn is_original<S: Store>(
     Ok(original == (!metadata.is_empty()).then(|| hash(metadata)))
 }
 
+/// Bit in the object of an encoded change. It is set if a credit limit follows the id.
+const WITH_CREDIT_LIMIT: u8 = 8;
+
 impl<'a> Change<'a> {
     /// Returns the id of the transaction, if the change is for all of its postings.
     pub(crate) fn transaction(&self) -> Option<&'a str> {
         match self.of {
             ChangeOf::Transfer { id, .. } => id.strip_suffix(ALL_POSTINGS),
-            ChangeOf::Account { .. } => None,
+            ChangeOf::Account { .. } | ChangeOf::CreditLimit { .. } => None,
         }
     }
 
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
+        let account = |closed: Option<bool>| closed.map_or(0, |closed| if closed { 3 } else { 2 });
         let (object, id, id_len) = match self.of {
-            ChangeOf::Account { id, closed } => {
-                let object = closed.map_or(0, |closed| if closed { 3 } else { 2 });
-                (object, id, id::encoded_len(id))
+            ChangeOf::Account { id, closed } => (account(closed), id, id::encoded_len(id)),
+            ChangeOf::CreditLimit { id, closed, .. } => {
+                (account(closed) | WITH_CREDIT_LIMIT, id, id::encoded_len(id))
             }
             ChangeOf::Transfer { id, .. } => match self.transaction() {
                 Some(transaction) => {
@@ -214,6 +229,9 @@ impl<'a> Change<'a> {
         };
         out.extend_from_slice(&[object, id_len]);
         out.extend_from_slice(id.as_bytes());
+        if let ChangeOf::CreditLimit { credit_limit, .. } = self.of {
+            out.extend_from_slice(&credit_limit.to_le_bytes());
+        }
         if let ChangeOf::Transfer { original, .. } = self.of {
             let len = u16::try_from(original.len()).expect("metadata is at most 16 KiB");
             out.extend_from_slice(&len.to_le_bytes());
@@ -225,13 +243,22 @@ impl<'a> Change<'a> {
     pub(super) fn decode(reader: &mut Reader<'a>) -> Result<Change<'a>, DecodeError> {
         let [object, id_len] = *reader.array("change")?;
         let len = id_len.into();
+        let has_credit_limit = object & WITH_CREDIT_LIMIT != 0;
         let mut account = |closed| {
             let id = reader.id(len, "account id")?;
+            if has_credit_limit {
+                let credit_limit = reader.u128("credit limit")?;
+                return Ok(ChangeOf::CreditLimit {
+                    id,
+                    closed,
+                    credit_limit,
+                });
+            }
             Ok::<_, DecodeError>(ChangeOf::Account { id, closed })
         };
-        let of = match object {
+        let of = match object & !WITH_CREDIT_LIMIT {
             0 => account(None)?,
-            1 | 4 => {
+            1 | 4 if !has_credit_limit => {
                 let id = match object {
                     1 => reader.transfer_id(len)?,
                     _ => decode_all_postings(reader, len)?,
@@ -242,7 +269,7 @@ impl<'a> Change<'a> {
             }
             2 => account(Some(false))?,
             3 => account(Some(true))?,
-            object => {
+            _ => {
                 return Err(DecodeError::new(format!(
                     "unknown object {object} of a change"
                 )));
@@ -255,8 +282,38 @@ impl<'a> Change<'a> {
     }
 
     pub(super) fn execute<S: Store>(&self, store: &mut S) -> Result<Reply, Fault> {
+        let ChangeOf::CreditLimit {
+            id, credit_limit, ..
+        } = self.of
+        else {
+            return self.change_targets(store);
+        };
+        let Some(number) = store.find_account(id)? else {
+            return Ok(Reply::Rejected(Rejection::AccountNotFound));
+        };
+        let account = account(store, number)?;
+        if !credit::is_possible(account.limits) {
+            return Ok(Reply::Rejected(Rejection::WrongKind));
+        }
+        // The metadata can still be refused, so the credit limit comes last.
+        let reply = self.change_targets(store)?;
+        if reply == Reply::Changed && credit::limit(store, number, &account)? != Some(credit_limit)
+        {
+            store.append(&Record::CreditLimit(CreditLimitRecord {
+                account: number,
+                credit_limit,
+                is_new: false,
+            }))?;
+        }
+        Ok(reply)
+    }
+
+    /// Changes the metadata, and closes or opens an account.
+    fn change_targets<S: Store>(&self, store: &mut S) -> Result<Reply, Fault> {
         let found = match (self.of, self.transaction()) {
-            (ChangeOf::Account { id, closed }, _) => find_account(store, id, closed)?,
+            (ChangeOf::Account { id, closed } | ChangeOf::CreditLimit { id, closed, .. }, _) => {
+                find_account(store, id, closed)?
+            }
             (ChangeOf::Transfer { id, original }, None) => {
                 find_transfers(store, [id.to_owned()], original)?
             }

@@ -26,23 +26,24 @@
 //! # Encoding
 //! A step takes 14 bytes, in the log and in the journal: its kind u8 (0 transfer, 1 hold, 2 capture, 3 void, 4 refund), 1 if a
 //! capture keeps the hold u8, and the position of the earlier transfer (u64, u32) or the duration of the hold in nanoseconds (u64).
+//! Only the log has the kinds 5 (sweep) and 6 (sweep that holds): see `commands/sweeps.rs`.
 //!
 //! The record of a step is the record of a transfer, followed by these bytes:
 //!
 //! | bytes | field |
 //! |---|---|
 //! | 0..14 | step |
-//! | 14 | 1 if the client left the amount out |
+//! | 14 | 1 if the client left the amount out, or for a sweep |
 //! | 15 | reserved (0) |
 //! | 16..24 | log time at which the hold ends u64, or 0 |
-//! | 24..40 | what is left of the earlier transfer or of the new hold u128 |
+//! | 24..40 | what is left of the earlier transfer or of the new hold, or the maximum of a sweep u128 |
 //! | 40..72, 72..104 | pending debits and credits of the debit account and of the credit account afterwards, u128 each |
 
 use serde::{Deserialize, Serialize};
 
 use super::timers::{Clock, Timer};
 use super::transfers::account;
-use super::{Balance, NewTransfer, TransferRecord};
+use super::{Balance, NewTransfer, TransferRecord, credit, sweeps};
 use crate::bytes::{DecodeError, Reader, fixed};
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
@@ -78,6 +79,13 @@ pub enum Step {
         /// Position of the transfer, capture or refund that moved the money.
         of: Position,
     },
+    /// Moves all that is available, but at most the amount. Its record has [`Step::Transfer`].
+    Sweep,
+    /// Reserves all that is available, but at most the amount. Its record has [`Step::Hold`].
+    SweepHold {
+        /// The same as in [`Step::Hold`].
+        lasts_ns: u64,
+    },
 }
 
 /// The way in which a hold has ended.
@@ -111,7 +119,7 @@ pub struct Left {
     pub amount: u128,
 }
 
-/// Record of a step, or of a transfer that was refused while money of its accounts was held.
+/// Record of a step, of a sweep, or of a transfer that was refused while money of its accounts was held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StepRecord<'a> {
     /// The fields that every transfer has. Hold and void leave the balances as they are.
@@ -119,10 +127,12 @@ pub struct StepRecord<'a> {
     /// Effect of the transfer.
     pub step: Step,
     /// True if the client left the amount out, which means all that is left.
+    /// Without an earlier transfer, it means all that is available: the record is that of a sweep.
     pub all: bool,
     /// Log time at which the hold ends by itself, or 0. This is the new hold, or the hold that the step refers to.
     pub ends_ns: u64,
     /// Amount that is left of the earlier transfer, or of the new hold. A hold of which nothing is left has ended.
+    /// The record of a sweep has its maximum here, which is never zero.
     pub left: u128,
     /// Pending sums of the debit account and of the credit account after this record.
     pub pending: [Balance; 2],
@@ -141,7 +151,7 @@ pub struct EndedRecord {
     pub pending: [Balance; 2],
 }
 
-/// The effect of a transfer whose accounts have or get pending sums.
+/// The effect of a transfer whose accounts have or get pending sums, or have a credit limit.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Plan {
     pub amount: u128,
@@ -151,6 +161,8 @@ pub(super) struct Plan {
     pub left: u128,
     /// Pending sums of the debit account and of the credit account afterwards.
     pub pending: [Balance; 2],
+    /// How far the debit account and the credit account may exceed their limits.
+    pub debt_max: [u128; 2],
 }
 
 /// Kind of the timers at which holds end.
@@ -171,7 +183,8 @@ pub(super) fn plan<S: Store>(
         is_debit: side == 0,
     });
     // Held money was promised before the account was closed. A refund is first compared with what is left, which never grows.
-    if let (Step::Transfer | Step::Hold { .. }, Some(refusal)) = (transfer.step, closed) {
+    if let (Step::Transfer | Step::Hold { .. }, Some(refusal)) = (transfer.step.recorded(), closed)
+    {
         return Ok(Err(refusal));
     }
     let mut plan = Plan {
@@ -180,10 +193,27 @@ pub(super) fn plan<S: Store>(
         ends_ns: 0,
         left: 0,
         pending: [pending(store, accounts[0])?, pending(store, accounts[1])?],
+        debt_max: if matches!(transfer.step, Step::Capture { .. } | Step::Void { .. }) {
+            // These steps add no debt, and must succeed after a credit limit was lowered.
+            [u128::MAX; 2]
+        } else {
+            [
+                credit::debt_max(store, accounts[0], &marks[0])?,
+                credit::debt_max(store, accounts[1], &marks[1])?,
+            ]
+        },
     };
+    if transfer.step.is_sweep() {
+        let (posted, pending) = (marks[0].balance, plan.pending[0]);
+        plan.amount = sweeps::available(posted, pending).min(transfer.amount);
+        if plan.amount == 0 {
+            return Ok(Err(Rejection::exceeds_credits(posted, pending.debits)));
+        }
+        plan.moved = plan.amount;
+    }
     let (of, keep) = match transfer.step {
-        Step::Transfer => return Ok(Ok(plan)),
-        Step::Hold { lasts_ns } => {
+        Step::Transfer | Step::Sweep => return Ok(Ok(plan)),
+        Step::Hold { lasts_ns } | Step::SweepHold { lasts_ns } => {
             let [debit, credit] = &mut plan.pending;
             let sums = debit.debits.checked_add(plan.amount);
             let Some(sums) = sums.zip(credit.credits.checked_add(plan.amount)) else {
@@ -211,9 +241,9 @@ pub(super) fn plan<S: Store>(
     let ends_ns = if is_hold { earlier.ends_ns } else { 0 };
     let is_refund = matches!(transfer.step, Step::Refund { .. });
     let fits = match earlier.step {
-        Step::Hold { .. } => !is_refund && accounts == [debit, credit],
+        Step::Hold { .. } | Step::SweepHold { .. } => !is_refund && accounts == [debit, credit],
         Step::Void { .. } => false,
-        Step::Transfer | Step::Capture { .. } | Step::Refund { .. } => {
+        Step::Transfer | Step::Sweep | Step::Capture { .. } | Step::Refund { .. } => {
             is_refund && accounts == [credit, debit]
         }
     };
@@ -421,8 +451,8 @@ impl Step {
     /// Returns the name of the step, as clients see it. An ordinary transfer has none.
     pub fn name(&self) -> Option<&'static str> {
         match self {
-            Step::Transfer => None,
-            Step::Hold { .. } => Some("hold"),
+            Step::Transfer | Step::Sweep => None,
+            Step::Hold { .. } | Step::SweepHold { .. } => Some("hold"),
             Step::Capture { .. } => Some("capture"),
             Step::Void { .. } => Some("void"),
             Step::Refund { .. } => Some("refund"),
@@ -433,7 +463,7 @@ impl Step {
     #[inline]
     pub fn of(&self) -> Option<Position> {
         match *self {
-            Step::Transfer | Step::Hold { .. } => None,
+            Step::Transfer | Step::Hold { .. } | Step::Sweep | Step::SweepHold { .. } => None,
             Step::Capture { of, .. } | Step::Void { of } | Step::Refund { of } => Some(of),
         }
     }
@@ -442,8 +472,8 @@ impl Step {
     #[inline]
     pub fn moves(&self) -> bool {
         match self {
-            Step::Transfer | Step::Capture { .. } | Step::Refund { .. } => true,
-            Step::Hold { .. } | Step::Void { .. } => false,
+            Step::Transfer | Step::Capture { .. } | Step::Refund { .. } | Step::Sweep => true,
+            Step::Hold { .. } | Step::SweepHold { .. } | Step::Void { .. } => false,
         }
     }
 
@@ -454,9 +484,11 @@ impl Step {
             Step::Capture { keep, .. } => (2, *keep),
             Step::Void { .. } => (3, false),
             Step::Refund { .. } => (4, false),
+            Step::Sweep => (5, false),
+            Step::SweepHold { .. } => (6, false),
         };
         let (mut number, record) = self.of().map_or((0, 0), |of| (of.index, of.record));
-        if let Step::Hold { lasts_ns } = *self {
+        if let Step::Hold { lasts_ns } = self.recorded() {
             number = lasts_ns;
         }
         let mut bytes = [0; STEP_LEN];
@@ -481,6 +513,8 @@ impl Step {
             },
             3 => Step::Void { of },
             4 => Step::Refund { of },
+            5 => Step::Sweep,
+            6 => Step::SweepHold { lasts_ns: number },
             kind => return Err(DecodeError::new(format!("unknown step {kind}"))),
         };
         if step.encode() != *bytes {
@@ -489,6 +523,27 @@ impl Step {
             ));
         }
         Ok(step)
+    }
+}
+
+impl<'a> NewTransfer<'a> {
+    /// Extends `transfer`, the record of this transfer, to the record of its step.
+    pub(super) fn step_record(
+        &self,
+        transfer: TransferRecord<'a>,
+        ends_ns: u64,
+        left: u128,
+        pending: [Balance; 2],
+    ) -> StepRecord<'a> {
+        let is_sweep = self.step.is_sweep();
+        StepRecord {
+            transfer,
+            step: self.step.recorded(),
+            all: is_sweep || self.amount == 0,
+            ends_ns,
+            left: if is_sweep { self.amount } else { left },
+            pending,
+        }
     }
 }
 
@@ -513,14 +568,15 @@ impl<'a> StepRecord<'a> {
         let parts = bytes.split_last_chunk::<TAIL_LEN>();
         let (transfer, tail) =
             parts.ok_or_else(|| DecodeError::new("too few bytes for a step record"))?;
-        if tail[14] > 1 || tail[15] != 0 {
+        let step = Step::decode(&fixed(tail, 0))?;
+        if tail[14] > 1 || tail[15] != 0 || step.is_sweep() {
             return Err(DecodeError::new(
                 "unknown flags or reserved bytes of a step record",
             ));
         }
         Ok(StepRecord {
             transfer: TransferRecord::decode(transfer)?,
-            step: Step::decode(&fixed(tail, 0))?,
+            step,
             all: tail[14] == 1,
             ends_ns: u64::from_le_bytes(fixed(tail, 16)),
             left: u128::from_le_bytes(fixed(tail, 24)),
@@ -530,6 +586,13 @@ impl<'a> StepRecord<'a> {
 
     /// Returns the auxiliary rows that the record sets or removes. `at` is its position.
     pub(crate) fn rows(&self, at: Position) -> Vec<RowChange> {
+        let mut rows = self.effects(at);
+        rows.extend(sweeps::maximum_row(self, at));
+        rows
+    }
+
+    /// Returns the auxiliary rows of the hold or of the earlier transfer.
+    fn effects(&self, at: Position) -> Vec<RowChange> {
         if self.transfer.refusal != 0 {
             return Vec::new();
         }
@@ -537,8 +600,8 @@ impl<'a> StepRecord<'a> {
         let is_open = self.left > 0;
         let hold_rows = |hold| hold_rows(hold, accounts, self.ends_ns, is_open, self.pending);
         let (of, mut rows, ended) = match self.step {
-            Step::Transfer => return Vec::new(),
-            Step::Hold { .. } => return hold_rows(at),
+            Step::Transfer | Step::Sweep => return Vec::new(),
+            Step::Hold { .. } | Step::SweepHold { .. } => return hold_rows(at),
             Step::Capture { of, .. } => (of, hold_rows(of), Some(Ending::Captured)),
             Step::Void { of } => (of, hold_rows(of), Some(Ending::Voided)),
             Step::Refund { of } => (of, Vec::new(), None),

@@ -20,6 +20,8 @@
 //! | transaction of keys, lease, compaction or raise of the revision | 10, then see `commands/txn.rs` |
 //! | the same with its sender and its effort | 11, then see `commands/txn.rs` |
 //! | skip revisions | 12, revision u64 |
+//! | create an account with a credit limit | 13, credit limit u128, then as after kind 4 |
+//! | change with a credit limit | as a change of an account, with 8 added to the object, and the credit limit u128 after the id |
 //!
 //! A command borrows its strings: from the request body when it is encoded, and from the bytes of the log entry when it
 //! is applied. The strings of a large batch of transfers are therefore never copied one by one.
@@ -30,6 +32,7 @@ mod accounts;
 mod changes;
 pub(super) mod cluster_version;
 mod copies;
+mod credit;
 mod holds;
 mod keys;
 mod leases;
@@ -38,6 +41,7 @@ mod owners;
 mod retention;
 mod revisions;
 mod selection;
+mod sweeps;
 pub mod timers;
 mod transfers;
 mod txn;
@@ -46,6 +50,7 @@ mod work;
 pub use accounts::*;
 pub use changes::*;
 pub use copies::{COPIED_LEN_MAX, COPY_BUDGET};
+pub use credit::CreditLimitRecord;
 pub use holds::*;
 pub use keys::*;
 pub use leases::*;
@@ -54,6 +59,7 @@ pub use owners::*;
 pub use retention::*;
 pub use revisions::*;
 pub use selection::*;
+pub use sweeps::NO_MAXIMUM;
 pub use transfers::*;
 pub use txn::*;
 pub use work::{Effort, TXN_WORK_MAX};
@@ -80,7 +86,8 @@ pub enum Command<'a> {
     /// Post 1 to [`BATCH_LEN_MAX`] transfers in order. Each transfer is posted or refused independently of the others,
     /// unless it is [linked](NewTransfer::linked) to them.
     Transfers(Vec<NewTransfer<'a>>),
-    /// Change the metadata of an account or a transfer, or close or reopen an account.
+    /// Change the metadata of an account or a transfer, close or reopen an account, or set its
+    /// credit limit.
     Change(Change<'a>),
     /// Set the retention limits of the journal.
     Window(Window),
@@ -101,6 +108,13 @@ pub enum Command<'a> {
     },
     /// Execute a command unless its idempotency key was used before. A repeated command gets the first reply again.
     Keyed(KeyedCommand<'a>),
+    /// Create an account whose balance may go below zero by a stated amount.
+    CreateAccountWithCredit {
+        /// The account. It must have exactly one of the two [`Limits`].
+        account: NewAccount<'a>,
+        /// Credit limit in minor units of the asset.
+        credit_limit: u128,
+    },
 }
 
 const PUT: u8 = 1;
@@ -115,6 +129,7 @@ const TRUNCATION: u8 = 9;
 const KEYS: u8 = 10;
 const KEYS_FROM: u8 = 11;
 const SKIP_REVISIONS: u8 = 12;
+const ACCOUNT_WITH_CREDIT: u8 = 13;
 
 /// The decision about a command: the record of its result, or `None` if the command changes nothing, and the reply.
 type Decision<'a> = (Option<Record<'a>>, Reply);
@@ -133,6 +148,13 @@ impl<'a> Command<'a> {
             Command::KvDelete(delete) => delete.encode(push(DELETE, out)),
             Command::CreateLedger(new) => new.encode(push(LEDGER, out)),
             Command::CreateAccount(new) => new.encode(push(ACCOUNT, out)),
+            Command::CreateAccountWithCredit {
+                account,
+                credit_limit,
+            } => {
+                push(ACCOUNT_WITH_CREDIT, out).extend_from_slice(&credit_limit.to_le_bytes());
+                account.encode(out);
+            }
             Command::Transfers(batch) => encode_batch(batch, push(TRANSFERS, out)),
             Command::Change(change) => change.encode(push(CHANGE, out)),
             Command::Window(retention) => retention.encode(push(RETENTION, out)),
@@ -164,6 +186,10 @@ impl<'a> Command<'a> {
             DELETE => Command::KvDelete(KvDelete::decode(reader)?),
             LEDGER => Command::CreateLedger(NewLedger::decode(reader)?),
             ACCOUNT => Command::CreateAccount(NewAccount::decode(reader)?),
+            ACCOUNT_WITH_CREDIT => Command::CreateAccountWithCredit {
+                credit_limit: reader.u128("credit limit")?,
+                account: NewAccount::decode(reader)?,
+            },
             TRANSFERS => Command::Transfers(decode_batch(reader)?),
             CHANGE => Command::Change(Change::decode(reader)?),
             KEYS => Command::Keys(KeyCommand::decode(reader)?),
@@ -207,7 +233,11 @@ impl<'a> Command<'a> {
                 (None, Reply::Changed)
             }
             Command::CreateLedger(new) => new.decide(store)?,
-            Command::CreateAccount(new) => new.decide(store)?,
+            Command::CreateAccount(new) => return new.execute(store, None),
+            Command::CreateAccountWithCredit {
+                account,
+                credit_limit,
+            } => return account.execute(store, Some(*credit_limit)),
             Command::Transfers(batch) => {
                 return post_batch(store, batch, (at.index, time_ns), touched);
             }
@@ -235,8 +265,17 @@ impl<'a> Command<'a> {
             Command::Keys(command) => command.level(),
             Command::KvPut(put) if put.value.len() > VALUE_LEN_MAX => since::LARGE_VALUES,
             Command::Transfers(batch) if batch.iter().any(NewTransfer::is_step_or_posting) => {
-                since::HOLDS_AND_POSTINGS
+                if batch.iter().any(|transfer| transfer.step.is_sweep()) {
+                    since::SWEEPS
+                } else {
+                    since::HOLDS_AND_POSTINGS
+                }
             }
+            Command::CreateAccountWithCredit { .. }
+            | Command::Change(Change {
+                of: ChangeOf::CreditLimit { .. },
+                ..
+            }) => since::CREDIT_LIMITS,
             Command::CreateAccount(new) if !new.metadata.is_empty() => since::CHANGES,
             Command::Change(change) if change.transaction().is_some() => since::TRANSACTION_CHANGES,
             Command::Cut { .. } if mutants::on(Mutant::CutWithOldMember) => entry::RULES,
@@ -264,6 +303,7 @@ impl<'a> Command<'a> {
             Command::KvPut(_)
             | Command::CreateLedger(_)
             | Command::CreateAccount(_)
+            | Command::CreateAccountWithCredit { .. }
             | Command::Transfers(_)
             | Command::Change(_) => false,
         }

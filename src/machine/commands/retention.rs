@@ -149,7 +149,7 @@ pub struct Past {
     pub refusal: Option<Rejection>,
     /// Effect of the transfer.
     pub step: Step,
-    /// True if the client left the amount out.
+    /// True if the client left the amount out, or if the transfer is a sweep.
     pub all: bool,
     /// Log time at which the hold ends by itself, or 0.
     pub ends_ns: u64,

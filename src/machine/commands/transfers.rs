@@ -26,6 +26,8 @@
 //! | 10 | `exceeds_credits`: of the debit account, if it has this limit | yes |
 //! | 11 | `exceeds_debits`: of the credit account, if it has this limit | yes |
 //!
+//! Credit limits (`commands/credit.rs`) and sweeps (`commands/sweeps.rs`) extend the last two rows.
+//!
 //! A refusal that depends on the current state is *remembered*: it is journaled under the id of the transfer. Every
 //! retry then gets the same refusal, even if the missing account has been created or the balance has become sufficient
 //! in the meantime. The reason is that the client may already have acted on the refusal, so a late retry must not post
@@ -97,12 +99,12 @@ pub mod refusal;
 
 use super::holds::{self, Plan, STEP_LEN, Step, StepRecord};
 use super::ledgers::bit;
-use super::{Balance, Past};
+use super::{Balance, Past, sweeps};
 use crate::bytes::{DecodeError, Reader, fixed};
 use crate::id::{self, AccountNumber, LedgerNumber};
 use crate::mutants::{self, Mutant};
 use crate::reply::fields;
-use crate::store::{CLOSED, HELD};
+use crate::store::{CLOSED, HAS_CREDIT_LIMIT, HELD};
 use crate::{Account, Fault, Position, Record, Rejection, Reply, Store, TransferResult};
 
 /// Maximum number of transfers in one command.
@@ -138,7 +140,7 @@ pub struct NewTransfer<'a> {
     /// Account to credit.
     pub credit: AccountRef<'a>,
     /// Amount in minor units of the asset. It must be more than zero. In a step that refers to an earlier transfer, zero means all
-    /// that is left.
+    /// that is left. In a sweep, this is the maximum.
     pub amount: u128,
     /// Kind of transfer, chosen by the client.
     pub code: u32,
@@ -460,8 +462,9 @@ fn decide<'a, S: Store>(
     let ledger = store
         .ledger(number)
         .ok_or_else(|| Fault::new(format!("ledger number {number} does not exist")))?;
-    // This is the only test that an ordinary transfer needs because of holds and closed accounts.
-    let marks = (debit.marks | credit.marks) & (HELD | CLOSED);
+    // This is the only test that an ordinary transfer needs because of holds, credit limits and
+    // closed accounts.
+    let marks = (debit.marks | credit.marks) & (HELD | CLOSED | HAS_CREDIT_LIMIT);
     let (numbers, accounts) = ([debit_number, credit_number], [&debit, &credit]);
     let totals = [ledger.debits, ledger.credits];
     if transfer.step == Step::Transfer && marks == 0 {
@@ -506,16 +509,19 @@ fn settle<'a>(
         return refuse(Rejection::AmountOverflow);
     };
     let amount = plan.map_or(transfer.amount, |plan| plan.amount);
+    let debt_max = plan.map_or([0; 2], |plan| plan.debt_max);
     let is_limited = !mutants::on(Mutant::LimitsIgnored);
     if is_limited
         && debit.limits.debits_must_not_exceed_credits
-        && debits_counted > debit.balance.credits
+        && debits_counted > debit.balance.credits.saturating_add(debt_max[0])
     {
         let counted = debits_counted.saturating_sub(amount);
         let pending = counted.saturating_sub(debit.balance.debits);
         return refuse(Rejection::exceeds_credits(debit.balance, pending));
     }
-    if credit.limits.credits_must_not_exceed_debits && credits_counted > credit.balance.debits {
+    if credit.limits.credits_must_not_exceed_debits
+        && credits_counted > credit.balance.debits.saturating_add(debt_max[1])
+    {
         let counted = credits_counted.saturating_sub(amount);
         let pending = counted.saturating_sub(credit.balance.credits);
         return refuse(Rejection::exceeds_debits(credit.balance, pending));
@@ -547,14 +553,7 @@ fn settle<'a>(
             ..
         }) => Verdict::Step(
             number,
-            Box::new(StepRecord {
-                transfer: record,
-                step: transfer.step,
-                all: transfer.amount == 0,
-                ends_ns,
-                left,
-                pending,
-            }),
+            Box::new(transfer.step_record(record, ends_ns, left, pending)),
         ),
     }
 }
@@ -573,6 +572,11 @@ fn remember<S: Store>(
         credit,
         debit_id,
         credit_id,
+        amount: if transfer.step.is_sweep() {
+            0
+        } else {
+            transfer.amount
+        },
         refusal,
         debit_after,
         credit_after,
@@ -585,14 +589,7 @@ fn remember<S: Store>(
     let is_plain = transfer.step == Step::Transfer && pending == [Balance::default(); 2];
     store.append(&match is_plain {
         true => Record::Transfer(record),
-        false => Record::Step(StepRecord {
-            transfer: record,
-            step: transfer.step,
-            all: transfer.amount == 0,
-            ends_ns: 0,
-            left: 0,
-            pending,
-        }),
+        false => Record::Step(transfer.step_record(record, 0, 0, pending)),
     })?;
     Ok(())
 }
@@ -647,11 +644,19 @@ pub(super) fn compare<S: Store>(
     let follow = transfer.step.of().is_some();
     let debit = follow || is_account(store, transfer.debit, past.accounts[0], &past.missing[0])?;
     let credit = follow || is_account(store, transfer.credit, past.accounts[1], &past.missing[1])?;
-    let amount = if past.all { 0 } else { past.amount };
+    let was_sweep = past.all && past.step.of().is_none();
+    let amount = if was_sweep {
+        sweeps::maximum(store, position)?
+    } else if past.all {
+        0
+    } else {
+        past.amount
+    };
     let fields = bit(!debit, fields::DEBIT_ACCOUNT)
         | bit(!credit, fields::CREDIT_ACCOUNT)
-        | holds::differences(transfer.step, past.step)
+        | holds::differences(transfer.step.recorded(), past.step)
         | bit(amount != transfer.amount, fields::AMOUNT)
+        | bit(was_sweep != transfer.step.is_sweep(), fields::AMOUNT)
         | bit(past.code != transfer.code, fields::CODE)
         | bit(
             past.metadata != Past::hash(transfer.metadata),
@@ -837,8 +842,8 @@ fn decode_account<'a>(
 }
 
 impl<'a> NewTransfer<'a> {
-    /// Returns true if the transfer is a hold, a step of an earlier transfer, or a later posting of
-    /// a transaction.
+    /// Returns true if the transfer is a hold, a sweep, a step of an earlier transfer, or a later
+    /// posting of a transaction.
     pub(super) fn is_step_or_posting(&self) -> bool {
         self.step != Step::Transfer || id::is_posting(self.id)
     }

@@ -218,7 +218,7 @@ fn texts_that_break_their_grammar_are_refused() {
     }
     for (wanted, command) in [
         ("unknown kind 0", &b"\0"[..]),
-        ("unknown kind 13", b"\x0d"),
+        ("unknown kind 14", b"\x0e"),
         (
             "unknown expectation 4",
             b"\x02\x04\0\0\0\0\0\0\0\0\0\0\0\0\x01\0k",

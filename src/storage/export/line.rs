@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_machine::entry::Entry;
 use quorate_machine::reply::Existence;
 use quorate_machine::{
-    AccountRef, COPY_BUDGET, ChangeOf, Command, Expect, Fault, Memory, NewTransfer, Past, Record,
-    Rejection, Reply, Step, Store, TransferResult,
+    AccountRef, COPY_BUDGET, ChangeOf, Command, Expect, Fault, Memory, NO_MAXIMUM, NewTransfer,
+    Past, Record, Rejection, Reply, Step, Store, TransferResult,
 };
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -354,6 +354,12 @@ impl<'a> EntryLines<'a> {
             "amount": new.amount.to_string(),
             "code": new.code,
         });
+        if new.step.is_sweep() {
+            value["amount"] = json!("available");
+            if new.amount != NO_MAXIMUM {
+                value["max_amount"] = json!(new.amount.to_string());
+            }
+        }
         if new.linked {
             value["linked"] = json!(true);
         }
@@ -362,7 +368,7 @@ impl<'a> EntryLines<'a> {
             (Some(of), Known::Names(_)) => value["of_position"] = json!(of.to_string()),
             (None, _) => {}
         }
-        match new.step {
+        match new.step.recorded() {
             Step::Hold { lasts_ns } if lasts_ns > 0 => {
                 value["expires_in"] = json!(format!("{}ms", lasts_ns / 1_000_000));
             }
@@ -391,23 +397,29 @@ fn described(command: &Command<'_>, blank: &Line) -> Line {
             let value = json!({ "asset": new.asset, "scale": new.scale });
             ("ledger", new.id, value, None)
         }
-        Command::CreateAccount(new) => {
+        Command::CreateAccount(new) | Command::CreateAccountWithCredit { account: new, .. } => {
             let limits = new.limits.to_bits();
             let mut value = json!({ "ledger": new.ledger, "code": new.code, "limits": limits });
             if !new.metadata.is_empty() {
                 value["metadata"] = metadata(new.metadata);
             }
+            if let Command::CreateAccountWithCredit { credit_limit, .. } = command {
+                value["credit_limit"] = json!(credit_limit.to_string());
+            }
             ("account", new.id, value, None)
         }
         Command::Change(change) => {
             let (id, mut value) = match change.of {
-                ChangeOf::Account { id, closed } => {
+                ChangeOf::Account { id, closed } | ChangeOf::CreditLimit { id, closed, .. } => {
                     (id, json!({ "of": "account", "closed": closed }))
                 }
                 ChangeOf::Transfer { id, .. } => (id, json!({ "of": "transfer" })),
             };
             if !change.metadata.is_empty() {
                 value["metadata"] = metadata(change.metadata);
+            }
+            if let ChangeOf::CreditLimit { credit_limit, .. } = change.of {
+                value["credit_limit"] = json!(credit_limit.to_string());
             }
             ("change", id, value, None)
         }

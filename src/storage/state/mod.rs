@@ -61,7 +61,7 @@ pub use read::keys::LeaseRow;
 pub use read::links::{KeyChange, Recalled};
 pub use read::search::{Part, Query};
 pub use read::steps::PaymentSteps;
-pub use read::{AccountRow, At, Order, ReplyRow, StepRow, TransferRow, View};
+pub use read::{AccountRow, AccountWithCredit, At, Order, ReplyRow, StepRow, TransferRow, View};
 pub use stats::Stats;
 pub use verify::VerifyReport;
 pub use verify::journal_reader::{LedgerSummary, Summary};

@@ -39,14 +39,14 @@ impl Referred {
     fn wrong_kind(&self, of: &str) -> String {
         let why = match self.step {
             _ if self.is_refused => "was refused, so it has neither held nor moved money",
-            Step::Hold { .. } => {
+            Step::Hold { .. } | Step::SweepHold { .. } => {
                 "is a hold, which moves no money itself: name its capture in a refund, or void the hold while it is open"
             }
             Step::Void { .. } => "is a void, which neither holds nor moves money",
             Step::Capture { .. } => {
                 "is not a hold, but a capture: name its hold, or refund the capture"
             }
-            Step::Transfer | Step::Refund { .. } => {
+            Step::Transfer | Step::Sweep | Step::Refund { .. } => {
                 "is not a hold: its money has moved, and only a refund moves it back"
             }
         };

@@ -30,7 +30,7 @@ pub enum StateChange {
     Ledger(LedgerRow),
     /// An account was created.
     Account(AccountRow),
-    /// An account was closed or opened again, or its metadata was changed.
+    /// An account was closed or opened again, or its metadata or its credit limit was changed.
     AccountChanged(AccountRow),
     /// A transfer, a hold or a step was accepted.
     Transfer(TransferRow),
@@ -121,6 +121,10 @@ impl View {
             Record::LedgerCreated(new) => self.ledger(new.id)?.value.map(StateChange::Ledger),
             Record::AccountCreated(new) => self.account(new.id)?.value.map(StateChange::Account),
             Record::Ended(ended) => transfer(ended.hold)?.map(StateChange::Expired),
+            Record::CreditLimit(limit) if !limit.is_new => {
+                let id = self.core.fixed(limit.account)?.id;
+                self.account(&id)?.value.map(StateChange::AccountChanged)
+            }
             Record::Changed(change) => match change.of {
                 // The change that creates the account already shows its metadata.
                 Changed::Account { is_new: true, .. } => None,

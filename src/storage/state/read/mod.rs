@@ -39,7 +39,9 @@ use std::sync::atomic::Ordering;
 
 use quorate_machine::id::FINGERPRINT_LEN;
 use quorate_machine::rows::{LedgerRow, TrialBalance};
-use quorate_machine::store::{CLOSED, HAS_METADATA, HELD, mark_key};
+use quorate_machine::store::{
+    CLOSED, HAS_CREDIT_LIMIT, HAS_METADATA, HELD, mark_key, parse_amount,
+};
 use quorate_machine::{
     Account, Archived, Balance, Fault, Left, Limits, Position, Record, Reply, ReplyRecord, Step,
     account_pair_key, parse_metadata, parse_pending,
@@ -299,6 +301,15 @@ pub struct AccountRow {
     pub created_ns: u64,
 }
 
+/// An account and its credit limit, as of the same log entry.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AccountWithCredit {
+    /// The account.
+    pub row: AccountRow,
+    /// How far the balance may go below zero, in minor units. `None` if it was never set.
+    pub credit_limit: Option<u128>,
+}
+
 /// A transfer that was posted or permanently refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransferRow {
@@ -433,6 +444,14 @@ type Listed = BTreeMap<String, (u64, Option<AccountFixed>)>;
 impl View {
     /// Returns an account by id.
     pub fn account(&self, id: &str) -> Result<At<Option<AccountRow>>, Fault> {
+        let At { index, value } = self.account_with_credit(id)?;
+        let value = value.map(|account| account.row);
+        Ok(At { index, value })
+    }
+
+    /// Does the same as [`View::account`], and adds the credit limit.
+    #[doc(hidden)]
+    pub fn account_with_credit(&self, id: &str) -> Result<At<Option<AccountWithCredit>>, Fault> {
         let At { index, value } = self.core.account_number(id)?;
         let Some(number) = value else {
             return Ok(At { index, value: None });
@@ -453,6 +472,21 @@ impl View {
         after: Option<&str>,
         limit: usize,
     ) -> Result<At<Vec<AccountRow>>, Fault> {
+        let At { index, value } = self.accounts_with_credit(ledger, prefix, ids, after, limit)?;
+        let value = value.into_iter().map(|account| account.row).collect();
+        Ok(At { index, value })
+    }
+
+    /// Does the same as [`View::accounts`], and adds the credit limits.
+    #[doc(hidden)]
+    pub fn accounts_with_credit(
+        &self,
+        ledger: Option<&str>,
+        prefix: &str,
+        ids: Option<&BTreeSet<String>>,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<At<Vec<AccountWithCredit>>, Fault> {
         for attempt in 1.. {
             let live = self.core.read()?;
             let ledger = match ledger.map(|id| live.ledger_numbers.get(id)) {
@@ -579,7 +613,7 @@ fn account_row(
     live: &Live,
     number: u64,
     fixed: AccountFixed,
-) -> Result<AccountRow, Fault> {
+) -> Result<AccountWithCredit, Fault> {
     let ledger = ledger_of(core, live, &fixed)?;
     let account = live.accounts.get(&core.db, number)?;
     let account = core.db.intact(
@@ -587,7 +621,11 @@ fn account_row(
         format_args!("of account {number}"),
         account,
     )?;
-    Ok(AccountRow {
+    let credit_limit = match account.marks & HAS_CREDIT_LIMIT {
+        0 => None,
+        _ => parse_amount(core.auxiliary_row(live, &mark_key(HAS_CREDIT_LIMIT, number))?)?,
+    };
+    let row = AccountRow {
         id: fixed.id,
         ledger: ledger.fixed.id,
         asset: ledger.fixed.asset,
@@ -610,7 +648,8 @@ fn account_row(
         is_closed: account.marks & CLOSED != 0,
         created: fixed.created,
         created_ns: fixed.created_ns,
-    })
+    };
+    Ok(AccountWithCredit { row, credit_limit })
 }
 
 /// Returns the accounts that match `wanted` and are not in the tables yet.

@@ -112,6 +112,7 @@ fn fits(store: &mut impl Store, record: &Record<'_>) -> Result<bool, Fault> {
     Ok(match record {
         Record::Transfer(new) => new.check(account).is_ok(),
         Record::Step(new) => new.check(account).is_ok(),
+        Record::CreditLimit(new) => account(new.account).is_some(),
         Record::LedgerCreated(new) => {
             new.number == store.ledger_count() + 1 && store.find_ledger(new.id).is_none()
         }

@@ -1,0 +1,108 @@
+//! Credit limits: how far the balance of an account may go below zero, holds included.
+//!
+//! A credit limit widens one of the two [`Limits`], so the account must have exactly one of them.
+//! Otherwise, the refusal is `wrong_kind`. The credit limit can be lowered below the present debt.
+//! The debt then cannot grow, but open holds can still be captured and voided.
+//!
+//! A repeated create command is compared with the credit limit that the account got first. A change
+//! therefore never turns the reply *exists* into a refusal.
+//!
+//! # Auxiliary rows
+//! Account numbers in keys are big-endian.
+//!
+//! | key | value |
+//! |---|---|
+//! | `m`, [`HAS_CREDIT_LIMIT`], account u64 | credit limit u128 |
+//! | `O`, account u64 | credit limit with which the account was created u128 |
+
+use super::Limits;
+use crate::bytes::{DecodeError, Reader};
+use crate::id::AccountNumber;
+use crate::mutants::{self, Mutant};
+use crate::store::{HAS_CREDIT_LIMIT, mark_key, parse_amount};
+use crate::{Account, Fault, RowChange, Store};
+
+/// Record of a new credit limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CreditLimitRecord {
+    /// Number of the account.
+    pub account: AccountNumber,
+    /// Credit limit in minor units of the asset.
+    pub credit_limit: u128,
+    /// True if the command has created the account.
+    pub is_new: bool,
+}
+
+/// Returns true if an account with these limits can have a credit limit.
+pub(super) fn is_possible(limits: Limits) -> bool {
+    limits.debits_must_not_exceed_credits != limits.credits_must_not_exceed_debits
+}
+
+/// Returns the present credit limit of `account`, which has this `number`.
+pub(super) fn limit<S: Store>(
+    store: &mut S,
+    number: AccountNumber,
+    account: &Account,
+) -> Result<Option<u128>, Fault> {
+    if account.marks & HAS_CREDIT_LIMIT == 0 {
+        return Ok(None);
+    }
+    parse_amount(store.row(&mark_key(HAS_CREDIT_LIMIT, number))?)
+}
+
+/// Returns the debt that a transfer may leave on `account`, which has this `number`.
+pub(super) fn debt_max<S: Store>(
+    store: &mut S,
+    number: AccountNumber,
+    account: &Account,
+) -> Result<u128, Fault> {
+    let mut limit = limit(store, number, account)?;
+    if mutants::on(Mutant::OldCreditLimit) {
+        limit = limit.max(original_limit(store, number)?);
+    }
+    Ok(limit.unwrap_or(0))
+}
+
+/// Returns the credit limit with which the account was created.
+pub(super) fn original_limit<S: Store>(
+    store: &mut S,
+    number: AccountNumber,
+) -> Result<Option<u128>, Fault> {
+    parse_amount(store.row(&original_key(number))?)
+}
+
+fn original_key(account: AccountNumber) -> Vec<u8> {
+    [b"O", &account.to_be_bytes()[..]].concat()
+}
+
+impl CreditLimitRecord {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        out.push(u8::from(self.is_new));
+        out.extend_from_slice(&self.account.to_le_bytes());
+        out.extend_from_slice(&self.credit_limit.to_le_bytes());
+    }
+
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<CreditLimitRecord, DecodeError> {
+        let flags = reader.u8("flags")?;
+        if flags > 1 {
+            return Err(DecodeError::new("unknown flags of a credit limit"));
+        }
+        let record = CreditLimitRecord {
+            is_new: flags == 1,
+            account: reader.u64("account number")?,
+            credit_limit: reader.u128("credit limit")?,
+        };
+        reader.end("the record of a credit limit")?;
+        Ok(record)
+    }
+
+    /// Returns the auxiliary rows that the record sets.
+    pub(crate) fn rows(&self) -> Vec<RowChange> {
+        let value = || Some(self.credit_limit.to_le_bytes().to_vec());
+        let mut rows = vec![(mark_key(HAS_CREDIT_LIMIT, self.account), value())];
+        if self.is_new {
+            rows.push((original_key(self.account), value()));
+        }
+        rows
+    }
+}
