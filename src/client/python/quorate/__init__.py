@@ -2,25 +2,37 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import Sequence
 
+from ._amounts import Amount, Available, Fee, MinorUnits
 from ._blocking import Client
 from ._call import Caller, Error, File, Level, Refused, Unavailable, Unknown
 from ._client import AsyncClient
+from ._filters import AccountFilter, Moment, Period, TransferFilter
 from ._io import AsyncIo, BlockingIo
+from ._key_transactions import Comparison, KeyTransaction, Operation, OperationResult
 from ._lock import Lock, LockLost
-from ._records import Account, Amount, Change, Entry, Event, Listing, Posting, StatementLine, Transfer
+from ._records import (
+    Account, BatchResult, Change, Entry, Event, Group, KeyHistory, Lease, Ledger, Listing, NewTransaction, NewTransfer, Page, Posting,
+    Response, StatementLine, Sums, Transaction, Transfer, TrialBalance,
+)
+from ._times import Duration, Time
 
 __all__ = [
     "connect", "connect_async", "Client", "AsyncClient", "Level", "Lock",
     "Error", "Refused", "Unavailable", "Unknown", "LockLost",
-    "Account", "Amount", "Change", "Entry", "Event", "Listing", "Posting", "StatementLine", "Transfer",
+    "Amount", "Available", "Fee", "MinorUnits", "Duration", "Time",
+    "AccountFilter", "Moment", "Period", "TransferFilter", "Page", "Response",
+    "Account", "Group", "Ledger", "StatementLine", "Sums", "TrialBalance",
+    "BatchResult", "Event", "NewTransaction", "NewTransfer", "Posting", "Transaction", "Transfer",
+    "Change", "Comparison", "Entry", "KeyHistory", "KeyTransaction", "Lease", "Listing", "Operation", "OperationResult",
 ]
 
 
 def connect(
     endpoints: str | Sequence[str], *, token: str | None = None, token_file: File | None = None, ca: File | None = None,
-    timeout: float = 10, consistency: Level = "leader", session: str | None = None,
+    timeout: float | timedelta = 10, consistency: Level = "leader", session: str | None = None,
 ) -> Client:
     """Creates a client, which threads can share. It connects at the first request.
 
@@ -33,7 +45,7 @@ def connect(
 
 def connect_async(
     endpoints: str | Sequence[str], *, token: str | None = None, token_file: File | None = None, ca: File | None = None,
-    timeout: float = 10, consistency: Level = "leader", session: str | None = None,
+    timeout: float | timedelta = 10, consistency: Level = "leader", session: str | None = None,
 ) -> AsyncClient:
     """Creates a client for one event loop of asyncio. The arguments are those of `connect`."""
     return AsyncClient(Caller(AsyncIo, endpoints, token, token_file, ca, timeout, consistency, session))

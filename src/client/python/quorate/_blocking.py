@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, AsyncGenerator, Callable, Coroutine, Gene
 from ._client import AsyncClient
 from ._io import finish
 from ._lock import Lock
+from ._times import Duration
 
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
@@ -58,7 +59,7 @@ class Client:
         return self._inner.session
 
     @contextmanager
-    def lock(self, name: str, *, ttl: int = 10) -> Iterator[Lock]:
+    def lock(self, name: str, *, ttl: Duration = 10) -> Iterator[Lock]:
         """Waits for a lock and holds it during the block. Leaving the block raises `LockLost` if the lock was lost."""
         held = self._inner.lock(name, ttl=ttl)
         lock = finish(held.__aenter__())
@@ -70,21 +71,46 @@ class Client:
         finish(held.__aexit__(None, None, None))
 
     close = call(AsyncClient.close)
+    request = call(AsyncClient.request)
     create_ledger = call(AsyncClient.create_ledger)
+    get_ledger = call(AsyncClient.get_ledger)
+    ledgers = each(AsyncClient.ledgers)
+    trial_balance = call(AsyncClient.trial_balance)
+    sums = call(AsyncClient.sums)
     create_account = call(AsyncClient.create_account)
     account = call(AsyncClient.account)
+    get_account = call(AsyncClient.get_account)
+    accounts = each(AsyncClient.accounts)
+    account_page = call(AsyncClient.account_page)
+    change_account = call(AsyncClient.change_account)
     transfer = call(AsyncClient.transfer)
     hold = call(AsyncClient.hold)
     capture = call(AsyncClient.capture)
     void = call(AsyncClient.void)
     refund = call(AsyncClient.refund)
     transaction = call(AsyncClient.transaction)
+    transfer_batch = call(AsyncClient.transfer_batch)
+    transaction_batch = call(AsyncClient.transaction_batch)
+    change_transfer = call(AsyncClient.change_transfer)
+    change_transaction = call(AsyncClient.change_transaction)
     get_transfer = call(AsyncClient.get_transfer)
+    get_transaction = call(AsyncClient.get_transaction)
     transfers = each(AsyncClient.transfers)
+    transfer_page = call(AsyncClient.transfer_page)
+    steps = each(AsyncClient.steps)
     statement = each(AsyncClient.statement)
     feed = each(AsyncClient.feed)
     get = call(AsyncClient.get)
     put = call(AsyncClient.put)
     delete = call(AsyncClient.delete)
     keys = call(AsyncClient.keys)
+    entries = each(AsyncClient.entries)
+    key_history = call(AsyncClient.key_history)
+    key_transaction = call(AsyncClient.key_transaction)
+    raise_revision = call(AsyncClient.raise_revision)
+    create_lease = call(AsyncClient.create_lease)
+    get_lease = call(AsyncClient.get_lease)
+    renew_lease = call(AsyncClient.renew_lease)
+    revoke_lease = call(AsyncClient.revoke_lease)
+    get_stored_result = call(AsyncClient.get_stored_result)
     watch = each(AsyncClient.watch)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import logging
 import math
 import os
 import random
@@ -10,6 +11,7 @@ import re
 import ssl
 import threading
 import time
+from datetime import timedelta
 from typing import Any, AsyncGenerator, Callable, Dict, Literal, Mapping, NamedTuple, Sequence, Union
 from urllib.parse import quote, urlencode
 
@@ -24,6 +26,7 @@ Level = Literal["leader", "lease", "follower"]
 
 # A node sends an event at least every five seconds.
 SILENCE_MAX = 12
+PAGE_ROWS_MAX = 1000
 # httpx passes on some errors of TLS unchanged.
 BROKEN = (httpx.RequestError, ssl.SSLError)
 SESSION = re.compile(r"(v1\.[0-9a-f]{8}\.[0-9]+)\.([0-9]+)")
@@ -56,7 +59,7 @@ class Unknown(Error):
 
     def __init__(self, why: str, idempotency_key: str | None = None) -> None:
         super().__init__(why)
-        #: The key that a repetition of `put` or `delete` needs.
+        #: The key that a repetition needs, if its method takes one.
         self.idempotency_key = idempotency_key
 
 
@@ -67,6 +70,7 @@ class Answer(NamedTuple):
     response: httpx.Response
     node: int
     sent: float
+    body: bytes = b""
 
 
 def describe(problem: Json) -> str:
@@ -84,6 +88,11 @@ def segment(name: str) -> str:
 def keyed(key: str | None = None) -> dict[str, str]:
     """Returns the header that makes a write safe to repeat."""
     return {"idempotency-key": os.urandom(16).hex() if key is None else key}
+
+
+def present(fields: Mapping[str, object]) -> Json:
+    """Leaves out the fields that are None. A node refuses a field that it does not know, even if it is null."""
+    return {name: value for name, value in fields.items() if value is not None}
 
 
 def is_endpoint(url: str) -> bool:
@@ -106,12 +115,14 @@ class Caller:
 
     def __init__(
         self, io: Callable[[ssl.SSLContext], Io], endpoints: str | Sequence[str], token: str | None, token_file: File | None,
-        ca: File | None, timeout: float, level: Level, session: str | None,
+        ca: File | None, timeout: float | timedelta, level: Level, session: str | None,
     ) -> None:
         urls = re.findall(r"[^,\s]+", endpoints) if isinstance(endpoints, str) else list(endpoints)
         # The message does not show the endpoints, because they may contain a password.
         if not urls or not all(map(is_endpoint, urls)):
             raise ValueError("endpoints must be URLs such as http://127.0.0.1:7001, without a user or a path")
+        if isinstance(timeout, timedelta):
+            timeout = timeout.total_seconds()
         if not 0 < timeout < math.inf:
             raise ValueError(f"timeout must be a positive number of seconds, not {timeout!r}")
         if level not in ("leader", "lease", "follower"):
@@ -166,22 +177,22 @@ class Caller:
 
     async def call(
         self, method: str, path: str, query: Mapping[str, object] = {}, body: Json | bytes | None = None,
-        headers: Mapping[str, str] = {}, timeout: float | None = None,
+        headers: Mapping[str, str] = {}, timeout: float | None = None, *, is_raw: bool = False, is_repeatable: bool = True,
     ) -> Answer:
-        """Sends a request. A write must be safe to repeat, by its id or by its idempotency key."""
+        """Sends a request. A repeatable write needs an id or an idempotency key. The answer to a raw request need not be JSON."""
         for name, value in headers.items():
-            if not re.fullmatch(r"[!-~]+", value):
+            if not re.fullmatch(r"[!-~]+( +[!-~]+)*" if is_raw else r"[!-~]+", value):
                 raise ValueError(f"{name} must consist of visible ASCII characters, not {value!r}")
         is_read, is_stream = method == "GET", headers.get("accept") == "text/event-stream"
-        query = {"consistency": self.level, **query} if is_read else query
-        parameters = urlencode({name: value for name, value in query.items() if value is not None})
+        query = {"consistency": self.level, **query} if is_read and not is_raw else query
+        parameters = urlencode(present(query))
         target = f"{path}?{parameters}" if parameters else path
         sent = {"accept": "application/json", **self._headers, **headers}
         if isinstance(body, dict):
             body, sent["content-type"] = json.dumps(body).encode(), "application/json"
 
         timeout = self._timeout if timeout is None else timeout
-        deadline, share, pause_max = time.monotonic() + timeout, min(2, timeout / 4), 0.02
+        deadline, share, pause_max = time.monotonic() + timeout, min(2, timeout / 4) if is_repeatable else timeout, 0.02
         node, doubt, why, was_answered = self._node, "", "the timeout is too short for a request", False
         refusing: set[int] = set()
         while (limit := min(share, deadline - time.monotonic())) > 0:
@@ -197,14 +208,14 @@ class Caller:
             try:
                 # Only another node is a reason to give up an answer that is still arriving.
                 response = await io.send(request, began + limit if len(self._urls) > 1 else deadline)
-                is_success = response.is_success and "quorate-served-by" in response.headers
+                is_success = (response.is_success or response.status_code == 304) and "quorate-served-by" in response.headers
                 if is_success and is_stream:
                     limits["read"] = SILENCE_MAX
                     io.pool.lift_deadline(request)
                     self._saw(response.headers.get("quorate-session", ""), False)
                     return Answer({}, response, node, began)
                 try:
-                    data = document(b"".join([chunk async for chunk in io.chunks(response)]))
+                    content = b"".join([chunk async for chunk in io.chunks(response)])
                 finally:
                     await io.drop(response)
             except BROKEN as error:
@@ -213,10 +224,11 @@ class Caller:
                 # An answer says more than a node that does not answer.
                 why = why if was_answered else failure
             else:
-                status = response.status_code
+                # The body of a raw success can be the value of a key, which may look like a problem.
+                status, data = response.status_code, {} if is_success and is_raw else document(content)
                 self._saw(response.headers.get("quorate-session", ""), data.get("code") == "history_changed")
-                if is_success and data:
-                    return Answer(data, response, node, began)
+                if is_success and (data or is_raw):
+                    return Answer(data, response, node, began, content)
                 if status >= 400 and "code" in data and "outcome" in data:
                     failure, may_be_applied = describe(data), data["outcome"] != "not_applied"
                     is_passing = data.get("retryable") or status >= 500 or (status == 421 and data["code"] != "wrong_host")
@@ -243,17 +255,43 @@ class Caller:
             if time.monotonic() - began >= limit * 0.9:
                 share *= 2
             node, pause_max = self._failed(node), min(1, pause_max * 2)
+            if doubt and not is_repeatable:
+                break
             # An attempt without time for its answer could only turn a certain outcome into an unknown one.
             if time.monotonic() + pause + 0.05 > deadline:
                 break
             await self.io.sleep(pause)
         raise Unknown(doubt, headers.get("idempotency-key")) if doubt else Unavailable(why)
 
-    async def pages(self, path: str, query: Mapping[str, object]) -> AsyncGenerator[Json, None]:
-        """Reads all pages of a list."""
-        cursor = None
-        while True:
-            page = (await self.call("GET", path, {**query, "limit": 1000, "cursor": cursor})).data
+    async def raw(
+        self, method: str, path: str, query: Mapping[str, object], body: Json | bytes | None, headers: Mapping[str, str], is_repeatable: bool,
+    ) -> Answer:
+        """Checks and sends a request that the program has composed."""
+        if method not in ("GET", "POST", "PUT", "PATCH", "DELETE"):
+            raise ValueError(f"the method must be GET, POST, PUT, PATCH or DELETE, not {method!r}")
+        # Without the slash, the path would continue the address of the node.
+        if not re.fullmatch(r"/[!-~]*", path) or re.search(r"[?#]", path):
+            raise ValueError(f"a path must begin with a slash, be percent-encoded and have no query, not {path!r}")
+        headers = {name.lower(): value for name, value in headers.items()}
+        headers.setdefault("accept", "*/*")
+        if "text/event-stream" in headers["accept"]:
+            raise ValueError("a raw request cannot follow a stream: use watch or feed")
+        query = {name: str(value).lower() if isinstance(value, bool) else value for name, value in present(query).items()}
+        # A path without read levels refuses the parameter, but ignores the header.
+        if method == "GET":
+            headers.setdefault("quorate-consistency", self.level)
+        return await self.call(method, path, query, body, headers, is_raw=True, is_repeatable=is_repeatable or method == "GET")
+
+    async def pages(self, path: str, query: Mapping[str, object], limit: int | None = None) -> AsyncGenerator[Json, None]:
+        """Reads the pages of a list, until they have `limit` rows."""
+        if limit is not None and (type(limit) is not int or limit < 0):
+            raise ValueError(f"limit must be a whole number without a sign, not {limit!r}")
+        cursor, left = None, math.inf if limit is None else limit
+        while left > 0:
+            page = (await self.call("GET", path, {**query, "limit": min(left, PAGE_ROWS_MAX), "cursor": cursor})).data
+            if cursor is None and "complete_from" in page:
+                logging.getLogger("quorate").warning("the list %s may lack transfers from before %s", path, page["complete_from"])
+            left -= len(page["data"])
             yield page
             if not (cursor := page["next_cursor"]):
                 return
@@ -262,7 +300,7 @@ class Caller:
         """Yields the id, the name and the data of each event. If a node fails, the next one continues after the last event."""
         headers = {"accept": "text/event-stream"}
         while True:
-            _, response, node, _ = await self.call("GET", path, {**query, "since": since}, headers=headers)
+            _, response, node, _, _ = await self.call("GET", path, {**query, "since": since}, headers=headers)
             # `since` belongs to this history, even if another call takes the client into that of a restored cluster.
             if session := response.headers.get("quorate-session"):
                 headers["quorate-session"] = session

@@ -3,12 +3,22 @@
 from __future__ import annotations
 
 from decimal import Decimal
-from typing import AsyncContextManager, AsyncGenerator, Mapping, Sequence
+from typing import TYPE_CHECKING, AsyncContextManager, AsyncGenerator, Iterable, Mapping, Sequence
 
-from ._call import Caller, Error, Json, Level, Refused, Unknown, keyed, segment
+from ._amounts import Amount, AmountWriter, Available, Fee, MinorUnits
+from ._call import Caller, Error, Json, Level, Refused, Unknown, keyed, present, segment
+from ._filters import AccountFilter, Moment, Period, TransferFilter, to_query, transfer_list
+from ._key_transactions import Comparison, KeyTransaction, Operation, comparison_row, operation_row, to_key_transaction
 from ._lock import Lock, locked
-from ._records import Account, Amount, Change, Entry, Event, Listing, Posting, StatementLine, Transfer
-from ._records import to_decimal, to_duration, to_entry, to_minor
+from ._records import (
+    Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, Listing, NewTransaction, NewTransfer, Page, Posting, Response,
+    StatementLine, Sums, Transaction, Transfer, TrialBalance,
+    scale_of, to_account, to_bytes, to_change, to_entry, to_lease, to_ledger, to_page, to_sums, to_transfer, to_trial_balance,
+)
+from ._times import Duration, Time, to_duration, to_time
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
 
 SCALES_MAX = 10_000
 
@@ -18,6 +28,7 @@ class AsyncClient:
 
     def __init__(self, caller: Caller) -> None:
         self._caller = caller
+        self._amounts = AmountWriter()
         # The decimal places of accounts and ledgers. They can differ only in another history of the cluster.
         self._scales: dict[tuple[str, str, str], int] = {}
 
@@ -36,137 +47,281 @@ class AsyncClient:
         """The newest state that this client has seen. Another client continues from it with `session=`."""
         return self._caller.session
 
+    async def request(
+        self, method: str, path: str, *, query: Mapping[str, object] = {}, body: Json | str | bytes | None = None,
+        headers: Mapping[str, str] = {}, repeatable: bool = False,
+    ) -> Response:
+        """Sends any request of the HTTP API. A write that may have arrived is sent again only if it is `repeatable`."""
+        content = body if body is None or isinstance(body, dict) else to_bytes(body)
+        answer = await self._caller.raw(method, path, query, content, headers, repeatable)
+        return Response(answer.response.status_code, dict(answer.response.headers), answer.body)
+
     async def create_ledger(self, id: str, asset: str, scale: int) -> None:
         """Creates a ledger whose amounts have `scale` decimal places, unless it exists with the same fields."""
         await self._caller.call("POST", "/v1/ledgers", body={"id": id, "asset": asset, "scale": scale}, headers=keyed())
 
+    async def get_ledger(self, id: str) -> Ledger | None:
+        """Reads a ledger. Returns None if there is none."""
+        row = await self._find(f"/v1/ledgers/{segment(id)}", "ledger_not_found")
+        return None if row is None else to_ledger(row)
+
+    async def ledgers(self, *, limit: int | None = None) -> AsyncGenerator[Ledger, None]:
+        """Lists the ledgers by id."""
+        async for page in self._caller.pages("/v1/ledgers", {}, limit):
+            for row in page["data"]:
+                yield to_ledger(row)
+
+    async def trial_balance(self, ledger: str, **moment: Unpack[Moment]) -> TrialBalance:
+        """Sums the debits and the credits of all accounts of a ledger."""
+        return to_trial_balance(await self._read(f"/v1/ledgers/{segment(ledger)}/trial-balance", to_query(moment, Moment)))
+
+    async def sums(self, ledger: str, prefix: str, *, depth: int = 0, **moment: Unpack[Moment]) -> Sums:
+        """Sums the accounts whose ids begin with `prefix`, with `depth` levels of groups."""
+        return to_sums(await self._read(f"/v1/ledgers/{segment(ledger)}/sums", {"prefix": prefix, "depth": depth, **to_query(moment, Moment)}))
+
     async def create_account(
         self, id: str, ledger: str, *, debits_must_not_exceed_credits: bool = False, credits_must_not_exceed_debits: bool = False,
-        code: int | None = None, metadata: Mapping[str, str] = {},
+        credit_limit: Amount | MinorUnits | None = None, code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Account:
-        """Creates an account, or finds the existing one with the same fields."""
+        """Creates an account, or finds the existing one with the same fields. Its balance may go below zero by `credit_limit`."""
         limits = {
             "debits_must_not_exceed_credits": debits_must_not_exceed_credits,
             "credits_must_not_exceed_debits": credits_must_not_exceed_debits,
         }
-        body = {"id": id, "ledger": ledger, "limits": limits, "code": code, "metadata": dict(metadata)}
+        body = present({
+            "id": id, "ledger": ledger, "limits": {name: value for name, value in limits.items() if value is not False},
+            "credit_limit": self._amounts.write(credit_limit), "code": code, "metadata": dict(metadata),
+        })
         return self._account((await self._caller.call("POST", "/v1/accounts", body=body, headers=keyed())).data)
 
-    async def account(self, id: str, *, at: str | None = None) -> Account:
-        """Reads an account as it is now, or as it was right before the time or date `at`."""
-        return self._account((await self._caller.call("GET", f"/v1/accounts/{segment(id)}", {"at": at})).data)
+    async def account(self, id: str, *, at: Time | None = None, at_index: str | None = None) -> Account:
+        """Reads an account that must exist: as it is now, right before `at`, or after the log entry `at_index`."""
+        return self._account(await self._read(f"/v1/accounts/{segment(id)}", {"at": to_time(at), "at_index": at_index}))
+
+    async def get_account(self, id: str, *, at: Time | None = None, at_index: str | None = None) -> Account | None:
+        """Reads an account as `account` does. Returns None if there is none."""
+        row = await self._find(f"/v1/accounts/{segment(id)}", "account_not_found", {"at": to_time(at), "at_index": at_index})
+        return None if row is None else self._account(row)
+
+    async def accounts(self, *, limit: int | None = None, **options: Unpack[AccountFilter]) -> AsyncGenerator[Account, None]:
+        """Lists accounts by id."""
+        async for page in self._caller.pages("/v1/accounts", to_query(options, AccountFilter), limit):
+            # The scales are noted at once, because the history can change while the caller iterates.
+            for account in [self._account(row) for row in page["data"]]:
+                yield account
+
+    async def account_page(self, *, limit: int | None = None, cursor: str | None = None, **options: Unpack[AccountFilter]) -> Page[Account]:
+        """Reads one page of `accounts`. `cursor` is the `next_cursor` of the page before it."""
+        page = await self._read("/v1/accounts", {**to_query(options, AccountFilter), "limit": limit, "cursor": cursor})
+        return to_page(page, [self._account(row) for row in page["data"]])
+
+    async def change_account(
+        self, id: str, *, closed: bool | None = None, credit_limit: Amount | MinorUnits | None = None,
+        metadata: Mapping[str, str | None] = {}, idempotency_key: str | None = None,
+    ) -> Account:
+        """Closes or reopens an account, or changes its credit limit or metadata. None removes a pair of the metadata."""
+        body = present({"closed": closed, "credit_limit": self._amounts.write(credit_limit), "metadata": dict(metadata) or None})
+        return self._account((await self._caller.call("PATCH", f"/v1/accounts/{segment(id)}", body=body, headers=keyed(idempotency_key))).data)
 
     async def transfer(
-        self, id: str, debit_account: str, credit_account: str, amount: Amount, *, code: int | None = None,
-        metadata: Mapping[str, str] = {},
-    ) -> Transfer:
-        """Posts a transfer, or finds the existing one with the same fields."""
-        return (await self._step(id, Posting(debit_account, credit_account, amount, code=code), metadata))[0]
-
-    async def hold(
-        self, id: str, debit_account: str, credit_account: str, amount: Amount, *, expires_in: int | None = None,
+        self, id: str, debit_account: str, credit_account: str, amount: Amount | MinorUnits | Available, *, fee: Fee | None = None,
         code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Transfer:
-        """Reserves an amount. With `expires_in`, the hold ends by itself after so many seconds."""
+        """Posts a transfer, or finds the existing one with the same fields. With `fee`, it is the first posting of a transaction."""
+        return (await self._step(id, Posting(debit_account, credit_account, amount, code=code, fee=fee), metadata))[0]
+
+    async def hold(
+        self, id: str, debit_account: str, credit_account: str, amount: Amount | MinorUnits | Available, *,
+        expires_in: Duration | None = None, code: int | None = None, metadata: Mapping[str, str] = {},
+    ) -> Transfer:
+        """Reserves an amount. With `expires_in`, the hold ends by itself after that time."""
         return (await self._step(id, Posting(debit_account, credit_account, amount, "hold", expires_in=expires_in, code=code), metadata))[0]
 
     async def capture(
-        self, id: str, of: str, *, amount: Amount | None = None, keep: bool = False, metadata: Mapping[str, str] = {},
-    ) -> list[Transfer]:
-        """Moves held money, by default all of it. The rest is released, unless `keep` is set. Returns a transfer per posting of `of`."""
-        return await self._step(id, Posting(amount=amount, kind="capture", of=of, keep=keep or None), metadata)
+        self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, keep: bool = False, fee: Fee | None = None,
+        metadata: Mapping[str, str] = {},
+    ) -> Transaction:
+        """Moves held money, by default all of it. The rest is released, unless `keep` is set. A fee above zero is a second posting."""
+        return await self._step(id, Posting(amount=amount, kind="capture", of=of, keep=keep or None, fee=fee), metadata)
 
-    async def void(self, id: str, of: str, *, metadata: Mapping[str, str] = {}) -> list[Transfer]:
+    async def void(self, id: str, of: str, *, metadata: Mapping[str, str] = {}) -> Transaction:
         """Releases held money. Returns a transfer per posting of `of`."""
         return await self._step(id, Posting(kind="void", of=of), metadata)
 
-    async def refund(self, id: str, of: str, *, amount: Amount | None = None, metadata: Mapping[str, str] = {}) -> list[Transfer]:
+    async def refund(self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, metadata: Mapping[str, str] = {}) -> Transaction:
         """Moves money back, by default all that is left. Returns a transfer per posting of `of`."""
         return await self._step(id, Posting(amount=amount, kind="refund", of=of), metadata)
 
-    async def transaction(self, id: str, postings: Sequence[Posting], *, metadata: Mapping[str, str] = {}) -> list[Transfer]:
+    async def transaction(self, id: str, postings: Sequence[Posting], *, metadata: Mapping[str, str] = {}) -> Transaction:
         """Posts all postings or none."""
-        rows = [await self._posting(posting) for posting in postings]
-        return await self._post("/v1/transactions", {"id": id, "postings": rows, "metadata": dict(metadata)})
+        rows = [self._posting(posting, await self._posting_scale(posting)) for posting in postings]
+        return await self._write("POST", "/v1/transactions", id, {"id": id, "postings": rows, "metadata": dict(metadata)})
+
+    async def transfer_batch(self, transfers: Iterable[NewTransfer], *, idempotency_key: str | None = None) -> list[BatchResult]:
+        """Posts transfers in order, in one request. The refusal of a row is a result, not an error."""
+        rows = [{"id": new.id, **self._posting(new.posting), "metadata": dict(new.metadata), "linked": new.linked} for new in transfers]
+        return await self._batch("/v1/transfers/batch", {"transfers": rows}, idempotency_key)
+
+    async def transaction_batch(self, transactions: Iterable[NewTransaction], *, idempotency_key: str | None = None) -> list[BatchResult]:
+        """Posts transactions in order, in one request. The refusal of one of them is a result, not an error."""
+        rows = [{"id": new.id, "postings": list(map(self._posting, new.postings)), "metadata": dict(new.metadata)} for new in transactions]
+        return await self._batch("/v1/transactions/batch", {"transactions": rows}, idempotency_key)
+
+    async def change_transfer(self, id: str, *, metadata: Mapping[str, str | None], idempotency_key: str | None = None) -> Transfer:
+        """Changes the metadata of a transfer. None removes a pair."""
+        return (await self._write("PATCH", f"/v1/transfers/{segment(id)}", id, {"metadata": dict(metadata)}, keyed(idempotency_key)))[0]
+
+    async def change_transaction(self, id: str, *, metadata: Mapping[str, str | None], idempotency_key: str | None = None) -> Transaction:
+        """Changes the metadata of all postings. None removes a pair."""
+        return await self._write("PATCH", f"/v1/transactions/{segment(id)}", id, {"metadata": dict(metadata)}, keyed(idempotency_key))
 
     async def get_transfer(self, id: str) -> Transfer | None:
         """Reads a posted or refused transfer, or a hold as it is now. Returns None if there is none."""
         row = await self._find(f"/v1/transfers/{segment(id)}", "transfer_not_found")
         return None if row is None else await self._transfer(row)
 
-    async def transfers(self, account: str, *, since: str | None = None, until: str | None = None) -> AsyncGenerator[Transfer, None]:
-        """Lists the transfers that moved money of an account, from the time or date `since` to right before `until`."""
-        async for page in self._caller.pages(f"/v1/accounts/{segment(account)}/transfers", {"from": since, "to": until}):
+    async def get_transaction(self, id: str) -> Transaction | None:
+        """Reads all postings of a transaction. Returns None if there is none."""
+        data = await self._find(f"/v1/transactions/{segment(id)}", "transfer_not_found")
+        return None if data is None else await self._transaction(data)
+
+    async def transfers(
+        self, account: str | None = None, *, limit: int | None = None, **options: Unpack[TransferFilter],
+    ) -> AsyncGenerator[Transfer, None]:
+        """Lists the transfers that moved money of an account or a ledger, or all steps of the payments with some metadata."""
+        async for page in self._caller.pages(*transfer_list(account, options), limit):
             for row in page["data"]:
                 yield await self._transfer(row)
 
-    async def statement(self, account: str, *, since: str | None = None, until: str | None = None) -> AsyncGenerator[StatementLine, None]:
-        """Lists the opening balance, each transfer and the closing balance. The times are those of `transfers`."""
-        async for page in self._caller.pages(f"/v1/accounts/{segment(account)}/statement", {"from": since, "to": until}):
+    async def transfer_page(
+        self, account: str | None = None, *, limit: int | None = None, cursor: str | None = None, **options: Unpack[TransferFilter],
+    ) -> Page[Transfer]:
+        """Reads one page of `transfers`. `cursor` is the `next_cursor` of the page before it."""
+        path, query = transfer_list(account, options)
+        page = await self._read(path, {**query, "limit": limit, "cursor": cursor})
+        return to_page(page, [await self._transfer(row) for row in page["data"]])
+
+    async def steps(self, id: str) -> AsyncGenerator[Transfer, None]:
+        """Lists the whole payment to which a transfer belongs, the oldest step first: hold, captures, fees, void and refunds."""
+        async for page in self._caller.pages(f"/v1/transfers/{segment(id)}/steps", {}):
+            for row in page["data"]:
+                yield await self._transfer(row)
+
+    async def statement(self, account: str, **period: Unpack[Period]) -> AsyncGenerator[StatementLine, None]:
+        """Lists the opening balance, each transfer and the closing balance."""
+        async for page in self._caller.pages(f"/v1/accounts/{segment(account)}/statement", to_query(period, Period)):
             for row in page["data"]:
                 debit, credit = (None if row.get(side) is None else Decimal(row[side]) for side in ("debit", "credit"))
                 yield StatementLine(row["type"], row["id"], row["time"], row["other_account"], debit, credit, Decimal(row["balance"]))
 
-    async def feed(self, *, ledger: str | None = None, since: str | None = None) -> AsyncGenerator[Event, None]:
+    async def feed(self, *, ledger: str | None = None, since: Time | None = None) -> AsyncGenerator[Event, None]:
         """Follows the changes of one ledger or of all. `since` is the id of an event, a time, or "0" for all changes."""
-        async for id, kind, data in self._caller.events("/v1/feed", {"ledger": ledger}, since):
+        async for id, kind, data in self._caller.events("/v1/feed", {"ledger": ledger}, to_time(since)):
             if kind != "progress":
                 yield Event(id, kind, await self._transfer(data) if data.get("id") and "amount" in data else None, data)
 
-    async def get(self, key: str) -> Entry | None:
-        """Reads a key. Returns None if it does not exist."""
-        row = await self._find(f"/v1/kv/{segment(key)}", "key_not_found")
+    async def get(self, key: str, *, at_index: str | None = None) -> Entry | None:
+        """Reads a key as it is now, or after the log entry `at_index`. Returns None if it does not exist."""
+        row = await self._find(f"/v1/kv/{segment(key)}", "key_not_found", {"at_index": at_index})
         return None if row is None else to_entry(row)
 
     async def put(
-        self, key: str, value: str | bytes, *, if_tag: str | None = None, if_absent: bool = False, ttl: int | None = None,
-        idempotency_key: str | None = None,
+        self, key: str, value: str | bytes, *, if_tag: str | None = None, if_absent: bool = False, ttl: Duration | None = None,
+        lease: str | None = None, idempotency_key: str | None = None,
     ) -> str:
-        """Writes a key and returns its new tag. With `ttl`, the key is deleted after so many seconds."""
-        if not isinstance(value, (str, bytes)):
-            raise ValueError(f"a value must be a string or bytes, not {type(value).__name__}")
+        """Writes a key and returns its new tag. The key is deleted after `ttl`, or with the lease whose id is `lease`."""
         headers = {**keyed(idempotency_key), **condition(if_tag), **({"if-none-match": "*"} if if_absent else {})}
-        body = value.encode() if isinstance(value, str) else value
-        answer = await self._caller.call("PUT", f"/v1/kv/{segment(key)}", {"ttl": to_duration(ttl)}, body, headers)
+        answer = await self._caller.call("PUT", f"/v1/kv/{segment(key)}", {"ttl": to_duration(ttl), "lease": lease}, to_bytes(value), headers)
         return str(answer.data["mod_index"])
 
-    async def delete(self, key: str, *, if_tag: str | None = None, idempotency_key: str | None = None) -> None:
-        """Deletes a key. A missing key is refused with `key_not_found`."""
-        await self._caller.call("DELETE", f"/v1/kv/{segment(key)}", headers={**keyed(idempotency_key), **condition(if_tag)})
+    async def delete(self, key: str, *, if_tag: str | None = None, missing_ok: bool = False, idempotency_key: str | None = None) -> None:
+        """Deletes a key. A missing key is refused with `key_not_found`, unless `missing_ok` is set."""
+        try:
+            await self._caller.call("DELETE", f"/v1/kv/{segment(key)}", headers={**keyed(idempotency_key), **condition(if_tag)})
+        except Refused as refusal:
+            if not (missing_ok and refusal.code == "key_not_found"):
+                raise
 
-    async def keys(self, prefix: str) -> Listing:
-        """Reads all keys that begin with `prefix`."""
-        pages = [page async for page in self._caller.pages("/v1/kv", {"prefix": prefix})]
-        return Listing([to_entry(row) for page in pages for row in page["data"]], pages[0]["index"])
+    async def keys(self, prefix: str, *, at_index: str | None = None) -> Listing:
+        """Reads all keys that begin with `prefix`, and the log index from which a watch continues."""
+        pages = [page async for page in self._caller.pages("/v1/kv", {"prefix": prefix, "at_index": at_index})]
+        return Listing([to_entry(row) for page in pages for row in page["data"]], at_index or pages[0]["index"])
+
+    async def entries(self, prefix: str, *, at_index: str | None = None, limit: int | None = None) -> AsyncGenerator[Entry, None]:
+        """Lists the keys that begin with `prefix`, with only one page in memory."""
+        async for page in self._caller.pages("/v1/kv", {"prefix": prefix, "at_index": at_index}, limit):
+            for row in page["data"]:
+                yield to_entry(row)
+
+    async def key_history(self, key: str, *, limit: int | None = None) -> KeyHistory:
+        """Reads the last changes of a key, by default 100."""
+        data = await self._read(f"/v1/kv-history/{segment(key)}", {"limit": limit})
+        return KeyHistory([to_change(row["id"], row["event"], row["data"]) for row in data["events"]], data["since"])
+
+    async def key_transaction(
+        self, *, compare: Iterable[Comparison] = (), success: Iterable[Operation] = (), failure: Iterable[Operation] = (),
+        idempotency_key: str | None = None,
+    ) -> KeyTransaction:
+        """Executes `success` if all conditions hold, and `failure` otherwise, in one step."""
+        body = {
+            "compare": list(map(comparison_row, compare)),
+            "success": list(map(operation_row, success)),
+            "failure": list(map(operation_row, failure)),
+        }
+        return to_key_transaction((await self._caller.call("POST", "/v1/kv-txn", body=body, headers=keyed(idempotency_key))).data)
+
+    async def raise_revision(self, at_least: int) -> int:
+        """Raises the revision of the keys, compacts all earlier ones, and returns the revision. This cannot be undone."""
+        return int((await self._caller.call("PUT", "/v1/kv-revision", body={"at_least": str(at_least)})).data["revision"])
+
+    async def create_lease(self, ttl: Duration, *, idempotency_key: str | None = None) -> Lease:
+        """Creates a lease, which the program must renew within `ttl`."""
+        return to_lease((await self._caller.call("POST", "/v1/leases", body={"ttl": to_duration(ttl)}, headers=keyed(idempotency_key))).data)
+
+    async def get_lease(self, id: str) -> Lease | None:
+        """Reads a lease with its keys. Returns None if it has ended."""
+        row = await self._find(f"/v1/leases/{segment(id)}", "lease_not_found")
+        return None if row is None else to_lease(row)
+
+    async def renew_lease(self, id: str) -> Lease:
+        """Lets the time to live begin again."""
+        return to_lease((await self._caller.call("POST", f"/v1/leases/{segment(id)}/renew")).data)
+
+    async def revoke_lease(self, id: str, *, idempotency_key: str | None = None) -> None:
+        """Ends a lease and deletes its keys."""
+        await self._caller.call("DELETE", f"/v1/leases/{segment(id)}", headers=keyed(idempotency_key))
+
+    async def get_stored_result(self, idempotency_key: str) -> Json | None:
+        """Reads what the cluster remembers of the write with this key, as the API has it. Returns None if there is nothing."""
+        return await self._find(f"/v1/idempotency/{segment(idempotency_key)}", "idempotency_key_not_found")
 
     async def watch(self, prefix: str, *, since: str | None = None) -> AsyncGenerator[Change, None]:
         """Follows the keys that begin with `prefix`. `since` is the id of a change or the index of a listing."""
         async for id, kind, data in self._caller.events("/v1/kv-watch", {"prefix": prefix}, since):
             if kind in ("put", "delete"):
-                yield Change(id, data["key"], to_entry(data) if kind == "put" else None)
+                yield to_change(id, kind, data)
 
-    def lock(self, name: str, *, ttl: int = 10) -> AsyncContextManager[Lock]:
+    def lock(self, name: str, *, ttl: Duration = 10) -> AsyncContextManager[Lock]:
         """Waits for a lock and holds it during the block. Leaving the block raises `LockLost` if the lock was lost."""
         return locked(self._caller, name, ttl)
 
-    async def _find(self, path: str, absent: str) -> Json | None:
+    async def _read(self, path: str, query: Mapping[str, object]) -> Json:
+        return (await self._caller.call("GET", path, query)).data
+
+    async def _find(self, path: str, absent: str, query: Mapping[str, object] = {}) -> Json | None:
         try:
-            return (await self._caller.call("GET", path)).data
+            return await self._read(path, query)
         except Refused as refusal:
             if refusal.code != absent:
                 raise
             return None
 
     def _account(self, row: Json) -> Account:
-        sums, history = row["balance"], self._caller.history
-        scale = len(sums["display"].partition(".")[2])
+        scale, history = scale_of(row), self._caller.history
         if len(self._scales) > SCALES_MAX:
             self._scales.clear()
         self._scales[history, "account", row["id"]] = self._scales[history, "ledger", row["ledger"]] = scale
-        available = None if row["available"] is None else to_decimal(row["available"], scale)
-        return Account(
-            row["id"], row["ledger"], sums["asset"], Decimal(sums["display"]), available, row["closed"], row["code"], row["metadata"]
-        )
+        return to_account(row)
 
     async def _scale(self, row: Json, level: Level) -> int:
         """Returns the decimal places of a transfer. It asks for accounts, because a token with a prefix cannot read ledgers."""
@@ -182,36 +337,50 @@ class AsyncClient:
                 raise
             answer = await self._caller.call("GET", f"/v1/accounts/{segment(debit)}", {"consistency": level})
         self._account(answer.data)
-        return len(answer.data["balance"]["display"].partition(".")[2])
+        return scale_of(answer.data)
 
     async def _transfer(self, row: Json, created: bool = False) -> Transfer:
-        scale = await self._scale(row, self._caller.level)
-        remaining = to_decimal(row["remaining"], scale) if "remaining" in row else None
-        return Transfer(
-            row["id"], row.get("kind", "transfer"), row["status"], row["debit_account"], row["credit_account"],
-            to_decimal(row["amount"], scale), remaining, row.get("of"), row["code"], row["metadata"] or {}, row["created_at"], created,
-        )
+        return to_transfer(row, await self._scale(row, self._caller.level), created)
 
-    async def _posting(self, posting: Posting) -> Json:
+    async def _transaction(self, data: Json, created: bool = False) -> Transaction:
+        return Transaction([await self._transfer(row, created) for row in data.get("postings", [data])])
+
+    async def _posting_scale(self, posting: Posting) -> int | None:
+        if posting.amount is None and (posting.fee is None or posting.fee.amount is None):
+            return None
+        # A follower may not know a new account or transfer yet.
+        source = vars(posting) if posting.of is None else await self._read(f"/v1/transfers/{segment(posting.of)}", {"consistency": "leader"})
+        return await self._scale(source, "leader")
+
+    def _posting(self, posting: Posting, scale: int | None = None) -> Json:
+        """Returns a posting as the API takes it. A batch gives no `scale`, which would cost a read for each row."""
         row = {**vars(posting), "expires_in": to_duration(posting.expires_in)}
-        if posting.amount is not None:
-            # A follower may not know a new account or transfer yet.
-            source = row
-            if posting.of is not None:
-                source = (await self._caller.call("GET", f"/v1/transfers/{segment(posting.of)}", {"consistency": "leader"})).data
-            row["amount"] = to_minor(posting.amount, await self._scale(source, "leader"))
-        return {name: value for name, value in row.items() if value is not None}
+        if isinstance(posting.amount, Available):
+            row.update(amount="available", max_amount=self._amounts.write(posting.amount.max_amount, scale))
+        else:
+            row["amount"] = self._amounts.write(posting.amount, scale)
+        if posting.fee is not None:
+            row["fee"] = present({**vars(posting.fee), "amount": self._amounts.write(posting.fee.amount, scale)})
+        return present(row)
 
-    async def _step(self, id: str, posting: Posting, metadata: Mapping[str, str]) -> list[Transfer]:
-        return await self._post("/v1/transfers", {"id": id, **await self._posting(posting), "metadata": dict(metadata)})
+    async def _step(self, id: str, posting: Posting, metadata: Mapping[str, str]) -> Transaction:
+        if posting.fee is not None:
+            return await self.transaction(id, [posting], metadata=metadata)
+        row = self._posting(posting, await self._posting_scale(posting))
+        return await self._write("POST", "/v1/transfers", id, {"id": id, **row, "metadata": dict(metadata)})
 
-    async def _post(self, path: str, body: Json) -> list[Transfer]:
-        data = (await self._caller.call("POST", path, body=body)).data
+    async def _write(self, method: str, path: str, id: str, body: Json, headers: Mapping[str, str] = {}) -> Transaction:
+        data = (await self._caller.call(method, path, body=body, headers=headers)).data
         try:
-            return [await self._transfer(row, data["result"] == "created") for row in data.get("postings", [data])]
+            return await self._transaction(data, data.get("result") == "created")
         except (Error, KeyError) as error:
-            # The error of a read would tell the caller that nothing was posted.
-            raise Unknown(f"a node has accepted {body['id']}, but its answer cannot be read: {error}") from error
+            # The error of a read would tell the caller that nothing was written.
+            raise Unknown(f"a node has accepted {id}, but its answer cannot be read: {error}", headers.get("idempotency-key")) from error
+
+    async def _batch(self, path: str, body: Json, idempotency_key: str | None) -> list[BatchResult]:
+        # Not every refusal of a row is remembered. Without the key, a delayed attempt could still post such a row.
+        data = (await self._caller.call("POST", path, body=body, headers=keyed(idempotency_key))).data
+        return [BatchResult(row["id"], row["result"], row.get("code"), row.get("detail"), row.get("posting")) for row in data["results"]]
 
 
 def condition(tag: str | None) -> dict[str, str]:

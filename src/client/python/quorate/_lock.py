@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 from typing import AsyncIterator
 
 from ._call import Caller, Error, Refused, keyed, segment
-from ._records import to_duration
+from ._times import Duration, to_duration, to_seconds
 
 LEADER = {"consistency": "leader"}
 # Seconds for which a read of the key can delay a release.
@@ -131,11 +131,11 @@ class Lock:
 
 
 @asynccontextmanager
-async def locked(caller: Caller, name: str, ttl: int) -> AsyncIterator[Lock]:
+async def locked(caller: Caller, name: str, ttl: Duration) -> AsyncIterator[Lock]:
     segment(name)
     sent = time.monotonic()
     granted = await caller.call("POST", "/v1/leases", body={"ttl": to_duration(ttl)}, headers=keyed())
-    lock = Lock(caller, name, granted.data["id"], ttl, sent)
+    lock = Lock(caller, name, granted.data["id"], to_seconds(ttl), sent)
     cancel, process = caller.io.spawn(lock._keep()), os.getpid()
     try:
         await lock._acquire()

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import base64
-import re
-from dataclasses import dataclass
+import json
+from dataclasses import dataclass, field
+from datetime import timedelta
 from decimal import Decimal
-from typing import Literal, Union
+from typing import Any, Generic, Literal, Mapping, Sequence, TypeVar
 
+from ._amounts import Amount, Available, Fee, MinorUnits, to_decimal, to_optional_decimal
 from ._call import Json
+from ._times import Duration, to_timedelta
 
-#: An amount in the asset, such as "12.50". Numbers are refused: a float is not exact, and an int could mean minor units.
-Amount = Union[Decimal, str]
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -20,12 +22,88 @@ class Posting:
 
     debit_account: str | None = None
     credit_account: str | None = None
-    amount: Amount | None = None
+    amount: Amount | MinorUnits | Available | None = None
     kind: Literal["hold", "capture", "void", "refund"] | None = None
     of: str | None = None
     keep: bool | None = None
-    expires_in: int | None = None
+    expires_in: Duration | None = None
     code: int | None = None
+    fee: Fee | None = None
+
+
+@dataclass(frozen=True)
+class NewTransfer:
+    """A row of a batch. With `linked`, it is posted together with the next row or not at all."""
+
+    id: str
+    posting: Posting
+    metadata: Mapping[str, str] = field(default_factory=dict)
+    linked: bool = False
+
+
+@dataclass(frozen=True)
+class NewTransaction:
+    """A transaction in a batch."""
+
+    id: str
+    postings: Sequence[Posting]
+    metadata: Mapping[str, str] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class BatchResult:
+    """The result of one row. A refusal has a `code`, and in a transaction also the number of its `posting`."""
+
+    id: str
+    result: Literal["created", "exists", "refused"]
+    code: str | None
+    detail: str | None
+    posting: int | None
+
+
+@dataclass(frozen=True)
+class Ledger:
+    """A set of accounts in one asset, whose amounts have `scale` decimal places."""
+
+    id: str
+    asset: str
+    scale: int
+    debits_posted: Decimal
+    credits_posted: Decimal
+
+
+@dataclass(frozen=True)
+class TrialBalance:
+    """The sums over all accounts of a ledger. For the past, `final` is false if a later transfer could still count."""
+
+    asset: str
+    accounts: int
+    debits_posted: Decimal
+    credits_posted: Decimal
+    balanced: bool
+    index: str
+    final: bool | None
+
+
+@dataclass(frozen=True)
+class Group:
+    """The accounts with a prefix. `balance` is credits minus debits. `groups` has the longer prefixes up to the next colon."""
+
+    prefix: str
+    accounts: int
+    debits_posted: Decimal
+    credits_posted: Decimal
+    balance: Decimal
+    groups: list[Group]
+
+
+@dataclass(frozen=True)
+class Sums(Group):
+    """A tree of groups at one log index. For the past, `final` is false if a later transfer could still count."""
+
+    asset: str
+    index: str
+    final: bool | None
 
 
 @dataclass(frozen=True)
@@ -40,6 +118,15 @@ class Account:
     closed: bool
     code: int
     metadata: dict[str, str]
+    # Fields with a default are not compared, so a record that a program builds without them is equal.
+    #: The sums of the open holds from and to this account.
+    debits_pending: Decimal | None = field(default=None, compare=False)
+    credits_pending: Decimal | None = field(default=None, compare=False)
+    #: How far the balance may go below zero, and that plus `available`. Both are None without a credit limit.
+    credit_limit: Decimal | None = field(default=None, compare=False)
+    spendable: Decimal | None = field(default=None, compare=False)
+    #: Only for a past balance: false if a later transfer could still count.
+    final: bool | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)
@@ -52,12 +139,40 @@ class Transfer:
     debit_account: str
     credit_account: str
     amount: Decimal
+    #: What a hold still reserves. In a read of a posted transfer, what can still be refunded.
     remaining: Decimal | None
     of: str | None
     code: int
     metadata: dict[str, str]
     created_at: str
     created: bool
+    #: The sum of the refunds. Only a read of a posted transfer has it.
+    refunded: Decimal | None = field(default=None, compare=False)
+    expires_at: str | None = field(default=None, compare=False)
+
+
+class Transaction(list[Transfer]):
+    """A list of postings, with `id` and `created` as a single transfer has them."""
+
+    @property
+    def id(self) -> str:
+        """The id of the transaction."""
+        return self[0].id
+
+    @property
+    def created(self) -> bool:
+        """True if this answer made the transaction, and false if it existed."""
+        return self[0].created
+
+
+@dataclass(frozen=True)
+class Page(Generic[T]):
+    """A part of a list. It can be short or empty although `next_cursor` leads to more. Rows before `complete_from` may be missing."""
+
+    items: list[T]
+    next_cursor: str | None
+    index: str
+    complete_from: str | None
 
 
 @dataclass(frozen=True)
@@ -90,6 +205,9 @@ class Entry:
     key: str
     value: bytes
     tag: str
+    #: The number of writes since the key was created.
+    version: int = field(default=1, compare=False)
+    lease: str | None = field(default=None, compare=False)
 
     @property
     def text(self) -> str:
@@ -114,28 +232,98 @@ class Change:
     entry: Entry | None
 
 
-def to_minor(amount: Amount, scale: int) -> str:
-    """Converts with digits only, because arithmetic would round to the precision of the decimal context."""
-    text = format(amount, "f") if isinstance(amount, Decimal) and abs(amount.adjusted()) < 100 else amount
-    parts = re.fullmatch(r"([0-9]+)(?:\.([0-9]+))?", text) if isinstance(text, str) else None
-    if not parts:
-        raise ValueError(f'an amount must be a Decimal or a string such as "12.50", without a sign, not {amount!r}')
-    fraction = (parts[2] or "").rstrip("0")
-    if len(fraction) > scale:
-        raise ValueError(f"the amount {text} has more than the {scale} decimal places of its ledger")
-    return (parts[1] + fraction.ljust(scale, "0")).lstrip("0") or "0"
+@dataclass(frozen=True)
+class KeyHistory:
+    """All changes of a key after the log index `since`, the newest first."""
+
+    changes: list[Change]
+    since: str
 
 
-def to_decimal(minor: str, scale: int) -> Decimal:
-    return Decimal(f"{minor}E-{scale}")
+@dataclass(frozen=True)
+class Lease:
+    """A time to live that keys share. Only a read shows `left` and `keys`."""
+
+    id: str
+    ttl: timedelta
+    left: timedelta | None
+    keys: list[str] | None
 
 
-def to_duration(seconds: int | None) -> str | None:
-    if seconds is not None and (type(seconds) is not int or seconds < 1):
-        raise ValueError(f"a duration must be a positive whole number of seconds, not {seconds!r}")
-    return None if seconds is None else f"{seconds}s"
+@dataclass(frozen=True)
+class Response:
+    """The success of a raw request. The names of the headers are in lower case."""
+
+    status: int
+    headers: dict[str, str]
+    body: bytes
+
+    def json(self) -> Any:
+        """Reads the body as JSON."""
+        return json.loads(self.body)
+
+
+def posted_sums(row: Json, scale: int) -> tuple[Decimal, Decimal]:
+    return to_decimal(row["debits_posted"], scale), to_decimal(row["credits_posted"], scale)
+
+
+def to_ledger(row: Json) -> Ledger:
+    return Ledger(row["id"], row["asset"], row["scale"], *posted_sums(row["totals"], row["scale"]))
+
+
+def to_trial_balance(row: Json) -> TrialBalance:
+    debits, credits = posted_sums(row["summed"], row["scale"])
+    return TrialBalance(row["asset"], int(row["accounts"]), debits, credits, row["balanced"], row["index"], row.get("final"))
+
+
+def to_group(row: Json, scale: int) -> Group:
+    groups = [to_group(group, scale) for group in row["groups"]]
+    return Group(row["prefix"], int(row["accounts"]), *posted_sums(row, scale), Decimal(row["display"]), groups)
+
+
+def to_sums(row: Json) -> Sums:
+    return Sums(**vars(to_group(row, row["scale"])), asset=row["asset"], index=row["index"], final=row.get("final"))
+
+
+def scale_of(account: Json) -> int:
+    return len(account["balance"]["display"].partition(".")[2])
+
+
+def to_account(row: Json) -> Account:
+    names = ("available", "debits_pending", "credits_pending", "credit_limit", "spendable")
+    amounts = {name: to_optional_decimal(row.get(name), scale_of(row)) for name in names}
+    return Account(
+        row["id"], row["ledger"], row["balance"]["asset"], Decimal(row["balance"]["display"]),
+        closed=row["closed"], code=row["code"], metadata=row["metadata"], final=row.get("final"), **amounts,
+    )
+
+
+def to_transfer(row: Json, scale: int, created: bool) -> Transfer:
+    remaining, refunded = (to_optional_decimal(row.get(name), scale) for name in ("remaining", "refunded"))
+    return Transfer(
+        row["id"], row.get("kind", "transfer"), row["status"], row["debit_account"], row["credit_account"], to_decimal(row["amount"], scale),
+        remaining, row.get("of"), row["code"], row["metadata"] or {}, row["created_at"], created, refunded, row.get("expires_at"),
+    )
+
+
+def to_page(page: Json, items: list[T]) -> Page[T]:
+    return Page(items, page["next_cursor"], page["index"], page.get("complete_from"))
+
+
+def to_bytes(value: str | bytes) -> bytes:
+    if not isinstance(value, (str, bytes)):
+        raise ValueError(f"a value must be a string or bytes, not {type(value).__name__}")
+    return value.encode() if isinstance(value, str) else value
 
 
 def to_entry(row: Json) -> Entry:
     value = base64.b64decode(row["value"]) if row["encoding"] == "base64" else row["value"].encode()
-    return Entry(row["key"], value, row["mod_index"])
+    return Entry(row["key"], value, row["mod_index"], int(row["version"]), row.get("lease"))
+
+
+def to_change(id: str, kind: str, data: Json) -> Change:
+    return Change(id, data["key"], to_entry(data) if kind == "put" else None)
+
+
+def to_lease(row: Json) -> Lease:
+    return Lease(row["id"], to_timedelta(row["ttl"]), to_timedelta(row["left"]) if row.get("left") else None, row.get("keys"))

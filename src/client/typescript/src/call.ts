@@ -49,7 +49,7 @@ export class Unavailable extends QuorateError {
 export class Unknown extends QuorateError {
   override name = "Unknown";
 
-  /** A repetition of `put` or `delete` needs `idempotencyKey`. */
+  /** A repetition needs `idempotencyKey`, if its method takes one. */
   constructor(why: string, readonly idempotencyKey?: string) {
     super(why);
   }
@@ -69,7 +69,7 @@ export type Transport = (
   request: { method: string; headers: Record<string, string>; body?: Uint8Array; signal: AbortSignal },
 ) => Promise<Reply>;
 
-type Query = Record<string, string | undefined>;
+export type Query = Record<string, string | number | boolean | undefined>;
 
 interface Ask {
   query?: Query;
@@ -78,10 +78,14 @@ interface Ask {
   /** In milliseconds. */
   timeout?: number;
   signal?: AbortSignal;
+  /** The answer to a raw request need not be JSON. */
+  isRaw?: boolean;
+  isRepeatable?: boolean;
 }
 
 /** A node sends an event at least every five seconds. */
 const SILENCE_MAX = 12_000;
+const PAGE_ROWS_MAX = 1000;
 const SESSION = /^(v1\.[0-9a-f]{8}\.\d+)\.(\d+)$/;
 
 function describe(problem: Json): string {
@@ -130,12 +134,21 @@ function isEndpoint(url: string): boolean {
   }
 }
 
-async function document(body: AsyncIterable<Uint8Array>): Promise<Json | undefined> {
-  const decoder = new TextDecoder();
-  let text = "";
-  for await (const chunk of body) text += decoder.decode(chunk, { stream: true });
+async function collect(body: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+  const chunks = [];
+  for await (const chunk of body) chunks.push(chunk);
+  const content = new Uint8Array(chunks.reduce((length, chunk) => length + chunk.length, 0));
+  let offset = 0;
+  for (const chunk of chunks) {
+    content.set(chunk, offset);
+    offset += chunk.length;
+  }
+  return content;
+}
+
+function document(content: Uint8Array): Json | undefined {
   try {
-    return JSON.parse(text) ?? undefined;
+    return JSON.parse(new TextDecoder().decode(content)) ?? undefined;
   } catch {
     return undefined;
   }
@@ -227,13 +240,32 @@ export class Caller {
     return (await this.#attempts(method, path, ask)).began;
   }
 
-  async #attempts(method: string, path: string, { query, body, headers = {}, timeout = this.#timeout, signal }: Ask) {
+  /** Checks and sends a request that the program has composed. */
+  async raw(method: string, path: string, ask: Ask): Promise<{ reply: Reply; content: Uint8Array }> {
+    if (!["GET", "POST", "PUT", "PATCH", "DELETE"].includes(method)) {
+      throw new TypeError(`the method must be GET, POST, PUT, PATCH or DELETE, not ${method}`);
+    }
+    // Without the slash, the path would continue the address of the node.
+    if (!/^\/[!-~]*$/.test(path) || /[?#]/.test(path)) {
+      throw new TypeError(`a path must begin with a slash, be percent-encoded and have no query, not ${JSON.stringify(path)}`);
+    }
+    const headers = Object.fromEntries(Object.entries(ask.headers ?? {}).map(([name, value]) => [name.toLowerCase(), value]));
+    headers.accept ??= "*/*";
+    if (headers.accept.includes("text/event-stream")) throw new TypeError("a raw request cannot follow a stream: use watch or feed");
+    // A path without read levels refuses the parameter, but ignores the header.
+    if (method === "GET") headers["quorate-consistency"] ??= this.level;
+    return this.#attempts(method, path, { ...ask, headers, isRaw: true, isRepeatable: ask.isRepeatable || method === "GET" });
+  }
+
+  async #attempts(method: string, path: string, ask: Ask) {
+    const { query, body, headers = {}, timeout = this.#timeout, signal, isRaw = false, isRepeatable = true } = ask;
+    const visible = isRaw ? /^[!-~]+( +[!-~]+)*$/ : /^[!-~]+$/;
     for (const [name, value] of Object.entries(headers)) {
-      if (!/^[!-~]+$/.test(value)) throw new TypeError(`${name} must consist of visible ASCII characters, not ${JSON.stringify(value)}`);
+      if (!visible.test(value)) throw new TypeError(`${name} must consist of visible ASCII characters, not ${JSON.stringify(value)}`);
     }
     const isRead = method === "GET";
-    const pairs = Object.entries<string | undefined>({ consistency: isRead ? this.level : undefined, ...query });
-    const parameters = new URLSearchParams(pairs.filter((pair): pair is [string, string] => pair[1] !== undefined)).toString();
+    const pairs = Object.entries({ consistency: isRead && !isRaw ? this.level : undefined, ...query }).filter(([, value]) => value !== undefined);
+    const parameters = new URLSearchParams(pairs.map(([name, value]) => [name, String(value)])).toString();
     const target = parameters ? `${path}?${parameters}` : path;
     const sent: Record<string, string> = { accept: "application/json", ...this.#headers, ...headers };
     const isJson = body !== undefined && !(body instanceof Uint8Array);
@@ -242,7 +274,7 @@ export class Caller {
 
     const deadline = performance.now() + timeout;
     const refusing = new Set<number>();
-    let [node, share, pauseMax] = [this.#node, Math.min(2000, timeout / 4), 20];
+    let [node, share, pauseMax] = [this.#node, isRepeatable ? Math.min(2000, timeout / 4) : timeout, 20];
     let [doubt, why, wasAnswered] = ["", "the timeout is too short for a request", false];
     for (let time; (time = Math.min(share, deadline - performance.now())) > 0; ) {
       signal?.throwIfAborted();
@@ -258,12 +290,14 @@ export class Caller {
       limit.set(time);
       try {
         reply = await this.#transport(url + target, { method, headers: sent, body: bytes, signal: limit.signal });
-        const isSuccess = reply.status >= 200 && reply.status < 300 && reply.header("quorate-served-by") !== undefined;
+        const isSuccess = ((reply.status >= 200 && reply.status < 300) || reply.status === 304) && reply.header("quorate-served-by") !== undefined;
         const isStream = isSuccess && sent.accept === "text/event-stream";
-        data = isStream ? {} : await document(reply.body);
+        const content = isStream ? new Uint8Array() : await collect(reply.body);
+        // The body of a raw success can be the value of a key, which may look like a problem.
+        data = isStream || (isSuccess && isRaw) ? {} : document(content);
         this.#saw(reply.header("quorate-session"), data?.code === "history_changed");
         if (!isStream) limit.clear();
-        if (isSuccess && data) return { data, reply, node, limit, began };
+        if (isSuccess && data) return { data, content, reply, node, limit, began };
       } catch (error) {
         limit.clear();
         signal?.throwIfAborted();
@@ -299,6 +333,7 @@ export class Caller {
       if (mayBeApplied && !isRead) doubt ||= failure;
       if (performance.now() - began >= time * 0.9) share *= 2;
       [node, pauseMax] = [this.#failed(node), Math.min(1000, pauseMax * 2)];
+      if (doubt && !isRepeatable) break;
       // An attempt without time for its answer could only turn a certain outcome into an unknown one.
       if (performance.now() + pause + 50 > deadline) break;
       await sleep(pause, signal);
@@ -306,14 +341,26 @@ export class Caller {
     throw doubt ? new Unknown(doubt, headers["idempotency-key"]) : new Unavailable(why);
   }
 
-  /** Reads all pages of a list. */
-  async *pages(path: string, query: Query): AsyncGenerator<Json, void> {
+  /** Reads the pages of a list, until they have `limit` rows. */
+  async *pages(path: string, query: Query, limit?: number): AsyncGenerator<Json, void> {
+    if (limit !== undefined && (!Number.isSafeInteger(limit) || limit < 0)) {
+      throw new TypeError(`limit must be a whole number without a sign, not ${limit}`);
+    }
     let cursor: string | undefined;
-    do {
-      const page = await this.call("GET", path, { query: { ...query, limit: "1000", cursor } });
+    let left = limit ?? Infinity;
+    while (left > 0) {
+      const page = await this.call("GET", path, { query: { ...query, limit: Math.min(left, PAGE_ROWS_MAX), cursor } });
+      if (!cursor && page.complete_from) console.warn(`the list ${path} may lack transfers from before ${page.complete_from}`);
+      left -= page.data.length;
       yield page;
       cursor = page.next_cursor;
-    } while (cursor);
+      if (!cursor) return;
+    }
+  }
+
+  /** Yields the rows of `pages`. */
+  async *rows(path: string, query: Query, limit?: number): AsyncGenerator<Json, void> {
+    for await (const page of this.pages(path, query, limit)) yield* page.data;
   }
 
   /** Reads all keys with a prefix, and the log index of the first page. */

@@ -1,25 +1,45 @@
 // The requests of the client.
 
-import { type Caller, type Json, type Level, Refused, Unknown, keyed, only, segment } from "./call.js";
+import { type Amount, AmountWriter, Available, type Fee, type MinorUnits } from "./amounts.js";
+import { type Caller, type Json, type Level, type Query, Refused, Unknown, keyed, only, segment } from "./call.js";
+import type { AccountFilter, Moment, Period, TransferFilter } from "./filters.js";
+import { accountQuery, momentQuery, periodQuery, transferList } from "./filters.js";
+import { type Comparison, type KeyTransaction, type Operation, comparisonRow, operationRow, toKeyTransaction } from "./key-transactions.js";
 import { type Lock, locked } from "./lock.js";
-import type { Account, Amount, Change, Entry, Event, Listing, Metadata, Posting, StatementLine, Transfer } from "./records.js";
-import { toDecimal, toDuration, toEntry, toMinor } from "./records.js";
+import type {
+  Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, Listing, Metadata, NewPosting, NewTransaction, NewTransfer, Page,
+  Response, StatementLine, Sums, Transaction, Transfer, TrialBalance,
+} from "./records.js";
+import { scaleOf, toAccount, toBytes, toChange, toEntry, toLease, toLedger, toPage, toSums, toTransfer, toTrialBalance } from "./records.js";
+import { type Duration, type Time, toDuration, toSeconds, toTime } from "./times.js";
 
 const SCALES_MAX = 10_000;
 
 type Described = { metadata?: Metadata };
-/** From the time or date `since` to right before `until`. */
-type Period = { since?: string; until?: string };
 /** `signal` ends the iteration with its reason. */
-type Following = { since?: string; signal?: AbortSignal };
-type Conditional = { ifTag?: string; idempotencyKey?: string };
+type Following<Start = string> = { since?: Start; signal?: AbortSignal };
+type Keyed = { idempotencyKey?: string };
+type Conditional = Keyed & { ifTag?: string };
+/** Null removes a pair. */
+type MetadataChange = Keyed & { metadata: Record<string, string | null> };
+/** The greatest number of rows. */
+type Limited = { limit?: number };
+/** `cursor` is the `nextCursor` of the page before. */
+type Paged = Limited & { cursor?: string | null };
+/** Shows keys as they were after this log entry. */
+type AtIndex = { atIndex?: string };
 
 const condition = (tag?: string): Record<string, string> => (tag === undefined ? {} : { "if-match": `"${tag}"` });
-const scaleOf = (account: Json): number => account.balance.display.split(".")[1]?.length ?? 0;
+
+function keyHeader({ idempotencyKey, ...rest }: Keyed): Record<string, string> {
+  only(rest);
+  return keyed(idempotencyKey);
+}
 
 /** A client; see `connect`. A call throws `Refused`, `Unavailable` or `Unknown` if it fails. */
 export class Client {
   readonly #caller: Caller;
+  readonly #amounts = new AmountWriter();
   /** The decimal places of accounts and ledgers. They can differ only in another history of the cluster. */
   readonly #scales = new Map<string, number>();
 
@@ -32,66 +52,165 @@ export class Client {
     return this.#caller.session;
   }
 
+  /** Sends any request of the HTTP API. A write that may have arrived is sent again only if it is `repeatable`. */
+  async request(
+    method: string,
+    path: string,
+    options: { query?: Query; body?: Json | string | Uint8Array; headers?: Record<string, string>; repeatable?: boolean } = {},
+  ): Promise<Response> {
+    const { query, body, headers, repeatable, ...rest } = options;
+    only(rest);
+    const sent = typeof body === "string" || body instanceof Uint8Array ? toBytes(body) : body;
+    const { reply, content } = await this.#caller.raw(method, path, { query, body: sent, headers, isRepeatable: repeatable });
+    const json = () => JSON.parse(new TextDecoder().decode(content));
+    return { status: reply.status, body: content, header: (name) => reply.header(name.toLowerCase()), json };
+  }
+
   /** Creates a ledger whose amounts have `scale` decimal places, unless it exists with the same fields. */
   async createLedger(id: string, asset: string, scale: number): Promise<void> {
     await this.#caller.call("POST", "/v1/ledgers", { body: { id, asset, scale }, headers: keyed() });
   }
 
-  /** Creates an account, or finds the existing one with the same fields. */
+  /** Reads a ledger. Returns null if there is none. */
+  async getLedger(id: string): Promise<Ledger | null> {
+    const row = await this.#find(`/v1/ledgers/${segment(id)}`, "ledger_not_found");
+    return row && toLedger(row);
+  }
+
+  /** Lists the ledgers by id. */
+  async *ledgers({ limit, ...rest }: Limited = {}): AsyncGenerator<Ledger, void> {
+    only(rest);
+    for await (const row of this.#caller.rows("/v1/ledgers", {}, limit)) yield toLedger(row);
+  }
+
+  /** Sums the debits and the credits of all accounts of a ledger. */
+  async trialBalance(ledger: string, moment: Moment = {}): Promise<TrialBalance> {
+    return toTrialBalance(await this.#read(`/v1/ledgers/${segment(ledger)}/trial-balance`, momentQuery(moment)));
+  }
+
+  /** Sums the accounts whose ids begin with `prefix`, with `depth` levels of groups. */
+  async sums(ledger: string, prefix: string, { depth, ...moment }: Moment & { depth?: number } = {}): Promise<Sums> {
+    return toSums(await this.#read(`/v1/ledgers/${segment(ledger)}/sums`, { prefix, depth, ...momentQuery(moment) }));
+  }
+
+  /** Creates an account, or finds the existing one with the same fields. Its balance may go below zero by `creditLimit`. */
   async createAccount(
     id: string,
     ledger: string,
-    options: Described & { debitsMustNotExceedCredits?: boolean; creditsMustNotExceedDebits?: boolean; code?: number } = {},
+    options: Described & {
+      debitsMustNotExceedCredits?: boolean;
+      creditsMustNotExceedDebits?: boolean;
+      creditLimit?: Amount | MinorUnits;
+      code?: number;
+    } = {},
   ): Promise<Account> {
-    const { debitsMustNotExceedCredits, creditsMustNotExceedDebits, code, metadata, ...rest } = options;
+    const { debitsMustNotExceedCredits, creditsMustNotExceedDebits, creditLimit, code, metadata, ...rest } = options;
     only(rest);
     const limits = { debits_must_not_exceed_credits: debitsMustNotExceedCredits, credits_must_not_exceed_debits: creditsMustNotExceedDebits };
-    return this.#account(await this.#caller.call("POST", "/v1/accounts", { body: { id, ledger, limits, code, metadata }, headers: keyed() }));
+    const body = { id, ledger, limits, credit_limit: this.#amounts.write(creditLimit), code, metadata };
+    return this.#account(await this.#caller.call("POST", "/v1/accounts", { body, headers: keyed() }));
   }
 
-  /** Reads an account as it is now, or as it was right before the time or date `at`. */
-  async account(id: string, { at, ...rest }: { at?: string } = {}): Promise<Account> {
-    only(rest);
-    return this.#account(await this.#caller.call("GET", `/v1/accounts/${segment(id)}`, { query: { at } }));
+  /** Reads an account that must exist, as it is now or as it was. */
+  async account(id: string, moment: Omit<Moment, "by"> = {}): Promise<Account> {
+    return this.#account(await this.#read(`/v1/accounts/${segment(id)}`, momentQuery(moment)));
   }
 
-  /** Posts a transfer, or finds the existing one with the same fields. */
-  async transfer(id: string, debitAccount: string, creditAccount: string, amount: Amount, options: Described & { code?: number } = {}): Promise<Transfer> {
+  /** Reads an account as `account` does. Returns null if there is none. */
+  async getAccount(id: string, moment: Omit<Moment, "by"> = {}): Promise<Account | null> {
+    const row = await this.#find(`/v1/accounts/${segment(id)}`, "account_not_found", momentQuery(moment));
+    return row && this.#account(row);
+  }
+
+  /** Lists accounts by id. */
+  async *accounts({ limit, ...filter }: AccountFilter & Limited = {}): AsyncGenerator<Account, void> {
+    for await (const page of this.#caller.pages("/v1/accounts", accountQuery(filter), limit)) yield* this.#accounts(page);
+  }
+
+  /** Reads one page of `accounts`. */
+  async accountPage({ limit, cursor, ...filter }: AccountFilter & Paged = {}): Promise<Page<Account>> {
+    const page = await this.#read("/v1/accounts", { ...accountQuery(filter), limit, cursor: cursor ?? undefined });
+    return toPage(page, this.#accounts(page));
+  }
+
+  /** Closes or reopens an account, or changes its credit limit or metadata. */
+  async changeAccount(id: string, change: Partial<MetadataChange> & { closed?: boolean; creditLimit?: Amount | MinorUnits }): Promise<Account> {
+    const { closed, creditLimit, metadata, ...key } = change;
+    const body = { closed, credit_limit: this.#amounts.write(creditLimit), metadata };
+    return this.#account(await this.#caller.call("PATCH", `/v1/accounts/${segment(id)}`, { body, headers: keyHeader(key) }));
+  }
+
+  /** Posts a transfer, or finds the existing one with the same fields. With `fee`, it is the first posting of a transaction. */
+  async transfer(
+    id: string,
+    debitAccount: string,
+    creditAccount: string,
+    amount: Amount | MinorUnits | Available,
+    options: Described & { fee?: Fee; code?: number } = {},
+  ): Promise<Transfer> {
     return (await this.#step(id, options, { debitAccount, creditAccount, amount }))[0]!;
   }
 
-  /** Reserves an amount. With `expiresIn`, the hold ends by itself after so many seconds. */
+  /** Reserves an amount. With `expiresIn`, the hold ends by itself after that time. */
   async hold(
     id: string,
     debitAccount: string,
     creditAccount: string,
-    amount: Amount,
-    options: Described & { expiresIn?: number; code?: number } = {},
+    amount: Amount | MinorUnits | Available,
+    options: Described & { expiresIn?: Duration; code?: number } = {},
   ): Promise<Transfer> {
     return (await this.#step(id, options, { kind: "hold", debitAccount, creditAccount, amount }))[0]!;
   }
 
-  /** Moves held money, by default all of it. The rest is released, unless `keep` is set. Returns a transfer per posting of `of`. */
-  capture(id: string, of: string, options: Described & { amount?: Amount; keep?: boolean } = {}): Promise<Transfer[]> {
+  /** Moves held money, by default all of it. The rest is released, unless `keep` is set. A fee above zero is a second posting. */
+  capture(id: string, of: string, options: Described & { amount?: Amount | MinorUnits; keep?: boolean; fee?: Fee } = {}): Promise<Transaction> {
     return this.#step(id, options, { kind: "capture", of });
   }
 
   /** Releases held money. Returns a transfer per posting of `of`. */
-  void(id: string, of: string, options: Described = {}): Promise<Transfer[]> {
+  void(id: string, of: string, options: Described = {}): Promise<Transaction> {
     return this.#step(id, options, { kind: "void", of });
   }
 
   /** Moves money back, by default all that is left. Returns a transfer per posting of `of`. */
-  refund(id: string, of: string, options: Described & { amount?: Amount } = {}): Promise<Transfer[]> {
+  refund(id: string, of: string, options: Described & { amount?: Amount | MinorUnits } = {}): Promise<Transaction> {
     return this.#step(id, options, { kind: "refund", of });
   }
 
   /** Posts all postings or none. */
-  async transaction(id: string, postings: readonly Posting[], { metadata, ...rest }: Described = {}): Promise<Transfer[]> {
+  async transaction(id: string, postings: readonly NewPosting[], { metadata, ...rest }: Described = {}): Promise<Transaction> {
     only(rest);
     const rows = [];
-    for (const posting of postings) rows.push(await this.#posting(posting));
-    return this.#post("/v1/transactions", { id, postings: rows, metadata });
+    for (const posting of postings) rows.push(this.#posting(posting, await this.#postingScale(posting)));
+    return this.#write("POST", "/v1/transactions", id, { id, postings: rows, metadata });
+  }
+
+  /** Posts transfers in order, in one request. The refusal of a row is a result, not an error. */
+  async transferBatch(transfers: Iterable<NewTransfer>, key: Keyed = {}): Promise<BatchResult[]> {
+    const rows = Array.from(transfers, ({ id, posting, metadata, linked, ...rest }) => {
+      only(rest);
+      return { id, ...this.#posting(posting), metadata, linked };
+    });
+    return this.#batch("/v1/transfers/batch", { transfers: rows }, key);
+  }
+
+  /** Posts transactions in order, in one request. The refusal of one of them is a result, not an error. */
+  async transactionBatch(transactions: Iterable<NewTransaction>, key: Keyed = {}): Promise<BatchResult[]> {
+    const rows = Array.from(transactions, ({ id, postings, metadata, ...rest }) => {
+      only(rest);
+      return { id, postings: postings.map((posting) => this.#posting(posting)), metadata };
+    });
+    return this.#batch("/v1/transactions/batch", { transactions: rows }, key);
+  }
+
+  /** Changes the metadata of a transfer. */
+  async changeTransfer(id: string, { metadata, ...key }: MetadataChange): Promise<Transfer> {
+    return (await this.#write("PATCH", `/v1/transfers/${segment(id)}`, id, { metadata }, keyHeader(key)))[0]!;
+  }
+
+  /** Changes the metadata of all postings. */
+  async changeTransaction(id: string, { metadata, ...key }: MetadataChange): Promise<Transaction> {
+    return this.#write("PATCH", `/v1/transactions/${segment(id)}`, id, { metadata }, keyHeader(key));
   }
 
   /** Reads a posted or refused transfer, or a hold as it is now. Returns null if there is none. */
@@ -100,78 +219,159 @@ export class Client {
     return row && this.#transfer(row);
   }
 
-  /** Lists the transfers that moved money of an account. */
-  async *transfers(account: string, { since, until, ...rest }: Period = {}): AsyncGenerator<Transfer, void> {
-    only(rest);
-    for await (const page of this.#caller.pages(`/v1/accounts/${segment(account)}/transfers`, { from: since, to: until })) {
-      for (const row of page.data) yield this.#transfer(row);
-    }
+  /** Reads all postings of a transaction. Returns null if there is none. */
+  async getTransaction(id: string): Promise<Transaction | null> {
+    const data = await this.#find(`/v1/transactions/${segment(id)}`, "transfer_not_found");
+    return data && this.#transaction(data);
+  }
+
+  /** Lists the transfers that moved money of an account or a ledger, or all steps of the payments with some metadata. */
+  transfers(filter: TransferFilter & Limited): AsyncGenerator<Transfer, void>;
+  transfers(account: string, filter?: Omit<TransferFilter, "account"> & Limited): AsyncGenerator<Transfer, void>;
+  async *transfers(first: string | (TransferFilter & Limited), second?: TransferFilter & Limited): AsyncGenerator<Transfer, void> {
+    const { limit, ...filter } = typeof first === "string" ? { ...second, account: first } : first;
+    const { path, query } = transferList(filter);
+    for await (const row of this.#caller.rows(path, query, limit)) yield this.#transfer(row);
+  }
+
+  /** Reads one page of `transfers`. */
+  async transferPage({ limit, cursor, ...filter }: TransferFilter & Paged): Promise<Page<Transfer>> {
+    const { path, query } = transferList(filter);
+    const page = await this.#read(path, { ...query, limit, cursor: cursor ?? undefined });
+    return toPage(page, await this.#transfers(page.data));
+  }
+
+  /** Lists the whole payment to which a transfer belongs, the oldest step first: hold, captures, fees, void and refunds. */
+  async *steps(id: string): AsyncGenerator<Transfer, void> {
+    for await (const row of this.#caller.rows(`/v1/transfers/${segment(id)}/steps`, {})) yield this.#transfer(row);
   }
 
   /** Lists the opening balance, each transfer and the closing balance. */
-  async *statement(account: string, { since, until, ...rest }: Period = {}): AsyncGenerator<StatementLine, void> {
-    only(rest);
-    for await (const page of this.#caller.pages(`/v1/accounts/${segment(account)}/statement`, { from: since, to: until })) {
-      for (const { type, id, time, other_account, debit, credit, balance } of page.data) {
-        yield { type, id, time, otherAccount: other_account, debit, credit, balance };
-      }
+  async *statement(account: string, period: Period = {}): AsyncGenerator<StatementLine, void> {
+    const rows = this.#caller.rows(`/v1/accounts/${segment(account)}/statement`, periodQuery(period));
+    for await (const { type, id, time, other_account, debit, credit, balance } of rows) {
+      yield { type, id, time, otherAccount: other_account, debit, credit, balance };
     }
   }
 
   /** Follows the changes of one ledger or of all. `since` is the id of an event, a time, or "0" for all changes. */
-  async *feed({ ledger, since, signal, ...rest }: Following & { ledger?: string } = {}): AsyncGenerator<Event, void> {
+  async *feed({ ledger, since, signal, ...rest }: Following<Time> & { ledger?: string } = {}): AsyncGenerator<Event, void> {
     only(rest);
-    for await (const { id, kind, data } of this.#caller.events("/v1/feed", { ledger }, since, signal)) {
+    for await (const { id, kind, data } of this.#caller.events("/v1/feed", { ledger }, toTime(since), signal)) {
       if (kind !== "progress") yield { id, kind, transfer: data.id && data.amount ? await this.#transfer(data) : null, data };
     }
   }
 
   /** Reads a key. Returns null if it does not exist. */
-  async get(key: string): Promise<Entry | null> {
-    const row = await this.#find(`/v1/kv/${segment(key)}`, "key_not_found");
+  async get(key: string, options: AtIndex = {}): Promise<Entry | null> {
+    const { atIndex, ...rest } = options;
+    only(rest);
+    const row = await this.#find(`/v1/kv/${segment(key)}`, "key_not_found", { at_index: atIndex });
     return row && toEntry(row);
   }
 
-  /** Writes a key and returns its new tag. With `ttl`, the key is deleted after so many seconds. */
-  async put(key: string, value: string | Uint8Array, options: Conditional & { ifAbsent?: boolean; ttl?: number } = {}): Promise<string> {
-    const { ifTag, ifAbsent, ttl, idempotencyKey, ...rest } = options;
-    only(rest);
-    if (typeof value !== "string" && !(value instanceof Uint8Array)) throw new TypeError(`a value must be a string or bytes, not ${typeof value}`);
-    const headers = { ...keyed(idempotencyKey), ...condition(ifTag), ...(ifAbsent ? { "if-none-match": "*" } : {}) };
-    // All attempts must send the same bytes, even if the caller changes its array meanwhile.
-    const body = typeof value === "string" ? new TextEncoder().encode(value) : new Uint8Array(value);
-    return (await this.#caller.call("PUT", `/v1/kv/${segment(key)}`, { query: { ttl: toDuration(ttl) }, body, headers })).mod_index;
+  /** Writes a key and returns its new tag. The key is deleted after `ttl`, or with the lease whose id is `lease`. */
+  async put(
+    key: string,
+    value: string | Uint8Array,
+    options: Conditional & { ifAbsent?: boolean; ttl?: Duration; lease?: string } = {},
+  ): Promise<string> {
+    const { ifTag, ifAbsent, ttl, lease, ...rest } = options;
+    const headers = { ...keyHeader(rest), ...condition(ifTag), ...(ifAbsent ? { "if-none-match": "*" } : {}) };
+    const query = { ttl: toDuration(ttl), lease };
+    return (await this.#caller.call("PUT", `/v1/kv/${segment(key)}`, { query, body: toBytes(value), headers })).mod_index;
   }
 
-  /** Deletes a key. A missing key is refused with `key_not_found`. */
-  async delete(key: string, { ifTag, idempotencyKey, ...rest }: Conditional = {}): Promise<void> {
-    only(rest);
-    await this.#caller.call("DELETE", `/v1/kv/${segment(key)}`, { headers: { ...keyed(idempotencyKey), ...condition(ifTag) } });
+  /** Deletes a key. A missing key is refused with `key_not_found`, unless `missingOk` is set. */
+  async delete(key: string, { ifTag, missingOk, ...rest }: Conditional & { missingOk?: boolean } = {}): Promise<void> {
+    try {
+      await this.#caller.call("DELETE", `/v1/kv/${segment(key)}`, { headers: { ...keyHeader(rest), ...condition(ifTag) } });
+    } catch (error) {
+      if (!(missingOk && error instanceof Refused && error.code === "key_not_found")) throw error;
+    }
   }
 
-  /** Reads all keys that begin with `prefix`. */
-  async keys(prefix: string): Promise<Listing> {
-    const { rows, index } = await this.#caller.list({ prefix });
-    return { entries: rows.map(toEntry), index };
+  /** Reads all keys that begin with `prefix`, and the log index from which a watch continues. */
+  async keys(prefix: string, { atIndex, ...rest }: AtIndex = {}): Promise<Listing> {
+    only(rest);
+    const { rows, index } = await this.#caller.list({ prefix, at_index: atIndex });
+    return { entries: rows.map(toEntry), index: atIndex ?? index };
+  }
+
+  /** Lists the keys that begin with `prefix`, with only one page in memory. */
+  async *entries(prefix: string, { atIndex, limit, ...rest }: AtIndex & Limited = {}): AsyncGenerator<Entry, void> {
+    only(rest);
+    for await (const row of this.#caller.rows("/v1/kv", { prefix, at_index: atIndex }, limit)) yield toEntry(row);
+  }
+
+  /** Reads the last changes of a key, by default 100. */
+  async keyHistory(key: string, { limit, ...rest }: Limited = {}): Promise<KeyHistory> {
+    only(rest);
+    const { events, since } = await this.#read(`/v1/kv-history/${segment(key)}`, { limit });
+    return { changes: events.map((row: Json) => toChange(row.id, row.event, row.data)), since };
+  }
+
+  /** Executes `success` if all conditions hold, and `failure` otherwise, in one step. */
+  async keyTransaction(
+    options: Keyed & { compare?: readonly Comparison[]; success?: readonly Operation[]; failure?: readonly Operation[] },
+  ): Promise<KeyTransaction> {
+    const { compare, success, failure, ...key } = options;
+    const body = { compare: compare?.map(comparisonRow), success: success?.map(operationRow), failure: failure?.map(operationRow) };
+    return toKeyTransaction(await this.#caller.call("POST", "/v1/kv-txn", { body, headers: keyHeader(key) }));
+  }
+
+  /** Raises the revision of the keys, compacts all earlier ones, and returns the revision. This cannot be undone. */
+  async raiseRevision(atLeast: bigint): Promise<bigint> {
+    return BigInt((await this.#caller.call("PUT", "/v1/kv-revision", { body: { at_least: String(atLeast) } })).revision);
+  }
+
+  /** Creates a lease, which the program must renew within `ttl`. */
+  async createLease(ttl: Duration, key: Keyed = {}): Promise<Lease> {
+    return toLease(await this.#caller.call("POST", "/v1/leases", { body: { ttl: toDuration(ttl) }, headers: keyHeader(key) }));
+  }
+
+  /** Reads a lease with its keys. Returns null if it has ended. */
+  async getLease(id: string): Promise<Lease | null> {
+    const row = await this.#find(`/v1/leases/${segment(id)}`, "lease_not_found");
+    return row && toLease(row);
+  }
+
+  /** Lets the time to live begin again. */
+  async renewLease(id: string): Promise<Lease> {
+    return toLease(await this.#caller.call("POST", `/v1/leases/${segment(id)}/renew`));
+  }
+
+  /** Ends a lease and deletes its keys. */
+  async revokeLease(id: string, key: Keyed = {}): Promise<void> {
+    await this.#caller.call("DELETE", `/v1/leases/${segment(id)}`, { headers: keyHeader(key) });
+  }
+
+  /** Reads what the cluster remembers of the write with this key, as the API has it. Returns null if there is nothing. */
+  async getStoredResult(idempotencyKey: string): Promise<Json | null> {
+    return this.#find(`/v1/idempotency/${segment(idempotencyKey)}`, "idempotency_key_not_found");
   }
 
   /** Follows the keys that begin with `prefix`. `since` is the id of a change or the index of a listing. */
   async *watch(prefix: string, { since, signal, ...rest }: Following = {}): AsyncGenerator<Change, void> {
     only(rest);
     for await (const { id, kind, data } of this.#caller.events("/v1/kv-watch", { prefix }, since, signal)) {
-      if (kind === "put" || kind === "delete") yield { id, key: data.key, entry: kind === "put" ? toEntry(data) : null };
+      if (kind === "put" || kind === "delete") yield toChange(id, kind, data);
     }
   }
 
   /** Waits for a lock and holds it during `work`. Throws `LockLost` afterwards if the lock was lost. `signal` ends the waiting. */
-  async lock<T>(name: string, { ttl = 10, signal, ...rest }: { ttl?: number; signal?: AbortSignal }, work: (lock: Lock) => T | Promise<T>): Promise<T> {
+  async lock<T>(name: string, { ttl = 10, signal, ...rest }: { ttl?: Duration; signal?: AbortSignal }, work: (lock: Lock) => T | Promise<T>): Promise<T> {
     only(rest);
-    return locked(this.#caller, name, ttl, signal, work);
+    return locked(this.#caller, name, toSeconds(ttl), signal, work);
   }
 
-  async #find(path: string, absent: string): Promise<Json | null> {
+  #read(path: string, query: Query): Promise<Json> {
+    return this.#caller.call("GET", path, { query });
+  }
+
+  async #find(path: string, absent: string, query: Query = {}): Promise<Json | null> {
     try {
-      return await this.#caller.call("GET", path);
+      return await this.#read(path, query);
     } catch (error) {
       if (error instanceof Refused && error.code === absent) return null;
       throw error;
@@ -179,12 +379,15 @@ export class Client {
   }
 
   #account(row: Json): Account {
-    const { id, ledger, balance, closed, code, metadata } = row;
+    const { id, ledger } = row;
     const [scale, history] = [scaleOf(row), this.#caller.history];
     if (this.#scales.size > SCALES_MAX) this.#scales.clear();
     this.#scales.set(`${history} account ${id}`, scale).set(`${history} ledger ${ledger}`, scale);
-    const available = row.available === null ? null : toDecimal(row.available, scale);
-    return { id, ledger, asset: balance.asset, balance: balance.display, available, closed, code, metadata };
+    return toAccount(row);
+  }
+
+  #accounts(page: Json): Account[] {
+    return page.data.map((row: Json) => this.#account(row));
   }
 
   /** Returns the decimal places of a transfer. It asks for accounts, because a token with a prefix cannot read ledgers. */
@@ -203,50 +406,58 @@ export class Client {
   }
 
   async #transfer(row: Json, created = false): Promise<Transfer> {
-    const scale = await this.#scale(row, this.#caller.level);
-    return {
-      id: row.id,
-      kind: row.kind ?? "transfer",
-      status: row.status,
-      debitAccount: row.debit_account,
-      creditAccount: row.credit_account,
-      amount: toDecimal(row.amount, scale),
-      remaining: row.remaining === undefined ? null : toDecimal(row.remaining, scale),
-      of: row.of ?? null,
-      code: row.code,
-      metadata: row.metadata ?? {},
-      createdAt: row.created_at,
-      created,
-    };
+    return toTransfer(row, await this.#scale(row, this.#caller.level), created);
   }
 
-  async #posting({ debitAccount, creditAccount, amount, kind, of, keep, expiresIn, code, ...rest }: Posting): Promise<Json> {
+  async #transfers(rows: Json[], created = false): Promise<Transfer[]> {
+    const transfers = [];
+    for (const row of rows) transfers.push(await this.#transfer(row, created));
+    return transfers;
+  }
+
+  async #transaction(data: Json, created = false): Promise<Transaction> {
+    // The properties are not enumerable, so the result equals a plain array.
+    return Object.defineProperties(await this.#transfers(data.postings ?? [data], created), { id: { value: data.id }, created: { value: created } });
+  }
+
+  async #postingScale({ debitAccount, creditAccount, amount, of, fee }: NewPosting): Promise<number | undefined> {
+    if (amount === undefined && fee?.amount === undefined) return undefined;
+    // A follower may not know a new account or transfer yet.
+    if (of === undefined) return this.#scale({ debit_account: debitAccount, credit_account: creditAccount }, "leader");
+    return this.#scale(await this.#read(`/v1/transfers/${segment(of)}`, { consistency: "leader" }), "leader");
+  }
+
+  /** Returns a posting as the API takes it. A batch gives no `scale`, which would cost a read for each row. */
+  #posting({ debitAccount, creditAccount, amount, kind, of, keep, expiresIn, code, fee, ...rest }: NewPosting, scale?: number): Json {
     only(rest);
     const row: Json = { debit_account: debitAccount, credit_account: creditAccount, kind, of, keep, expires_in: toDuration(expiresIn), code };
-    if (amount !== undefined) {
-      // A follower may not know a new account or transfer yet.
-      const source = of === undefined ? row : await this.#caller.call("GET", `/v1/transfers/${segment(of)}`, { query: { consistency: "leader" } });
-      row.amount = toMinor(amount, await this.#scale(source, "leader"));
-    }
-    return row;
+    if (fee !== undefined) row.fee = this.#amounts.writeFee(fee, scale);
+    if (amount instanceof Available) return { ...row, amount: "available", max_amount: this.#amounts.write(amount.maxAmount, scale) };
+    return { ...row, amount: this.#amounts.write(amount, scale) };
   }
 
-  async #step(id: string, options: Described, posting: Posting): Promise<Transfer[]> {
+  async #step(id: string, options: Described, fields: NewPosting): Promise<Transaction> {
     // An amount in the place of the options would otherwise be ignored, and all the money would move.
     if (typeof options !== "object") throw new TypeError(`the options must be an object, not the ${typeof options} ${options}`);
     const { metadata, ...rest } = options;
-    return this.#post("/v1/transfers", { id, ...(await this.#posting({ ...rest, ...posting })), metadata });
+    const posting = { ...rest, ...fields };
+    if (posting.fee !== undefined) return this.transaction(id, [posting], { metadata });
+    return this.#write("POST", "/v1/transfers", id, { id, ...this.#posting(posting, await this.#postingScale(posting)), metadata });
   }
 
-  async #post(path: string, body: Json): Promise<Transfer[]> {
-    const data = await this.#caller.call("POST", path, { body });
+  async #write(method: string, path: string, id: string, body: Json, headers: Record<string, string> = {}): Promise<Transaction> {
+    const data = await this.#caller.call(method, path, { body, headers });
     try {
-      const transfers = [];
-      for (const row of data.postings ?? [data]) transfers.push(await this.#transfer(row, data.result === "created"));
-      return transfers;
+      return await this.#transaction(data, data.result === "created");
     } catch (error) {
-      // The error of a read would tell the caller that nothing was posted.
-      throw new Unknown(`a node has accepted ${body.id}, but its answer cannot be read: ${(error as Error).message}`);
+      // The error of a read would tell the caller that nothing was written.
+      throw new Unknown(`a node has accepted ${id}, but its answer cannot be read: ${(error as Error).message}`, headers["idempotency-key"]);
     }
+  }
+
+  async #batch(path: string, body: Json, key: Keyed): Promise<BatchResult[]> {
+    // Not every refusal of a row is remembered. Without the key, a delayed attempt could still post such a row.
+    const { results } = await this.#caller.call("POST", path, { body, headers: keyHeader(key) });
+    return results.map(({ id, result, code = null, detail = null, posting = null }: Json) => ({ id, result, code, detail, posting }));
   }
 }

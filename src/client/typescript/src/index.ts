@@ -3,10 +3,17 @@
 import { Caller, type Options, type Transport } from "./call.js";
 import { Client } from "./client.js";
 
+export { type Amount, type Available, type Fee, type MinorUnits, available, minorUnits } from "./amounts.js";
 export { type Level, type Options, QuorateError, Refused, Unavailable, Unknown } from "./call.js";
 export type { Client } from "./client.js";
+export type { AccountFilter, Moment, Period, TransferFilter } from "./filters.js";
+export type { Comparison, KeyTransaction, Operation, OperationResult } from "./key-transactions.js";
 export { type Lock, LockLost } from "./lock.js";
-export type { Account, Amount, Change, Entry, Event, Listing, Metadata, Posting, StatementLine, Transfer } from "./records.js";
+export type {
+  Account, BatchResult, Change, Entry, Event, Group, KeyHistory, Lease, Ledger, Listing, Metadata, NewPosting, NewTransaction, NewTransfer,
+  Page, Posting, Response, StatementLine, Sums, Transaction, Transfer, TrialBalance,
+} from "./records.js";
+export type { Duration, Time } from "./times.js";
 
 /** `fetch` does not tell whether a failed request was sent, so each failure of a write leaves its outcome unknown. */
 const transport: Transport = async (url, request) => {

@@ -1,7 +1,7 @@
 // Locks. Each contender writes a key with a lease, and the oldest key holds the lock.
 
 import { type Caller, QuorateError, Refused, keyed, segment, sleep } from "./call.js";
-import { toDuration } from "./records.js";
+import { toDuration } from "./times.js";
 
 /** Milliseconds for which a read of the key can delay a release. */
 const KEY_CHECK_MAX = 2000;

@@ -1,23 +1,89 @@
 // The values that the client takes and returns. Times are strings in the format of RFC 3339.
 
+import { type Amount, type Available, type Fee, type MinorUnits, toDecimal, toOptionalDecimal } from "./amounts.js";
 import type { Json } from "./call.js";
-
-/** An amount in the asset, such as "12.50". Numbers are refused, because they are not exact. */
-export type Amount = string;
+import { type Duration, parseSeconds } from "./times.js";
 
 /** Names and values that the caller chooses. */
 export type Metadata = Record<string, string>;
 
 /** A part of a transaction. It has two accounts and an amount, or a `kind` and the transfer `of` to which it refers. */
-export interface Posting {
+export interface NewPosting {
   debitAccount?: string;
   creditAccount?: string;
-  amount?: Amount;
+  amount?: Amount | MinorUnits | Available;
   kind?: "hold" | "capture" | "void" | "refund";
   of?: string;
   keep?: boolean;
-  expiresIn?: number;
+  expiresIn?: Duration;
   code?: number;
+  fee?: Fee;
+}
+
+/** A posting whose amount is a decimal, and whose duration is in seconds. */
+export interface Posting extends NewPosting {
+  amount?: Amount;
+  expiresIn?: number;
+}
+
+/** A row of a batch. With `linked`, it is posted together with the next row or not at all. */
+export interface NewTransfer {
+  id: string;
+  posting: Omit<NewPosting, "fee">;
+  metadata?: Metadata;
+  linked?: boolean;
+}
+
+/** A transaction in a batch. */
+export interface NewTransaction {
+  id: string;
+  postings: readonly NewPosting[];
+  metadata?: Metadata;
+}
+
+/** The result of one row. A refusal has a `code`, and in a transaction also the number of its `posting`. */
+export interface BatchResult {
+  id: string;
+  result: "created" | "exists" | "refused";
+  code: string | null;
+  detail: string | null;
+  posting: number | null;
+}
+
+interface PostedSums {
+  debitsPosted: Amount;
+  creditsPosted: Amount;
+}
+
+/** A set of accounts in one asset, whose amounts have `scale` decimal places. */
+export interface Ledger extends PostedSums {
+  id: string;
+  asset: string;
+  scale: number;
+}
+
+/** The sums over all accounts of a ledger. For the past, `final` is false if a later transfer could still count. */
+export interface TrialBalance extends PostedSums {
+  asset: string;
+  accounts: number;
+  balanced: boolean;
+  index: string;
+  final: boolean | null;
+}
+
+/** The accounts with a prefix. `balance` is credits minus debits. `groups` has the longer prefixes up to the next colon. */
+export interface Group extends PostedSums {
+  prefix: string;
+  accounts: number;
+  balance: Amount;
+  groups: Group[];
+}
+
+/** A tree of groups at one log index. For the past, `final` is false if a later transfer could still count. */
+export interface Sums extends Group {
+  asset: string;
+  index: string;
+  final: boolean | null;
 }
 
 /** An account. `available` is the balance without the held money, and null for a past balance. */
@@ -30,6 +96,15 @@ export interface Account {
   closed: boolean;
   code: number;
   metadata: Metadata;
+  // The client sets every field of a record. Some are optional, so that a program can build a record without them.
+  /** The sums of the open holds from and to this account. */
+  debitsPending?: Amount | null;
+  creditsPending?: Amount | null;
+  /** How far the balance may go below zero, and that plus `available`. Both are null without a credit limit. */
+  creditLimit?: Amount | null;
+  spendable?: Amount | null;
+  /** Only for a past balance: false if a later transfer could still count. */
+  final?: boolean | null;
 }
 
 /** A transfer, hold, capture, void or refund. `created` is true if this answer made it, and false if it existed. */
@@ -40,12 +115,30 @@ export interface Transfer {
   debitAccount: string;
   creditAccount: string;
   amount: Amount;
+  /** What a hold still reserves. In a read of a posted transfer, what can still be refunded. */
   remaining: Amount | null;
   of: string | null;
   code: number;
   metadata: Metadata;
   createdAt: string;
   created: boolean;
+  /** The sum of the refunds. Only a read of a posted transfer has it. */
+  refunded?: Amount | null;
+  expiresAt?: string | null;
+}
+
+/** An array of postings, with `id` and `created` as a single transfer has them. */
+export interface Transaction extends Array<Transfer> {
+  readonly id?: string;
+  readonly created?: boolean;
+}
+
+/** A part of a list. It can be short or empty although `nextCursor` leads to more. Rows before `completeFrom` may be missing. */
+export interface Page<T> {
+  items: T[];
+  nextCursor: string | null;
+  index: string;
+  completeFrom: string | null;
 }
 
 /** The opening balance, a transfer with the balance after it, or the closing balance. */
@@ -73,6 +166,9 @@ export interface Entry {
   value: Uint8Array;
   readonly text: string;
   tag: string;
+  /** The number of writes since the key was created. */
+  version?: number;
+  lease?: string | null;
 }
 
 /** Keys in byte order. A watch since `index` misses no later change. */
@@ -88,27 +184,112 @@ export interface Change {
   entry: Entry | null;
 }
 
-export function toMinor(amount: Amount, scale: number): string {
-  const parts = typeof amount === "string" && /^(\d+)(?:\.(\d+))?$/.exec(amount);
-  if (!parts) throw new TypeError(`an amount must be a string such as "12.50", without a sign, not the ${typeof amount} ${amount}`);
-  const fraction = parts[2] ?? "";
-  if (/[1-9]/.test(fraction.slice(scale))) throw new TypeError(`the amount ${amount} has more than the ${scale} decimal places of its ledger`);
-  return BigInt(parts[1] + fraction.slice(0, scale).padEnd(scale, "0")).toString();
+/** All changes of a key after the log index `since`, the newest first. */
+export interface KeyHistory {
+  changes: Change[];
+  since: string;
 }
 
-export function toDecimal(minor: string, scale: number): Amount {
-  const digits = minor.replace("-", "").padStart(scale + 1, "0");
-  return scale === 0 ? minor : `${minor.startsWith("-") ? "-" : ""}${digits.slice(0, -scale)}.${digits.slice(-scale)}`;
+/** A time to live that keys share, in seconds. Only a read shows `left` and `keys`. */
+export interface Lease {
+  id: string;
+  ttl: number;
+  left: number | null;
+  keys: string[] | null;
 }
 
-export function toDuration(seconds: number | undefined): string | undefined {
-  if (seconds === undefined) return undefined;
-  if (!Number.isSafeInteger(seconds) || seconds < 1) throw new TypeError(`a duration must be a positive whole number of seconds, not ${seconds}`);
-  return `${seconds}s`;
+/** The success of a raw request. */
+export interface Response {
+  status: number;
+  body: Uint8Array;
+  header(name: string): string | undefined;
+  json(): Json;
+}
+
+function postedSums(row: Json, scale: number): PostedSums {
+  return { debitsPosted: toDecimal(row.debits_posted, scale), creditsPosted: toDecimal(row.credits_posted, scale) };
+}
+
+export function toLedger({ id, asset, scale, totals }: Json): Ledger {
+  return { id, asset, scale, ...postedSums(totals, scale) };
+}
+
+export function toTrialBalance({ asset, scale, accounts, summed, balanced, index, final = null }: Json): TrialBalance {
+  return { asset, accounts: Number(accounts), ...postedSums(summed, scale), balanced, index, final };
+}
+
+function toGroup(row: Json, scale: number): Group {
+  const groups = row.groups.map((group: Json) => toGroup(group, scale));
+  return { prefix: row.prefix, accounts: Number(row.accounts), ...postedSums(row, scale), balance: row.display, groups };
+}
+
+export function toSums(row: Json): Sums {
+  return { ...toGroup(row, row.scale), asset: row.asset, index: row.index, final: row.final ?? null };
+}
+
+export function scaleOf(account: Json): number {
+  return account.balance.display.split(".")[1]?.length ?? 0;
+}
+
+export function toAccount(row: Json): Account {
+  const scale = scaleOf(row);
+  return {
+    id: row.id,
+    ledger: row.ledger,
+    asset: row.balance.asset,
+    balance: row.balance.display,
+    available: toOptionalDecimal(row.available, scale),
+    closed: row.closed,
+    code: row.code,
+    metadata: row.metadata,
+    debitsPending: toOptionalDecimal(row.debits_pending, scale),
+    creditsPending: toOptionalDecimal(row.credits_pending, scale),
+    creditLimit: toOptionalDecimal(row.credit_limit, scale),
+    spendable: toOptionalDecimal(row.spendable, scale),
+    final: row.final ?? null,
+  };
+}
+
+export function toTransfer(row: Json, scale: number, created: boolean): Transfer {
+  return {
+    id: row.id,
+    kind: row.kind ?? "transfer",
+    status: row.status,
+    debitAccount: row.debit_account,
+    creditAccount: row.credit_account,
+    amount: toDecimal(row.amount, scale),
+    remaining: toOptionalDecimal(row.remaining, scale),
+    of: row.of ?? null,
+    code: row.code,
+    metadata: row.metadata ?? {},
+    createdAt: row.created_at,
+    created,
+    refunded: toOptionalDecimal(row.refunded, scale),
+    expiresAt: row.expires_at ?? null,
+  };
+}
+
+export function toPage<T>(page: Json, items: T[]): Page<T> {
+  return { items, nextCursor: page.next_cursor, index: page.index, completeFrom: page.complete_from ?? null };
+}
+
+/** Returns a copy, because all attempts must send the same bytes, even if the caller changes its array meanwhile. */
+export function toBytes(value: string | Uint8Array): Uint8Array {
+  if (typeof value !== "string" && !(value instanceof Uint8Array)) throw new TypeError(`a value must be a string or bytes, not ${typeof value}`);
+  return typeof value === "string" ? new TextEncoder().encode(value) : new Uint8Array(value);
 }
 
 export function toEntry(row: Json): Entry {
   const isText = row.encoding !== "base64";
   const value = isText ? new TextEncoder().encode(row.value) : Uint8Array.from(atob(row.value), (char) => char.charCodeAt(0));
-  return { key: row.key, value, text: isText ? row.value : new TextDecoder().decode(value), tag: row.mod_index };
+  const text = isText ? row.value : new TextDecoder().decode(value);
+  return { key: row.key, value, text, tag: row.mod_index, version: Number(row.version), lease: row.lease ?? null };
+}
+
+export function toChange(id: string, kind: string, data: Json): Change {
+  return { id, key: data.key, entry: kind === "put" ? toEntry(data) : null };
+}
+
+export function toLease({ id, ttl, left, keys = null }: Json): Lease {
+  return { id, ttl: parseSeconds(ttl), left: left ? parseSeconds(left) : null, keys };
 }

@@ -1,0 +1,89 @@
+"""Amounts and fees. Conversions use digits only, because arithmetic rounds to the precision of the decimal context."""
+
+from __future__ import annotations
+
+import logging
+import re
+from dataclasses import dataclass
+from decimal import Decimal
+from typing import Literal, Union
+
+
+@dataclass(frozen=True)
+class MinorUnits:
+    """An amount in the smallest unit of the asset: `MinorUnits(1250)` is 12.50 USD."""
+
+    count: int
+
+    def __post_init__(self) -> None:
+        if type(self.count) is not int or self.count < 0:
+            raise ValueError(f"minor units must be a whole number without a sign, not {self.count!r}")
+
+
+#: An amount in the asset, such as "12.50". Numbers are refused: a float is not exact, and an int could mean minor units.
+Amount = Union[Decimal, str]
+
+
+@dataclass(frozen=True)
+class Available:
+    """All that the debit account has, without held money and without its credit limit.
+
+    It is no string, so that the text of a form cannot empty an account.
+    """
+
+    max_amount: Amount | MinorUnits | None = None
+
+
+@dataclass(frozen=True)
+class Fee:
+    """What the payee passes on to `account`: an amount, a share such as "2.9%", or their sum.
+
+    `remainder` names the side that gets the minor unit which the share splits.
+    """
+
+    account: str
+    amount: Amount | MinorUnits | None = None
+    share: str | None = None
+    remainder: Literal["payee", "fee"] = "payee"
+
+
+class AmountWriter:
+    """Writes the amounts of one client for the API. It warns only once, so that a busy program does not flood its log."""
+
+    def __init__(self) -> None:
+        self._has_warned = False
+
+    def write(self, amount: Amount | MinorUnits | None, scale: int | None = None) -> str | None:
+        """Returns minor units, which nodes of every version read. Without `scale`, the node converts and checks a decimal."""
+        if amount is None:
+            return None
+        if isinstance(amount, MinorUnits):
+            return str(amount.count)
+        text = format(amount, "f") if isinstance(amount, Decimal) and abs(amount.adjusted()) < 100 else amount
+        parts = re.fullmatch(r"([0-9]+)(?:\.([0-9]+))?", text) if isinstance(text, str) else None
+        if not parts:
+            raise ValueError(f'an amount must be a Decimal, a string such as "12.50" or MinorUnits(1250), without a sign, not {amount!r}')
+        whole, fraction = parts[1], (parts[2] or "").rstrip("0")
+        if parts[2] is None and scale != 0 and whole.strip("0"):
+            self._warn(whole, scale)
+        if scale is None:
+            return f"{whole}.{fraction or 0}"
+        if len(fraction) > scale:
+            raise ValueError(f"the amount {text} has more than the {scale} decimal places of its ledger")
+        return (whole + fraction.ljust(scale, "0")).lstrip("0") or "0"
+
+    def _warn(self, whole: str, scale: int | None) -> None:
+        if not self._has_warned:
+            self._has_warned = True
+            read = f"{whole}.{'0' * (scale or 1)}"
+            logging.getLogger("quorate").warning(
+                'the amount %s was read as %s in the asset, not as minor units: write "%s" or quorate.MinorUnits(%s)', whole, read, read, whole
+            )
+
+
+def to_decimal(minor: str, scale: int) -> Decimal:
+    return Decimal(f"{minor}E-{scale}")
+
+
+def to_optional_decimal(minor: str | None, scale: int) -> Decimal | None:
+    return None if minor is None else to_decimal(minor, scale)

@@ -1,0 +1,41 @@
+"""Times and durations."""
+
+from __future__ import annotations
+
+import re
+from datetime import date, datetime, timedelta, timezone
+from typing import Union
+
+#: A `datetime` with a time zone, a `date`, which means its midnight in UTC, or one of them as in RFC 3339.
+Time = Union[datetime, date, str]
+#: Whole seconds: a `timedelta`, a string such as "7d", or their number.
+Duration = Union[timedelta, str, int]
+
+UNIT_MILLISECONDS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
+
+
+def to_time(time: Time | None) -> str | None:
+    if isinstance(time, datetime):
+        if time.utcoffset() is None:
+            raise ValueError(f"the time {time} needs a time zone")
+        time = time.astimezone(timezone.utc)
+    return time.isoformat() if isinstance(time, date) else time
+
+
+def to_timedelta(text: str) -> timedelta:
+    parts = re.fullmatch(r"([0-9]{1,12})(ms|s|m|h|d)", text)
+    if not parts or (milliseconds := int(parts[1]) * UNIT_MILLISECONDS[parts[2]]) >= timedelta.max.total_seconds() * 1000:
+        raise ValueError(f'a duration must be a positive whole number of seconds, or have a unit as in "90s", "15m", "12h" or "7d", not {text!r}')
+    return timedelta(milliseconds=milliseconds)
+
+
+def to_seconds(duration: Duration) -> int:
+    span = to_timedelta(duration) if isinstance(duration, str) else duration
+    seconds = span // timedelta(seconds=1) if isinstance(span, timedelta) and not span.microseconds else span
+    if type(seconds) is not int or seconds < 1:
+        raise ValueError(f"a duration must be a positive whole number of seconds, not {duration!r}")
+    return seconds
+
+
+def to_duration(duration: Duration | None) -> str | None:
+    return None if duration is None else f"{to_seconds(duration)}s"

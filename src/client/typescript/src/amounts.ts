@@ -1,0 +1,79 @@
+// Amounts and fees. Conversions use digits only, because numbers are not exact.
+
+import { only } from "./call.js";
+
+/** An amount in the asset, such as "12.50". Numbers are refused, because they are not exact. */
+export type Amount = string;
+
+/** See `minorUnits`. */
+export class MinorUnits {
+  constructor(readonly count: bigint) {}
+}
+
+/** See `available`. It is a class, so that neither the text of a form nor JSON can empty an account. */
+export class Available {
+  constructor(readonly maxAmount: Amount | MinorUnits | undefined) {}
+}
+
+/** What the payee passes on to `account`: an amount, a share such as "2.9%", or their sum. */
+export interface Fee {
+  account: string;
+  amount?: Amount | MinorUnits;
+  share?: string;
+  /** The side that gets the minor unit which the share splits. The default is `payee`. */
+  remainder?: "payee" | "fee";
+}
+
+/** An amount in the smallest unit of the asset: `minorUnits(1250)` is 12.50 USD. */
+export function minorUnits(count: bigint | number): MinorUnits {
+  if ((typeof count !== "bigint" && !Number.isSafeInteger(count)) || count < 0) {
+    throw new TypeError(`minor units must be a whole number without a sign, and a bigint from 2^53 on, not the ${typeof count} ${count}`);
+  }
+  return new MinorUnits(BigInt(count));
+}
+
+/** All that the debit account has, without held money and without its credit limit, but at most `maxAmount`. */
+export function available(maxAmount?: Amount | MinorUnits): Available {
+  return new Available(maxAmount);
+}
+
+/** Writes the amounts of one client for the API. It warns only once, so that a busy program does not flood its log. */
+export class AmountWriter {
+  #hasWarned = false;
+
+  /** Returns minor units, which nodes of every version read. Without `scale`, the node converts and checks a decimal. */
+  write(amount: Amount | MinorUnits | undefined, scale?: number): string | undefined {
+    if (amount === undefined) return undefined;
+    if (amount instanceof MinorUnits) return amount.count.toString();
+    const parts = typeof amount === "string" && /^(\d+)(?:\.(\d+))?$/.exec(amount);
+    if (!parts) {
+      throw new TypeError(`an amount must be a string such as "12.50" or minorUnits(1250), without a sign, not the ${typeof amount} ${amount}`);
+    }
+    const [whole, fraction] = [parts[1]!, parts[2] ?? ""];
+    if (!fraction && scale !== 0 && /[1-9]/.test(whole)) this.#warn(whole, scale);
+    if (scale === undefined) return `${whole}.${fraction || 0}`;
+    if (/[1-9]/.test(fraction.slice(scale))) throw new TypeError(`the amount ${amount} has more than the ${scale} decimal places of its ledger`);
+    return BigInt(whole + fraction.slice(0, scale).padEnd(scale, "0")).toString();
+  }
+
+  writeFee({ account, amount, share, remainder, ...rest }: Fee, scale?: number): Fee {
+    only(rest);
+    return { account, amount: this.write(amount, scale), share, remainder };
+  }
+
+  #warn(whole: string, scale = 1): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    const read = `${whole}.${"0".repeat(scale)}`;
+    console.warn(`the amount ${whole} was read as ${read} in the asset, not as minor units: write "${read}" or quorate.minorUnits(${whole})`);
+  }
+}
+
+export function toDecimal(minor: string, scale: number): Amount {
+  const digits = minor.replace("-", "").padStart(scale + 1, "0");
+  return scale === 0 ? minor : `${minor.startsWith("-") ? "-" : ""}${digits.slice(0, -scale)}.${digits.slice(-scale)}`;
+}
+
+export function toOptionalDecimal(minor: string | null | undefined, scale: number): Amount | null {
+  return minor == null ? null : toDecimal(minor, scale);
+}
