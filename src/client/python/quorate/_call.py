@@ -143,7 +143,9 @@ class Caller:
         self._guard = threading.Lock()
         self.level = level
         self.session = session
-        tls = ssl.create_default_context(cafile=ca)
+        # Loading the authorities of the machine takes longer than many requests. A context without them trusts nobody.
+        needs_authorities = ca is not None or any(url.startswith("https:") for url in urls)
+        tls = ssl.create_default_context(cafile=ca) if needs_authorities else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         self._new_io: Callable[[], Io] = lambda: io(tls)
         self._io, self._process = self._new_io(), os.getpid()
 
