@@ -1,6 +1,7 @@
 """Tests of the clients for Python and TypeScript. tests/clients/client-check.sh runs them."""
 
 import itertools
+import json
 import os
 import re
 import shutil
@@ -9,15 +10,32 @@ import subprocess
 import sys
 import threading
 import time
+import tomllib
 import unittest
 from collections import Counter
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import suppress
+from functools import partial
 
 from disturbances import Disturbances, Forks
+from operations import Operations, ProxiedOperations
 from support import BIN, BUSY, CLUSTER, FULL, HERE, PORT, PYTHON, ROOT, SPARE_PORTS, WORK, Case, Cluster, Failure
-from support import forward, hang, lose_answer, problem, run, send, wait_until
+from support import Proxy, fields, forward, hang, lose_answer, problem, run, send, wait_until
 
 STREAM = {"quorate-served-by": "1", "content-type": "text/event-stream"}
+EXAMPLE_LINES_MAX = {"checkout.py": 30, "checkout.mts": 30, "marketplace.py": 60, "marketplace.mts": 60}
+# Each seller gets 12 payments of 19.99, less a fee of 0.87 each. Bob refunds 5.00.
+MARKETPLACE = "\n".join([
+    "Payout to Bob: 224.44",
+    "The last twenty payments of Ann:",
+    *(f"paid-{order} 19.99 refunded {'5.00' if order == 7 else '0.00'}" for order in range(24, 4, -1)),
+    "Order 7:",
+    "hold 19.99 to sellers:bob captured",
+    "capture 19.99 to sellers:bob posted",
+    "transfer 0.87 to fees posted",
+    "refund 5.00 to buyers:ann posted",
+    "All sellers: 229.44 USD\n",
+])
 
 
 def setUpModule():
@@ -28,8 +46,8 @@ def any_request(_):
     return True
 
 
-def fields(rows, *names):
-    return [tuple(row[name] for name in names) for row in rows]
+def code_blocks(text, language):
+    return re.findall(rf"^```{language}\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
 
 
 class Requests:
@@ -95,7 +113,7 @@ class Requests:
 
     def test_a_transaction_is_posted_whole_or_not_at_all(self):
         def postings(*amounts):
-            return [{"posting": {"debit_account": self.wallet, "credit_account": self.bank, "amount": amount}} for amount in amounts]
+            return [self.posting(amount) for amount in amounts]
 
         with self.fails("Refused", "exceeds_credits"):
             self.q.transaction(f"{self.tid}x", postings("60", "60"))
@@ -447,15 +465,19 @@ class Kills:
         print(f"\n{type(self).__name__}: {total} transfers, {kills} leaders killed, {dict(sum(counts, Counter()))}", file=sys.stderr)
 
 
-class Blocking(Requests, Retries, Locks, Disturbances, Forks, Kills, Case):
+class Blocking(Requests, Operations, ProxiedOperations, Retries, Locks, Disturbances, Forks, Kills, Case):
     command = [PYTHON, HERE / "driver.py", "blocking"]
 
+    def test_a_time_without_a_zone_is_refused(self):
+        with self.fails("Invalid", "time zone"):
+            self.q.account(self.wallet, at={"time": "2100-01-01T10:00:00"})
 
-class Async(Requests, Retries, Locks, Disturbances, Kills, Case):
+
+class Async(Requests, Operations, ProxiedOperations, Retries, Locks, Disturbances, Kills, Case):
     command = [PYTHON, HERE / "driver.py", "async"]
 
 
-class Node(Requests, Retries, Locks, Disturbances, Kills, Case):
+class Node(Requests, Operations, ProxiedOperations, Retries, Locks, Disturbances, Kills, Case):
     command = ["node", "driver.mjs"]
 
     def test_a_signal_ends_a_watch(self):
@@ -473,21 +495,62 @@ class Node(Requests, Retries, Locks, Disturbances, Kills, Case):
 
 
 @unittest.skipUnless(os.environ["CHROMIUM"], "Chromium or Playwright is missing")
-class Browser(Requests, Case):
+class Browser(Requests, Operations, Case):
     command = [os.environ["PLAYWRIGHT"], HERE / "driver_browser.py", os.environ["CHROMIUM"], CLUSTER.urls[0], WORK]
 
 
+class Completeness(unittest.TestCase):
+    def test_each_client_offers_each_operation_or_lists_it_as_left_out(self):
+        python = "import quorate; print(*set(dir(quorate.Client)) & set(dir(quorate.AsyncClient)))"
+        typescript = f"import('quorate').then((q) => console.log(...Reflect.ownKeys(Object.getPrototypeOf(q.connect('{CLUSTER.urls[0]}')))))"
+        rust = "".join(file.read_text() for file in (ROOT / "src/client").rglob("*.rs"))
+        methods = {
+            "python": run(PYTHON, "-c", python).split(),
+            "typescript": run("node", "-e", typescript).split(),
+            "rust": re.findall(r"(?m)^    pub (?:async )?fn (\w+)", "".join(re.findall(r"(?ms)^impl Client \{$.*?^\}$", rust))),
+        }
+        paths = json.loads((ROOT / "tests/openapi.json").read_text())["paths"]
+        tags = {operation["operationId"]: operation["tags"][0] for path in paths.values() for operation in path.values()}
+        table = tomllib.loads((HERE / "methods.toml").read_text())
+        self.assertCountEqual(tags, [*table["operations"], *table["left_out_by_all"]], "tests/clients/methods.toml must name each operation once")
+        for operation, client in itertools.product(tags, methods):
+            with self.subTest(operation=operation, client=client):
+                method = "left out" if operation in table["left_out_by_all"] else table["operations"][operation][client]
+                if method == "left out":
+                    self.assertIn(tags[operation], ("node", "cluster", "tokens"), "each client offers all of the ledger and of keys")
+                else:
+                    self.assertIn(method, methods[client])
+
+
 class Manual(unittest.TestCase):
-    """Runs the recipes of docs/clients.md and the checkouts, each language against a new node."""
+    """Runs the recipes of docs/clients.md, the programs of the READMEs and the examples, each language against new nodes."""
 
     text = (ROOT / "docs/clients.md").read_text().partition("\n## Recipes\n")[2]
 
-    def blocks(self, language):
-        blocks = re.findall(rf"^```{language}\n(.*?)^```$", self.text, re.DOTALL | re.MULTILINE)
-        self.assertEqual(len(blocks), 10, language)
+    @classmethod
+    def blocks(cls, language):
+        blocks = code_blocks(cls.text, language)
+        assert len(blocks) == 10, language
         return blocks
 
-    def follow(self, recipes, checkout=None):
+    @classmethod
+    def setUpClass(cls):
+        for language, ending in [("sh", "sh"), ("python", "py"), ("ts", "mts")]:
+            (WORK / f"recipes.{ending}").write_text("\n".join(cls.blocks(language)))
+        for name, page, language in [
+            ("first.py", "docs/clients.md", "python"), ("readme.py", "README.md", "python"),
+            ("package.py", "src/client/python/README.md", "python"), ("package.mts", "src/client/typescript/README.md", "ts"),
+        ]:
+            (WORK / name).write_text(code_blocks((ROOT / page).read_text(), language)[0])
+        for name in EXAMPLE_LINES_MAX:
+            shutil.copy(HERE / name, WORK)
+        # The compilers work while the tests wait for nodes.
+        pool = cls.enterClassContext(ThreadPoolExecutor())
+        mypy = os.environ["MYPY"], "--strict", "--python-executable", PYTHON, ROOT / "src/client/python/quorate"
+        cls.mypy = pool.submit(run, *mypy, *WORK.glob("*.py"))
+        cls.tsc = pool.submit(run, "npx", "--no", "--", "tsc", "--strict", "--module", "nodenext", "--skipDefaultLibCheck", *WORK.glob("*.mts"))
+
+    def follow(self, recipes, checkout=None, package=None):
         with Cluster(1, PORT + 200) as cluster:
             env = {**os.environ, "QUORATE_ENDPOINTS": cluster.urls[0]}
             self.assertEqual(run(*recipes, env=env), "".join(self.blocks("text")))
@@ -495,28 +558,62 @@ class Manual(unittest.TestCase):
                 self.assertEqual(run(*checkout, env=env), "paid\npaid\nout of stock\nnot enough money\n")
                 alice = cluster.ask("GET", "/v1/accounts/alice")
                 self.assertEqual((alice["balance"]["balance"], alice["available"]), ("1750", "1750"))
-
-    def write(self, language, ending):
-        (WORK / f"recipes.{ending}").write_text("\n".join(self.blocks(language)))
-        if ending != "sh":
-            self.assertLessEqual(len((HERE / f"checkout.{ending}").read_text().splitlines()), 30)
-            shutil.copy(HERE / f"checkout.{ending}", WORK)
+            if package:
+                self.assertEqual(run(*package, env=env), "o1-paid is new\nhold 60.00\ncapture 60.00\ntransfer 1.74\n")
 
     def test_curl(self):
-        self.write("sh", "sh")
         self.follow(["bash", "-euo", "pipefail", "recipes.sh"])
 
     def test_python(self):
-        self.write("python", "py")
-        (WORK / "first.py").write_text(re.search(r"```python\n(import asyncio.*?)```", (ROOT / "docs/clients.md").read_text(), re.DOTALL)[1])
-        run(os.environ["MYPY"], "--strict", "--python-executable", PYTHON, "recipes.py", "checkout.py", "first.py", ROOT / "src/client/python/quorate")
-        self.follow([PYTHON, "recipes.py"], [PYTHON, "checkout.py"])
+        self.follow([PYTHON, "recipes.py"], [PYTHON, "checkout.py"], [PYTHON, "package.py"])
         self.assertEqual(run(PYTHON, "first.py", env={**os.environ, "QUORATE_ENDPOINTS": CLUSTER.urls[0]}), "hello\n")
+        readme, count = re.subn(r"http://127\.0\.0\.1:7001", CLUSTER.urls[0], (WORK / "readme.py").read_text())
+        self.assertEqual(count, 1)
+        self.assertEqual([run(PYTHON, "-c", readme) for _ in range(2)], ["58.26\n"] * 2)
+        self.mypy.result()
 
     def test_typescript(self):
-        self.write("ts", "mts")
-        run("npx", "--no", "--", "tsc", "--strict", "--module", "nodenext", "--skipDefaultLibCheck", "recipes.mts", "checkout.mts")
-        self.follow(["node", "recipes.mjs"], ["node", "checkout.mjs"])
+        self.tsc.result()
+        self.follow(["node", "recipes.mjs"], ["node", "checkout.mjs"], ["node", "package.mjs"])
+
+    def test_the_examples_are_short_and_need_no_raw_request(self):
+        for name, lines_max in EXAMPLE_LINES_MAX.items():
+            text = (HERE / name).read_text()
+            self.assertLessEqual(len(text.splitlines()), lines_max, name)
+            self.assertLessEqual(max(map(len, text.splitlines())), 140, name)
+            self.assertNotRegex(text, r"\.request\b|/v1/", name)
+
+    def test_the_marketplace_survives_the_death_of_the_leader(self):
+        self.tsc.result()
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(self.trade, [(PYTHON, "marketplace.py"), ("node", "marketplace.mjs")], [PORT + 210, PORT + 220]))
+
+    def trade(self, program, port):
+        """The leader dies after it has posted the capture of order 7, and before the program has the answer."""
+        with Cluster(3, port) as cluster:
+            killed, proxies = [], []
+
+            def relay(url, request):
+                with suppress(ConnectionError):
+                    answer = send(url, request.command, request.path, request.body, dict(request.headers))
+                    if killed or b'"paid-7"' not in request.body or answer[0] >= 300:
+                        return answer
+                    killed.append(cluster.leader())
+                    cluster.signal(killed[0], signal.SIGKILL)
+
+            for url in cluster.urls:
+                proxies.append(Proxy([partial(relay, url)], any_request))
+                self.addCleanup(proxies[-1].stop)
+            self.assertEqual(run(*program, env={**os.environ, "QUORATE_ENDPOINTS": ",".join(proxy.url for proxy in proxies)}), MARKETPLACE)
+            [dead] = killed
+            del cluster.urls[dead - 1]
+            self.assertNotEqual(cluster.leader(), dead)
+            # A second run changes nothing.
+            self.assertEqual(run(*program, env={**os.environ, "QUORATE_ENDPOINTS": ",".join(cluster.urls)}), MARKETPLACE)
+            self.assertEqual(
+                {row["id"]: row["available"] for row in cluster.rows("/v1/accounts?ledger=usd")},
+                {"bank": "-27556", "buyers:ann": "2524", "fees": "2088", "sellers:bob": "0", "sellers:eve": "22944"},
+            )
 
     def test_the_rust_program_has_the_recipes(self):
         program = (HERE / "recipes.rs").read_text()
@@ -527,7 +624,9 @@ class Manual(unittest.TestCase):
     def test_rust(self):
         self.follow([os.environ["QUORATE_RECIPES"]])
 
-    def test_imports_are_fast(self):
+    def test_warm_imports_are_fast(self):
+        # A compiler on the same core would raise the processor time.
+        wait([self.mypy, self.tsc])
         for command in [
             (PYTHON, "-c", "import time; began = time.process_time(); import quorate; print(time.process_time() - began)"),
             ("node", "-e", "const t = process.cpuUsage(); import('quorate').then(() => { const d = process.cpuUsage(t); console.log((d.user + d.system) / 1e6) })"),

@@ -6,13 +6,12 @@ const q = quorate.connect(process.env.QUORATE_ENDPOINTS!);
 
 async function checkout(order: string, customer: string, price: string, inStock: boolean): Promise<string> {
   try {
-    await q.hold(order, customer, "shop", price, { expiresIn: 900 });
+    await q.hold(order, customer, "shop", price, { expiresIn: "15m" });
     if (!inStock) {
       await q.void(`${order}-cancelled`, order);
       return "out of stock";
     }
-    const fee = { debitAccount: "shop", creditAccount: "fees", amount: "0.30" };
-    await q.transaction(`${order}-paid`, [{ kind: "capture", of: order }, fee]);
+    await q.capture(`${order}-paid`, order, { fee: { account: "fees", amount: "0.30" } });
     return "paid";
   } catch (error) {
     if (error instanceof quorate.Refused && error.code === "exceeds_credits") return "not enough money";
@@ -21,6 +20,6 @@ async function checkout(order: string, customer: string, price: string, inStock:
   }
 }
 
-for (const [order, price, inStock] of [["a", "20", true], ["a", "20", true], ["b", "10", false], ["c", "99", true]] as const) {
+for (const [order, price, inStock] of [["a", "20.00", true], ["a", "20.00", true], ["b", "10.00", false], ["c", "99.00", true]] as const) {
   console.log(await checkout(order, "alice", price, inStock));
 }

@@ -10,12 +10,11 @@ q = quorate.connect(os.environ["QUORATE_ENDPOINTS"])
 
 def checkout(order: str, customer: str, price: Decimal, in_stock: bool) -> str:
     try:
-        q.hold(order, customer, "shop", price, expires_in=900)
+        q.hold(order, customer, "shop", price, expires_in="15m")
         if not in_stock:
             q.void(f"{order}-cancelled", order)
             return "out of stock"
-        fee = quorate.Posting("shop", "fees", "0.30")
-        q.transaction(f"{order}-paid", [quorate.Posting(kind="capture", of=order), fee])
+        q.capture(f"{order}-paid", order, fee=quorate.Fee("fees", "0.30"))
         return "paid"
     except quorate.Refused as refusal:
         if refusal.code != "exceeds_credits":
@@ -25,5 +24,5 @@ def checkout(order: str, customer: str, price: Decimal, in_stock: bool) -> str:
         return "please send the order again"
 
 
-for order, price, in_stock in [("a", "20", True), ("a", "20", True), ("b", "10", False), ("c", "99", True)]:
+for order, price, in_stock in [("a", "20.00", True), ("a", "20.00", True), ("b", "10.00", False), ("c", "99.00", True)]:
     print(checkout(order, "alice", Decimal(price), in_stock))

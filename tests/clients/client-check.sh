@@ -55,8 +55,9 @@ install_both() {
 }
 
 cd "$WORK"
-"$ROOT/scripts/package/package-clients.sh" .
-"${QUORATE_PYTHON:-python3}" -m venv venv
+"${QUORATE_PYTHON:-python3}" -m venv venv &
+"$ROOT/scripts/package/package-clients.sh" . || { wait && exit 1; }
+wait $!
 jq '{devDependencies}' "$ROOT/src/client/typescript/package.json" >package.json
 cp "$ROOT/tests/clients/driver.mjs" .
 if [[ -n $FULL ]]; then

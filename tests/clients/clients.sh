@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Sends the requests of docs/tour.md without Quorate's own client: with the standard libraries of Python and Node.js, directly to
+# Sends common requests without Quorate's own client: with the standard libraries of Python and Node.js, directly to
 # three nodes and through nginx with its default settings for upstreams. Installs nginx, Python and Node.js from the packages of
 # the system if they are missing.
 #

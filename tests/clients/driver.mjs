@@ -3,13 +3,21 @@
 import * as quorate from "quorate";
 
 const objects = [undefined];
-const camel = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
+const warnings = [];
+console.warn = (text) => warnings.push(text);
+const camel = (name) => name.replace(/_(.?)/g, (_, letter) => letter.toUpperCase());
 const snake = (name) => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 const renamed = (object, rename) => Object.fromEntries(Object.entries(object).map(([name, value]) => [rename(name), value]));
 
 function decode(_, value) {
   if (value?.hex !== undefined) return Uint8Array.from(value.hex.match(/../g), (pair) => parseInt(pair, 16));
-  return value?.posting ? renamed(value.posting, camel) : (value?.decimal ?? value);
+  if (value?.time) return new Date(value.time);
+  // Older versions of Node.js lack Temporal.Duration.
+  if (value?.seconds) return { total: (unit) => value[unit] };
+  if (!value?.new) return value?.decimal ?? value;
+  const { new: kind, ...members } = renamed(value, camel);
+  if (kind === "MinorUnits") return quorate.minorUnits(members.count);
+  return kind === "Available" ? quorate.available(members.maxAmount) : members;
 }
 
 function encode(_, value) {
@@ -19,9 +27,12 @@ function encode(_, value) {
   return value.constructor === Object && !value.leave ? renamed(value, snake) : { object: objects.push(value) - 1 };
 }
 
-async function execute(target, method, args, options) {
+async function execute(line) {
+  const [, handle, name, args, named] = JSON.parse(line, decode);
+  const [target, method, options] = [objects[handle], camel(name), renamed(named, camel)];
   if (options.signal) options.signal = AbortSignal.timeout(options.signal);
   if (method === "connect") return quorate.connect(...args, options);
+  if (method === "warnings") return warnings.splice(0);
   if (method === "lock") {
     return new Promise((resolve, reject) => {
       const work = (lock) => new Promise((end) => resolve(Object.assign(lock, { leave: () => (end(), block) })));
@@ -37,8 +48,8 @@ async function execute(target, method, args, options) {
 }
 
 export async function answer(line) {
-  const [number, target, method, args, options] = JSON.parse(line, decode);
-  const result = await execute(objects[target], camel(method), args, renamed(options, camel)).then(
+  const [number] = JSON.parse(line);
+  const result = await execute(line).then(
     (value) => ({ value }),
     (error) => ({ error: error instanceof TypeError ? "Invalid" : error.name, message: error.message, code: error.code, idempotencyKey: error.idempotencyKey }),
   );

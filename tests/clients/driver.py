@@ -8,14 +8,18 @@ import asyncio
 import dataclasses
 import inspect
 import json
+import logging.handlers
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from datetime import date, datetime, timedelta
 from decimal import Decimal
 
 import quorate
 
 IS_ASYNC = sys.argv[1] == "async"
 THREADS = ThreadPoolExecutor(128)
+WARNINGS = logging.handlers.BufferingHandler(sys.maxsize)
+logging.getLogger("quorate").addHandler(WARNINGS)
 objects = {}
 
 
@@ -24,7 +28,11 @@ def decode(value):
         return bytes.fromhex(value["hex"])
     if "decimal" in value:
         return Decimal(value["decimal"])
-    return quorate.Posting(**value["posting"]) if "posting" in value else value
+    if "time" in value:
+        return (datetime if "T" in value["time"] else date).fromisoformat(value["time"])
+    if "seconds" in value:
+        return timedelta(**value)
+    return getattr(quorate, value.pop("new"))(**value) if "new" in value else value
 
 
 def encode(value):
@@ -32,6 +40,8 @@ def encode(value):
         return format(value, "f")
     if isinstance(value, bytes):
         return value.hex()
+    if isinstance(value, timedelta):
+        return value.total_seconds()
     if dataclasses.is_dataclass(value):
         return vars(value)
     objects[id(value)] = value
@@ -48,6 +58,9 @@ async def run(function, *args, **options):
 async def execute(target, method, args, options):
     if method == "connect":
         return (quorate.connect_async if IS_ASYNC else quorate.connect)(*args, **options)
+    if method == "warnings":
+        records, WARNINGS.buffer = WARNINGS.buffer, []
+        return [record.getMessage() for record in records]
     if method == "lock":
         block = target.lock(*args, **options)
         lock = await run(block.__aenter__ if IS_ASYNC else block.__enter__)
@@ -70,8 +83,10 @@ async def execute(target, method, args, options):
     return await run(member, *args, **options) if callable(member) else member
 
 
-async def answer(number, target, method, args, options):
+async def answer(line):
+    number = json.loads(line)[0]
     try:
+        _, target, method, args, options = json.loads(line, object_hook=decode)
         result = {"value": await execute(objects.get(target), method, args, options)}
     except Exception as error:
         kind = "Invalid" if isinstance(error, (ValueError, TypeError)) else type(error).__name__
@@ -82,7 +97,7 @@ async def answer(number, target, method, args, options):
 async def main():
     tasks = set()
     while line := await asyncio.to_thread(sys.stdin.readline):
-        task = asyncio.ensure_future(answer(*json.loads(line, object_hook=decode)))
+        task = asyncio.ensure_future(answer(line))
         tasks.add(task)
         task.add_done_callback(tasks.discard)
 

@@ -33,6 +33,10 @@ def run(*command, **options):
     return done.stdout
 
 
+def fields(rows, *names):
+    return [tuple(row[name] for name in names) for row in rows]
+
+
 def wait_until(condition):
     deadline = time.monotonic() + PATIENCE
     while not (result := condition()):
@@ -132,7 +136,7 @@ class Request(BaseHTTPRequestHandler):
     def log_message(self, *_):
         pass
 
-    do_GET = do_PUT = do_POST = do_DELETE = serve
+    do_GET = do_PUT = do_POST = do_PATCH = do_DELETE = serve
 
 
 def forward(request):

@@ -1,4 +1,4 @@
-// The requests of docs/tour.md from Node's own `fetch`.
+// Common requests from Node's own `fetch`.
 //
 // Usage: tour.mjs PREFIX URL...
 //

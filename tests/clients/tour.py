@@ -1,4 +1,4 @@
-"""The requests of docs/tour.md from Python's standard library.
+"""Common requests from Python's standard library.
 
 Usage: tour.py PREFIX URL...
 
