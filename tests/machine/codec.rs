@@ -6,9 +6,9 @@ use quorate_machine::entry::{self, Entry};
 use quorate_machine::idempotency::fingerprint;
 use quorate_machine::{
     AccountRecord, AccountRef, Balance, Change, ChangeOf, ChangeRecord, Changed, Command,
-    EndedRecord, Expect, ForgottenRecord, KEY_LEN_MAX, KeyedCommand, KvDelete, KvMeta, KvPut,
-    KvPutRecord, LedgerRecord, Limits, Memory, ModIndex, NewAccount, NewLedger, NewTransfer,
-    Position, Record, ReplyRecord, Step, StepRecord, TransferRecord,
+    CreditLimitRecord, EndedRecord, Expect, ForgottenRecord, KEY_LEN_MAX, KeyedCommand, KvDelete,
+    KvMeta, KvPut, KvPutRecord, LedgerRecord, Limits, Memory, ModIndex, NewAccount, NewLedger,
+    NewTransfer, Position, Record, ReplyRecord, Step, StepRecord, TransferRecord,
 };
 
 use crate::draw::for_all;
@@ -154,6 +154,24 @@ fn commands<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Command<'a>> {
             },
             metadata: &texts.metadata,
         }),
+        Command::CreateAccountWithCredit {
+            account: NewAccount {
+                id: &ids[1],
+                ledger: &ids[2],
+                code: numbers.code,
+                limits: limits(numbers.small[4]),
+                metadata: &texts.metadata,
+            },
+            credit_limit: numbers.amount[0],
+        },
+        Command::Change(Change {
+            of: ChangeOf::CreditLimit {
+                id: &ids[1],
+                closed: [None, Some(true), Some(false)][usize::from(numbers.small[6] % 3)],
+                credit_limit: numbers.amount[1],
+            },
+            metadata: &texts.metadata,
+        }),
         batch.clone(),
         once(batch),
         once(Command::KvDelete(KvDelete {
@@ -169,7 +187,7 @@ fn step(numbers: &Numbers, id: usize) -> Step {
         index: numbers.account[0],
         record: numbers.code,
     };
-    match numbers.small[id] % 8 {
+    match numbers.small[id] % 12 {
         0 => Step::Hold {
             lasts_ns: numbers.account[1],
         },
@@ -179,6 +197,10 @@ fn step(numbers: &Numbers, id: usize) -> Step {
         },
         2 => Step::Void { of },
         3 => Step::Refund { of },
+        4 => Step::Sweep,
+        5 => Step::SweepHold {
+            lasts_ns: numbers.account[1],
+        },
         _ => Step::Transfer,
     }
 }
@@ -264,7 +286,7 @@ fn records<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Record<'a>> {
         }),
         Record::Step(StepRecord {
             transfer: posted,
-            step: step(numbers, 2),
+            step: step(numbers, 2).recorded(),
             all: numbers.small[4].is_multiple_of(3),
             ends_ns: numbers.account[2],
             left: numbers.amount[2],
@@ -290,6 +312,11 @@ fn records<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Record<'a>> {
             },
             old: &texts.metadata,
             new: &ids[2],
+        }),
+        Record::CreditLimit(CreditLimitRecord {
+            account: numbers.account[0],
+            credit_limit: numbers.amount[0],
+            is_new: numbers.small[6].is_multiple_of(2),
         }),
         Record::Ended(EndedRecord {
             hold: Position {

@@ -5,7 +5,7 @@ use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner};
 use quorate_machine::metadata::SEARCHED_LEN_MAX;
-use quorate_machine::{Expect, Limits, ModIndex};
+use quorate_machine::{Expect, Limits, ModIndex, NO_MAXIMUM};
 
 use crate::model::{Ask, Does, Object, Transfer};
 
@@ -80,6 +80,7 @@ enum Change {
     Metadata,
     Linked,
     Does,
+    Sweep,
 }
 
 #[derive(Clone, Debug)]
@@ -152,6 +153,7 @@ fn transfer() -> impl Strategy<Value = Transfer> {
                 linked,
                 metadata,
                 does,
+                is_sweep: false,
             },
         )
 }
@@ -304,6 +306,101 @@ pub(crate) fn history() -> impl Strategy<Value = History> {
         })
 }
 
+/// The accounts of a [`credit_history`]. They are few, so that most transfers meet money, holds or
+/// debts of earlier ones.
+const FEW_ACCOUNTS: [&str; 3] = ["a", "b", "c"];
+
+/// The creation of an account, often with a credit limit. Now and then, its limits allow none.
+fn credit_account(id: impl Strategy<Value = String>) -> impl Strategy<Value = Action> {
+    // The bits of the limits, and whether the account has a credit limit.
+    let kind = prop_oneof![
+        4 => Just((0, false)),
+        8 => Just((1, true)),
+        2 => Just((2, true)),
+        2 => (0u8..4, any::<bool>()),
+    ];
+    (id, kind, amount(), metadata()).prop_map(|(id, (bits, has_credit), amount, metadata)| {
+        let limits = Limits::from_bits(bits).expect("there are two limits");
+        let new = Ask::Account {
+            id,
+            ledger: LEDGERS[0].to_owned(),
+            code: 0,
+            limits,
+            metadata,
+        };
+        Action::Plain(if has_credit {
+            Ask::WithCredit {
+                ask: Box::new(new),
+                credit_limit: amount.saturating_mul(3),
+            }
+        } else {
+            new
+        })
+    })
+}
+
+/// A transfer between [`FEW_ACCOUNTS`], which is often a sweep.
+fn credit_transfer() -> impl Strategy<Value = Transfer> {
+    let accounts = Just(FEW_ACCOUNTS).prop_shuffle();
+    let sweep = prop::option::weighted(0.4, prop_oneof![Just(NO_MAXIMUM), 0u128..30]);
+    (transfer(), accounts, sweep).prop_map(|(transfer, [debit, credit, _], sweep)| {
+        let maximum = sweep.filter(|_| transfer.does.of().is_none());
+        Transfer {
+            debit: debit.to_owned(),
+            credit: credit.to_owned(),
+            amount: maximum.unwrap_or(transfer.amount),
+            is_sweep: maximum.is_some(),
+            linked: false,
+            ..transfer
+        }
+    })
+}
+
+fn credit_action() -> impl Strategy<Value = Action> {
+    let change = prop_oneof![
+        20 => Just(Change::None),
+        1 => Just(Change::Amount),
+        1 => Just(Change::Does),
+        1 => Just(Change::Sweep),
+    ];
+    let member = (0..POOL, change, any::<bool>());
+    let closed = prop::option::weighted(0.1, any::<bool>());
+    let limit = (name(&FEW_ACCOUNTS), metadata(), closed, 0u128..60);
+    let limit = limit.prop_map(|(id, set, closed, credit_limit)| {
+        let of = Object::Account(id);
+        let ask = Box::new(Ask::Change { of, set, closed });
+        Action::Plain(Ask::WithCredit { ask, credit_limit })
+    });
+    prop_oneof![
+        12 => vec(member.clone(), 1..3).prop_map(Action::Batch),
+        2 => vec(member, 2..4).prop_map(Action::Transaction),
+        3 => limit,
+        1 => credit_account(name(&FEW_ACCOUNTS)),
+    ]
+}
+
+/// A history of sweeps and of credit limits that change. The last entry repeats the first one.
+pub(crate) fn credit_history() -> impl Strategy<Value = History> {
+    let accounts = FEW_ACCOUNTS.map(|id| credit_account(Just(id.to_owned())));
+    let entries = vec((0u64..8, vec(credit_action(), 1..5)), 4..12);
+    (vec(credit_transfer(), POOL), accounts, entries).prop_map(
+        |(mut pool, accounts, mut entries)| {
+            for (place, transfer) in pool.iter_mut().enumerate() {
+                transfer.id = format!("t{place}");
+            }
+            let mut opening = vec![Action::Plain(Ask::Ledger {
+                id: LEDGERS[0].to_owned(),
+                asset: "ABC".to_owned(),
+                scale: 2,
+            })];
+            opening.extend(accounts);
+            entries.insert(0, (0, opening.clone()));
+            entries.push((0, opening));
+            History { pool, entries }
+        },
+    )
+}
+
 impl History {
     /// The commands, with which transfers prefer numbers.
     pub(crate) fn asks(&self) -> Vec<Vec<(Ask, Vec<bool>)>> {
@@ -376,6 +473,7 @@ fn changed(transfer: &Transfer, change: Change) -> Transfer {
         Change::Code => transfer.code ^= 1,
         Change::Metadata => r#"{"b":"2"}"#.clone_into(&mut transfer.metadata),
         Change::Linked => transfer.linked = !transfer.linked,
+        Change::Sweep => transfer.is_sweep = !transfer.is_sweep && transfer.does.of().is_none(),
         Change::Does => match &mut transfer.does {
             Does::Move => transfer.does = Does::Hold { lasts_ns: 0 },
             Does::Hold { lasts_ns } => *lasts_ns += 1,

@@ -29,7 +29,10 @@ pub(crate) fn again(taken: &Taken, transfer: &Transfer) -> TransferResult {
             chosen && held.credit != transfer.credit,
             fields::CREDIT_ACCOUNT,
         ),
-        (held.amount != transfer.amount, fields::AMOUNT),
+        (
+            (held.amount, held.is_sweep) != (transfer.amount, transfer.is_sweep),
+            fields::AMOUNT,
+        ),
         (held.code != transfer.code, fields::CODE),
         (held.metadata != transfer.metadata, fields::METADATA),
         (held.linked != transfer.linked, fields::LINKED),

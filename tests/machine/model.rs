@@ -46,6 +46,11 @@ pub(crate) enum Ask {
         set: String,
         closed: Option<bool>,
     },
+    /// The creation or a change of an account, with a credit limit.
+    WithCredit {
+        ask: Box<Ask>,
+        credit_limit: u128,
+    },
     /// Under an idempotency key.
     KeyedCommand {
         key: String,
@@ -96,6 +101,8 @@ pub(crate) struct Transfer {
     pub(crate) linked: bool,
     pub(crate) metadata: String,
     pub(crate) does: Does,
+    /// It takes all that is available, and `amount` is the maximum.
+    pub(crate) is_sweep: bool,
 }
 
 /// Effect of a transfer. A step names the earlier transfer by its id. Amount 0 stands for the whole remainder of that transfer.
@@ -159,6 +166,10 @@ pub(crate) struct Model {
     pub(crate) accounts: Vec<(String, String, u32, Limits, String)>,
     /// Every change, also those without an effect.
     changes: Vec<(Object, String, Option<bool>)>,
+    /// The credit limits with which accounts were created.
+    first_credit_limits: BTreeMap<String, u128>,
+    /// The last change of the credit limit of each account.
+    changed_credit_limits: BTreeMap<String, u128>,
     pub(crate) taken: Vec<Taken>,
     writes: Vec<Write>,
     /// Oldest first.
@@ -232,13 +243,15 @@ impl Model {
                 Reply::KvDeleted { was: meta.modified }
             }
             Ask::Ledger { id, asset, scale } => self.create_ledger(id, asset, *scale),
-            Ask::Account {
-                id,
-                ledger,
-                code,
-                limits,
-                metadata,
-            } => self.create_account(id, ledger, *code, *limits, metadata),
+            Ask::Account { .. } => self.create_account(ask, None),
+            Ask::WithCredit { ask, credit_limit } => match &**ask {
+                Ask::Change {
+                    of: Object::Account(id),
+                    set,
+                    closed,
+                } => self.change_with_credit(id, set, *closed, *credit_limit),
+                new => self.create_account(new, Some(*credit_limit)),
+            },
             Ask::Change { of, set, closed } => self.change(of, set, *closed),
             Ask::Transfers(batch) => Reply::Transfers(self.transfers(batch)),
             Ask::KeyedCommand { key, ask } => self.once(key, ask, at),
@@ -332,20 +345,24 @@ impl Model {
         }
     }
 
-    fn create_account(
-        &mut self,
-        id: &str,
-        ledger: &str,
-        code: u32,
-        limits: Limits,
-        metadata: &str,
-    ) -> Reply {
+    fn create_account(&mut self, new: &Ask, credit_limit: Option<u128>) -> Reply {
+        let Ask::Account {
+            ref id,
+            ref ledger,
+            code,
+            limits,
+            ref metadata,
+        } = *new
+        else {
+            panic!("{new:?} creates no account");
+        };
+        let first = self.first_credit_limits.get(id).copied();
         if let Some(held) = self.account(id) {
             let bits = [
-                (held.1 != ledger, fields::LEDGER),
+                (held.1 != *ledger, fields::LEDGER),
                 (held.2 != code, fields::CODE),
-                (held.3 != limits, fields::LIMITS),
-                (held.4 != metadata, fields::METADATA),
+                (held.3 != limits || first != credit_limit, fields::LIMITS),
+                (held.4 != *metadata, fields::METADATA),
             ];
             let existed = Reply::Account {
                 existence: Existence::Existed,
@@ -353,16 +370,23 @@ impl Model {
             };
             return existing(&bits).map_or(existed, Reply::Rejected);
         }
-        if !self.ledgers.iter().any(|held| held.0 == ledger) {
+        if !self.ledgers.iter().any(|held| held.0 == *ledger) {
             return Reply::Rejected(Rejection::LedgerNotFound);
         }
-        let (name, metadata) = (id.to_owned(), metadata.to_owned());
+        if let Some(credit_limit) = credit_limit {
+            if limits.to_bits().count_ones() != 1 {
+                return Reply::Rejected(Rejection::WrongKind);
+            }
+            self.first_credit_limits.insert(id.clone(), credit_limit);
+            self.position();
+        }
+        let (name, metadata) = (id.clone(), metadata.clone());
         if !metadata.is_empty() {
             // The pairs have a record of their own.
             self.position();
         }
         self.accounts
-            .push((name, ledger.to_owned(), code, limits, metadata));
+            .push((name, ledger.clone(), code, limits, metadata));
         self.position();
         Reply::Account {
             existence: Existence::Created,
@@ -388,6 +412,33 @@ impl Model {
             self.position();
         }
         Reply::Changed
+    }
+
+    fn change_with_credit(
+        &mut self,
+        id: &str,
+        set: &str,
+        closed: Option<bool>,
+        credit_limit: u128,
+    ) -> Reply {
+        if self
+            .account(id)
+            .is_some_and(|account| account.3.to_bits().count_ones() != 1)
+        {
+            return Reply::Rejected(Rejection::WrongKind);
+        }
+        let reply = self.change(&Object::Account(id.to_owned()), set, closed);
+        if reply == Reply::Changed && self.credit_limit(id) != Some(credit_limit) {
+            self.changed_credit_limits
+                .insert(id.to_owned(), credit_limit);
+            self.position();
+        }
+        reply
+    }
+
+    pub(crate) fn credit_limit(&self, id: &str) -> Option<u128> {
+        let changed = self.changed_credit_limits.get(id);
+        changed.or(self.first_credit_limits.get(id)).copied()
     }
 
     fn changes_of(&self, of: &Object) -> impl Iterator<Item = &(Object, String, Option<bool>)> {
@@ -645,7 +696,7 @@ impl Model {
         if debit.1 != credit.1 {
             return Err(Rejection::LedgerMismatch);
         }
-        let amount = match transfer.does.of() {
+        let mut amount = match transfer.does.of() {
             Some(of) => self.usable(of, transfer)?,
             None => transfer.amount,
         };
@@ -656,6 +707,14 @@ impl Model {
                 }
             }
         }
+        let (balance, pending) = (self.balance(&transfer.debit), self.pending(&transfer.debit));
+        if transfer.is_sweep {
+            let used = balance.debits + pending.debits;
+            if used >= balance.credits {
+                return Err(too_much(true, balance, pending));
+            }
+            amount = amount.min(balance.credits - used);
+        }
         // No account can hold more than moved in its ledger.
         if transfer.does.moves() && u128::MAX - self.turnover(&debit.1) < amount {
             return Err(Rejection::AmountOverflow);
@@ -664,7 +723,6 @@ impl Model {
             // The limits have counted this money since it was held.
             return Ok(amount);
         }
-        let (balance, pending) = (self.balance(&transfer.debit), self.pending(&transfer.debit));
         let other = self.balance(&transfer.credit);
         let awaited = self.pending(&transfer.credit);
         let debits = (balance.debits + pending.debits).checked_add(amount);
@@ -672,10 +730,15 @@ impl Model {
         let (Some(debits), Some(credits)) = (debits, credits) else {
             return Err(Rejection::AmountOverflow);
         };
-        if debit.3.debits_must_not_exceed_credits && debits > balance.credits {
+        let may_owe = |id| self.credit_limit(id).unwrap_or(0);
+        if debit.3.debits_must_not_exceed_credits
+            && debits.saturating_sub(balance.credits) > may_owe(&transfer.debit)
+        {
             return Err(too_much(true, balance, pending));
         }
-        if credit.3.credits_must_not_exceed_debits && credits > other.debits {
+        if credit.3.credits_must_not_exceed_debits
+            && credits.saturating_sub(other.debits) > may_owe(&transfer.credit)
+        {
             return Err(too_much(false, other, awaited));
         }
         Ok(amount)
@@ -705,12 +768,13 @@ impl Model {
 
     fn take(&mut self, transfer: &Transfer, amount: u128, refused: Option<u16>) -> Position {
         let at = self.position();
+        let has_amount = !transfer.is_sweep || refused.is_none();
         self.taken.push(Taken {
             transfer: transfer.clone(),
             refused,
             balances: [Balance::default(); 2],
             pending: [Balance::default(); 2],
-            amount,
+            amount: if has_amount { amount } else { 0 },
             time_ns: self.time_ns,
             at,
         });

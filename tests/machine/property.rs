@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use quorate_machine::idempotency::fingerprint;
 use quorate_machine::metadata::pairs;
-use quorate_machine::store::{CLOSED, HAS_METADATA, HELD, mark_key};
+use quorate_machine::store::{
+    CLOSED, HAS_CREDIT_LIMIT, HAS_METADATA, HELD, mark_key, parse_amount,
+};
 use quorate_machine::{
     AccountRef, Change, ChangeOf, Command, Expect, KeyedCommand, KvDelete, KvMeta, KvPut, Memory,
     NewAccount, NewLedger, NewTransfer, Position, Record, Rejection, Reply, Step, Store,
@@ -14,7 +16,9 @@ use quorate_machine::{
     parse_pending,
 };
 
-use crate::draw::{CASES, IDEMPOTENCY_KEYS, IS_SHORT_RUN, KEYS, for_all, history};
+use crate::draw::{
+    CASES, History, IDEMPOTENCY_KEYS, IS_SHORT_RUN, KEYS, credit_history, for_all, history,
+};
 use crate::history::assert_rebuilds;
 use crate::model::{Ask, Does, Model, Object, Pairs, Taken};
 
@@ -65,6 +69,27 @@ fn command<'a>(store: &mut Memory, ask: &'a Ask, numbers: &[bool]) -> Command<'a
             },
             metadata: set,
         }),
+        &Ask::WithCredit {
+            ref ask,
+            credit_limit,
+        } => match command(store, ask, numbers) {
+            Command::CreateAccount(account) => Command::CreateAccountWithCredit {
+                account,
+                credit_limit,
+            },
+            Command::Change(Change {
+                of: ChangeOf::Account { id, closed },
+                metadata,
+            }) => Command::Change(Change {
+                of: ChangeOf::CreditLimit {
+                    id,
+                    closed,
+                    credit_limit,
+                },
+                metadata,
+            }),
+            other => panic!("{other:?} has no credit limit"),
+        },
         Ask::Transfers(batch) => {
             let named = batch.iter().zip(numbers);
             let members = named.map(|(transfer, &by_number)| NewTransfer {
@@ -75,7 +100,11 @@ fn command<'a>(store: &mut Memory, ask: &'a Ask, numbers: &[bool]) -> Command<'a
                 code: transfer.code,
                 linked: transfer.linked,
                 metadata: &transfer.metadata,
-                step: step(store, &transfer.does),
+                step: if transfer.is_sweep {
+                    step(store, &transfer.does).sweeping()
+                } else {
+                    step(store, &transfer.does)
+                },
             });
             Command::Transfers(members.collect())
         }
@@ -219,6 +248,10 @@ fn check_state(store: &mut Memory, model: &Model) -> Result<(), TestCaseError> {
         prop_assert_eq!(account.marks & HELD != 0, row.is_some());
         let pending = parse_pending(row.as_deref());
         prop_assert_eq!(pending, model.pending(id), "pending of {}", id);
+        let credit_limit = store
+            .row(&mark_key(HAS_CREDIT_LIMIT, number))
+            .and_then(parse_amount);
+        prop_assert_eq!(credit_limit.expect("it is intact"), model.credit_limit(id));
         let is_closed = model.is_closed(&Object::Account(id.clone()));
         prop_assert_eq!(account.marks & CLOSED != 0, is_closed, "{} is closed", id);
     }
@@ -348,6 +381,21 @@ impl Seen {
         }
     }
 
+    /// Counts the uses of sweeps and credit limits in a finished history.
+    fn add_history(&self, model: &Model) {
+        for taken in model.taken.iter().filter(|taken| taken.refused.is_none()) {
+            let ([balance, _], asked) = (taken.balances, &taken.transfer);
+            if asked.is_sweep && taken.amount == asked.amount {
+                self.count("swept the maximum");
+            } else if asked.is_sweep {
+                self.count("swept everything");
+            } else if balance.debits > balance.credits && model.credit_limit(&asked.debit).is_some()
+            {
+                self.count("in debt");
+            }
+        }
+    }
+
     fn count(&self, name: &'static str) {
         *self.0.borrow_mut().entry(name).or_default() += 1;
     }
@@ -397,10 +445,10 @@ fn check_retries(
     Ok(())
 }
 
-#[test]
-fn any_history_gives_what_the_model_gives() {
+/// Compares the machine with the model. The outcomes with these `names` must occur often enough.
+fn compare(histories: &impl Strategy<Value = History>, names: &[&str]) {
     let seen = Seen::default();
-    for_all(&history(), |history| {
+    for_all(histories, |history| {
         let (mut store, mut twin, mut model) = (Memory::new(), Memory::new(), Model::default());
         let mut sent = Vec::new();
         for ((asks, stamp_ns), index) in history.asks().iter().zip(history.stamps()).zip(1..) {
@@ -430,6 +478,7 @@ fn any_history_gives_what_the_model_gives() {
         prop_assert_eq!(store.dump(), twin.dump());
         prop_assert_eq!(store.digest(), twin.digest());
         assert_rebuilds(&store);
+        seen.add_history(&model);
         let batches: Vec<_> = sent
             .into_iter()
             .filter(|(ask, _)| matches!(ask, Ask::Transfers(_)))
@@ -441,6 +490,18 @@ fn any_history_gives_what_the_model_gives() {
     if std::env::var_os("QUORATE_CASES").is_some() {
         return;
     }
+    // The share of a rare outcome varies too much in a short run, where it only has to occur.
+    let too_few = if IS_SHORT_RUN { 0 } else { CASES / 40 };
+    for &name in names {
+        assert!(
+            seen.get(name).is_some_and(|&times| times > too_few),
+            "{name} was hardly seen: {seen:?}"
+        );
+    }
+}
+
+#[test]
+fn any_history_gives_what_the_model_gives() {
     let names = [
         "created",
         "exists",
@@ -472,14 +533,23 @@ fn any_history_gives_what_the_model_gives() {
         "idempotency_key_reused",
         "forgotten",
     ];
-    // The share of a rare outcome varies too much in a short run, where it only has to occur.
-    let too_few = if IS_SHORT_RUN { 0 } else { CASES / 40 };
-    for name in names {
-        assert!(
-            seen.get(name).is_some_and(|&times| times > too_few),
-            "{name} was hardly seen: {seen:?}"
-        );
-    }
+    compare(&history(), &names);
+}
+
+#[test]
+fn credit_limits_and_sweeps_give_what_the_model_gives() {
+    let names = [
+        "swept the maximum",
+        "swept everything",
+        "in debt",
+        "exceeds_credits",
+        "exceeds_debits",
+        "chain_failed",
+        "exists",
+        "exists_with_different_fields",
+        "wrong_kind",
+    ];
+    compare(&credit_history(), &names);
 }
 
 /// A reply without positions, which depend on how commands were gathered into entries.

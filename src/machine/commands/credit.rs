@@ -106,3 +106,113 @@ impl CreditLimitRecord {
         rows
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{account, ledger, transfer};
+    use crate::{
+        AccountRef, Change, ChangeOf, Command, Memory, NewAccount, NewTransfer, Rejection, Reply,
+        Step, TransferResult, entry,
+    };
+
+    fn card(credit_limit: u128) -> Command<'static> {
+        let limits = Limits {
+            debits_must_not_exceed_credits: true,
+            ..Limits::default()
+        };
+        let account = NewAccount {
+            id: "card",
+            ledger: "l",
+            code: 0,
+            limits,
+            metadata: "",
+        };
+        Command::CreateAccountWithCredit {
+            account,
+            credit_limit,
+        }
+    }
+
+    fn set(credit_limit: u128, metadata: &str) -> Command<'_> {
+        let of = ChangeOf::CreditLimit {
+            id: "card",
+            closed: None,
+            credit_limit,
+        };
+        Command::Change(Change { of, metadata })
+    }
+
+    fn spend(id: &str, amount: u128, step: Step) -> Command<'_> {
+        let plain = transfer(id, AccountRef::Id("card"), AccountRef::Id("shop"), amount);
+        Command::Transfers(vec![NewTransfer { step, ..plain }])
+    }
+
+    fn with_card(credit_limit: u128) -> Memory {
+        let opening = [
+            ledger("l"),
+            card(credit_limit),
+            account("shop", "l", Limits::default()),
+        ];
+        let mut memory = Memory::new();
+        memory.apply(1, &entry::assemble(&opening, 0)).unwrap();
+        memory
+    }
+
+    fn apply(memory: &mut Memory, command: Command<'_>) -> Reply {
+        let outcome = memory.apply(
+            memory.applied().saturating_add(1),
+            &entry::assemble(&[command], 0),
+        );
+        outcome.unwrap().replies.remove(0)
+    }
+
+    fn is_posted(memory: &mut Memory, command: Command<'_>) -> bool {
+        let Reply::Transfers(results) = apply(memory, command) else {
+            panic!("the command is no batch");
+        };
+        matches!(results[..], [TransferResult::Created(_)])
+    }
+
+    #[test]
+    fn credit_limits_and_sweeps_need_version_4() {
+        let hold = Step::SweepHold { lasts_ns: 0 };
+        for command in [
+            card(1),
+            set(1, ""),
+            spend("t", 1, Step::Sweep),
+            spend("t", 1, hold),
+        ] {
+            assert_eq!(command.level(), 4, "{command:?}");
+        }
+    }
+
+    #[test]
+    fn a_lowered_limit_stops_new_debt_but_no_capture_or_void() {
+        let memory = &mut with_card(100);
+        assert!(is_posted(
+            memory,
+            spend("h", 100, Step::Hold { lasts_ns: 0 })
+        ));
+        assert!(!is_posted(memory, spend("t1", 1, Step::Transfer)));
+        assert_eq!(apply(memory, set(10, "")), Reply::Changed);
+        let of = memory.find_transfer("h").unwrap().unwrap();
+        assert!(is_posted(
+            memory,
+            spend("c", 60, Step::Capture { of, keep: true })
+        ));
+        assert!(is_posted(memory, spend("v", 0, Step::Void { of })));
+        assert!(!is_posted(memory, spend("t2", 1, Step::Transfer)));
+    }
+
+    #[test]
+    fn a_change_with_refused_metadata_leaves_the_limit() {
+        let memory = &mut with_card(0);
+        let metadata = format!(r#"{{"a":"{}"}}"#, "x".repeat(crate::METADATA_LEN_MAX));
+        assert_eq!(
+            apply(memory, set(10, &metadata)),
+            Reply::Rejected(Rejection::MetadataTooLarge)
+        );
+        assert!(!is_posted(memory, spend("t", 1, Step::Transfer)));
+    }
+}

@@ -1,13 +1,14 @@
 //! A state that archives its journal and has few accounts in memory, against the machine's memory,
 //! which forgets nothing.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorate_machine::testing::{delete, put};
-use quorate_machine::{Command, Fault, Memory, Record, Window, entry};
+use quorate_machine::{Command, Fault, Memory, Record, Store as _, Window, entry};
 
 use super::workload::Workload;
 use super::{memory, open, reads, tuning, unsynced_dir};
@@ -16,6 +17,7 @@ use crate::state::core::Hook;
 use crate::state::db::Table;
 use crate::state::db::layout::journal_key;
 use crate::state::options::Tuning;
+use crate::state::read::changes::StateChange;
 use crate::state::{PeriodFiles, State};
 use crate::{Kind, LogEntry, LogId, snapshot};
 
@@ -114,6 +116,42 @@ fn archiving_changes_no_reply_and_no_read() {
         let state = open(&root, small(ingest), None);
         assert_eq!(state.dump().unwrap(), open_part(&memory.dump(), &state));
         reads::check(&state, &memory);
+    }
+}
+
+#[test]
+fn credit_limits_and_sweeps_survive_archiving_and_a_restart() {
+    let mut workload = Workload::new(1);
+    (workload.has_truncations, workload.has_credit) = (true, true);
+    let dir = unsynced_dir();
+    let root = dir.path().join("state");
+    let state = open(&root, small(false), None);
+    let mut memory = run(&state, &workload.entries(90), || ());
+    state.close().unwrap();
+    drop(state);
+    assert_eq!(State::verify(&root).unwrap().problems, Vec::<String>::new());
+    let state = open(&root, small(false), None);
+    assert_eq!(state.dump().unwrap(), open_part(&memory.dump(), &state));
+    reads::check(&state, &memory);
+
+    let (view, mut limits) = (state.view(), BTreeMap::new());
+    for (at, bytes) in memory.journal() {
+        if let Record::CreditLimit(new) = Record::decode(bytes).unwrap()
+            && !new.is_new
+        {
+            limits.insert(new.account, new.credit_limit);
+            let feed = view.ledger_changes(at.index - 1).unwrap().value;
+            let event = feed.iter().find(|(position, _)| *position == at);
+            assert!(
+                matches!(event, Some((_, StateChange::AccountChanged(_)))),
+                "{at}"
+            );
+        }
+    }
+    assert!(!limits.is_empty());
+    for (number, limit) in limits {
+        let account = view.account_with_credit(&memory.account_id(number).unwrap());
+        assert_eq!(account.unwrap().value.unwrap().credit_limit, Some(limit));
     }
 }
 

@@ -4,7 +4,7 @@ use quorate_machine::idempotency::fingerprint;
 use quorate_machine::testing::{account, delete, ledger};
 use quorate_machine::{
     AccountRef, Change, ChangeOf, Command, Expect, KeyCommand, KeyedCommand, KvPut, Limits, Memory,
-    NewTransfer, Position, Record, Step, Store as _, entry,
+    NO_MAXIMUM, NewAccount, NewTransfer, Position, Record, Step, Store as _, entry,
 };
 
 use crate::{Kind, LogEntry, LogId};
@@ -18,6 +18,8 @@ pub(crate) struct Workload {
     pub(crate) batch_max: u64,
     /// Set if every few entries begin with a truncation.
     pub(crate) has_truncations: bool,
+    /// Set if there are credit limits and sweeps.
+    pub(crate) has_credit: bool,
     ledgers: u64,
     /// Ids of accounts.
     accounts: Vec<&'static str>,
@@ -35,12 +37,31 @@ fn text(text: String) -> &'static str {
     text.leak()
 }
 
+/// Returns the creation of an account with a credit limit.
+fn card<'a>(id: &'a str, ledger: &'a str) -> Command<'a> {
+    let limits = Limits {
+        debits_must_not_exceed_credits: true,
+        ..Limits::default()
+    };
+    Command::CreateAccountWithCredit {
+        account: NewAccount {
+            id,
+            ledger,
+            code: 0,
+            limits,
+            metadata: "",
+        },
+        credit_limit: 1000,
+    }
+}
+
 impl Workload {
     pub(crate) fn new(seed: u64) -> Workload {
         Workload {
             random: seed,
             batch_max: 20,
             has_truncations: false,
+            has_credit: false,
             ledgers: 0,
             accounts: Vec::new(),
             transfers: 0,
@@ -125,7 +146,11 @@ impl Workload {
             let id = text(account_id(number));
             self.accounts.push(id);
             let ledger = ["ledger-1", "ledger-2"][usize::from(number % 2 == 1)];
-            commands.push(account(id, ledger, Limits::default()));
+            commands.push(if self.has_credit && number < 4 {
+                card(id, ledger)
+            } else {
+                account(id, ledger, Limits::default())
+            });
         }
         self.ledgers = 2;
         self.encode(&commands, index)
@@ -180,6 +205,7 @@ impl Workload {
             4 => delete_key(self.below(30)),
             5 => self.change(),
             3 => self.lease(),
+            6 | 7 if self.has_credit => self.credit_limit(),
             _ => {
                 let most = self.batch_max * if self.below(6) == 0 { 10 } else { 1 };
                 let count = 1 + self.below(most);
@@ -253,6 +279,16 @@ impl Workload {
         })
     }
 
+    fn credit_limit(&mut self) -> Command<'static> {
+        let account = self.place(5);
+        let of = ChangeOf::CreditLimit {
+            id: self.accounts[account],
+            closed: None,
+            credit_limit: self.below(2000).into(),
+        };
+        Command::Change(Change { of, metadata: "" })
+    }
+
     fn put(&mut self) -> Command<'static> {
         let key = text(format!("key/{}", self.below(30)));
         let most = if self.below(8) == 0 { 20_000 } else { 60 };
@@ -304,6 +340,10 @@ impl Workload {
             }
             1 if !self.known.is_empty() => self.refer(&mut transfer),
             _ => {}
+        }
+        if self.has_credit && transfer.step.of().is_none() && self.below(4) == 0 {
+            transfer.step = transfer.step.sweeping();
+            transfer.amount = [transfer.amount, NO_MAXIMUM][self.place(2)];
         }
         transfer
     }
