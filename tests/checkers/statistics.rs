@@ -6,8 +6,9 @@ use hdrhistogram::Histogram;
 use serde::Serialize;
 
 use crate::checkers::log_oracle::merge;
+use crate::history::books::{What, Write};
 use crate::history::nemesis::Done;
-use crate::history::{Answer, Happening, History, Level, Operation};
+use crate::history::{Answer, Call, Happening, History, Level, Operation};
 use crate::run::Evidence;
 
 /// Everything that `run.json` says about the run apart from the verdicts.
@@ -99,6 +100,9 @@ impl Quantiles {
 /// The kind of follower reads that demand to see what their client wrote.
 pub const OWN: &str = "read/own";
 
+/// The kind of writes in which a transfer has taken all that was available.
+pub const SWEPT: &str = "swept";
+
 /// The kind of an operation: `write`, `read/lease`.
 pub fn kind(operation: &Operation) -> String {
     match operation.level {
@@ -124,6 +128,17 @@ pub fn kinds(operation: &Operation) -> Vec<String> {
     if let Some(Answer::Fates(fates)) = operation.answer() {
         let refusals = fates.iter().filter(|fate| !fate.is_done());
         kinds.extend(refusals.map(|fate| refused(&fate.result)));
+        if let Call::Book(Write {
+            what: What::Transfers(items),
+            ..
+        }) = &operation.call
+            && items
+                .iter()
+                .zip(fates)
+                .any(|(item, fate)| item.sweep && fate.is_done())
+        {
+            kinds.push(SWEPT.to_owned());
+        }
     }
     kinds
 }

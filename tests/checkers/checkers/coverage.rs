@@ -264,7 +264,7 @@ fn books_unread(evidence: &Evidence, start: u64) -> Vec<String> {
             (Call::Book(write), Some(Answer::Fates(fates))) if fates[0].is_done() => {
                 match &write.what {
                     What::Ledger(new) => Some(new.id.as_str()),
-                    What::Account(_) | What::Transfers(_) => None,
+                    What::Account(_) | What::Credit { .. } | What::Transfers(_) => None,
                 }
             }
             _ => None,

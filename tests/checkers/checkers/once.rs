@@ -53,7 +53,9 @@ fn is_alike(first: &Operation, again: &Operation) -> bool {
             match what {
                 What::Transfers(items) => are_transfers_alike(items, was, is),
                 // The sums may have changed since.
-                What::Ledger(_) | What::Account(_) => is_result_alike(&was[0], &is[0]),
+                What::Ledger(_) | What::Account(_) | What::Credit { .. } => {
+                    is_result_alike(&was[0], &is[0])
+                }
             }
         }
         _ => was == is,

@@ -14,7 +14,7 @@ use super::{Checker, Fact, Limits, Verdict};
 /// Captures and refunds never exceed their payment.
 pub(crate) const CHECKER: Checker = Checker {
     name: "shop",
-    says: "no step exceeds its payment, nothing held is spent, no hold ends early, and no transaction is half done or half refunded",
+    says: "no step exceeds its payment, nothing held is spent, no credit limit is passed, no hold ends early, and no transaction is half done or half refunded",
     check,
 };
 
@@ -43,7 +43,12 @@ fn check(evidence: &Evidence, _: &Limits) -> Verdict {
             known.is_done |= is_done;
         }
     }
-    let mut facts: Vec<Fact> = operations.iter().flat_map(overspent).collect();
+    let credit = highest_credit_limits(operations);
+    let mut facts: Vec<Fact> = operations
+        .iter()
+        .flat_map(|read| overspent(read, &credit))
+        .collect();
+    facts.extend(operations.iter().flat_map(overswept));
     facts.extend(operations.iter().flat_map(|by| ended_early(by, &asked)));
     let lists = operations.iter().filter_map(|read| match read.answer()? {
         Answer::Seen(seen) if read.invoked.index > start && read.applied >= newest => {
@@ -109,8 +114,39 @@ fn parts(operation: &Operation) -> impl Iterator<Item = (&Item, Option<&Fate>)> 
     items(operation).iter().zip(fates)
 }
 
-/// Accounts with a limit that have spent more than they had, or than was not held.
-fn overspent(read: &Operation) -> Vec<Fact> {
+/// The highest credit limit that was requested for each account. Only the log shows which one was
+/// valid for a transfer.
+fn highest_credit_limits(operations: &[Operation]) -> BTreeMap<&str, u128> {
+    let mut highest = BTreeMap::new();
+    for operation in operations {
+        let Call::Book(write) = &operation.call else {
+            continue;
+        };
+        let (id, limit) = match &write.what {
+            What::Account(new) => (&new.id, new.credit_limit.unwrap_or_default()),
+            What::Credit { id, credit_limit } => (id, *credit_limit),
+            What::Ledger(_) | What::Transfers(_) => continue,
+        };
+        let known = highest.entry(id.as_str()).or_default();
+        *known = limit.0.max(*known);
+    }
+    highest
+}
+
+/// Sweeps that have left their debit account below zero.
+fn overswept(by: &Operation) -> impl Iterator<Item = Fact> {
+    parts(by).filter_map(move |(item, fate)| {
+        let after = fate
+            .filter(|fate| item.sweep && fate.is_done())?
+            .sums
+            .first()?;
+        let what = || format!("{}: {} took more than was there", by.told(), item.id);
+        (after.0 > after.1).then(|| Fact::new(what()).about([by]))
+    })
+}
+
+/// Accounts with a limit that have spent or held more than they had, together with their `credit`.
+fn overspent(read: &Operation, credit: &BTreeMap<&str, u128>) -> Vec<Fact> {
     let rows = match read.answer() {
         Some(Answer::Seen(seen)) => match seen.as_ref() {
             Seen::Account(row) => std::slice::from_ref(row),
@@ -122,9 +158,12 @@ fn overspent(read: &Operation) -> Vec<Fact> {
     let free = |row: &crate::history::books::AccountRow| {
         row.available.clone().unwrap_or_else(|| row.balance.clone())
     };
-    let odd = rows
-        .iter()
-        .filter(|row| row.new.limits != 0 && free(row).starts_with('-'));
+    let odd = rows.iter().filter(|row| {
+        let debt = free(row)
+            .strip_prefix('-')
+            .map_or(0, |debt| debt.parse().unwrap_or(u128::MAX));
+        row.new.limits != 0 && debt > credit.get(row.new.id.as_str()).copied().unwrap_or(0)
+    });
     let fact = odd.map(|row| {
         let what = format!(
             "{}: {} has {} available",
@@ -218,7 +257,8 @@ impl Listed<'_> {
             .sums(Kind::Capture)
             .into_iter()
             .filter_map(|(id, sum)| {
-                let hold = self.asked.get(id)?;
+                // The request for a sweep without a maximum has no amount.
+                let hold = self.asked.get(id).filter(|hold| hold.item.amount > 0)?;
                 Some((id, sum, hold.item.amount))
             });
         let payments = self.sums(Kind::Refund).into_iter().filter_map(|(id, sum)| {

@@ -7,6 +7,7 @@
 //! | `f` | `value` of the invoke | `value` of the ok |
 //! |---|---|---|
 //! | `open-ledger`, `open-account` | `{"under", "ledger" or "account": {...}}` | a list of one fate |
+//! | `set-credit` | `{"under", "credit": {"id", "credit_limit"}}` | a list of one fate |
 //! | `post`, `batch`, `chain` | `{"under", "transfers": [...]}`: one, several, several of which some are linked | a fate each |
 //! | `hold`, `capture`, `void`, `refund` | the same with one transfer of that kind | a fate |
 //! | `transaction` | the same with its postings, whose ids are `q1`, `q1/2`, `q1/3` | a fate each |
@@ -66,6 +67,9 @@ pub struct Item {
     /// Amount in the smallest unit. With `of`, 0 stands for all that is left.
     #[serde(with = "digits")]
     pub amount: u128,
+    /// The transfer takes all that is available. `amount` is then its maximum, or 0 without one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sweep: bool,
     /// A category that the client chooses.
     pub code: u32,
     /// Effect of the transfer. Absent for a plain transfer.
@@ -98,6 +102,7 @@ impl Item {
     pub fn shown(&self) -> Item {
         Item {
             keep: false,
+            sweep: false,
             expires_in: None,
             ..self.clone()
         }
@@ -139,7 +144,14 @@ pub struct NewAccount {
     pub code: u32,
     /// [`DEBITS_LIMITED`] and [`CREDITS_LIMITED`], added up.
     pub limits: u8,
+    /// How far the balance may go below zero. An [`AccountRow`] has the present credit limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub credit_limit: Option<CreditLimit>,
 }
+
+/// A credit limit. In the file: a text of digits.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CreditLimit(#[serde(with = "digits")] pub u128);
 
 /// The change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -149,6 +161,13 @@ pub enum What {
     Ledger(NewLedger),
     /// An account is opened.
     Account(NewAccount),
+    /// An account gets a new credit limit.
+    Credit {
+        /// The id of the account.
+        id: String,
+        /// The new credit limit.
+        credit_limit: CreditLimit,
+    },
     /// Transfers are posted, in order.
     Transfers(Vec<Item>),
 }
@@ -170,6 +189,7 @@ impl Write {
         match &self.what {
             What::Ledger(_) => "open-ledger",
             What::Account(_) => "open-account",
+            What::Credit { .. } => SET_CREDIT,
             What::Transfers(items) if is_transaction(items) => "transaction",
             What::Transfers(items) if items.len() == 1 => items[0].kind.map_or("post", Kind::name),
             What::Transfers(items) if items.iter().any(|item| item.linked) => "chain",
@@ -180,7 +200,7 @@ impl Write {
     /// Returns the number of results.
     pub fn parts(&self) -> usize {
         match &self.what {
-            What::Ledger(_) | What::Account(_) => 1,
+            What::Ledger(_) | What::Account(_) | What::Credit { .. } => 1,
             What::Transfers(items) => items.len(),
         }
     }
@@ -190,6 +210,9 @@ impl Write {
         match &self.what {
             What::Ledger(new) => format!("opening of ledger {}", new.id),
             What::Account(new) => format!("opening of account {} in {}", new.id, new.ledger),
+            What::Credit { id, credit_limit } => {
+                format!("credit limit of {} for {id}", credit_limit.0)
+            }
             What::Transfers(items) => {
                 let told = items.iter().map(|item| {
                     let link = if item.linked { ", linked" } else { "" };
@@ -202,7 +225,8 @@ impl Write {
                     } = item;
                     let kind = item.kind.map_or("", Kind::name);
                     let of = item.of.as_deref().unwrap_or_default();
-                    format!("{id} {kind} {of} of {amount} from {from} to {to}{link}")
+                    let sweep = if item.sweep { "all up to " } else { "" };
+                    format!("{id} {kind} {of} of {sweep}{amount} from {from} to {to}{link}")
                 });
                 format!("{}: {}", self.name(), told.collect::<Vec<_>>().join("; "))
             }
@@ -219,10 +243,12 @@ pub fn is_transaction(items: &[Item]) -> bool {
 pub const WRITES: [&str; 5] = ["open-ledger", "open-account", "post", "batch", "chain"];
 /// Names of the writes that need holds, refunds and transactions.
 pub const STEPS: [&str; 5] = ["hold", "capture", "void", "refund", "transaction"];
+/// Name of the write that changes a credit limit.
+pub const SET_CREDIT: &str = "set-credit";
 
 /// Whether a write has that name.
 pub fn is_write(name: &str) -> bool {
-    WRITES.contains(&name) || STEPS.contains(&name)
+    WRITES.contains(&name) || STEPS.contains(&name) || name == SET_CREDIT
 }
 
 /// Names of the reads.
@@ -363,7 +389,7 @@ impl Sums {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fate {
-    /// [`CREATED`], [`EXISTS`], or the code of the refusal.
+    /// [`CREATED`], [`EXISTS`], [`CHANGED`], or the code of the refusal.
     pub result: String,
     /// The fields in which the existing object differs, if the response names them. For a refused
     /// capture, void or refund: how the hold ended, or the remaining amount.
@@ -382,6 +408,8 @@ pub struct Fate {
 pub const CREATED: &str = "created";
 /// The object already existed with the same fields.
 pub const EXISTS: &str = "exists";
+/// The object has the new values.
+pub const CHANGED: &str = "changed";
 
 impl Fate {
     /// Returns an outcome without details.
@@ -394,7 +422,7 @@ impl Fate {
 
     /// Returns true if the object exists after the write.
     pub fn is_done(&self) -> bool {
-        self.result == CREATED || self.result == EXISTS
+        self.result == CREATED || self.result == EXISTS || self.result == CHANGED
     }
 }
 

@@ -10,8 +10,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_checkers::history::books::{
-    AccountRow, CREDITS_LIMITED, DEBITS_LIMITED, EXISTS, Fate, Item, Kind, LedgerRow, Look,
-    NewAccount, NewLedger, Seen, Sums, TransferRow, What, Write, is_transaction,
+    AccountRow, CHANGED, CREDITS_LIMITED, DEBITS_LIMITED, EXISTS, Fate, Item, Kind, LedgerRow,
+    Look, NewAccount, NewLedger, Seen, Sums, TransferRow, What, Write, is_transaction,
 };
 use quorate_checkers::history::{Answer, Call, Level};
 use quorate_test_support::http::{Request, Response};
@@ -269,6 +269,7 @@ fn nanos(text: &str) -> Option<u64> {
 // | operation | request |
 // |---|---|
 // | opening of a ledger, of an account | `POST /v1/ledgers`, `POST /v1/accounts` |
+// | new credit limit | `PATCH /v1/accounts/{id}` |
 // | one transfer, several, the postings of a transaction | `POST /v1/transfers`, `/v1/transfers/batch`, `/v1/transactions` |
 // | one ledger, account, transfer | `GET /v1/ledgers/{id}` and so on; for the past with `at_index=` |
 // | what a key stands for | `GET /v1/idempotency/{key}` |
@@ -301,19 +302,30 @@ const REFUSALS: [(u16, &str); 16] = [
 
 /// The request of a write.
 pub(super) fn ledger_write(write: &Write) -> Request {
+    let mut method = "POST";
     let (path, body) = match &write.what {
         What::Ledger(new) => {
             let body = json!({"id": new.id, "asset": new.asset, "scale": new.scale});
-            ("ledgers", body)
+            ("ledgers".to_owned(), body)
         }
         What::Account(new) => {
             let limits = json!({
                 "debits_must_not_exceed_credits": new.limits & DEBITS_LIMITED != 0,
                 "credits_must_not_exceed_debits": new.limits & CREDITS_LIMITED != 0,
             });
-            let body =
+            let mut body =
                 json!({"id": new.id, "ledger": new.ledger, "code": new.code, "limits": limits});
-            ("accounts", body)
+            if let Some(credit_limit) = new.credit_limit {
+                body["credit_limit"] = json!(credit_limit);
+            }
+            ("accounts".to_owned(), body)
+        }
+        What::Credit { id, credit_limit } => {
+            method = "PATCH";
+            (
+                format!("accounts/{id}"),
+                json!({"credit_limit": credit_limit}),
+            )
         }
         What::Transfers(items) if is_transaction(items) => {
             let mut postings: Vec<Value> = items.iter().map(item).collect();
@@ -321,13 +333,13 @@ pub(super) fn ledger_write(write: &Write) -> Request {
                 posting.retain(|name, _| name != "id" && name != "linked");
             }
             let body = json!({"id": items[0].id, "postings": postings});
-            ("transactions", body)
+            ("transactions".to_owned(), body)
         }
         What::Transfers(items) => match items.as_slice() {
-            [one] => ("transfers", item(one)),
+            [one] => ("transfers".to_owned(), item(one)),
             all => {
                 let all: Vec<Value> = all.iter().map(item).collect();
-                ("transfers/batch", json!({"transfers": all}))
+                ("transfers/batch".to_owned(), json!({"transfers": all}))
             }
         },
     };
@@ -336,7 +348,7 @@ pub(super) fn ledger_write(write: &Write) -> Request {
         .iter()
         .map(|key| ("idempotency-key", key.clone()));
     Request {
-        method: "POST",
+        method,
         path: format!("/v1/{path}?{TIMEOUT}"),
         headers: key.collect(),
         body: body.to_string(),
@@ -365,6 +377,12 @@ fn item(item: &Item) -> Value {
     });
     let more = more.as_object().cloned().unwrap_or_default();
     fields.extend(more.into_iter().filter(|(_, value)| !value.is_null()));
+    if item.sweep {
+        value["amount"] = json!("available");
+        if item.amount > 0 {
+            value["max_amount"] = json!(item.amount.to_string());
+        }
+    }
     if !item.metadata.is_empty() {
         value["metadata"] = json!(item.metadata);
     }
@@ -418,9 +436,12 @@ pub(super) fn written(write: &Write, response: &Response) -> Option<Answer> {
             vec![made(response, row.created, vec![row.totals])?]
         }
         (What::Account(new), 200 | 201) => {
-            let row = account(&body).filter(|row| row.new == *new)?;
-            vec![made(response, row.created, vec![row.sums])?]
+            let mut row = account(&body)?;
+            // Another client may have changed the credit limit since.
+            row.new.credit_limit = row.new.credit_limit.and(new.credit_limit);
+            vec![made(response, row.created, vec![row.sums]).filter(|_| row.new == *new)?]
         }
+        (What::Credit { id, .. }, 200) if body["id"] == id.as_str() => vec![Fate::of(CHANGED)],
         (What::Transfers(items), 200 | 201) if items.len() == 1 => {
             let row = transfer(&body).filter(|row| is_asked(row, &items[0]))?;
             vec![made(response, row.created, vec![row.debit, row.credit])?]
@@ -457,6 +478,7 @@ pub(super) fn written(write: &Write, response: &Response) -> Option<Answer> {
 fn is_asked(row: &TransferRow, item: &Item) -> bool {
     let amount = match item.amount {
         0 => row.item.amount,
+        maximum if item.sweep => row.item.amount.min(maximum),
         amount => amount,
     };
     let shown = Item {
@@ -545,7 +567,13 @@ pub(super) fn seen(look: &Look, response: &Response) -> Option<Answer> {
                 created: row.created,
             }
         }
-        (Look::ShowAccount(_) | Look::ShowPast(_), 200) => Seen::Account(account(&body)?),
+        (Look::ShowAccount(_), 200) => Seen::Account(account(&body)?),
+        (Look::ShowPast(_), 200) => {
+            let mut row = account(&body)?;
+            // Nodes keep no history of credit limits.
+            row.new.credit_limit = None;
+            Seen::Account(row)
+        }
         (Look::ShowTransfer(_), 200) => Seen::Transfer(transfer(&body)?),
         (Look::ShowKey(key), 200) if body["key"] == key.as_str() => Seen::Key {
             written: number(&body["written_index"])?,
@@ -649,6 +677,7 @@ fn account(row: &Value) -> Option<AccountRow> {
             code: u32::try_from(row["code"].as_u64()?).ok()?,
             limits: limited("debits_must_not_exceed_credits", DEBITS_LIMITED)?
                 + limited("credits_must_not_exceed_debits", CREDITS_LIMITED)?,
+            credit_limit: Option::deserialize(&row["credit_limit"]).ok()?,
         },
         sums: sums(&row["balance"])?,
         pending: Sums(pending("debits_pending")?, pending("credits_pending")?),

@@ -204,7 +204,7 @@ const KEY_REUSED: &str = "idempotency_key_reused";
 pub(super) fn is_of_books(lines: &[&Line]) -> bool {
     let first = lines[0];
     let name = first.op.as_deref().unwrap_or(&first.key);
-    (["ledger", "account"].contains(&first.f.as_str()) || first.is_transfer())
+    (["ledger", "account", "change"].contains(&first.f.as_str()) || first.is_transfer())
         && name.starts_with(BOOKS)
 }
 
@@ -228,9 +228,11 @@ pub(super) fn ledger_entry(lines: &[&Line]) -> anyhow::Result<Entry> {
         .iter()
         .map(|line| part(line))
         .collect::<Result<_, _>>()?;
-    match is_transfer {
-        true => value.insert("transfers".to_owned(), parts.into()),
-        false => value.insert(first.f.clone(), parts[0].clone()),
+    match first.f.as_str() {
+        "ledger" | "account" => value.insert(first.f.clone(), parts[0].clone()),
+        // The workloads change nothing but credit limits.
+        "change" => value.insert("credit".to_owned(), parts[0].clone()),
+        _ => value.insert("transfers".to_owned(), parts.into()),
     };
     let write = Write::deserialize(Value::from(value)).context("a write")?;
     let said = lines.iter().map(|line| said(line, key.is_some(), dup));
@@ -253,6 +255,11 @@ fn part(line: &Line) -> anyhow::Result<Value> {
     fields.insert("id".to_owned(), json!(line.key));
     if line.is_transfer() && line.f != "transfer" {
         fields.insert("kind".to_owned(), json!(line.f));
+    }
+    if line.value["amount"] == "available" {
+        let maximum = fields.remove("max_amount").unwrap_or_else(|| json!("0"));
+        fields.insert("amount".to_owned(), maximum);
+        fields.insert("sweep".to_owned(), json!(true));
     }
     Ok(fields.into())
 }

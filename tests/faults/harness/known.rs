@@ -85,7 +85,7 @@ impl Known {
                     keep(list, item.clone(), OTHERS_MAX);
                 }
             }
-            What::Ledger(_) | What::Account(_) => {}
+            What::Ledger(_) | What::Account(_) | What::Credit { .. } => {}
         }
         let is_first = fates
             .iter()

@@ -14,9 +14,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::steps::Effect;
 use crate::history::books::{
-    AccountRow, Accounts, CREATED, CREDITS_LIMITED, DEBITS_LIMITED, EXISTS, Fate, Item, Kind,
-    LedgerRow, Look, NewAccount, NewLedger, Seen, Sums, TransferRow, Transfers, What, Write,
-    is_transaction,
+    AccountRow, Accounts, CHANGED, CREATED, CREDITS_LIMITED, CreditLimit, DEBITS_LIMITED, EXISTS,
+    Fate, Item, Kind, LedgerRow, Look, NewAccount, NewLedger, Seen, Sums, TransferRow, Transfers,
+    What, Write, is_transaction,
 };
 
 /// The refusal of the others of a chain.
@@ -56,6 +56,8 @@ struct Ledger {
 #[derive(Clone, Debug)]
 struct Account {
     new: NewAccount,
+    /// The present credit limit.
+    credit_limit: Option<CreditLimit>,
     sums: Sums,
     /// Sums that the open holds of the account reserve.
     pending: Sums,
@@ -96,6 +98,7 @@ impl Books {
         let fates = match &write.what {
             What::Ledger(new) => vec![self.open_ledger(new, index)],
             What::Account(new) => vec![self.open_account(new, index)],
+            What::Credit { id, credit_limit } => vec![self.set_credit(id, *credit_limit)],
             What::Transfers(items) => self.post_all(items, index),
         };
         if let Some(key) = &write.under {
@@ -127,7 +130,10 @@ impl Books {
             let odd = [
                 ("ledger", old.new.ledger != new.ledger),
                 ("code", old.new.code != new.code),
-                ("limits", old.new.limits != new.limits),
+                (
+                    "limits",
+                    old.new.limits != new.limits || old.new.credit_limit != new.credit_limit,
+                ),
             ];
             return existing(&odd, vec![old.sums], old.created);
         }
@@ -135,6 +141,7 @@ impl Books {
             return Fate::of("ledger_not_found");
         }
         let opened = Account {
+            credit_limit: new.credit_limit,
             new: new.clone(),
             sums: Sums::default(),
             pending: Sums::default(),
@@ -143,6 +150,14 @@ impl Books {
         };
         self.accounts.insert(new.id.clone(), opened);
         created(vec![Sums::default()], index)
+    }
+
+    fn set_credit(&mut self, id: &str, credit_limit: CreditLimit) -> Fate {
+        let Some(account) = self.accounts.get_mut(id) else {
+            return Fate::of("account_not_found");
+        };
+        account.credit_limit = Some(credit_limit);
+        Fate::of(CHANGED)
     }
 
     /// Transfers in order, each by itself or with its chain.
@@ -222,7 +237,7 @@ impl Books {
     }
 
     fn post(&mut self, item: &Item, index: u64) -> Fate {
-        if item.amount == 0 && item.of.is_none() {
+        if item.amount == 0 && item.of.is_none() && !item.sweep {
             return Fate::of("amount_must_not_be_zero");
         }
         if let Some(old) = self.transfers.get(&item.id) {
@@ -279,7 +294,17 @@ impl Books {
         if from.new.ledger != to.new.ledger {
             return Err(Fate::of("ledger_mismatch"));
         }
-        let effect = self.effect(item)?;
+        let mut amount = item.amount;
+        if item.sweep {
+            let available = from.sums.1.saturating_sub(from.sums.0 + from.pending.0);
+            if available == 0 {
+                return Err(refusal("exceeds_credits", from.sums, to.sums));
+            }
+            if amount == 0 || amount > available {
+                amount = available;
+            }
+        }
+        let effect = self.effect(item, amount)?;
         let totals = self.ledgers[&from.new.ledger].totals;
         let overflow = || Fate::of("amount_overflow");
         let plus = |sum: u128| sum.checked_add(effect.moved).ok_or_else(overflow);
@@ -294,10 +319,17 @@ impl Books {
         };
         let debits = counted(debit.0, from.pending.0)?;
         let credits = counted(credit.1, to.pending.1)?;
-        if from.new.limits & DEBITS_LIMITED != 0 && debits > debit.1 {
+        // A hold was within the limits when it began, so a lowered credit limit does not stop its end.
+        let is_too_much = |debt: u128, account: &Account| {
+            effect.released == 0 && debt > account.credit_limit.unwrap_or_default().0
+        };
+        if from.new.limits & DEBITS_LIMITED != 0
+            && is_too_much(debits.saturating_sub(debit.1), from)
+        {
             return Err(refusal("exceeds_credits", from.sums, to.sums));
         }
-        if to.new.limits & CREDITS_LIMITED != 0 && credits > credit.0 {
+        if to.new.limits & CREDITS_LIMITED != 0 && is_too_much(credits.saturating_sub(credit.0), to)
+        {
             return Err(refusal("exceeds_debits", from.sums, to.sums));
         }
         Ok((from.new.ledger.clone(), effect, debit, credit))
@@ -350,7 +382,7 @@ impl Books {
             credit: sums(to),
             created: index,
             effect: Effect {
-                amount: item.amount,
+                amount: if item.sweep { 0 } else { item.amount },
                 ..Effect::default()
             },
             ..Posted::default()
@@ -413,7 +445,10 @@ fn known(old: &Posted, new: &Item) -> Fate {
         ("code", *code != new.code),
         ("debit_account", *from != new.from),
         ("credit_account", *to != new.to),
-        ("amount", *amount != new.amount),
+        (
+            "amount",
+            *amount != new.amount || old.item.sweep != new.sweep,
+        ),
         ("metadata", *metadata != new.metadata),
         ("linked", *linked != new.linked),
         ("kind", old.item.kind != new.kind),
@@ -451,6 +486,10 @@ impl Books {
             Look::ShowAccount(id) => self.accounts.get(id).map(|a| Seen::Account(row(a))),
             Look::ShowPast(past) => self.accounts.get(&past.account).map(|account| {
                 Seen::Account(AccountRow {
+                    new: NewAccount {
+                        credit_limit: None,
+                        ..account.new.clone()
+                    },
                     pending: Sums::default(),
                     available: None,
                     ..row(account)
@@ -562,7 +601,10 @@ fn row(account: &Account) -> AccountRow {
     };
     let sign = if plus < minus { "-" } else { "" };
     AccountRow {
-        new: account.new.clone(),
+        new: NewAccount {
+            credit_limit: account.credit_limit,
+            ..account.new.clone()
+        },
         sums: account.sums,
         balance: format!("{sign}{}", plus.abs_diff(minus)),
         pending: account.pending,

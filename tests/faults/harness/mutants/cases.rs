@@ -240,6 +240,16 @@ pub(super) const CASES: &[Case] = &[
         &["shop", "witness"],
     ),
     case(
+        Mutant::OldCreditLimit,
+        By::Run("shop", "none", 5),
+        &["witness"],
+    ),
+    case(
+        Mutant::SweepTakesHeld,
+        By::Run("shop", "none", 5),
+        &["witness"],
+    ),
+    case(
         Mutant::PartCapturedTwice,
         By::Run("shop", "none", 5),
         &["shop", "witness"],

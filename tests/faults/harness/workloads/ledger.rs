@@ -251,6 +251,7 @@ fn account(name: &str, known: &Known, world: &World, random: &mut Random) -> Wri
         ledger,
         code: small(random),
         limits,
+        credit_limit: None,
     };
     let drawn = random.below(100);
     let new = match drawn {

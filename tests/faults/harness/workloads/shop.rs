@@ -1,11 +1,12 @@
 //! A shop: customers pay with holds. The shop ships in parts and captures the money, cancels, gives money back, or lets a hold end by
 //! itself. Transactions of 2 to 20 postings do all of this together, in several ledgers, and are now and then refunded as a whole.
+//! All clients also spend from two cards whose credit limits change, and sweep accounts.
 
 use quorate_checkers::history::Level;
 use quorate_checkers::history::books::{
-    DEBITS_LIMITED, Item, Kind, NewAccount, NewLedger, STEPS, What, Write,
+    CreditLimit, DEBITS_LIMITED, Item, Kind, NewAccount, NewLedger, SET_CREDIT, STEPS, What, Write,
 };
-use quorate_checkers::statistics::{again, refused};
+use quorate_checkers::statistics::{SWEPT, again, refused};
 use quorate_test_support::random::Random;
 
 use crate::applied::BOOKS;
@@ -18,6 +19,10 @@ use crate::world::World;
 const LEDGERS: [&str; 3] = ["money", "points", "vouchers"];
 /// Accounts of each ledger. The first one pays money out that the others have, and may owe it.
 const ACCOUNTS: usize = 8;
+/// Accounts with a credit limit, in the first ledger. They are few, so that clients race for them.
+const CARDS: [&str; 2] = ["card-1", "card-2"];
+/// The first and highest credit limit of a card.
+const CREDIT_MAX: u64 = 300;
 /// Refusals that a run must have met.
 const REFUSALS: [&str; 4] = [
     "hold_ended",
@@ -35,7 +40,7 @@ impl Workload for Shop {
     }
 
     fn says(&self) -> &'static str {
-        "holds that are captured in parts, voided, refunded or end by themselves, and transactions in several ledgers"
+        "holds that are captured in parts, voided, refunded or end by themselves, credit limits, sweeps, and transactions in several ledgers"
     }
 
     fn resent(&self) -> u64 {
@@ -53,6 +58,7 @@ impl Workload for Shop {
             .chain(refusals)
             .chain(looks)
             .chain(sent_again)
+            .chain([SET_CREDIT, SWEPT].map(str::to_owned))
             .collect()
     }
 
@@ -66,13 +72,15 @@ impl Workload for Shop {
         }
         let known = world.known();
         let name = format!("{BOOKS}{}", world.value());
-        if let Some(what) = missing(&known) {
+        if let Some(what) =
+            missing(&known).or_else(|| random.percent(4).then(|| new_credit_limit(random)))
+        {
             let under = Some(name.clone());
             return named(name, Write { under, what });
         }
         let under = ledger::key(&name, random);
         let id = ledger::id(&name, under.is_some(), 0);
-        let mut items = match random.below(100) {
+        let mut items = match random.below(125) {
             0..12 => vec![pay(random)],
             12..38 => vec![hold(random)],
             38..72 => vec![step(&known, random)],
@@ -80,7 +88,9 @@ impl Workload for Shop {
                 let count = random.between(2, 20);
                 (0..count).map(|_| posting(&known, random)).collect()
             }
-            _ => refund_all(&known, random),
+            90..100 => refund_all(&known, random),
+            100..118 => vec![use_card(random)],
+            _ => vec![sweep(random)],
         };
         let last = items.len() - 1;
         for (at, item) in items.iter_mut().enumerate() {
@@ -105,15 +115,24 @@ fn missing(known: &Known) -> Option<What> {
             scale: 2,
         }));
     }
-    let mut all = LEDGERS.iter().flat_map(|ledger| {
+    let all = LEDGERS.iter().flat_map(|ledger| {
         (0..ACCOUNTS).map(|number| NewAccount {
             id: account(ledger, number),
             ledger: (*ledger).to_owned(),
             code: 1,
             limits: if number == 0 { 0 } else { DEBITS_LIMITED },
+            credit_limit: None,
         })
     });
-    all.find(|new| !known.accounts.contains(new))
+    let cards = CARDS.map(|id| NewAccount {
+        id: id.to_owned(),
+        ledger: LEDGERS[0].to_owned(),
+        code: 1,
+        limits: DEBITS_LIMITED,
+        credit_limit: Some(CreditLimit(CREDIT_MAX.into())),
+    });
+    all.chain(cards)
+        .find(|new| !known.accounts.contains(new))
         .map(What::Account)
 }
 
@@ -152,6 +171,45 @@ fn hold(random: &mut Random) -> Item {
         kind: Some(Kind::Hold),
         expires_in: millis.map(|millis| format!("{millis}ms")),
         ..transfer(false, random, 40)
+    }
+}
+
+/// A new credit limit for a card, which is often below its debt.
+fn new_credit_limit(random: &mut Random) -> What {
+    What::Credit {
+        id: (*random.pick(&CARDS)).to_owned(),
+        credit_limit: CreditLimit(random.between(0, CREDIT_MAX).into()),
+    }
+}
+
+/// A payment, a hold or a repayment of a card. Cards spend more than they get, so they stay close
+/// to their limits.
+fn use_card(random: &mut Random) -> Item {
+    let (card, bank) = ((*random.pick(&CARDS)).to_owned(), account(LEDGERS[0], 0));
+    let (from, to, item) = match random.below(4) {
+        0 => (bank, card, Item::default()),
+        1 => (card, bank, hold(random)),
+        _ => (card, bank, Item::default()),
+    };
+    Item {
+        from,
+        to,
+        amount: random.between(1, CREDIT_MAX / 2).into(),
+        ..item
+    }
+}
+
+/// A transfer or a hold of all that is available. Half of them have a maximum.
+fn sweep(random: &mut Random) -> Item {
+    let item = match random.below(5) {
+        0 => use_card(random),
+        1 => hold(random),
+        _ => transfer(false, random, 200),
+    };
+    Item {
+        sweep: true,
+        amount: if random.percent(50) { item.amount } else { 0 },
+        ..item
     }
 }
 
@@ -205,6 +263,9 @@ fn step(known: &Known, random: &mut Random) -> Item {
 
 /// Draws a posting. Most are valid, because one refusal fails the whole transaction.
 fn posting(known: &Known, random: &mut Random) -> Item {
+    if random.percent(1) {
+        return sweep(random);
+    }
     match random.below(20) {
         0..12 => transfer(true, random, 20),
         12..17 => transfer(false, random, 5),

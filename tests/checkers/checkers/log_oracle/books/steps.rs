@@ -20,20 +20,20 @@ pub(super) struct Effect {
 }
 
 impl Books {
-    /// The effect of a transfer, or why its step is refused.
-    pub(super) fn effect(&self, item: &Item) -> Result<Effect, Fate> {
+    /// The effect of a transfer with this `amount`, or why its step is refused.
+    pub(super) fn effect(&self, item: &Item, amount: u128) -> Result<Effect, Fate> {
         let plain = Effect {
-            amount: item.amount,
+            amount,
             ..Effect::default()
         };
         let Some(of) = &item.of else {
             return Ok(match item.kind {
                 Some(Kind::Hold) => Effect {
-                    held: item.amount,
+                    held: amount,
                     ..plain
                 },
                 _ => Effect {
-                    moved: item.amount,
+                    moved: amount,
                     ..plain
                 },
             });
@@ -57,7 +57,7 @@ impl Books {
             return Err(refuse("hold_ended", how.to_owned()));
         }
         let left = earlier.left;
-        let amount = match item.amount {
+        let amount = match amount {
             0 => left,
             amount => amount,
         };
