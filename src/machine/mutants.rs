@@ -101,8 +101,6 @@ mutants! {
     LateCapture "late-capture" "A hold is open for two seconds after its end."
     VoidKeepsMoney "void-keeps-money" "A void ends a hold and does not release its money."
     RefundBeyondPayment "refund-beyond-payment" "More is refunded than was paid."
-    OldCreditLimit "old-credit-limit" "An account still uses its first credit limit after the limit was lowered."
-    SweepTakesHeld "sweep-takes-held" "A transfer of all that is available also takes held money."
     OldPairFound "old-pair-found" "A search finds an account by metadata that was changed since."
     ClosedAccountPays "closed-account-pays" "A closed account is debited."
     PastOffByOne "past-off-by-one" "A past balance includes the entry after its moment."
@@ -118,6 +116,8 @@ mutants! {
     CutWithOldMember "cut-with-old-member" "The journal is cut although an old node is a member."
     RevisionShared "revision-shared" "The writes of one log entry get the same revision."
     LeaseEndsEarly "lease-ends-early" "A lease ends after half of its time to live."
+    OldCreditLimit "old-credit-limit" "An account still uses its first credit limit after the limit was lowered."
+    SweepTakesHeld "sweep-takes-held" "A transfer of all that is available also takes held money."
 }
 
 /// Places in the code where a test can make the process end or sleep. They lie between the steps that make data
