@@ -31,5 +31,5 @@ if ! wait_until 60 is_ready || ! kill -0 "$cluster" 2>/dev/null; then
   cat "$log" >&2
   die "the cluster does not start"
 fi
-"$(playwright)/bin/python" "$ROOT/tests/browser/console.py" "$chromium" "http://127.0.0.1:$PORT" "$TARGET/browser" ||
+"$(playwright)/bin/python" -B "$ROOT/tests/browser/console.py" "$chromium" "http://127.0.0.1:$PORT" "$TARGET/browser" ||
   die "the console fails; the screenshots are in $TARGET/browser"

@@ -10,6 +10,7 @@
 //! | `clients.js`, `faults.js` | the clients of the playground; the faults of the laboratory |
 //! | `signal.js` | lets the pages follow this data |
 //! | `parts.js`, `chart.js` | elements that several pages use |
+//! | `ledger/` | balances, accounts and payments; `page.js` chooses among them |
 //! | `docs.js` | the description of the API |
 //! | `vendor/` | libraries of other authors, unchanged, with their licenses |
 //! | the others | one page each |
@@ -57,7 +58,15 @@ const FILES: &[File] = files! {
     "faults.js" SCRIPT,
     "keys.js" SCRIPT,
     "laboratory.js" SCRIPT,
-    "ledger.js" SCRIPT,
+    "ledger/account.js" SCRIPT,
+    "ledger/balances.js" SCRIPT,
+    "ledger/elements.js" SCRIPT,
+    "ledger/forms.js" SCRIPT,
+    "ledger/home.js" SCRIPT,
+    "ledger/page.js" SCRIPT,
+    "ledger/payment.js" SCRIPT,
+    "ledger/payments.js" SCRIPT,
+    "ledger/requests.js" SCRIPT,
     "masters.js" SCRIPT,
     "overview.js" SCRIPT,
     "parts.js" SCRIPT,

@@ -1,6 +1,7 @@
 // Requests to the nodes of the cluster.
 
 const TOKEN = 'quorate-token';
+const PREFIX = 'quorate-prefix';
 
 /** The address of the node that served this page, without a slash at the end. A proxy can serve the node under a path. */
 const HOME = new URL('.', location.href).href.replace(/\/$/, '');
@@ -30,7 +31,13 @@ export const needsToken = (failure) => failure?.status === 401 && failure.code =
  */
 export const token = {
   get: () => sessionStorage.getItem(TOKEN) || '',
-  set: (text) => sessionStorage.setItem(TOKEN, text.replace(/[^\x21-\x7e]/g, '')),
+  set: (text) => {
+    sessionStorage.setItem(TOKEN, text.replace(/[^\x21-\x7e]/g, ''));
+    sessionStorage.removeItem(PREFIX);
+  },
+  /** The prefix of the accounts that the token permits, as the user has entered it. */
+  prefix: () => sessionStorage.getItem(PREFIX) || '',
+  setPrefix: (text) => sessionStorage.setItem(PREFIX, text),
 };
 
 /**

@@ -3,30 +3,30 @@
 import { html, render, useEffect, useState } from './vendor/preact.js';
 import { needsToken, token } from './api.js';
 import { areRunning, found, stop, useClients } from './clients.js';
-import { Action, Field, duration } from './parts.js';
+import { Action, Field, Header, Loading, Problem, Tabs, duration } from './parts.js';
 import { OLD_MS, reachable, restart, seen, select, start, useSeen } from './watch.js';
 import { Conflicts } from './conflicts.js';
 import * as faults from './faults.js';
 import { Keys } from './keys.js';
 import { Banner, Laboratory } from './laboratory.js';
-import { Ledger } from './ledger.js';
+import { Ledger } from './ledger/page.js';
 import { Overview } from './overview.js';
 import { Playground } from './playground.js';
 
 const PAGES = [
-  ['overview', 'Overview', Overview],
-  ['playground', 'Playground', Playground],
-  ['ledger', 'Ledger', Ledger],
-  ['keys', 'Keys', Keys],
+  { href: '#ledger', label: 'Ledger', Page: Ledger },
+  { href: '#keys', label: 'Keys', Page: Keys },
+  { href: '#overview', label: 'Cluster', Page: Overview },
 ];
 
-/** Pages that exist only in `quorate dev`. */
-const EXPERIMENTAL = [
-  ['laboratory', 'Laboratory', Laboratory],
-  ['conflicts', 'Conflicts', Conflicts],
+/** The pages that share the entry "Laboratory". Faults exist only in `quorate dev`. */
+const EXPERIMENTS = [
+  { href: '#laboratory', label: 'Experiments', Page: Laboratory, needsFaults: true },
+  { href: '#playground', label: 'Playground', Page: Playground },
+  { href: '#conflicts', label: 'Conflicts', Page: Conflicts, needsFaults: true },
 ];
 
-const chosen = () => location.hash.slice(1).split('?')[0] || PAGES[0][0];
+const chosen = () => location.hash.split('?')[0];
 
 /** Renders the calling component several times a second, because ages grow without new data. */
 function useClock() {
@@ -71,7 +71,7 @@ function Token() {
     token.set(text);
     return restart();
   };
-  return html`<main><h1>Token</h1><p>This cluster requires a token. <code>quorate token create</code> creates one. The browser keeps it until
+  return html`<main class="card login"><h1>Token</h1><p>This cluster requires a token. <code>quorate token create</code> creates one. The browser keeps it until
     you close this tab.</p>
     <${Action} class="bar" label="Continue" send=${save}><${Field} label="Token" name="text" type="password" required /><//>
     ${token.get() && html`<p class="problem" role="alert">${seen.failure.message}</p>`}</main>`;
@@ -95,20 +95,27 @@ function App() {
     return () => removeEventListener('hashchange', show);
   }, []);
   if (needsToken(seen.failure)) return html`<${Token} />`;
-  if (!seen.cluster) return html`<main><p role="status">${seen.failure ? `No data: ${seen.failure.message}` : 'Loading…'}</p></main>`;
-  const pages = faults.laboratory.faults ? [...PAGES, ...EXPERIMENTAL] : PAGES;
-  const [, title, Page] = pages.find(([name]) => name === page) ?? PAGES[0];
-  document.title = `${title} – Quorate`;
-  return html`<header>
-      <a class="name" href="#overview">Quorate</a>
-      <nav aria-label="Pages">${pages.map(([name, label]) => html`<a href=${`#${name}`} aria-current=${label === title ? 'page' : null}>${label}</a>`)}
-        <a href="docs">API</a></nav>
-      <${Source} />
-    </header>
-    <${Banner} />${title !== 'Playground' && html`<${Running} />`}<main><${Page} key=${title} /></main>
+  if (!seen.cluster) return html`<main><${seen.failure ? Problem : Loading} failure=${seen.failure} /></main>`;
+  const hasFaults = 'laboratory' in document.documentElement.dataset;
+  const experiments = EXPERIMENTS.filter(({ needsFaults }) => hasFaults || !needsFaults);
+  const current = [...PAGES, ...experiments].find(({ href }) => href === page) ?? PAGES[0];
+  const marked = (entries) => entries.map((entry) => ({ ...entry, isCurrent: entry === current }));
+  const isExperiment = experiments.includes(current);
+  const menu = [
+    ...marked(PAGES),
+    { href: experiments[0].href, label: 'Laboratory', isCurrent: isExperiment },
+    { href: 'docs', label: 'API' },
+  ];
+  const Page = current.needsFaults && !faults.laboratory.faults ? Loading : current.Page;
+  document.title = `${current.label} – Quorate`;
+  return html`<${Header} home="#ledger" menu=${menu}><${Source} /><//>
+    <${Banner} />${Page !== Playground && html`<${Running} />`}
+    <main>${isExperiment && html`<h1>Laboratory</h1><${Tabs} label="Parts of the laboratory" tabs=${marked(experiments)} />`}
+      <${Page} key=${current.href} /></main>
     <footer><a href="console/vendor/licenses.txt">Licenses</a>
       ${token.get() && html` <button type="button" onClick=${forget}>Use another token</button>`}</footer>`;
 }
 
+document.body.replaceChildren();
 render(html`<${App} />`, document.body);
 start(faults.look);

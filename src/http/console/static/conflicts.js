@@ -2,7 +2,7 @@
 
 import { html, useRef, useState } from './vendor/preact.js';
 import { json } from './api.js';
-import { Act, Problem, money } from './parts.js';
+import { Act, Empty, money } from './parts.js';
 import { simulate } from './masters.js';
 import { members, urlOf, useSeen } from './watch.js';
 
@@ -99,7 +99,7 @@ export function Conflicts() {
   const { payments } = state;
   const other = simulate({ nodes, start: START, payments, delay });
   const amounts = (isPaid) => payments.filter(isPaid).map(({ amount }) => amount);
-  return html`<h1>Conflicts</h1>
+  return html`
     <p>A wallet contains ${money(`${START}`, SCALE)} USD. A client on each node pays two shops from it at the same time. The same payments then run in a
       simulation of replication between several masters: there, every node accepts writes by itself, and the last writer wins.</p>
     <div class="bar"><${Act} act=${start} main id="spend">Start<//>
@@ -109,7 +109,8 @@ export function Conflicts() {
       <${Totals} id="quorate" title="Quorate" balances=${state.balances} spent=${amounts((payment) => payment.result === 'paid')} />
       <${Totals} id="masters" title="Several masters, last writer wins (simulated)" balances=${other.balances} spent=${amounts((_, number) => other.accepted[number])} />
     </div>`}
-    ${payments.length > 0 && html`<div class="scroll"><table id="payments">
+    ${payments.length === 0 && html`<div class="card"><${Empty} title="No payments yet">Press "Start" to compare the two systems.<//></div>`}
+    ${payments.length > 0 && html`<div class="scroll card"><table id="payments">
       <thead><tr><th class="number">Time</th><th>Node</th><th class="number">Amount</th><th>Quorate</th><th>Several masters</th></tr></thead>
       <tbody>${payments.map((payment, number) => html`<tr><td class="number">${Math.round(payment.at)} ms</td><td>${payment.node}</td>
         <td class="number">${money(`${payment.amount}`, SCALE)}</td><td>${payment.result}</td><td>${other.accepted[number] ? 'paid' : 'refused'}</td></tr>`)}</tbody>

@@ -1,10 +1,31 @@
 // The description of the API, from /openapi.json.
 
 import { html, render, useState } from './vendor/preact.js';
-import { curl } from './api.js';
-import { Command } from './parts.js';
+import { curl, json } from './api.js';
+import { Command, Empty, Header, Problem } from './parts.js';
 
-const METHODS = ['get', 'put', 'post', 'delete'];
+const METHODS = ['get', 'put', 'post', 'patch', 'delete'];
+
+/** The headings of the tags, in the order of the page. Other tags follow. */
+const TOPICS = {
+  transfers: 'Transfers', accounts: 'Accounts', ledgers: 'Ledgers', kv: 'Keys', idempotency: 'Idempotency keys',
+  tokens: 'Tokens', cluster: 'Cluster', node: 'Node', faults: 'Faults',
+};
+
+/** Pages for browsers, which no program requests. */
+const PAGES = ['/', '/console', '/console/{file}', '/docs'];
+
+const MENU = [
+  { label: 'Console', href: 'console' },
+  { label: 'API', href: 'docs', isCurrent: true },
+  { label: 'Errors', href: 'errors' },
+  { label: 'openapi.json', href: 'openapi.json' },
+];
+
+const FIRST_REQUEST = {
+  headers: { 'Content-Type': 'application/json' },
+  body: '{"id": "order-1", "debit_account": "alice", "credit_account": "shop", "amount": "12.50"}',
+};
 
 let api;
 
@@ -84,23 +105,39 @@ function Operation({ method, path, operation }) {
 
 function Docs() {
   const [text, setText] = useState('');
-  const all = Object.entries(api.paths).flatMap(([path, item]) => METHODS.filter((method) => item[method])
+  const all = Object.entries(api.paths).filter(([path]) => !PAGES.includes(path)).flatMap(([path, item]) => METHODS.filter((method) => item[method])
     .map((method) => ({ method, path, operation: item[method] })));
   const words = text.toLowerCase().split(' ');
   const shown = all.filter(({ method, path, operation }) => {
     const content = [method, path, operation.summary, operation.description].join(' ').toLowerCase();
     return words.every((word) => content.includes(word));
   });
-  const groups = Map.groupBy?.(shown, ({ operation }) => operation.tags?.[0] ?? 'other') ?? new Map([['all', shown]]);
-  return html`<header><a class="name" href="console">Quorate</a><nav aria-label="Pages"><a href="console">Console</a>
-      <a href="docs" aria-current="page">API</a><a href="errors">Errors</a><a href="openapi.json">openapi.json</a></nav></header>
-    <main class="docs"><h1>${api.info.title} API</h1><p>${prose(api.info.description)}</p>
+  const tagOf = ({ operation }) => operation.tags?.[0] ?? 'other';
+  const topic = (tag) => {
+    const rows = shown.filter((row) => tagOf(row) === tag);
+    return rows.length > 0 && html`<section class="card" key=${tag}><h2>${TOPICS[tag] ?? tag}</h2>
+      ${rows.map((row) => html`<${Operation} key=${row.operation.operationId} ...${row} />`)}</section>`;
+  };
+  return html`<${Header} home="console" menu=${MENU} />
+    <main class="docs"><h1>${api.info.title} API</h1>
+      <p>Send JSON to any node. This request moves 12.50 between two accounts, and is safe to repeat:</p>
+      <${Command} text=${curl('', 'POST', '/v1/transfers', FIRST_REQUEST)} />
+      <details><summary>Rules for all requests</summary>
+        <ul>${api.info.description.split(/(?<=\.) (?=[A-Z])/).map((rule) => html`<li>${prose(rule)}</li>`)}</ul></details>
       <div class="bar"><label>Search <input type="search" onInput=${(event) => setText(event.target.value)} /></label>
         <span role="status">${shown.length} of ${all.length} requests</span></div>
-      ${[...groups].map(([name, rows]) => html`<h2>${name}</h2>${rows.map((row) => html`<${Operation} key=${row.operation.operationId} ...${row} />`)}`)}
+      ${[...new Set([...Object.keys(TOPICS), ...all.map(tagOf)])].map(topic)}
+      ${!shown.length && html`<${Empty} title="No request matches">Try fewer words, such as "refund".<//>`}
     </main>`;
 }
 
-api = await (await fetch('openapi.json')).json();
-render(html`<${Docs} />`, document.body);
+let page;
+try {
+  api = await json('', 'GET', '/openapi.json');
+  page = html`<${Docs} />`;
+} catch (failure) {
+  page = html`<main><${Problem} failure=${failure} /></main>`;
+}
+document.body.replaceChildren();
+render(page, document.body);
 document.getElementById(location.hash.slice(1))?.scrollIntoView();

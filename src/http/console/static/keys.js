@@ -2,7 +2,7 @@
 
 import { html, useEffect, useState } from './vendor/preact.js';
 import { ask, json, keyPath } from './api.js';
-import { Act, Action, Field, Problem, Request, query, useData, useList } from './parts.js';
+import { Act, Action, Dialog, Empty, Field, Pending, Problem, Refresh, Request, query, useData, useList } from './parts.js';
 import { here } from './watch.js';
 
 const LIMIT = 50;
@@ -16,10 +16,13 @@ const CHANGES = 10;
 
 const preview = (record) => record.encoding === 'utf8' ? record.value.slice(0, PREVIEW) : html`<i>not text</i>`;
 
+/** Lets a long key break after its separators, and not inside a word. */
+const breakable = (key) => key.split(/(?<=[/:._])/).map((part) => html`${part}<wbr />`);
+
 const Changes = ({ id, events }) => html`<div class="scroll"><table id=${id}>
   <thead><tr><th class="number">Log index</th><th>Key</th><th>Value</th></tr></thead>
   <tbody>${events.map(({ id, event, data }) => html`<tr key=${id}>
-    <td class="number">${id.split('.')[0]}</td><th scope="row">${data.key}</th>
+    <td class="number">${id.split('.')[0]}</td><th scope="row">${breakable(data.key)}</th>
     <td class="value-cell">${event === 'put' ? preview(data) : html`<i>removed</i>`}</td>
   </tr>`)}</tbody>
 </table></div>`;
@@ -74,7 +77,7 @@ function Editor({ name, turn, done }) {
     const lease = id && await json(here(), 'GET', `/v1/leases/${id}`).catch(() => ({ id }));
     return { lease, tag: headers.get('etag'), version: headers.get('kv-version'), text, end, isText, length: bytes.length };
   }, [turn]);
-  if (!data) return html`<${Problem} failure=${failure} />`;
+  if (!data) return html`<${Pending} of=${{ failure }} />`;
   const condition = { 'If-Match': data.tag };
   const save = async ({ value }) => {
     await ask(here(), 'PUT', keyPath(name) + (data.lease ? `?lease=${data.lease.id}` : ''), { headers: condition, body: withLineEnd(value, data.end) });
@@ -85,7 +88,7 @@ function Editor({ name, turn, done }) {
     done('');
   };
   const removal = html`<${Act} act=${remove}>Delete<//>`;
-  return html`<section id="editor"><h2>${name}</h2><${Problem} failure=${failure} />
+  return html`<section id="editor" class="card"><h2>${breakable(name)}</h2><${Problem} failure=${failure} />
     <p class="quiet">Version ${data.version}, ${data.length} bytes${data.lease?.ttl && `, ${data.lease.left} left of a time to live of ${data.lease.ttl}`}</p>
     ${data.isText ? html`<${Action} label="Save" send=${save} key=${data.tag}>
       <label class="wide">Value<textarea name="value" rows="6" spellcheck=${false} defaultValue=${data.text}></textarea></label>
@@ -109,30 +112,29 @@ export function Keys() {
     setName(key);
     refresh();
   };
-  const create = async ({ key, value, ttl }, form) => {
+  const create = async ({ key, value, ttl }) => {
     await ask(here(), 'PUT', keyPath(key) + (ttl && `?${query({ ttl })}`), { headers: { 'If-None-Match': '*' }, body: withLineEnd(value, '\n') });
-    form.reset();
     done(key);
   };
-  return html`<div class="bar"><h1>Keys</h1><button type="button" onClick=${refresh}>Refresh</button></div>
-    <details><summary>New key</summary><${Action} id="new-key" label="Create" send=${create}>
+  return html`<div class="title"><h1>Keys</h1><${Refresh} source=${source} refresh=${refresh} />
+    <div class="actions"><${Dialog} main title="New key" label="Create" send=${create}>
       <${Field} label="Key" name="key" required />
       <${Field} label="Time to live" name="ttl" placeholder="such as 30s; empty for none" />
       <label class="wide">Value<textarea name="value" rows="3" spellcheck=${false}></textarea></label>
-    <//></details>
-    <div class="bar"><${Field} label="Keys that begin with" value=${prefix} onInput=${(event) => setPrefix(event.target.value)} />
-      <span class="quiet">${source}</span></div>
-    <${Problem} failure=${failure} />
+    <//></div></div>
+    <section class="card"><div class="bar">
+      <${Field} label="Keys that begin with" value=${prefix} onInput=${(event) => setPrefix(event.target.value)} /></div>
+    <${Pending} of=${{ source, failure }} />
     ${failure?.code === 'forbidden' && html`<p>If the token permits only keys that begin with a certain text, enter that text above.</p>`}
-    <div class="scroll"><table id="keys">
+    <div class="scroll"><table id="keys" class="flow">
       <thead><tr><th>Key</th><th>Value</th><th class="number">Version</th><th>Expires</th></tr></thead>
       <tbody>${rows?.map((row) => html`<tr key=${row.key} class=${row.key === name ? 'chosen' : ''}>
-        <th scope="row"><button type="button" class="link" aria-expanded=${row.key === name} onClick=${() => setName(row.key)}>${row.key}</button></th>
+        <th scope="row"><button type="button" class="link" aria-expanded=${row.key === name} onClick=${() => setName(row.key)}>${breakable(row.key)}</button></th>
         <td class="value-cell">${preview(row)}</td>
-        <td class="number">${row.version}</td><td>${row.lease && 'with its lease'}</td>
+        <td class="number" data-label="version ">${row.version}</td><td data-label="expires ">${row.lease && 'with its lease'}</td>
       </tr>`)}</tbody>
     </table></div>
-    ${rows?.length === 0 && html`<p class="quiet">No keys.</p>`}${more}
+    ${rows?.length === 0 && html`<${Empty} title=${prefix ? 'No key matches' : 'No keys yet'}>Create one with "New key".<//>`}${more}</section>
     ${name && html`<${Editor} name=${name} turn=${turn} done=${done} key=${name} />`}
-    ${events.length > 0 && html`<section><h2>Live changes</h2><${Changes} id="changes" events=${events} /></section>`}`;
+    ${events.length > 0 && html`<section class="card"><h2>Live changes</h2><${Changes} id="changes" events=${events} /></section>`}`;
 }

@@ -108,7 +108,7 @@ function Experiment({ experiment }) {
     if (settings.reader && page === 'overview') select(settings.reader);
     location.hash = page;
   };
-  return html`<li><div><b>${topic}</b><br />${about}</div><${Act} act=${start}>Try it<//></li>`;
+  return html`<li><div><b>${topic}</b><br /><span class="quiet">${about}</span></div><${Act} act=${start}>Try it<//></li>`;
 }
 
 function Links() {
@@ -116,7 +116,7 @@ function Links() {
   const set = (link) => change({ link }).then(() => setFailure(null), setFailure);
   return html`<p>If the delay in each direction exceeds about 35 ms, two nodes no longer connect to each other, and the delay acts like a cut. Real
       clusters over long distances need a longer <code>heartbeat</code>.</p>
-    <${Problem} failure=${failure} /><div class="scroll"><table id="links" class="flow">
+    <${Problem} failure=${failure} /><div class="scroll card"><table id="links" class="flow">
     <thead><tr><th>Between</th><th>Delay in each direction</th><th>Cut</th><th></th></tr></thead>
     <tbody>${laboratory.faults.links.map((link) => {
       const name = link.nodes.join(' and ');
@@ -132,7 +132,7 @@ function Links() {
 }
 
 function Nodes() {
-  return html`<div class="scroll"><table id="nodes" class="flow">
+  return html`<div class="scroll card"><table id="nodes" class="flow">
     <thead><tr><th>Node</th><th class="extra">Process</th><th>State</th><th></th></tr></thead>
     <tbody>${laboratory.faults.nodes.map(({ id, process, state }) => html`<tr key=${id} class=${state === 'running' ? '' : 'bad'}>
       <th scope="row">Node ${id}${id === leader() ? ' (leader)' : ''}</th><td class="extra">${process ?? '–'}</td><td>${state}</td>
@@ -146,9 +146,9 @@ function Nodes() {
 
 export function Laboratory() {
   useSeen();
-  return html`<h1>Laboratory</h1>
+  return html`
     <p>Experiments cause real faults in this cluster on your machine. <code>${'/v1/faults'}</code> does the same from a terminal.</p>
-    <ul class="experiments">${EXPERIMENTS.map((experiment) => html`<${Experiment} key=${experiment.topic} experiment=${experiment} />`)}</ul>
+    <ul class="experiments card">${EXPERIMENTS.map((experiment) => html`<${Experiment} key=${experiment.topic} experiment=${experiment} />`)}</ul>
     <h2>Connections</h2><${Links} /><h2>Nodes</h2><${Nodes} />`;
 }
 

@@ -1,4 +1,4 @@
-// The page "Overview": who leads, how far the other nodes are behind, and what is wrong.
+// The page "Cluster": who leads, how far the other nodes are behind, and what is wrong.
 
 import { html } from './vendor/preact.js';
 import { Chart } from './chart.js';
@@ -64,7 +64,7 @@ function Summary() {
     <div class=${`tile ${color}`}><b id="spare">${left}</b>${text}</div>
     ${seen.replication ? html`<div class="tile"><b>${answering} of ${members().length}</b>nodes answer the leader</div>`
       : html`<div class="tile"><b>${members().length}</b>members</div>`}
-    <div class="tile"><b>${seen.replication?.commit_index ?? seen.cluster.commit_index}</b>log entries on a majority</div>
+    <div class="tile"><b>${seen.points.transfers.at(-1)?.toFixed(0) ?? '–'}</b>transfers per second</div>
   </div>`;
 }
 
@@ -136,7 +136,7 @@ function Members() {
         onClick=${() => select(member.id)}>Show its data</button></td>
     </tr>`;
   });
-  return html`<div class="scroll"><table id="members">
+  return html`<div class="scroll card"><table id="members">
     <thead><tr><th>Node</th><th class="extra">Role</th><th>State</th><th class="number">Age of its data</th>
       <th class="number extra">Missing log entries</th><th class="number extra">Round trip</th><th class="extra">URL</th><th class="extra"></th></tr></thead>
     <tbody>${rows}</tbody>
@@ -149,18 +149,19 @@ export function Overview() {
   const ids = Object.keys(age);
   const found = alarms();
   const unknown = unknownAlarms();
-  return html`<h1>Overview</h1>
+  return html`<h1>Cluster</h1>
     <${Summary} />
     <section id="alarms" aria-live="polite" class=${found.length ? 'alarms' : 'quiet'}>
       ${found.length > 0 && html`<ul>${found.map((text) => html`<li key=${text}>${text}</li>`)}</ul>`}
       ${unknown || (!found.length && 'No alarms.')}
     </section>
-    <div class="columns">
+    <div class="columns card">
       <${Topology} />
       <div class="curves">
         <${Chart} title="Age of the data on each node in ms (replication lag)" unit=" ms" names=${ids.map((id) => `Node ${id}`)}
           rows=${[time, ...ids.map((id) => age[id])]} />
         <${Chart} title="Changes per second" names=${['Log entries', 'Transfers']} rows=${[time, entries, transfers]} />
+        <small>This browser measures while the console is open, and remembers five minutes.</small>
       </div>
     </div>
     <${Members} />

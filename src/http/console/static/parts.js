@@ -1,9 +1,12 @@
 // Elements that several pages use.
 
-import { html, useEffect, useState } from './vendor/preact.js';
+import { html, useEffect, useLayoutEffect, useRef, useState } from './vendor/preact.js';
 import { curl } from './api.js';
 import { signal } from './signal.js';
 import { useSeen } from './watch.js';
+
+/** A pause in typing of this length, in milliseconds, ends an input. */
+const SETTLE_MS = 250;
 
 const [moved, useMoves] = signal();
 addEventListener('hashchange', moved);
@@ -75,6 +78,58 @@ export const Request = ({ url, method = 'GET', path, ...options }) => html`<${Co
 /** An input with its label. */
 export const Field = ({ label, ...rest }) => html`<label>${label}<input autocomplete="off" spellcheck=${false} ...${rest} /></label>`;
 
+/** A checkbox with its label. `set` is told whether it is checked. */
+export const Check = ({ label, name, set }) => html`<label class="wide">
+  <input type="checkbox" name=${name} onChange=${(event) => set?.(event.target.checked)} />${label}</label>`;
+
+/** Takes the place of an empty list. `children` say what the user can do. */
+export const Empty = ({ title, children }) => html`<div class="empty"><b>${title}</b>${children}</div>`;
+
+export const Loading = () => html`<div class="loading" role="status">Loading…</div>`;
+
+/** Shows that a result of `useData` or `useList` has not arrived yet, or why it has failed. */
+export const Pending = ({ of: { source, failure } }) =>
+  (source || failure ? html`<${Problem} failure=${failure} />` : html`<${Loading} />`);
+
+export const Refresh = ({ source, refresh }) => html`
+  <button type="button" aria-label="Refresh" title="Refresh" onClick=${refresh}>↻</button>
+  <small class="extra">${source}</small>`;
+
+const links = (entries) => entries.map(({ label, href, isCurrent }) => html`
+  <a href=${href} aria-current=${isCurrent ? 'page' : null}>${label}</a>`);
+
+export const Tabs = ({ label, tabs, children }) => html`
+  <div class="tabs"><nav aria-label=${label}>${links(tabs)}</nav>${children}</div>`;
+
+/** The first line of every page. On a phone, a button opens the menu. */
+export function Header({ home, menu, children }) {
+  const [isOpen, setOpen] = useState(false);
+  return html`<header onKeyDown=${(event) => event.key === 'Escape' && setOpen(false)}>
+    <button type="button" class="menu" aria-label="Menu" aria-expanded=${isOpen} onClick=${() => setOpen(!isOpen)}>☰</button>
+    <a class="name" href=${home}>Quorate</a>
+    <nav aria-label="Pages" class=${isOpen ? 'open' : ''} onClick=${() => setOpen(false)}>${links(menu)}</nav>
+    ${children}<${Progress} /></header>`;
+}
+
+/** Returns `value` once it has stopped changing, so that not every keystroke causes a request. */
+export function useSettled(value) {
+  const [settled, setSettled] = useState(value);
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(value), SETTLE_MS);
+    return () => clearTimeout(timer);
+  }, [value]);
+  return settled;
+}
+
+/** The requests for which the page waits. */
+const loads = new Set();
+const [loadsChanged, useLoads] = signal();
+
+function Progress() {
+  useLoads();
+  return loads.size > 0 && html`<div class="progress" role="progressbar" aria-label="Loading"></div>`;
+}
+
 /**
  * Loads data from the selected node, and again after another node was selected or one of the `inputs` has changed. Old data remains until
  * new data arrives. Returns the data, its source in words, and the failure of the last attempt.
@@ -83,17 +138,23 @@ export function useData(load, inputs) {
   const { node } = useSeen();
   const [state, setState] = useState({ data: null, source: null, failure: null });
   useEffect(() => {
-    let isCurrent = true;
-    const set = (change) => isCurrent && setState((old) => ({ ...old, ...change }));
+    const request = load();
+    const end = () => {
+      loads.delete(request);
+      loadsChanged();
+    };
+    const set = (change) => loads.has(request) && setState((old) => ({ ...old, ...change }));
     const source = () => `From node ${node} at ${clock(new Date())}`;
-    load().then((data) => set({ data, source: source(), failure: null }), (failure) => set({ failure }));
-    return () => { isCurrent = false; };
+    loads.add(request);
+    loadsChanged();
+    request.then((data) => set({ data, source: source(), failure: null }), (failure) => set({ failure })).then(end);
+    return end;
   }, [node, ...inputs]);
   return state;
 }
 
-/** A form that sends one request at a time and shows why it failed. */
-export function Action({ label, send, children, ...rest }) {
+/** A form that sends one request at a time and shows why it failed. With `cancel`, it has a second button. */
+export function Action({ label, send, cancel, children, ...rest }) {
   const [state, setState] = useState({ busy: false, failure: null });
   const submit = async (event) => {
     event.preventDefault();
@@ -107,8 +168,26 @@ export function Action({ label, send, children, ...rest }) {
     }
   };
   return html`<form onSubmit=${submit} ...${rest}>
-    ${children}<button disabled=${state.busy}>${label}</button><${Problem} failure=${state.failure} />
+    ${children}${cancel && html`<button type="button" disabled=${state.busy} onClick=${cancel}>Cancel</button>`}
+    <button type="submit" disabled=${state.busy} aria-busy=${state.busy}>${label}</button><${Problem} failure=${state.failure} />
   </form>`;
+}
+
+/** A button that opens a form above the page. The form closes when `send` has succeeded. */
+export function Dialog({ title, label = title, main, send, children }) {
+  const [isOpen, setOpen] = useState(false);
+  const dialog = useRef(null);
+  useLayoutEffect(() => dialog.current?.showModal(), [isOpen]);
+  const close = () => dialog.current?.close();
+  const submit = async (values) => {
+    await send(values);
+    close();
+  };
+  // The outcome of a request must not vanish with its form.
+  const stayIfBusy = (event) => dialog.current.querySelector('[aria-busy=true]') && event.preventDefault();
+  return html`<button type="button" class=${main ? 'main' : ''} aria-haspopup="dialog" onClick=${() => setOpen(true)}>${title}</button>
+    ${isOpen && html`<dialog ref=${dialog} aria-label=${title} onCancel=${stayIfBusy} onClose=${() => setOpen(false)}>
+      <h2>${title}</h2><${Action} label=${label} send=${submit} cancel=${close}>${children}<//></dialog>`}`;
 }
 
 /** A button that starts something and shows why it failed. */
@@ -119,7 +198,8 @@ export function Act({ act, children, main, ...rest }) {
     const failure = await act().then(() => null, (why) => why);
     setState({ busy: false, failure });
   };
-  return html`<span class="act"><button type="button" class=${main ? 'main' : ''} disabled=${state.busy} onClick=${start} ...${rest}>${children}</button>
+  return html`<span class="act"><button type="button" class=${main ? 'main' : ''} disabled=${state.busy}
+    aria-busy=${state.busy} onClick=${start} ...${rest}>${children}</button>
     <${Problem} failure=${state.failure} /></span>`;
 }
 
@@ -133,5 +213,5 @@ export function useList(load, inputs) {
     const page = await load(cursor);
     setLater({ first, rows: [...rows, ...page.data], cursor: page.next_cursor });
   };
-  return { ...state, first, rows, more: cursor && html`<${Action} label="More" send=${next} />` };
+  return { ...state, first, rows, more: cursor && html`<${Action} class="more" label="More" send=${next} />` };
 }

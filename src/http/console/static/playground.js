@@ -51,7 +51,7 @@ export function Playground() {
   useClients();
   const number = (name) => (event) => set({ [name]: Number(event.target.value) });
   const nodes = reachable().map(({ id }) => html`<option value=${id}>node ${id}${id === seen.cluster.leader?.id ? ' (leader)' : ''}</option>`);
-  return html`<h1>Playground</h1>
+  return html`
     <p>A client increments the counter <code>${KEY}</code>. Other clients read it from one node, at each read level. A value is stale if a
       higher one was acknowledged before the read began.</p>
     <div class="bar">

@@ -10,6 +10,8 @@ const PATIENCE_MS = 2000;
 const OTHERS_MS = 5000;
 /** The number of points in the curves: five minutes. */
 const POINTS = 300;
+/** The name under which the browser keeps the curves between visits. */
+const CURVES = 'quorate-curves';
 /** Data of this age, in milliseconds, is shown as old. */
 export const OLD_MS = 3000;
 
@@ -157,6 +159,24 @@ function plot(id, counts) {
   seen.last = counts && { ...counts, id, now };
 }
 
+function saveCurves() {
+  if (seen.cluster) localStorage.setItem(CURVES, JSON.stringify({ cluster: seen.cluster.cluster_id, points: seen.points }));
+}
+
+/** Continues the curves of the last visit. An empty point marks the time between the visits. */
+function restoreCurves(cluster) {
+  const saved = JSON.parse(localStorage.getItem(CURVES));
+  if (saved?.cluster !== cluster.cluster_id) return;
+  const { time, entries, transfers, age } = saved.points;
+  const first = time.findIndex((second) => Date.now() - second * 1000 < POINTS * PAUSE_MS);
+  if (first < 0) return;
+  const values = [entries, transfers, ...Object.values(age)];
+  for (const row of [time, ...values]) row.splice(0, first);
+  for (const row of values) row.push(null);
+  time.push(time.at(-1));
+  seen.points = saved.points;
+}
+
 let turn = 0;
 
 /**
@@ -188,6 +208,7 @@ async function look() {
     if (!seen.home) {
       seen.home = seen.node = cluster.node;
       seen.urls = cluster.members.map((member) => member.client_url);
+      restoreCurves(cluster);
     }
     compare(seen.cluster, cluster);
     compareStates(replication);
@@ -219,7 +240,7 @@ export function restart() {
 /** Starts the regular requests. `also` is called after each of them. */
 export async function start(also) {
   // The last data can be old when the user returns to this page.
-  document.addEventListener('visibilitychange', () => document.hidden || look());
+  document.addEventListener('visibilitychange', () => (document.hidden ? saveCurves() : look()));
   for (;;) {
     // Nodes delay the answers to wrong tokens. They are asked again when the user has entered another token.
     if (!document.hidden && !needsToken(seen.failure)) {

@@ -1,0 +1,97 @@
+// The accounts of a ledger in groups, with their sums.
+
+import { html, useState } from '../vendor/preact.js';
+import { Empty, Field, Pending, Problem, clock, money, useData, useList, useSettled } from '../parts.js';
+import { Closed, Day, DayBasis, Export, Tile, change, dayAfter, link } from './elements.js';
+import { LIMIT, get, sumsOf } from './requests.js';
+
+/** The number of groups that get a tile. */
+const TILES = 3;
+
+const count = (accounts) => `${money(accounts, 0)} ${accounts === '1' ? 'account' : 'accounts'}`;
+
+/** The whole, and the groups with the highest balances. */
+function Totals({ sums, ledger, shown }) {
+  const isBalanced = sums.balance === '0';
+  const highest = [...sums.groups].sort((a, b) => b.balance - a.balance).slice(0, TILES);
+  const tile = ({ prefix, balance, accounts }) => html`<${Tile} units=${balance} ledger=${ledger}
+    label=${link({ ...shown, prefix }, prefix)}>${count(accounts)}<//>`;
+  return html`<div class="tiles" id="totals">
+    ${sums.prefix ? tile(sums) : html`<${Tile} label="Total moved" units=${sums.debits_posted} ledger=${ledger}>
+      <span class=${isBalanced ? 'good' : 'bad'}>The ledger ${isBalanced ? 'balances' : 'does not balance'}</span><//>`}
+    ${highest.map(tile)}</div>`;
+}
+
+function Table({ ledger, filter, groups, shown, turn, last }) {
+  const list = useList((cursor) => get('/v1/accounts', { ...filter, limit: LIMIT, cursor }), [turn]);
+  const [groupLimit, setGroupLimit] = useState(LIMIT);
+  const { rows, first, more } = list;
+  if (!rows) return html`<${Pending} of=${list} />`;
+  if (!rows.length && !more) {
+    return filter.prefix || filter.at
+      ? html`<${Empty} title="No account matches">Enter fewer letters of the id, or a later day.<//>`
+      : html`<${Empty} title="No accounts yet">Create two with "New account", such as bank and buyers:alice.<//>`;
+  }
+  const moved = (last?.postings ?? [last]).flatMap((row) => [row?.debit_account, row?.credit_account]);
+  const amount = (units) => units != null && money(units, ledger.scale);
+  const groupOf = ({ id }) => groups.find(({ prefix }) => id.startsWith(prefix));
+  const groupRow = ({ prefix, accounts, balance }) => html`<tr key=${`group ${prefix}`} class="group">
+    <th scope="row">${link({ ...shown, prefix }, prefix)} <small>${count(accounts)}</small></th>
+    <td class="extra"></td><td class="number">${amount(balance)}</td></tr>`;
+  const accountRow = (row, kind = '') => html`<tr key=${row.id} class=${`${kind} ${moved.includes(row.id) ? 'chosen' : ''}`}>
+    <th scope="row">${link({ ledger: ledger.id, account: row.id, until: !filter.by && shown.until }, row.id)}
+      ${' '}<small>${row.metadata?.name}</small><${Closed} when=${row.closed} /></th>
+    <td class="number extra quiet">${amount(row.available)}</td>
+    <td class="number">${row.normal_side === 'debit' && html`<small>debit </small>`}${amount(row.balance.balance)}</td></tr>`;
+  const nested = () => [
+    ...groups.flatMap((group) => [
+      groupRow(group),
+      ...rows.filter((row) => groupOf(row) === group).map((row) => accountRow(row, 'member')),
+    ]),
+    ...rows.filter((row) => !groupOf(row)).map((row) => accountRow(row)),
+  ];
+  // One group can fill many pages, so a long list names the groups before all accounts.
+  const groupsFirst = () => html`${groups.slice(0, groupLimit).map(groupRow)}
+    ${groups.length > groupLimit && html`<tr><td>
+      <button type="button" onClick=${() => setGroupLimit(groupLimit + LIMIT)}>More groups</button></td></tr>`}
+    ${groups.length > 0 && html`<tr><td class="quiet">Accounts by id</td><td class="extra"></td><td></td></tr>`}
+    ${rows.map((row) => accountRow(row))}`;
+  return html`<${Pending} of=${list} /><table id="accounts">
+    <thead><tr><th>Account</th><th class="number extra">${!filter.at && 'Available'}</th>
+      <th class="number">Balance in ${ledger.asset}</th></tr></thead>
+    <tbody>${first.has_more ? groupsFirst() : nested()}</tbody></table>${more}`;
+}
+
+/** `root` is the prefix that the token permits. `children` stand beside the accounts. */
+export function Balances({ ledger, root, shown, turn, last, children }) {
+  const prefix = useSettled(shown.prefix) || root;
+  const until = useSettled(shown.until);
+  const past = until ? { at: dayAfter(until), by: shown.by } : {};
+  // Further letters only narrow the groups, so typing asks for no new sums.
+  const group = prefix.slice(0, Math.max(prefix.lastIndexOf(':') + 1, root.length));
+  const summed = { prefix: group, ...past };
+  const subject = JSON.stringify(summed);
+  const load = async () => ({ ...await sumsOf(ledger.id, summed), subject });
+  const { data, failure } = useData(load, [subject, turn]);
+  const sums = !failure && data?.subject === subject ? data : null;
+  const groups = sums?.groups.filter((group) => group.prefix.startsWith(prefix)) ?? [];
+  const filter = { ledger: ledger.id, prefix, ...past };
+  return html`${sums && html`<${Totals} sums=${sums} ledger=${ledger} shown=${shown} />`}
+    ${!sums && !failure && html`<div class="tile waiting" role="status">Adding up the accounts…</div>`}
+    <${Problem} failure=${failure && { ...failure, message: `No sums: ${failure.message}` }} />
+    ${sums?.keptAt && html`<p class="quiet">These sums are from ${clock(sums.keptAt)}. "Refresh" adds up
+      ${' '}the ${count(sums.accounts)} again.</p>`}
+    ${sums?.final === false && html`<p class="quiet">Later transfers can still change the balances of ${until}.</p>`}
+    <div class="panels"><section class="card">
+      <div class="title"><h2>Accounts</h2>${shown.prefix && link({ ...shown, prefix: '' }, 'Show all')}
+        <div class="actions"><${Export} name=${`${ledger.id}-accounts`} path="/v1/accounts" values=${filter} />
+          <${Export} label="Export sums" name=${`${ledger.id}-sums`} path=${`/v1/ledgers/${ledger.id}/sums`}
+            values=${{ prefix, ...past, depth: groups.length ? 1 : 0 }} /></div></div>
+      <div class="bar">
+        <${Field} label="Id begins with" type="search" value=${shown.prefix ?? ''} placeholder=${root}
+          onInput=${change(shown, 'prefix')} />
+        <${Day} label="At the end of (UTC)" name="until" shown=${shown} />
+        ${shown.until && html`<${DayBasis} shown=${shown} />`}</div>
+      <${Table} key=${JSON.stringify(filter)} ...${{ ledger, filter, groups, shown, turn, last }} />
+    </section>${children}</div>`;
+}

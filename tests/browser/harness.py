@@ -1,0 +1,85 @@
+"""What the browser tests share: their arguments, requests to the cluster, and a tab."""
+
+import json
+import sys
+import urllib.request
+
+from playwright.sync_api import expect
+
+CHROMIUM, URL, FOLDER = sys.argv[1:4]
+# A text that would run as a script if a page did not escape it.
+SCRIPT = '<script>document.title = "broken"</script><img src=x onerror="document.title = \'broken\'">'
+
+
+def ask(method, path, body=None, url=URL):
+    """Sends a request to a node and returns the JSON of the answer."""
+    data = None if body is None else json.dumps(body).encode()
+    request = urllib.request.Request(url + path, data, {"Content-Type": "application/json"}, method=method)
+    with urllib.request.urlopen(request, timeout=10) as answer:
+        return json.loads(answer.read() or "null")
+
+
+class Tab:
+    """A browser tab that records everything that must not happen."""
+
+    def __init__(self, browser, **options):
+        self.faults = []
+        context = browser.new_context(**options)
+        self.page = context.new_page()
+        self.page.set_default_timeout(20_000)
+        self.page.on("pageerror", lambda error: self.faults.append(f"exception: {error}"))
+        self.page.on("console", self.hear)
+        self.page.on("dialog", lambda dialog: (self.faults.append("a dialog opened"), dialog.dismiss()))
+        self.page.on("request", self.see)
+
+    def hear(self, message):
+        # The browser reports every refused or failed request, even if the page handles it. Nodes refuse requests in these tests.
+        if message.type in ("error", "warning") and "Failed to load resource" not in message.text:
+            self.faults.append(f"console: {message.text}")
+
+    def see(self, request):
+        if not request.url.startswith(("http://127.0.0.1:", "data:")):
+            self.faults.append(f"a request to another site: {request.url}")
+
+    def open(self, page, url=URL):
+        self.page.goto(f"{url}/console#{page}")
+        expect(self.page.locator("h1")).to_be_visible()
+
+    def shoot(self, name):
+        self.page.screenshot(path=f"{FOLDER}/{name}.png")
+
+    def end(self):
+        assert self.page.title() != "broken", "a text was run as a script"
+        assert not self.faults, "\n".join(self.faults)
+        self.page.context.close()
+
+
+def wait_until(page, condition):
+    """Polls until the condition holds. Playwright's own function needs `eval`, which the pages forbid."""
+    for _ in range(200):
+        if condition():
+            return
+        page.wait_for_timeout(100)
+    raise AssertionError("the condition did not come true in 20 s")
+
+
+def button(place, name):
+    return place.get_by_role("button", name=name, exact=True)
+
+
+def fill_in(page, title, fields):
+    """Opens the dialog with this title if it is closed, and sends it with these fields. True checks a box."""
+    dialog = page.get_by_role("dialog", name=title)
+    if not dialog.is_visible():
+        button(page, title).click()
+    for name, value in fields.items():
+        field = dialog.locator(f"[name={name}]")
+        if value is True:
+            field.check()
+        else:
+            field.fill(value)
+    dialog.locator("[type=submit]").click()
+
+
+def refuse(route, status, code, detail):
+    route.fulfill(status=status, json={"code": code, "outcome": "not_applied", "detail": detail})

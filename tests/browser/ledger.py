@@ -1,0 +1,404 @@
+"""The tests of the ledger pages. console.py runs them."""
+
+import datetime
+import re
+import urllib.parse
+
+from harness import SCRIPT, Tab, ask, button, fill_in, refuse, wait_until
+from playwright.sync_api import expect
+
+
+def export(page, label="Export CSV"):
+    """Returns the lines of the file that a button saves."""
+    with page.expect_download() as download:
+        button(page, label).click()
+    return download.value.path().read_text(encoding="utf-8-sig").splitlines()
+
+
+def test_ledger(browser):
+    """Forms create a ledger, accounts and a transfer, and the books are shown."""
+    tab = Tab(browser)
+    page = tab.page
+    late = []
+    page.route("**/v1/ledgers?*", lambda route: late.append(route), times=1)
+    tab.open("")
+    wait_until(page, lambda: late)
+    expect(page.locator("main .loading")).to_be_visible()
+    late[0].continue_()
+    expect(page.locator("main")).to_contain_text("Create your first ledger")
+
+    def fill(form, fields):
+        fill_in(page, form, fields)
+
+    fill("New ledger", {"id": "shop", "asset": "EUR"})
+    expect(page.locator("#ledger")).to_have_value("shop")
+    for account in ["bank", "till"]:
+        fill("New account", {"id": account})
+        expect(page.locator("#accounts")).to_contain_text(account)
+    payment = {"debit_account": "bank", "credit_account": "till", "amount": "12.50", "note": SCRIPT}
+    fill("New transfer", {**payment, "amount": "1.005"})
+    expect(page.locator("dialog [role=alert]")).to_contain_text("at most 2 decimals")
+    fill("New transfer", payment)
+    expect(page.locator("#totals")).to_contain_text("12.50 EURThe ledger balances")
+    expect(page.locator(".news")).to_contain_text("12.50 EUR moved from bank to till.")
+    expect(page.locator("#accounts tr.chosen")).to_have_count(2)
+
+    # The answer to a transfer is lost, and another node then refuses the second attempt. The third one must not move the money again.
+    answers = iter(["lost", "refused"])
+
+    def interfere(route):
+        match next(answers, None):
+            case "lost":
+                route.fetch()
+                route.abort()
+            case "refused":
+                refuse(route, 503, "no_leader", "no leader is known")
+            case _:
+                route.continue_()
+
+    page.route("**/v1/transfers", interfere)
+    fill("New transfer", {**payment, "amount": "90071992547409.93"})
+    alert = page.locator("dialog [role=alert]")
+    expect(alert).to_contain_text("outcome unknown")
+    page.locator("dialog [type=submit]").click()
+    expect(alert).to_contain_text("no_leader")
+    button(page, "Cancel").click()
+    fill("New transfer", {**payment, "amount": "90071992547409.93"})
+    expect(page.locator("#totals")).to_contain_text("90,071,992,547,422.43 EUR")
+    tab.shoot("ledger")
+    page.get_by_role("link", name="till", exact=True).click()
+    expect(page.locator("#transfers")).to_contain_text(SCRIPT)
+    expect(page.locator("#transfers .quiet + td a")).to_have_count(2)
+    tab.end()
+
+
+def open_wallet(name):
+    """Creates a ledger in USD with a bank, a shop, and a wallet that contains 1,500.00. The ids begin with `name`."""
+    ask("POST", "/v1/ledgers", {"id": name, "asset": "USD", "scale": 2})
+    for account in ["bank", "shop", "wallet"]:
+        ask("POST", "/v1/accounts", {"id": f"{name}:{account}", "ledger": name})
+    deposit = {"id": f"{name}:deposit", "debit_account": f"{name}:bank", "credit_account": f"{name}:wallet", "amount": "150000"}
+    ask("POST", "/v1/transfers", deposit)
+
+
+def test_statement(browser):
+    """The transfers of an account have a running balance. The address leads others to the same period, and a file contains it."""
+    open_wallet("books")
+    order = {"debit_account": "books:wallet", "credit_account": "books:shop", "amount": "2550"}
+    ask("POST", "/v1/transactions", {"id": "books:1", "metadata": {"order": "17"}, "postings": [order, {**order, "amount": "100"}]})
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=books")
+    page.get_by_role("link", name="books:wallet", exact=True).click()
+    balances = page.locator("#transfers td:last-child")
+    expect(balances).to_have_text(["1,473.50", "1,473.50", "1,474.50", "1,500.00", "0.00"])
+    expect(page.locator("#transfers td:nth-child(4)")).to_have_text(["", "-1.00", "-25.50", "+1,500.00", ""])
+    lines = export(page)
+    assert len(lines) == 6 and lines[0].startswith("type,time") and ",1473.50,USD," in lines[-1], lines
+    tab.shoot("statement")
+
+    today = datetime.datetime.now(datetime.timezone.utc).date()
+    page.get_by_label("First day (UTC)").fill(str(today + datetime.timedelta(days=1)))
+    expect(balances).to_have_text(["1,473.50", "1,473.50"])
+    other = Tab(browser)
+    other.page.goto(page.url)
+    expect(other.page.locator("#transfers td:last-child")).to_have_text(["1,473.50", "1,473.50"])
+    other.end()
+    page.get_by_label("First day (UTC)").fill("")
+    page.get_by_label("Last day (included)").fill(str(today))
+    expect(page.locator("#funds")).to_contain_text("Balance at the end of")
+    expect(balances).to_have_count(5)
+
+    # The postings of the transaction are one timeline, although they are rows of their own in the statement.
+    page.get_by_role("link", name="books:1/2").click()
+    expect(page.locator("h1")).to_have_text("1.00 USD Posted")
+    expect(page.locator("#timeline li")).to_have_count(2)
+    expect(page.locator("main")).to_contain_text("order: 17")
+    tab.shoot("transaction")
+    tab.end()
+
+
+def test_holds(browser):
+    """Money is held, captured in parts, refunded and released. Accounts are suggested while the user types."""
+    open_wallet("holds")
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=holds")
+    button(page, "New transfer").click()
+    page.locator("dialog [name=credit_account]").fill("holds:s")
+    expect(page.locator("#credit_account option")).to_have_text(["0.00"])
+    page.get_by_label("Only hold the money").check()
+    payment = {"debit_account": "holds:wallet", "credit_account": "holds:shop", "amount": "1,000.00"}
+    fill_in(page, "New transfer", payment)
+    expect(page.locator(".news")).to_contain_text("1,000.00 USD is held on holds:wallet for holds:shop.")
+    expect(page.locator("#accounts tr", has_text="holds:wallet").locator("td").first).to_have_text("500.00")
+
+    page.get_by_role("link", name="holds:wallet", exact=True).click()
+    page.get_by_role("link", name="Open holds").click()
+    hold = page.locator("#payment-list tbody tr")
+    fill_in(page, "Capture", {"amount": "600", "keep": True})
+    expect(hold).to_contain_text("400.00 USD left")
+    expect(page.locator("#funds")).to_have_text(re.compile("^Balance900.00.*Available500.00.*Held400.00"))
+    tab.shoot("holds")
+    page.locator(".news a").click()
+    expect(page.locator("#facts")).to_contain_text("Capture of")
+    fill_in(page, "Refund", {"amount": "600.01"})
+    expect(page.get_by_role("alert")).to_contain_text("exceeds_remaining")
+    fill_in(page, "Refund", {"amount": "150"})
+    expect(page.locator(".news")).to_contain_text("150.00 USD moved from holds:shop to holds:wallet.")
+
+    page.locator("#facts").get_by_role("link", name="holds:wallet", exact=True).click()
+    page.get_by_role("link", name="Open holds").click()
+    payment = {"credit_account": "holds:shop", "amount": "10"}
+    fill_in(page, "New transfer", payment)
+    expect(page.locator(".news")).to_contain_text("10.00 USD moved from holds:wallet to holds:shop.")
+    button(page, "New transfer").click()
+    expect(page.locator("dialog [name=debit_account]")).to_have_value("holds:wallet")
+    page.keyboard.press("Escape")
+    fill_in(page, "Void", {})
+    expect(page.locator("main")).to_contain_text("No money is held")
+    expect(page.locator("#funds")).to_have_text(re.compile("^Balance1,040.00.*Available1,040.00"))
+    tab.end()
+
+
+def test_metadata(browser):
+    """Transfers are found by their metadata, which can be changed there."""
+    open_wallet("find")
+    order = {"debit_account": "find:wallet", "credit_account": "find:shop", "amount": "100"}
+    for name, metadata in {"a": {"order": "77"}, "b": {"order": "77", "sent by": "x", "via": "the web"}, "c": {"order": "7"}}.items():
+        ask("POST", "/v1/transfers", {**order, "id": f"find:{name}", "metadata": metadata})
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=find")
+
+    def find(text):
+        page.get_by_label("Find payments").fill(text)
+        button(page, "Search").click()
+
+    found = page.locator("#payment-list tbody tr")
+    find("order=77")
+    expect(found).to_have_count(2)
+    expect(found.first).to_contain_text("find:b")
+    find("order = 77, via=the web")
+    expect(found).to_have_count(1)
+    other = Tab(browser)
+    other.page.goto(page.url)
+    expect(other.page.locator("#payment-list tbody tr")).to_have_text([re.compile("find:b")])
+    other.end()
+    tomorrow = datetime.datetime.now(datetime.timezone.utc).date() + datetime.timedelta(days=1)
+    page.get_by_label("First day (UTC)").fill(str(tomorrow))
+    expect(page.locator("main")).to_contain_text("No payment matches")
+    for text in ["order=77 order=7", "via=" + "x" * 65, "via="]:
+        find(text)
+        expect(page.get_by_role("alert")).to_contain_text("up to 64 bytes" if "x" in text else "pairs such as order=77")
+        expect(page.locator("main")).not_to_contain_text("No payment matches")
+
+    def upgraded(route):
+        answer = route.fetch()
+        route.fulfill(response=answer, json={**answer.json(), "complete_from": "2026-02-01T10:00:00Z"})
+
+    page.route("**/v1/transfers?*", upgraded)
+    find("via=the web")
+    expect(page.locator("main")).to_contain_text("Transfers from before 2026-02-01 10:00:00 UTC can be missing.")
+    tab.shoot("metadata")
+
+    page.get_by_role("link", name="find:b").click()
+    # Another client changes a pair while the form is open. The form must not set the old value again.
+    page.get_by_text("Edit metadata").click()
+    ask("PATCH", "/v1/transfers/find:b", {"metadata": {"order": "78"}})
+    page.get_by_label("New name").fill("x" * 65)
+    page.get_by_label("Its value").fill("A1")
+    page.get_by_role("button", name="Save").click()
+    expect(page.get_by_role("alert")).to_contain_text("64 bytes")
+    page.get_by_label("New name").fill("invoice")
+    page.get_by_label("sent by").fill("")
+    page.get_by_role("button", name="Save").click()
+    expect(page.locator("#facts .pair")).to_have_text(["invoice: A1", "order: 78", "via: the web"])
+    tab.end()
+
+
+def test_metadata_of_postings(browser):
+    """The form of a posting changes only this posting, unless the user chooses all."""
+    open_wallet("parts")
+    order = {"debit_account": "parts:wallet", "credit_account": "parts:shop", "amount": "100"}
+    ask("POST", "/v1/transactions", {"id": "parts:1", "metadata": {"order": "7"}, "postings": [order, order]})
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=parts&transfer=parts:1")
+    expect(page.locator("#timeline li")).to_have_count(2)
+    for fields, value, second in [({}, "8", "7"), ({"whole": True}, "9", "9")]:
+        button(page, "Edit metadata").click()
+        page.get_by_label("order").fill(value)
+        fill_in(page, "Edit metadata", fields)
+        expect(page.locator("#timeline .pair")).to_have_text([f"order: {value}", f"order: {second}"])
+    tab.end()
+
+
+def test_closed_account(browser):
+    """An account is closed and opened again, and shows its metadata."""
+    open_wallet("closed")
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=closed&account=closed:wallet")
+    page.get_by_text("Edit metadata").click()
+    page.get_by_label("New name").fill("customer")
+    page.get_by_label("Its value").fill(SCRIPT)
+    page.get_by_role("button", name="Save", exact=True).click()
+    expect(page.locator("main .pair")).to_have_text([f"customer: {SCRIPT}"])
+    page.get_by_role("button", name="Close account").click()
+    expect(page.locator("h1")).to_have_text("closed:wallet closed")
+    expect(button(page, "New transfer")).to_have_count(0)
+    expect(page.locator("main")).to_contain_text("This account is closed. Reopen it to move money.")
+    tab.shoot("closed")
+    page.get_by_role("link", name="All accounts").click()
+    expect(page.locator("#accounts .badge")).to_have_text(["closed"])
+    payment = {"credit_account": "closed:shop", "debit_account": "closed:wallet", "amount": "1"}
+    fill_in(page, "New transfer", payment)
+    expect(page.locator("#debit_account option")).to_have_text(["closed"])
+    expect(page.get_by_role("alert")).to_contain_text("account_closed")
+    button(page, "Cancel").click()
+    page.get_by_role("link", name="closed:wallet", exact=True).click()
+    page.get_by_role("button", name="Reopen account").click()
+    expect(page.locator("h1")).to_have_text("closed:wallet")
+    fill_in(page, "New transfer", {"credit_account": "closed:shop", "amount": "1"})
+    expect(page.locator(".news")).to_contain_text("1.00 USD moved from closed:wallet to closed:shop.")
+    tab.end()
+
+
+def test_order(browser):
+    """An order is captured with a fee and refunded. Its page and the search show every step."""
+    open_wallet("order")
+    hold = {"kind": "hold", "debit_account": "order:wallet", "credit_account": "order:shop", "amount": "100.00"}
+    ask("POST", "/v1/transfers", {**hold, "id": "order:late", "expires_in": "1s"})
+    ask("POST", "/v1/transfers", {**hold, "id": "order:9", "metadata": {"order": "9", "note": SCRIPT}})
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?transfer=order:9")
+    heading = page.locator("h1")
+    expect(heading).to_have_text("100.00 USD Held")
+    button(page, "Capture").click()
+    page.get_by_label("Take a fee").check()
+    fill_in(page, "Capture", {"share": "2.9", "fixed": "0.30", "fee_account": "order:bank"})
+    expect(heading).to_have_text("100.00 USD Captured")
+    page.locator(".news a").click()
+    expect(heading).to_have_text("100.00 USD Posted")
+    fill_in(page, "Refund", {"amount": "20"})
+    expect(heading).to_have_text("100.00 USD Partly refunded")
+    expect(page.locator("#facts")).to_contain_text("Refunded20.00 USDRemaining80.00 USD")
+    expect(page.locator("#timeline b:first-child")).to_have_text(["Hold", "Capture", "Transfer", "Refund"])
+    expect(page.locator("#timeline")).to_contain_text(SCRIPT)
+    expect(page.locator("#net dd")).to_have_text(["-80.00 USD", "+76.80 USD", "+3.20 USD"])
+    assert len(export(page)) == 5
+    tab.shoot("payment")
+    fill_in(page, "Refund", {"whole": True})
+    expect(heading).to_have_text("100.00 USD Refunded")
+    expect(page.locator("#net dd")).to_have_text(["0.00 USD"] * 3)
+    expect(button(page, "Refund")).to_have_count(0)
+
+    tab.open("ledger?ledger=order&find=order=9")
+    expect(page.locator("#payment-list .badge")).to_have_text([*["Refund"] * 3, "Refunded", "Refunded", "Captured"])
+    assert len(export(page)) == 7
+    wait_until(page, lambda: ask("GET", "/v1/transfers/order:late")["status"] == "expired")
+    page.route("**/steps?*", lambda route: refuse(route, 410, "archived", "a period file is missing"))
+    tab.open("ledger?transfer=order:late")
+    expect(page.get_by_role("alert")).to_contain_text("a period file is missing")
+    expect(page.locator("#timeline b:first-child")).to_have_text(["Hold", "Hold expired"])
+    tab.end()
+
+
+def test_credit(browser):
+    """A credit limit is set and changed. A payout of all that is available does not draw on it."""
+    open_wallet("credit")
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=credit")
+    fill_in(page, "New account", {"id": "credit:card", "name": SCRIPT, "limited": True, "credit": "500"})
+    expect(page.locator("#accounts")).to_contain_text(SCRIPT)
+    fill_in(page, "New transfer", {"debit_account": "credit:wallet", "credit_account": "credit:card", "all": True, "amount": "70"})
+    expect(page.locator(".news")).to_contain_text("70.00 USD moved")
+    page.get_by_role("link", name="credit:card", exact=True).click()
+    expect(page.locator("#funds")).to_contain_text("Credit limit500.00 USDCan spend570.00 USD")
+    fill_in(page, "New transfer", {"credit_account": "credit:bank", "all": True})
+    expect(page.locator("#funds")).to_contain_text("Balance0.00")
+    fill_in(page, "Credit limit", {"amount": "50"})
+    expect(page.locator("#funds")).to_contain_text("Can spend50.00 USD")
+    tab.end()
+
+
+def test_groups(browser):
+    """Groups have sums, also on a past day. Slow sums delay nothing else, and large ones are not repeated."""
+    open_wallet("tree")
+    for name in ["a", "b"]:
+        ask("POST", "/v1/accounts", {"id": f"sellers:{name}", "ledger": "tree"})
+    payment = {"debit_account": "tree:wallet", "credit_account": "sellers:a", "amount": "10.00"}
+    ask("POST", "/v1/transfers", {**payment, "id": "tree:1", "metadata": {"date": "2020-01-31"}})
+    tab = Tab(browser)
+    page = tab.page
+    requests = []
+    page.route("**/sums?*", lambda route: requests.append(route))
+    tab.open("ledger?ledger=tree")
+    expect(page.locator("#accounts tbody tr")).to_have_count(5)
+    expect(page.locator("#recent li")).to_have_count(2)
+    expect(page.get_by_text("Adding up the accounts")).to_be_visible()
+    requests[0].fulfill(json={**requests[0].fetch().json(), "accounts": "1000000"})
+    sums = page.locator("#accounts .group td:last-child")
+    expect(sums).to_have_text(["10.00", "-10.00"])
+    fill_in(page, "New transfer", {**payment, "credit_account": "sellers:b"})
+    expect(page.locator("#recent li")).to_have_count(3)
+    expect(page.locator("main")).to_contain_text("These sums are from")
+    assert len(requests) == 1
+    page.unroute("**/sums?*")
+    button(page, "Refresh").click()
+    expect(sums).to_have_text(["20.00", "-20.00"])
+
+    page.locator("#accounts .group a").first.click()
+    expect(page.locator("#totals")).to_have_text("sellers:20.00 USD2 accounts")
+    page.get_by_label("At the end of").fill("2020-01-31")
+    page.get_by_label("Count by").select_option("date")
+    expect(page.locator("#totals b")).to_have_text("10.00 USD")
+    expect(page.locator("#accounts td:last-child")).to_have_text(["10.00", "0.00"])
+    assert export(page)[1].startswith("sellers:a,0.00,10.00,10.00,USD")
+    assert ",10.00,USD" in export(page, "Export sums")[1]
+
+    # The group tree: has no account on the first page.
+    for number in range(50):
+        ask("POST", "/v1/accounts", {"id": f"sellers:{number}", "ledger": "tree"})
+    tab.open("ledger?ledger=tree")
+    expect(sums).to_have_text(["20.00", "-20.00"])
+    button(page, "More").click()
+    expect(page.locator("#accounts")).to_contain_text("tree:wallet")
+    tab.end()
+
+
+def test_limited_reads(browser):
+    """A token with a prefix shows its accounts. Without a leader, the copy of the node is shown with a warning."""
+    open_wallet("own")
+    tab = Tab(browser)
+    page = tab.page
+    has_leader = True
+
+    def guard(route):
+        url = urllib.parse.unquote(route.request.url)
+        if "own:" not in url:
+            refuse(route, 403, "forbidden", "the token permits only a prefix")
+        elif has_leader or "consistency=follower" in url:
+            route.continue_()
+        else:
+            refuse(route, 503, "no_leader", "no leader is known")
+
+    page.route(re.compile("/v1/(ledgers|accounts|trans)"), guard)
+    tab.open("ledger")
+    page.get_by_label("Prefix of the token").fill("own:")
+    button(page, "Show accounts").click()
+    expect(page.locator("#totals")).to_contain_text("3 accounts")
+    page.get_by_role("link", name="own:wallet", exact=True).click()
+    expect(page.locator("#transfers")).to_contain_text("+1,500.00")
+    has_leader = False
+    page.get_by_role("link", name="own:deposit").click()
+    expect(page.locator("h1")).to_have_text("1,500.00 USD Posted")
+    expect(page.get_by_role("progressbar")).to_have_count(0)
+    expect(page.locator("#unconfirmed")).to_contain_text("can be out of date")
+    has_leader = True
+    button(page, "Refresh").click()
+    expect(page.locator("#unconfirmed")).to_have_count(0)
+    tab.end()
