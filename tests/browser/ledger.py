@@ -322,6 +322,13 @@ def test_credit(browser):
     expect(page.locator("#funds")).to_contain_text("Balance0.00")
     fill_in(page, "Credit limit", {"amount": "50"})
     expect(page.locator("#funds")).to_contain_text("Can spend50.00 USD")
+
+    # The page of a refused transaction names the posting that has passed the limit.
+    posting = {"debit_account": "credit:card", "credit_account": "credit:shop", "amount": "30.00"}
+    ask("POST", "/v1/transactions/batch", {"transactions": [{"id": "credit:1", "postings": [posting, posting]}]})
+    tab.open("ledger?transfer=credit:1")
+    expect(page.locator("h1")).to_have_text("30.00 USD Refused")
+    expect(page.locator("#timeline li", has_text="credit:1/2")).to_contain_text("exceeds_credits")
     tab.end()
 
 

@@ -12,10 +12,17 @@ const STEPS = { hold: 'Hold', capture: 'Capture', void: 'Void', refund: 'Refund'
 
 const transferPath = (id) => `/v1/transfers/${encodeURIComponent(id)}`;
 
+/** `o77/2` is the second posting of `o77`. */
+const transactionId = (id) => id.split('/')[0];
+
+async function postingsOf(id) {
+  const { postings } = await get(`/v1/transactions/${encodeURIComponent(transactionId(id))}`);
+  return withLedgers(postings);
+}
+
 /** Returns the id of the transaction of `row`, if `steps` has other postings of it. */
 function transactionOf(row, steps) {
-  // `o77/2` is the second posting of `o77`.
-  const [id] = row.id.split('/');
+  const id = transactionId(row.id);
   return [row, ...steps].some((step) => step.id.startsWith(`${id}/`)) ? id : undefined;
 }
 
@@ -25,7 +32,7 @@ function Timeline({ payment, steps, done }) {
     <div class="step"><span><b>${STEPS[row.kind] ?? 'Transfer'}</b>${' '}
       ${!['refund', 'void'].includes(row.kind) && html`<${Badge} row=${row} />`}</span>
       <b>${withAsset(row.amount, row.ledger)}</b></div>
-    <${Route} row=${row} />
+    <${Route} row=${row} /> <span class="bad">${row.refusal}</span>
     <div><small>${moment(row.created_at)} UTC · ${transferLink(row.ledger, row.id)}</small></div>
     <${Metadata} pairs=${row.metadata} />
     ${payment.kind === 'hold' && row.kind === 'capture' && html`<div class="actions">
@@ -79,6 +86,9 @@ export function Payment({ shown, turn, done, refresh }) {
   const path = transferPath(shown.transfer);
   const state = useData(async () => withLedgers([await get(path)]), [turn]);
   const list = useList((cursor) => getTransfers(`${path}/steps`, { cursor }), [turn]);
+  // A refused transaction has no steps, and the request for them can fail on its own.
+  const lacksSteps = Boolean(list.failure) || list.rows?.length === 0;
+  const postings = useData(async () => lacksSteps && postingsOf(shown.transfer), [lacksSteps, turn]);
   const [row] = state.data ?? [];
   const renew = html`<${Refresh} source=${state.source} refresh=${refresh} />`;
   const trail = html`<${Trail} ledger=${row?.ledger.id ?? shown.ledger} text=${`Payment ${shown.transfer}`} />`;
@@ -89,8 +99,7 @@ export function Payment({ shown, turn, done, refresh }) {
             <${Find} ledger=${shown.ledger} /><//>`
         : html`<${Pending} of=${state} />`}</section>`;
   }
-  // A refused transfer has no steps, and the request for them can fail on its own.
-  const steps = list.rows?.length ? list.rows : [row];
+  const steps = (lacksSteps ? postings.data : list.rows) || [row];
   const transaction = transactionOf(row, steps);
   return html`${trail}<div class="title"><h1>${withAsset(row.amount, row.ledger)} <${Badge} row=${row} /></h1>${renew}
       <div class="actions">${row.status === 'held' && html`<${Settle} main row=${row} done=${done} />`}
@@ -103,5 +112,5 @@ export function Payment({ shown, turn, done, refresh }) {
           <div class="actions"><${Export} name=${row.id} path=${`${path}/steps`} /></div>`}</div>
         <${Timeline} payment=${row} steps=${steps} done=${done} />
         <${Pending} of=${list} />${list.more}<${Gap} page=${list.first} /></section>
-      <div><${Facts} row=${row} />${!list.more && html`<${Net} steps=${steps} />`}</div></div>`;
+      <div><${Facts} row=${row} />${!lacksSteps && !list.more && html`<${Net} steps=${steps} />`}</div></div>`;
 }
