@@ -54,6 +54,7 @@ pub use archive::periods::{Period, PeriodFiles};
 pub use db::dirs::Unusable;
 pub use handle::State;
 pub use options::StateOptions;
+pub use read::balances::BalanceReader;
 pub use read::changes::{StateChange, StateChanges};
 pub use read::key_history::KeyLog;
 pub use read::key_ranges::{CountedKeys, KvPage, When};

@@ -97,13 +97,7 @@ impl View {
             }
             Ok(())
         };
-        let retained =
-            self.core
-                .follow_retained([index, u64::MAX], PART_BYTES, Caching::Fill, &mut each)?;
-        let index = match retained {
-            Some(last) => last,
-            None => self.core.follow_archived(index, &mut each)?,
-        };
+        let index = self.core.follow_ledger(index, &mut each)?;
         for row in self.rows(&transfers)? {
             if let Some(archived) = row.archived {
                 return Err((*archived).into());
@@ -139,6 +133,15 @@ impl View {
 }
 
 impl Core {
+    /// Calls `each` with the records of the next entries after `index`, from the journal or from a
+    /// period file. Returns the log index of the last of these entries.
+    pub(super) fn follow_ledger(&self, index: u64, each: &mut Each<'_>) -> Result<u64, Fault> {
+        match self.follow_retained([index, u64::MAX], PART_BYTES, Caching::Fill, each)? {
+            Some(last) => Ok(last),
+            None => self.follow_archived(index, each),
+        }
+    }
+
     /// Does the same as [`Core::follow_retained`] for readers of keys, which need no chunk twice.
     pub(super) fn follow_keys(
         &self,

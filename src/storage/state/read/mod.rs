@@ -9,6 +9,7 @@
 //! | file | content |
 //! |---|---|
 //! | `mod.rs` | ledgers, accounts, stored replies, and the types of the results |
+//! | `balances.rs` | the balances of many accounts at one log index |
 //! | `transfers.rs` | single transfers, and the transfer lists of accounts |
 //! | `search.rs` | transfers by ledger, time and metadata |
 //! | `steps.rs` | the steps of payments, and refunded amounts |
@@ -20,6 +21,7 @@
 //! | `first_changes.rs` | the first change of each key after a past state |
 //! | `retention.rs` | retention limits, periods, and the next truncation |
 
+pub mod balances;
 pub mod changes;
 mod first_changes;
 pub mod key_history;

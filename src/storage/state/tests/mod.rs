@@ -18,6 +18,7 @@ use crate::testing::commands;
 use crate::{Kind, LogEntry, directory};
 
 mod archiving;
+mod balances;
 mod checkpoints;
 mod crashes;
 mod damage;

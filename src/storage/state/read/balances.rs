@@ -1,0 +1,349 @@
+//! The balances of many accounts at one log index, while later entries are being applied.
+//!
+//! The state is locked only for a few accounts at a time. If an account has changed since the log
+//! index, its next transfer has recorded the balance before it. A sum over selected transfers
+//! follows the transfer lists of its accounts, so the pages of a ledger together read each transfer
+//! at most twice, and need no state between them.
+
+use std::collections::BTreeMap;
+
+use quorate_machine::id::AccountNumber;
+use quorate_machine::store::HAS_CHANGES;
+use quorate_machine::{Balance, Changed, Fault, Position, Record, metadata_key, parse_metadata};
+
+use super::transfers::partition_point;
+use super::{Order, View, Wanted, list_tables, overlaid};
+use crate::state::archive::rows::Found;
+use crate::state::core::Core;
+use crate::state::db::Table;
+use crate::state::db::layout::{PAGE_ACCOUNTS, page_key, parse_page_row};
+use crate::state::memory::accounts::slot;
+use crate::state::memory::live::Live;
+
+/// Number of accounts that are read under one lock. It is small in tests, so that they need several.
+const ACCOUNTS_AT_ONCE: usize = if cfg!(test) { 3 } else { 1024 };
+/// Number of transfers that are sorted and read together, because they share chunks of the journal.
+const TRANSFERS_AT_ONCE: usize = if cfg!(test) { 5 } else { 4096 };
+
+/// Function that a long read calls between its parts. An error ends the read.
+type Proceed<'a, E> = &'a dyn Fn() -> Result<(), E>;
+/// Function that tells from the metadata and the log time of a transfer whether it counts.
+type Counts = Box<dyn Fn(&str, u64) -> bool + Send>;
+
+/// A reader of the balances at one log index. Its methods may wait for the disk.
+pub struct BalanceReader {
+    view: View,
+    index: u64,
+    /// Number of the last account that existed at `index`.
+    last_account: AccountNumber,
+    selection: Option<Selection>,
+}
+
+impl View {
+    /// Returns a reader of the balances after the applied entry at `index`, by default the last one.
+    #[doc(hidden)]
+    pub fn balances(&self, index: Option<u64>) -> Result<BalanceReader, Fault> {
+        let (applied, mut last_account) = {
+            let live = self.core.read()?;
+            (live.index, live.account_count())
+        };
+        let index = index.unwrap_or(applied);
+        if index < applied {
+            // Accounts are numbered from 1 in the order of their creation.
+            let existed =
+                |number| Ok(number == 0 || self.core.fixed(number)?.created.index <= index);
+            last_account = partition_point(last_account, existed)? - 1;
+        }
+        Ok(BalanceReader {
+            view: self.clone(),
+            index,
+            last_account,
+            selection: None,
+        })
+    }
+}
+
+impl BalanceReader {
+    /// Returns the log index of the balances.
+    pub fn index(&self) -> u64 {
+        self.index
+    }
+
+    /// Limits the balances to the transfers that `counts` accepts. It gets their metadata as of the
+    /// log index, and their log time. A read fails if such metadata is in a missing period file.
+    pub fn select(&mut self, counts: impl Fn(&str, u64) -> bool + Send + 'static) {
+        self.selection = Some(Selection {
+            counts: Box::new(counts),
+            followed: self.index,
+            changed: BTreeMap::new(),
+        });
+    }
+
+    /// Calls `each` for the accounts of `ledger` whose ids start with `prefix`, sorted by id.
+    pub fn for_each<E: From<Fault>>(
+        &mut self,
+        ledger: &str,
+        prefix: &str,
+        proceed: Proceed<'_, E>,
+        mut each: impl FnMut(&str, Balance) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let Some(&ledger) = self.view.core.read()?.ledger_numbers.get(ledger) else {
+            return Ok(());
+        };
+        let mut after = None;
+        loop {
+            let wanted = Wanted {
+                ledger: Some(ledger),
+                prefix,
+                ids: None,
+                after: after.as_deref(),
+                limit: ACCOUNTS_AT_ONCE,
+            };
+            let recent = overlaid(&*self.view.core.read()?, wanted);
+            let mut listed = list_tables(&self.view.core, wanted)?;
+            listed.extend(recent);
+            let (ids, numbers): (Vec<&String>, Vec<AccountNumber>) = listed
+                .iter()
+                .take(ACCOUNTS_AT_ONCE)
+                .map(|(id, (number, _))| (id, *number))
+                .filter(|(_, number)| *number <= self.last_account)
+                .unzip();
+            for (id, balance) in ids.into_iter().zip(self.read(&numbers, proceed)?) {
+                each(id, balance)?;
+            }
+            after = listed.into_keys().nth(ACCOUNTS_AT_ONCE - 1);
+            if after.is_none() {
+                return Ok(());
+            }
+            proceed()?;
+        }
+    }
+
+    /// Returns the balances of a page of accounts, which must exist.
+    pub fn of<'a, E: From<Fault>>(
+        &mut self,
+        ids: impl Iterator<Item = &'a str>,
+        proceed: Proceed<'_, E>,
+    ) -> Result<Vec<Balance>, E> {
+        let core = &self.view.core;
+        let numbers = ids.map(|id| {
+            let number = core.account_number(id)?.value;
+            core.db.intact(Table::AccountIds, id, number)
+        });
+        let numbers = numbers.collect::<Result<Vec<_>, Fault>>()?;
+        self.read(&numbers, proceed)
+    }
+
+    fn read<E: From<Fault>>(
+        &mut self,
+        numbers: &[AccountNumber],
+        proceed: Proceed<'_, E>,
+    ) -> Result<Vec<Balance>, E> {
+        match &mut self.selection {
+            Some(selection) => selection.sums(&self.view.core, numbers, self.index, proceed),
+            None => Ok(self.recorded(numbers)?),
+        }
+    }
+
+    /// Returns the balances with all transfers up to the log index.
+    fn recorded(&self, numbers: &[AccountNumber]) -> Result<Vec<Balance>, Fault> {
+        let db = &self.view.core.db;
+        let live = self.view.core.read()?;
+        let in_memory = numbers.iter().map(|&number| {
+            let cached = live.accounts.cached(number);
+            let balance = cached.map(|state| state.account.balance);
+            (number, balance, may_have_changed(&live, number, self.index))
+        });
+        let in_memory: Vec<_> = in_memory.collect();
+        // The table has the present balance of each account that is not in memory.
+        let snapshot = db.snapshot();
+        drop(live);
+        let stored = |number| {
+            let key = page_key(slot(number) / PAGE_ACCOUNTS);
+            let page = db.get_at(&snapshot, Table::Balances, &key)?;
+            let row = page.and_then(|page| parse_page_row(&page, slot(number) % PAGE_ACCOUNTS));
+            let balance = row.map(|account| account.balance);
+            db.intact(Table::Balances, format_args!("of account {number}"), balance)
+        };
+        let balances = in_memory.into_iter().map(|(number, cached, is_doubtful)| {
+            if is_doubtful && let Some(earlier) = self.before_next_transfer(number)? {
+                return Ok(earlier);
+            }
+            cached.map_or_else(|| stored(number), Ok)
+        });
+        balances.collect()
+    }
+
+    /// Returns the balance of an account before its first transfer after the log index, if any.
+    fn before_next_transfer(&self, number: AccountNumber) -> Result<Option<Balance>, Fault> {
+        let core = &self.view.core;
+        let end = Position {
+            index: self.index,
+            record: u32::MAX,
+        };
+        let next = core.positions_of(number, Order::Ascending, Some(end), 1)?;
+        let mut before = None;
+        core.records(&next.value, &mut |at, _, found| {
+            before = Some(match found {
+                Found::Whole(record) => {
+                    let mut sides = record.sides().into_iter().flatten();
+                    let side = sides.find(|side| side.account == number);
+                    core.db.intact(Table::History, at, side)?.before
+                }
+                // The previous transfer has the same balance, and its file may be there.
+                Found::Archived(..) => {
+                    let balance = self.view.balance_at(&core.fixed(number)?.id, self.index)?;
+                    balance.unwrap_or_default()
+                }
+            });
+            Ok(())
+        })?;
+        Ok(before)
+    }
+}
+
+/// Returns false if the memory shows that an account has no transfer after the entry at `index`.
+fn may_have_changed(live: &Live, number: AccountNumber, index: u64) -> bool {
+    let newest = || {
+        // An account with recent transfers is always in memory.
+        let head = live.accounts.cached(number)?.head;
+        let posting = live.transfer_index.posting(head);
+        posting.or_else(|| live.frozen.as_ref()?.posting(head))
+    };
+    live.index > index && (live.indexed > index || newest().is_some_and(|(at, _)| at.index > index))
+}
+
+/// Decides which transfers count.
+struct Selection {
+    counts: Counts,
+    /// Log index up to which `changed` is complete.
+    followed: u64,
+    /// The decisions for the transfers whose metadata has changed after the log index of the reader.
+    /// Without them, a transfer could count for only one of its accounts.
+    changed: BTreeMap<Position, bool>,
+}
+
+impl Selection {
+    /// Adds up the transfers that count for each account in `numbers`, up to the entry at `index`.
+    fn sums<E: From<Fault>>(
+        &mut self,
+        core: &Core,
+        numbers: &[AccountNumber],
+        index: u64,
+        proceed: Proceed<'_, E>,
+    ) -> Result<Vec<Balance>, E> {
+        let mut sums = BTreeMap::new();
+        let mut postings = Vec::new();
+        for &number in numbers {
+            let mut after = None;
+            loop {
+                let found = core.positions_of(number, Order::Ascending, after, TRANSFERS_AT_ONCE)?;
+                let mut positions = found.value;
+                positions.retain(|at| at.index <= index);
+                after = positions.get(TRANSFERS_AT_ONCE - 1).copied();
+                postings.extend(positions.into_iter().map(|at| (at, number)));
+                if postings.len() >= TRANSFERS_AT_ONCE {
+                    self.add(core, std::mem::take(&mut postings), &mut sums, proceed)?;
+                    proceed()?;
+                }
+                if after.is_none() {
+                    break;
+                }
+            }
+        }
+        self.add(core, postings, &mut sums, proceed)?;
+        let sum_of = |number| sums.get(number).copied().unwrap_or_default();
+        Ok(numbers.iter().map(sum_of).collect())
+    }
+
+    /// Adds the `postings` that count to `sums`. Each is a transfer with one of its accounts.
+    fn add<E: From<Fault>>(
+        &mut self,
+        core: &Core,
+        mut postings: Vec<(Position, AccountNumber)>,
+        sums: &mut BTreeMap<AccountNumber, Balance>,
+        proceed: Proceed<'_, E>,
+    ) -> Result<(), E> {
+        postings.sort_unstable();
+        let positions: Vec<Position> = postings.iter().map(|(at, _)| *at).collect();
+        let mut transfers = Vec::with_capacity(positions.len());
+        core.records(&positions, &mut |at, time_ns, found| {
+            transfers.push(self.judge(core, at, time_ns, &found)?);
+            Ok(())
+        })?;
+        let newest = transfers.iter().filter_map(|transfer| transfer.read_at).max();
+        while Some(self.followed) < newest {
+            proceed()?;
+            self.follow(core)?;
+        }
+        for ((at, number), transfer) in postings.into_iter().zip(transfers) {
+            if self.changed.get(&at).copied().unwrap_or(transfer.counts) {
+                // A sum cannot overflow, because it is at most the total of the account.
+                let sum = sums.entry(number).or_default();
+                if number == transfer.debit {
+                    sum.debits += transfer.amount;
+                } else {
+                    sum.credits += transfer.amount;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Decides by its present metadata whether the transfer at `at` counts.
+    fn judge(
+        &self,
+        core: &Core,
+        at: Position,
+        time_ns: u64,
+        found: &Found<'_>,
+    ) -> Result<Judged, Fault> {
+        let (record, missing) = match found {
+            Found::Whole(record) => (*record, None),
+            Found::Archived(past, period) => (past.record(), past.metadata.map(|_| period)),
+        };
+        let transfer = core.db.intact(Table::History, at, record.transfer())?;
+        let (mut changed, mut read_at) = (None, None);
+        let live = core.read()?;
+        if live.accounts.marks(transfer.debit) & HAS_CHANGES != 0 {
+            changed = parse_metadata(core.auxiliary_row(&live, &metadata_key(at))?)?;
+            read_at = Some(live.index);
+        }
+        drop(live);
+        if let (None, Some(period)) = (&changed, missing) {
+            return Err(period.archived().into());
+        }
+        Ok(Judged {
+            debit: transfer.debit,
+            amount: transfer.amount,
+            counts: (self.counts)(changed.as_deref().unwrap_or(transfer.metadata), time_ns),
+            read_at,
+        })
+    }
+
+    /// Reads the next part of the journal for changes of metadata.
+    fn follow(&mut self, core: &Core) -> Result<(), Fault> {
+        self.followed = core.follow_ledger(self.followed, &mut |_, record| {
+            if let Record::Changed(change) = record
+                && let Changed::Transfer { at, .. } = change.of
+            {
+                core.records(&[at], &mut |_, time_ns, _| {
+                    let counted = (self.counts)(change.old, time_ns);
+                    self.changed.entry(at).or_insert(counted);
+                    Ok(())
+                })?;
+            }
+            Ok(())
+        })?;
+        Ok(())
+    }
+}
+
+/// The fields of a transfer that a sum needs.
+struct Judged {
+    debit: AccountNumber,
+    amount: u128,
+    counts: bool,
+    /// Log index at which the metadata was read. `None` if it is certainly the original one.
+    read_at: Option<u64>,
+}

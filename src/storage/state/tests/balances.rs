@@ -1,0 +1,90 @@
+//! Balances at an earlier log index, against what single reads returned at that index.
+
+use std::collections::BTreeMap;
+
+use quorate_machine::{Balance, Fault, FaultKind};
+
+use super::archiving::{archive_all, small, with_truncations};
+use super::{open, unsynced_dir};
+use crate::state::{Order, State, View};
+
+const LEDGER: &str = "ledger-1";
+
+type ById = BTreeMap<String, Balance>;
+
+/// The workload sets, changes and removes this pair.
+fn counts(metadata: &str, time_ns: u64) -> bool {
+    metadata.contains(r#""n":"#) == time_ns.is_multiple_of(3)
+}
+
+/// The balances after one entry.
+struct Expected {
+    index: u64,
+    all: ById,
+    selected: ById,
+}
+
+fn expected(view: &View) -> Expected {
+    let accounts = view.accounts(Some(LEDGER), "", None, None, 1000).unwrap();
+    let (index, mut all, mut selected) = (accounts.index, ById::new(), ById::new());
+    for account in accounts.value {
+        let rows = view.transfers_of(&account.id, Order::Ascending, None, 100_000);
+        let rows = rows.unwrap().value.unwrap();
+        let sum = selected.entry(account.id.clone()).or_default();
+        for row in rows.iter().filter(|row| counts(&row.metadata, row.time_ns)) {
+            if row.debit_account == account.id {
+                sum.debits += row.amount;
+            } else {
+                sum.credits += row.amount;
+            }
+        }
+        all.insert(account.id, account.balance);
+    }
+    Expected { index, all, selected }
+}
+
+fn read(state: &State, index: u64, is_selective: bool) -> Result<ById, Fault> {
+    let (mut reader, mut found) = (state.view().balances(Some(index))?, ById::new());
+    if is_selective {
+        reader.select(counts);
+    }
+    reader.for_each::<Fault>(LEDGER, "", &|| Ok(()), |id, balance| {
+        assert_eq!(found.insert(id.to_owned(), balance), None);
+        Ok(())
+    })?;
+    Ok(found)
+}
+
+#[test]
+fn later_entries_and_missing_files_never_change_a_balance() {
+    let dir = unsynced_dir();
+    let state = open(&dir.path().join("state"), small(false), None);
+    let check = |then: &Expected| {
+        assert_eq!(read(&state, then.index, false).unwrap(), then.all);
+        assert_eq!(read(&state, then.index, true).unwrap(), then.selected);
+    };
+    let mut history = Vec::new();
+    for entry in with_truncations(3, 90) {
+        state.apply(&[entry]).unwrap();
+        history.last().into_iter().for_each(check);
+        archive_all(&state).unwrap();
+        history.push(expected(&state.view()));
+    }
+    history.iter().for_each(check);
+
+    state.close().unwrap();
+    drop(state);
+    std::fs::remove_dir_all(dir.path().join("periods")).unwrap();
+    let state = open(&dir.path().join("state"), small(false), None);
+    let now = history.last().unwrap();
+    assert_eq!(read(&state, now.index, false).unwrap(), now.all);
+    assert!(read(&state, now.index, true).is_err());
+    for then in &history {
+        for (is_selective, wanted) in [(false, &then.all), (true, &then.selected)] {
+            match read(&state, then.index, is_selective) {
+                Ok(found) => assert_eq!(&found, wanted),
+                Err(fault) => assert!(matches!(fault.kind(), FaultKind::Archived(_)), "{fault}"),
+            }
+        }
+    }
+}
