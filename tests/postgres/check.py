@@ -186,6 +186,40 @@ class Feed(unittest.TestCase):
             for copy in copies:
                 self.assert_continues(copy)
 
+    def test_the_views_have_decimals_and_balances(self):
+        paid = post()
+        ask("POST", "/v1/transfers", id="back", kind="refund", of=paid, amount="2")
+        ask("POST", "/v1/transfers", id="held", kind="hold", debit_account="usd:a", credit_account="usd:b", amount="7")
+        ask("POST", "/v1/accounts", id="usd:unused", ledger="usd")
+        for copy in (new_copy(), released_copy()):
+            copy.sql("create view of_the_user as select id, amount from quorate_transfers")
+            self.assert_continues(copy)
+            self.assertEqual(copy.sql("select decimal_amount, asset, of from quorate_transfers where id = 'back'"), f"0.02|USD|{paid}")
+            accounts = [f"{row['id']}|{row['balance']['display']}|{row['balance']['asset']}" for row in ask("GET", "/v1/accounts")["data"]]
+            self.assertCountEqual(copy.sql("select account, balance, asset from quorate_balances").splitlines(), accounts)
+
+    def test_a_copy_that_begins_late_has_whole_balances(self):
+        copy = new_copy()
+        copy.recipe = f"quorate feed --sql --since {log_index()} | psql -Xq"
+        self.assertEqual(copy.feed(), "")
+        self.assertEqual(copy.sql("select amount, asset from quorate_transfers where ledger = 'usd'"), "5|")
+        total = ask("GET", "/v1/accounts/usd:b")["balance"]["credits_posted"]
+        self.assertEqual(copy.sql("select credits_posted from quorate_balances where account = 'usd:b'"), total)
+
+    def test_the_recipe_finds_each_difference_from_a_bank_file(self):
+        manual = (HERE.parent.parent / "docs/bookkeeping.md").read_text().partition("## Reconcile a bank file")[2]
+        bank_file, query, differences = re.findall(r"```\w+\n(.*?)```", manual, re.DOTALL)
+        ask("POST", "/v1/accounts", id="bank", ledger="usd")
+        booked = [("B1", "01-05", 10000), ("B2", "01-09", -4000), ("B3", "01-12", 5200), ("B5", "01-28", 900), ("B5", "01-28", 900)]
+        for reference, day, cents in [*booked, ("B6", "01-31", 700), ("B7", "02-01", 100)]:
+            debit, credit = ("bank", "usd:a") if cents > 0 else ("usd:a", "bank")
+            metadata = {"reference": reference, "date": f"2026-{day}"}
+            ask("POST", "/v1/transfers", id=f"t{next(NUMBERS)}", debit_account=debit, credit_account=credit, amount=str(abs(cents)), metadata=metadata)
+        copy = new_copy()
+        self.assert_continues(copy)
+        (WORK / "bank.csv").write_text(bank_file)
+        self.assertEqual(run("psql", "-Xq", "--csv", "--set", "ON_ERROR_STOP=1", input=query, env=copy.env), differences.strip())
+
     def test_another_filter_is_refused(self):
         one, whole = new_copy(), new_copy()
         self.assert_continues(one, "usd")

@@ -9,6 +9,13 @@ insert into quorate_feed select 0 where not exists (select from quorate_feed);
 -- A change names its transfer by the place in the log, because it lacks the id if a period file is missing.
 create index if not exists quorate_transfer_changes
   on quorate_events ((data->>'created_index'), (data->>'seq'), log_index, seq) where event = 'transfer_changed';
+create index if not exists quorate_creations on quorate_events (event) where event in ('ledger', 'account');
+-- An amount times `minor_unit` has exactly the decimal places of the asset. A division would round.
+create or replace view quorate_ledgers as
+  select data->>'id' as id, data->>'asset' as asset, (data->>'scale')::int as scale,
+    ('1e-' || (data->>'scale'))::numeric as minor_unit
+  from quorate_events where event = 'ledger';
+-- New columns go at the end, because PostgreSQL cannot replace the view otherwise.
 create or replace view quorate_transfers as
   select log_index, seq, event, data->>'id' as id, data->>'ledger' as ledger, data->>'debit_account' as debit_account,
     data->>'credit_account' as credit_account, (data->>'amount')::numeric as amount, (data->>'code')::bigint as code,
@@ -18,5 +25,23 @@ create or replace view quorate_transfers as
       where change.event = 'transfer_changed'
         and change.data->>'created_index' = posted.log_index::text and change.data->>'seq' = posted.seq::text
       order by change.log_index desc, change.seq desc limit 1
-    ), data->'metadata') as metadata
-  from quorate_events posted where event in ('transfer', 'capture', 'refund');
+    ), data->'metadata') as metadata,
+    (data->>'amount')::numeric * ledgers.minor_unit as decimal_amount, ledgers.asset, data->>'of' as "of"
+  -- A copy that began after the creation of a ledger does not know its asset.
+  from quorate_events posted left join quorate_ledgers ledgers on ledgers.id = data->>'ledger'
+  where event in ('transfer', 'capture', 'refund');
+-- Each transfer has the totals of its accounts, which never fall. Unlike a sum, their maximum is
+-- also right if the copy lacks earlier transfers.
+create or replace view quorate_balances as
+  select account, ledger, debits * minor_unit as debits, credits * minor_unit as credits,
+    (credits - debits) * minor_unit as balance, asset, debits as debits_posted, credits as credits_posted
+  from (
+    select account, ledger, coalesce(max((totals->>'debits_posted')::numeric), 0) as debits,
+      coalesce(max((totals->>'credits_posted')::numeric), 0) as credits
+    from (
+      select data->>(side || '_account') as account, data->>'ledger' as ledger, data->'balances_after'->side as totals
+        from quorate_events, (values ('debit'), ('credit')) sides (side) where event in ('transfer', 'capture', 'refund')
+      union all
+      select data->>'id', data->>'ledger', null from quorate_events where event = 'account'
+    ) postings group by account, ledger
+  ) accounts left join quorate_ledgers ledgers on ledgers.id = ledger;
