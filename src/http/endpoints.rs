@@ -3,7 +3,9 @@
 use crate::admin::{backup, cluster, faults, pages, replication, retention, tokens};
 use crate::core::Limits;
 use crate::kv::{keys, revision, txn};
-use crate::ledger::{batch, changes, ledgers, statement, transactions, transfer_list, transfers};
+use crate::ledger::{
+    account_reads, batch, changes, ledgers, statement, sums, transactions, transfer_list, transfers,
+};
 use crate::routes::Routes;
 use crate::watch::events;
 use crate::{console, idempotency};
@@ -11,6 +13,8 @@ use crate::{console, idempotency};
 /// Returns all endpoints for clients. Their descriptions contain values from `limits`.
 pub fn routes(limits: &Limits) -> Routes {
     ledgers::routes()
+        .merge(account_reads::routes())
+        .merge(sums::routes())
         .merge(transfers::routes())
         .merge(batch::routes(limits))
         .merge(transactions::routes())

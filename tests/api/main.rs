@@ -7,6 +7,7 @@
 
 mod audit;
 mod backup;
+mod books;
 mod budget;
 mod changes;
 mod cli;

@@ -15,6 +15,7 @@ import re
 import subprocess
 import sys
 import time
+import urllib.request
 
 QUORATE, PORT, FOLDER = sys.argv[1], sys.argv[2], pathlib.Path(sys.argv[3])
 JOURNALS = pathlib.Path(__file__).parent
@@ -82,6 +83,29 @@ def compare(name, found, wanted):
     assert wanted and not wrong, f"{name}: (account, commodity): (found, wanted) = {wrong}"
 
 
+def get(target, media="application/json"):
+    request = urllib.request.Request(f"http://127.0.0.1:{PORT}/v1/{target}&timeout=1m", headers={"Accept": media})
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=120) as answer:
+        return answer.read().decode()
+
+
+def compare_months(name, journal):
+    """Compares the trial balance by date with the balances that hledger reports for the end of each month."""
+    report = run("hledger", "-f", "-", "balance", "--monthly", "--historical", "--no-total", "--layout=bare", "-O", "csv", text=journal)
+    heading, *rows = csv.reader(io.StringIO(report))
+    assert heading[2:], report
+    for column, label in enumerate(heading[2:], 2):
+        year, month = map(int, label.split("-")[:2])
+        cutoff = f"by=date&at={year + month // 12}-{month % 12 + 1:02}-01"
+        accounts = list(csv.DictReader(io.StringIO(get(f"accounts?{cutoff}&layout=spreadsheet", "text/csv"))))
+        found = balances((row["metadata.name"].removeprefix("'"), row["asset"], row["balance"]) for row in accounts)
+        compare(f"{name} until {label}", found, balances((*row[:2], row[column].replace(",", ".")) for row in rows))
+        for ledger in {row["ledger"] for row in accounts}:
+            trial = json.loads(get(f"ledgers/{ledger}/trial-balance?{cutoff}"))
+            debits = sum(int(row["debits"].replace(".", "")) for row in accounts if row["ledger"] == ledger)
+            assert trial["balanced"] and trial["summed"]["debits_posted"] == str(debits), f"{name} until {label}: {trial}"
+
+
 def large():
     """Returns a journal with three postings in each transaction."""
     lines = []
@@ -112,6 +136,7 @@ def check(name, journal, judges, options):
         took = time.monotonic() - begun
         assert first["created"] > 0 and first["exists"] == first["refused"] == 0, first
         compare(f"{name} in Quorate", of_quorate(), wanted)
+        compare_months(name, journal)
         second = json.loads(quorate("import", "-", "-o", "json", *options, text=table))["summary"]
         assert second == {"created": 0, "exists": first["created"], "refused": 0}, second
 

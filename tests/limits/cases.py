@@ -10,6 +10,7 @@ from functools import cached_property, partial
 from harness import KIB, MIB, Grpc, Http, compact, proto
 
 VALUES, OPS, POSTINGS, BATCH, PAGE, TXN_KEYS = 20_000, 128, 1000, 8190, 1000, 100_000
+GROUPS, DEPTH = 10_000, 16
 DONE = (200, 201, 207, "OK")
 REFUSED = (400, 413, 414, 422, 431, "INVALID_ARGUMENT", "OUT_OF_RANGE", "RESOURCE_EXHAUSTED")
 VALUE = 3 * MIB // 2
@@ -132,6 +133,14 @@ class Data:
             self.node.must("POST", "/v1/accounts", {"id": f"c{number}", "ledger": self.ledger, "metadata": METADATA})
         return self.ledger
 
+    @cached_property
+    def deep_ledger(self):
+        """A ledger whose prefix `g` has the most groups that a sum can have. One more is outside of it."""
+        self.node.must("POST", "/v1/ledgers", {"id": "deep", "asset": "USD", "scale": 2})
+        for account in ["h:1", *(f"g{number:090}" + ":x" * DEPTH for number in range(GROUPS // DEPTH))]:
+            self.node.must("POST", "/v1/accounts", {"id": account, "ledger": "deep"})
+        return "deep"
+
     def transfer(self, **more):
         assert self.ledger
         return {"id": self.new_id(), **POSTING, **more}
@@ -239,10 +248,13 @@ class Cases:
             "GET /v1/transfers": lambda: f"/v1/transfers?account={data.busy_account}",
             "GET /v1/accounts/{id}/transfers": lambda: f"/v1/accounts/{data.busy_account}/transfers?",
             "GET /v1/accounts/{id}/statement": lambda: f"/v1/accounts/{data.busy_account}/statement?",
+            "GET /v1/transfers/{id}/steps": lambda: f"/v1/transfers/{data.posted_transaction()['id']}/steps?",
         }
         for target, path in lists.items():
             add(target, "export", lambda path=path: Http("GET", path(), None, {"Accept": "text/csv"}))
         lists["GET /v1/accounts"] = lambda: f"/v1/accounts?ledger={data.full_ledger}&at_index={data.index()}"
+        for target, path in lists.items():
+            add(target, "spreadsheet", lambda path=path: Http("GET", f"{path()}&layout=spreadsheet", None, {"Accept": "text/csv"}))
         lists["GET /v1/ledgers"] = lambda: "/v1/ledgers?"
         lists["GET /v1/kv"] = lambda: f"/v1/kv?prefix={data.large.decode()}&at_index={data.index()}"
         lists["GET /v1/kv-history/{key}"] = lambda: f"/v1/kv-history/{data.pair.decode()}0?"
@@ -252,6 +264,11 @@ class Cases:
         add("GET /v1/accounts/{id}", "past", lambda: f"/v1/accounts/{data.busy_account}?at_index={data.index()}")
         add("GET /v1/ledgers/{id}", "plain", lambda: f"/v1/ledgers/{data.ledger}")
         add("GET /v1/ledgers/{id}/trial-balance", "many accounts", lambda: f"/v1/ledgers/{data.full_ledger}/trial-balance")
+        target = "GET /v1/ledgers/{id}/sums"
+        add(target, "most groups", lambda: f"/v1/ledgers/{data.deep_ledger}/sums?prefix=g&depth={DEPTH}")
+        add(target, "by date", lambda: f"/v1/ledgers/{data.ledger}/sums?prefix={data.busy_account}&by=date&at=2100-01-01")
+        self.excessive(target, "the groups", lambda: f"/v1/ledgers/{data.deep_ledger}/sums?depth={DEPTH}", "10000 groups")
+        self.excessive(target, "the depth", lambda: f"/v1/ledgers/{data.ledger}/sums?depth={DEPTH + 1}", "0 to 16")
         add("GET /v1/transfers/{id}", "most metadata", lambda: f"/v1/transfers/{data.posted_transfer()}")
         add("GET /v1/transactions/{id}", "most postings", lambda: f"/v1/transactions/{data.posted_transaction()['id']}")
         add("GET /v1/feed", "largest entry", lambda: f"/v1/feed?since={int(data.posted_transaction()['index']) - 1}")
@@ -397,6 +414,7 @@ class Cases:
         add(target, "largest sorted answer", lambda: proto_keys(data.large, (5, 2)))
         add(target, "many keys", lambda: proto_keys(data.many))
         above(target, "the answer", lambda: proto_keys(data.large[:-1], (5, 2)), "64 MiB")
+        add("/etcdserverpb.KV/RangeStream", "long answer", lambda: proto_keys(data.large[:-1]))
         add("/etcdserverpb.KV/Put", "largest value", lambda: proto((1, b"put"), (2, bytes(VALUE)), (4, 1)))
         add("/etcdserverpb.KV/DeleteRange", "largest answer", lambda: proto_keys(data.fill("grpc/", 45_000), (3, 1)))
         add("/etcdserverpb.KV/Compact", "all", lambda: proto((1, self.node.revision())), ("OK", "OUT_OF_RANGE"))

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::ledgers::TrialBalance;
 use super::{schema, text};
 
 /// The sums over the accounts of a ledger whose ids start with a prefix, all at one log index.
@@ -55,4 +56,17 @@ pub struct Group {
     /// in none of them.
     #[schema(no_recursion)]
     pub groups: Vec<Group>,
+}
+
+/// The trial balance of a ledger, now or in the past.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = TrialAtMoment)]
+#[doc(hidden)]
+pub struct TrialBalanceBody {
+    #[serde(flatten)]
+    pub trial: TrialBalance,
+    /// Only in answers about the past: false if a later transfer could still count.
+    #[serde(rename = "final", skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::flag, required = false)]
+    pub is_final: Option<bool>,
 }

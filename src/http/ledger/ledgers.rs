@@ -1,42 +1,35 @@
 //! The endpoints for ledgers and their accounts. A ledger is a set of accounts in the same asset.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
-use std::convert::identity;
 
 use quorate_client::api::answer::{Created, Indexed, Page};
-use quorate_client::api::ledgers::{AccountBody, Ledger, TrialBalance};
+use quorate_client::api::ledgers::{AccountBody, Ledger};
 use quorate_client::api::{ledgers, schema};
 use quorate_machine::calendar::rfc3339;
-use quorate_machine::metadata::pairs;
-use quorate_machine::mutants::Mutant;
 use quorate_machine::{
-    ASSET_LEN_MAX, Balance, Command, Fault, Limits, NewAccount, NewLedger, Rejection, Reply,
-    SCALE_MAX, decimal, id, mutants,
+    ASSET_LEN_MAX, Balance, Command, Limits, NewAccount, NewLedger, Rejection, Reply, SCALE_MAX,
+    decimal,
 };
 use quorate_storage::state::{AccountRow, At, LedgerRow, View};
 use serde_json::json;
 
-use crate::access::{Access, Need, READ_ALL_LEDGERS, READ_LEDGER, Scope, WRITE_LEDGER};
+use crate::access::{Access, Need, READ_ALL_LEDGERS, Scope, WRITE_LEDGER};
 use crate::app::{Shared, blocking};
 use crate::core::{
-    ApiError, ClientRequest, Code, METADATA, Params, Permitted, READ_PARAMS, Range, Repeat,
-    Response, Result, Rules, list_params,
+    ApiError, ClientRequest, Code, Permitted, Range, Repeat, Response, Result, Rules, list_params,
 };
 use crate::idempotency::write;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::ledger::describe_differences;
 use crate::ledger::metadata::{metadata_pairs, original_metadata, read_metadata, shown};
-use crate::ledger::past::{self, MOMENT, Past};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
-const LEDGERS: &str = "/v1/ledgers/";
+pub const LEDGERS: &str = "/v1/ledgers/";
 
 pub fn routes() -> Routes {
     let about = |id, summary, description| Operation::new(id, "ledgers", summary, description);
-    let one = |operation: Operation| operation.reads().path("id", "The ledger.", schema::id());
     let example = json!({ "id": "usd", "asset": "USD", "scale": 2 });
     Routes::default()
         .route(
@@ -67,19 +60,10 @@ pub fn routes() -> Routes {
             "GET /v1/ledgers/{id}",
             Rules::read(READ_ALL_LEDGERS),
             show_ledger,
-            one(about("getLedger", "Get a ledger", "The answer includes the totals."))
+            about("getLedger", "Get a ledger", "The answer includes the totals.")
+                .reads()
+                .path("id", "The ledger.", schema::id())
                 .answers::<Indexed<Ledger>>(200, "The ledger."),
-        )
-        .route(
-            "GET /v1/ledgers/{id}/trial-balance",
-            Rules::read(READ_ALL_LEDGERS),
-            trial_balance,
-            one(about(
-                "getTrialBalance",
-                "Get the trial balance of a ledger",
-                "Shows the stored totals of the ledger and the sums over its accounts, all at the same log index.",
-            ))
-            .answers::<Indexed<TrialBalance>>(200, "The trial balance."),
         )
         .merge(account_routes())
 }
@@ -105,45 +89,6 @@ fn account_routes() -> Routes {
             .answers::<Created<AccountBody>>(201, "The account was created.")
             .answers::<Created<AccountBody>>(200, "The account already exists with the same fields.")
             .sends(&["Location"]),
-        )
-        .route(
-            "GET /v1/accounts",
-            Rules::read(READ_LEDGER),
-            list_accounts,
-            past::describe(about(
-                "listAccounts",
-                "List accounts",
-                "The accounts are sorted by id. Each page shows the balances at its own `index`. With `at` or `at_index`, all pages show \
-                 the same one.",
-            ))
-            .reads()
-            .pages()
-            .query("ledger", "Only accounts of this ledger, which must exist.", schema::id())
-            .query("prefix", "Only accounts whose id starts with this prefix.", schema::id_prefix())
-            .query(
-                "ids",
-                "Only the accounts with these ids, which are separated by commas. Unknown ids are left out.",
-                schema::pattern(
-                    "^[A-Za-z0-9][A-Za-z0-9:_.@-]{0,127}(,[A-Za-z0-9][A-Za-z0-9:_.@-]{0,127})*$",
-                ),
-            )
-            .query(
-                "code",
-                "Only accounts with this code. A page scans at most 10,000 accounts, so it can be short or empty even if more \
-                 pages follow.",
-                schema::small(),
-            )
-            .query(METADATA, "Only accounts with this metadata, such as `metadata.customer=9`.", schema::text())
-            .answers::<Page<AccountBody>>(200, "A page of accounts."),
-        )
-        .route(
-            "GET /v1/accounts/{id}",
-            Rules::read(READ_LEDGER),
-            show_account,
-            past::describe(about("getAccount", "Get an account", "The answer includes the balance."))
-                .reads()
-                .path("id", "The account.", schema::id())
-                .answers::<Indexed<AccountBody>>(200, "The account."),
         )
 }
 
@@ -232,23 +177,6 @@ async fn show_ledger(app: &Shared, call: &ClientRequest) -> Result {
     Response::found(found, Ledger::from, Code::LedgerNotFound, &id, &permit)
 }
 
-async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
-    let id = call.path_id(LEDGERS)?.into_owned();
-    let terms = call.only_read_terms()?;
-    let permit = app.permit(terms).await?;
-    app.take_turn(call).await?;
-    let view = app.raft.view();
-    let wanted = id.clone();
-    let found = blocking(move || view.trial_balance(&wanted)).await?;
-    Response::found(
-        found,
-        TrialBalance::from,
-        Code::LedgerNotFound,
-        &id,
-        &permit,
-    )
-}
-
 pub const ACCOUNTS: &str = "/v1/accounts/";
 
 /// Returns the side of an account that increases its balance. The result is `debit` if the only limit of the account is that its
@@ -268,21 +196,6 @@ fn signed(side: &str, sums: Balance) -> (&'static str, u128) {
         _ => (sums.credits, sums.debits),
     };
     (if plus < minus { "-" } else { "" }, plus.abs_diff(minus))
-}
-
-/// Returns the account in `row` with its balance in the state `past`. Returns `None` if the account did not exist yet.
-fn past_account(view: &View, row: AccountRow, past: Past) -> Result<Option<AccountBody>, Fault> {
-    if row.created.index > past.index {
-        return Ok(None);
-    }
-    let balance = view.balance_at(&row.id, past.index)?.unwrap_or_default();
-    Ok(Some(AccountBody {
-        debits_pending: None,
-        credits_pending: None,
-        available: None,
-        is_final: Some(past.is_final),
-        ..account_body(AccountRow { balance, ..row })
-    }))
 }
 
 /// Returns `balance` on the normal side of the account `row`, as a decimal number.
@@ -461,62 +374,6 @@ fn limits(fields: &mut Fields<'_, '_>) -> Limits {
     }
 }
 
-async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
-    let filters = [&["ledger", "prefix", "ids", "code", METADATA], &MOMENT[..]].concat();
-    let mut params = call.params(&list_params(&filters));
-    let terms = call.read_terms(&mut params);
-    let wanted = Wanted {
-        ledger: params.id("ledger").map(Cow::into_owned),
-        prefix: params.get("prefix").unwrap_or_default().into_owned(),
-        code: params.number("code"),
-    };
-    let moment = past::moment(&mut params);
-    // Without newer parameters, the text must stay the same, because cursors of older nodes depend on it.
-    let named = params.get("ids").unwrap_or_default();
-    let shown = moment.map_or_else(String::new, |moment| format!("{moment:?}"));
-    let ids = ids(&mut params);
-    let metadata = params.metadata();
-    let mut range = Range::read(
-        &mut params,
-        "accounts",
-        &[&format!("{wanted:?}{named}{shown}{metadata}")],
-    );
-    // The cursor of a list about the past begins with the log index that all its pages show.
-    let mut page = None;
-    if let (Some(_), Some(after)) = (moment, &range.after) {
-        let (index, after) = after.split_once(':').unwrap_or_default();
-        page = index.parse().ok();
-        range.after = Some(after.to_owned());
-    }
-    params.problems.finish()?;
-    match &ids {
-        None => call.check_access(Scope::Ledger, Access::Read, &wanted.prefix)?,
-        Some(ids) => ids
-            .iter()
-            .try_for_each(|id| call.check_access(Scope::Ledger, Access::Read, id))?,
-    }
-    let (permit, past) = past::permit(app, terms, moment, page).await?;
-    app.take_turn(call).await?;
-    let (view, after, limit) = (app.raft.view(), range.after.clone(), range.limit);
-    check_ledger(&view, wanted.ledger.as_deref(), &permit)?;
-    let (index, rows, more) = blocking(move || {
-        let found = look(&view, &wanted, ids.as_ref(), &metadata, after, limit)?;
-        let rows = found.rows.into_iter();
-        let rows = rows.filter_map(|row| match past {
-            Some(past) => past_account(&view, row, past).transpose(),
-            None => Some(Ok(account_body(row))),
-        });
-        Ok((found.index, rows.collect::<Result<_, _>>()?, found.more))
-    })
-    .await?;
-    let (index, more) = match past {
-        Some(Past { index, .. }) => (index, more.map(|id| format!("{index}:{id}"))),
-        None => (index, more),
-    };
-    let page = range.page_to(index, rows, more);
-    Ok(Response::page(call, &page).read(index, &permit))
-}
-
 /// Checks that the ledger in the filter of a list exists. A misspelt id must not look like an empty ledger.
 pub fn check_ledger(view: &View, id: Option<&str>, permit: &Permitted) -> Result<()> {
     let Some(id) = id else {
@@ -527,164 +384,9 @@ pub fn check_ledger(view: &View, id: Option<&str>, permit: &Permitted) -> Result
     value.map(drop).ok_or_else(absent)
 }
 
-/// Returns the ids in the parameter `ids`, if given.
-fn ids(params: &mut Params<'_>) -> Option<BTreeSet<String>> {
-    let text = params.get("ids")?;
-    let wrong = text.split(',').find(|id| !id::is_valid(id));
-    if let Some(wrong) = wrong {
-        let detail = format!("{wrong:?} is not an id");
-        params.wrong("ids", detail);
-    }
-    Some(text.split(',').map(str::to_owned).collect())
-}
-
-/// The filters of a list of accounts.
-#[derive(Debug)]
-struct Wanted {
-    ledger: Option<String>,
-    prefix: String,
-    code: Option<u32>,
-}
-
-/// The accounts that were found for one page of a list.
-struct Found {
-    /// Log index of the state that the balances belong to.
-    index: u64,
-    rows: Vec<AccountRow>,
-    /// Id of the last scanned account. `None` if no further account can match.
-    more: Option<String>,
-}
-
-/// Maximum number of accounts that are scanned for one page.
-const SCAN_MAX: usize = 10_000;
-/// Number of accounts that are read together, from the state at one log index.
-const CHUNK: usize = 1000;
-
-/// Returns up to `limit` accounts that match the filters in `wanted`, have one of the `ids`, if given, and have all pairs of
-/// `metadata`. The list begins after the id `after`. The accounts come from one index in chunks, and are then compared with the other
-/// filters.
-///
-/// Each chunk can show the state at a different log index. All balances on a page must belong to the same log index, so the page
-/// ends with the first chunk that contains a match.
-fn look(
-    view: &View,
-    wanted: &Wanted,
-    ids: Option<&BTreeSet<String>>,
-    metadata: &str,
-    mut after: Option<String>,
-    limit: usize,
-) -> Result<Found, Fault> {
-    let matches = |row: &AccountRow| {
-        let mut wanted_pairs = pairs(metadata);
-        wanted.code.is_none_or(|code| code == row.code)
-            && wanted_pairs.all(|wanted| pairs(&row.metadata).any(|pair| pair == wanted))
-    };
-    let mut looked_at = 0;
-    loop {
-        let count = match wanted.code.is_some() || !metadata.is_empty() {
-            true => CHUNK,
-            false => limit,
-        };
-        let (ledger, prefix) = (wanted.ledger.as_deref(), &wanted.prefix);
-        let with = match ids {
-            Some(_) => None,
-            None => candidates(view, wanted, metadata, after.as_deref(), count + 1)?,
-        };
-        let named = with.as_ref().or(ids);
-        let read = || view.accounts(ledger, prefix, named, after.as_deref(), count + 1);
-        let looked = read()?;
-        let (mut rows, index) = (looked.value, looked.index);
-        if mutants::on(Mutant::BankReadTorn) {
-            std::thread::sleep(std::time::Duration::from_millis(5));
-            let later = read()?;
-            let half = rows.len() / 2;
-            rows.splice(half.., later.value.into_iter().skip(half));
-        }
-        // Accounts of other ledgers are missing in `rows`, but not in `with`.
-        let mut more = match &with {
-            Some(with) => with
-                .iter()
-                .nth(count)
-                .and(with.iter().nth(count - 1))
-                .cloned(),
-            None => (rows.len() > count).then(|| rows[count - 1].id.clone()),
-        };
-        looked_at += with.as_ref().map_or(rows.len(), BTreeSet::len);
-        rows.retain(|row| more.as_ref().is_none_or(|last| row.id <= *last) && matches(row));
-        if rows.len() > limit {
-            rows.truncate(limit);
-            more = rows.last().map(|row| row.id.clone());
-        }
-        if !rows.is_empty() || more.is_none() || looked_at >= SCAN_MAX {
-            return Ok(Found { index, rows, more });
-        }
-        after = more;
-    }
-}
-
-/// Returns the next `count` ids that a search for `metadata` must compare, or `None` if there is no metadata. Each pair and each ledger has
-/// a list of its accounts. The ids come from the list in which they lead furthest, because the fewest accounts need to be compared there.
-fn candidates(
-    view: &View,
-    wanted: &Wanted,
-    metadata: &str,
-    after: Option<&str>,
-    count: usize,
-) -> Result<Option<BTreeSet<String>>, Fault> {
-    if metadata.is_empty() {
-        return Ok(None);
-    }
-    let of_pairs =
-        pairs(metadata).map(|pair| view.accounts_with(pair, &wanted.prefix, after, count));
-    let of_ledger = wanted.ledger.iter().map(|ledger| {
-        let rows = view.accounts(Some(ledger), &wanted.prefix, None, after, count)?;
-        Ok(rows.value.into_iter().map(|row| row.id).collect())
-    });
-    let mut best = BTreeSet::new();
-    for list in of_pairs.chain(of_ledger) {
-        let list = list?;
-        if list.len() < count {
-            return Ok(Some(list));
-        }
-        if list.last() > best.last() {
-            best = list;
-        }
-    }
-    Ok(Some(best))
-}
-
-async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
-    let id = call.path_id(ACCOUNTS)?;
-    let mut params = call.params(&[READ_PARAMS, &MOMENT].concat());
-    let terms = call.read_terms(&mut params);
-    let moment = past::moment(&mut params);
-    params.problems.finish()?;
-    call.check_access(Scope::Ledger, Access::Read, &id)?;
-    let (permit, past) = past::permit(app, terms, moment, None).await?;
-    let view = app.raft.view();
-    let found = view.account(&id)?;
-    let Some(past) = past else {
-        return Response::found(found, account_body, Code::AccountNotFound, &id, &permit);
-    };
-    app.take_turn(call).await?;
-    let exists = found.value.is_some();
-    let account = move || match found.value {
-        Some(row) => past_account(&view, row, past),
-        None => Ok(None),
-    };
-    let found = At {
-        index: past.index,
-        value: blocking(account).await?,
-    };
-    let answer = Response::found(found, identity, Code::AccountNotFound, &id, &permit);
-    answer.map_err(|absent| match exists {
-        true => absent.explained(format!("{id:?} did not exist yet at that moment")),
-        false => absent,
-    })
-}
-
 #[cfg(test)]
 mod tests {
+    use quorate_client::api::ledgers::TrialBalance;
     use quorate_machine::{Balance, Position};
 
     use super::*;

@@ -2,7 +2,9 @@
 //!
 //! | File | Endpoints |
 //! |---|---|
-//! | [`ledgers`] | create, list and show ledgers and accounts; the trial balance |
+//! | [`ledgers`] | create, list and show ledgers; create accounts |
+//! | [`account_reads`] | list and show accounts |
+//! | [`sums`] | sums by prefix; the trial balance |
 //! | [`transfers`] | post and show one transfer, hold, capture, void or refund |
 //! | [`transactions`] | post and show one transaction |
 //! | [`batch`] | post many transfers or transactions |
@@ -23,6 +25,7 @@
 //! | [`dates`] | the date of a transfer |
 //! | [`spreadsheet`] | the CSV layout for people |
 
+pub mod account_reads;
 pub mod batch;
 pub mod changes;
 pub mod dates;
@@ -35,6 +38,7 @@ pub mod refusals;
 pub mod spreadsheet;
 pub mod statement;
 pub mod steps;
+pub mod sums;
 pub mod transactions;
 pub mod transfer_list;
 pub mod transfer_row;

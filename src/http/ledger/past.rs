@@ -1,12 +1,16 @@
 //! Reads of the past. Every transfer has recorded the balances after it, so an answer can show the state after any log entry.
 
+use std::time::Instant;
+
 use quorate_client::api::schema;
+use quorate_machine::Fault;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_raft::ReadLevel;
-use quorate_storage::state::At;
+use quorate_storage::state::{At, BalanceReader, View};
 
 use crate::app::{Shared, blocking};
-use crate::core::{Params, Permitted, ReadTerms, Result};
+use crate::core::{ApiError, Code, Params, Permitted, ReadTerms, Result};
+use crate::ledger::dates::{self, BY};
 use crate::openapi::Operation;
 
 /// Names of the parameters that select a moment in the past.
@@ -33,7 +37,7 @@ pub struct Past {
 /// Describes the parameters in [`MOMENT`].
 pub fn describe(operation: Operation) -> Operation {
     let at = "Shows the balances right before this log time. A date means midnight UTC, so `2026-02-01` includes all of January. \
-        Accounts that did not exist yet are left out. Each account has the field `final`, which is false if a later transfer could still \
+        Accounts that did not exist yet are left out. The field `final` is false if a later transfer could still \
         get an earlier log time.";
     let at_index = "Shows the balances after the log entry at this index, such as the `Quorate-Index` of an earlier answer.";
     operation.query("at", at, schema::moment()).query(
@@ -100,4 +104,61 @@ pub async fn find(
         Ok(Past { index, is_final })
     })
     .await
+}
+
+/// Names of the parameters of a [`Cutoff`].
+pub const CUTOFF: [&str; 3] = ["at", "at_index", BY];
+
+/// Selects the transfers that count for the balances of many accounts.
+#[derive(Debug)]
+pub struct Cutoff {
+    /// The state to read. `None` stands for the present one.
+    pub moment: Option<Moment>,
+    /// Only the transfers with an earlier date count.
+    pub day: Option<String>,
+}
+
+impl Cutoff {
+    /// Describes the parameters in [`CUTOFF`].
+    pub fn describe(operation: Operation) -> Operation {
+        dates::describe(describe(operation), "`at`")
+    }
+
+    /// Reads the parameters in [`CUTOFF`].
+    pub fn read(params: &mut Params<'_>) -> Cutoff {
+        if !dates::is_asked(params) {
+            let moment = moment(params);
+            return Cutoff { moment, day: None };
+        }
+        let day = dates::day(params, "at");
+        if day.is_none() || params.get("at_index").is_some() {
+            params.wrong(
+                BY,
+                "by=date needs a day in \"at\", and excludes \"at_index\"",
+            );
+        }
+        // A transfer of any log time can have an earlier date, so the result is never final.
+        let moment = Some(Moment::Before(u64::MAX));
+        Cutoff { moment, day }
+    }
+
+    /// Returns a reader of the balances. `past` is the state that [`permit`] has found.
+    pub fn reader(&self, view: &View, past: Option<Past>) -> Result<BalanceReader, Fault> {
+        let mut reader = view.balances(past.map(|past| past.index))?;
+        if let Some(day) = self.day.clone() {
+            reader.select(move |metadata, time_ns| *dates::date_of(metadata, time_ns) < *day);
+        }
+        Ok(reader)
+    }
+}
+
+/// Returns a check that ends a long read at `deadline`, so that its turn becomes free.
+pub fn in_time(deadline: Instant) -> impl Fn() -> Result<()> {
+    move || {
+        if Instant::now() < deadline {
+            return Ok(());
+        }
+        let detail = "the balances were not added up in time: use a longer timeout, or ask for fewer accounts";
+        Err(ApiError::new(Code::ReadTimeout, detail))
+    }
 }

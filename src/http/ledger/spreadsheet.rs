@@ -10,7 +10,7 @@ use quorate_interchange::record;
 use quorate_machine::{Fault, decimal};
 use quorate_storage::state::{TransferRow, View};
 
-use crate::core::{Code, Params};
+use crate::core::{ClientRequest, Code, JSON, Params, Result, choose_media};
 use crate::ledger::dates::date_of;
 use crate::ledger::metadata::metadata_pairs;
 use crate::ledger::transfer_row::transfer_body;
@@ -19,6 +19,8 @@ use crate::openapi::Operation;
 pub const CSV: &str = "text/csv";
 /// The `Content-Type` of an answer in CSV.
 pub const CSV_WITH_HEADER: &str = "text/csv; charset=utf-8; header=present";
+/// The media types of an endpoint that has CSV only in this layout.
+pub const JSON_OR_CSV: &[&str] = &[JSON, CSV];
 /// Name of the parameter that selects this layout.
 pub const LAYOUT: &str = "layout";
 /// Valid values of that parameter.
@@ -42,6 +44,17 @@ pub fn is_asked(params: &mut Params<'_>, media: &str) -> bool {
         params.wrong(LAYOUT, "a spreadsheet needs the header Accept: text/csv");
     }
     layout.is_some()
+}
+
+/// Reads the parameter [`LAYOUT`] for an endpoint with [`JSON_OR_CSV`]. Without it, the client must
+/// accept JSON.
+pub fn replaces_json(call: &ClientRequest, params: &mut Params<'_>) -> Result<bool> {
+    if params.get(LAYOUT).is_some() {
+        return Ok(is_asked(params, choose_media(&call.headers, JSON_OR_CSV)?));
+    }
+    let json = choose_media(&call.headers, &[JSON]);
+    json.map_err(|error| error.hint("CSV needs the parameter layout=spreadsheet"))?;
+    Ok(false)
 }
 
 /// The columns for metadata, which follow the fixed columns of a list.

@@ -163,7 +163,11 @@ impl BalanceReader {
             let page = db.get_at(&snapshot, Table::Balances, &key)?;
             let row = page.and_then(|page| parse_page_row(&page, slot(number) % PAGE_ACCOUNTS));
             let balance = row.map(|account| account.balance);
-            db.intact(Table::Balances, format_args!("of account {number}"), balance)
+            db.intact(
+                Table::Balances,
+                format_args!("of account {number}"),
+                balance,
+            )
         };
         let balances = in_memory.into_iter().map(|(number, cached, is_doubtful)| {
             if is_doubtful && let Some(earlier) = self.before_next_transfer(number)? {
@@ -237,7 +241,8 @@ impl Selection {
         for &number in numbers {
             let mut after = None;
             loop {
-                let found = core.positions_of(number, Order::Ascending, after, TRANSFERS_AT_ONCE)?;
+                let found =
+                    core.positions_of(number, Order::Ascending, after, TRANSFERS_AT_ONCE)?;
                 let mut positions = found.value;
                 positions.retain(|at| at.index <= index);
                 after = positions.get(TRANSFERS_AT_ONCE - 1).copied();
@@ -271,7 +276,10 @@ impl Selection {
             transfers.push(self.judge(core, at, time_ns, &found)?);
             Ok(())
         })?;
-        let newest = transfers.iter().filter_map(|transfer| transfer.read_at).max();
+        let newest = transfers
+            .iter()
+            .filter_map(|transfer| transfer.read_at)
+            .max();
         while Some(self.followed) < newest {
             proceed()?;
             self.follow(core)?;

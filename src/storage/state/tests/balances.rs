@@ -40,7 +40,11 @@ fn expected(view: &View) -> Expected {
         }
         all.insert(account.id, account.balance);
     }
-    Expected { index, all, selected }
+    Expected {
+        index,
+        all,
+        selected,
+    }
 }
 
 fn read(state: &State, index: u64, is_selective: bool) -> Result<ById, Fault> {

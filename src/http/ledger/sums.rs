@@ -1,0 +1,300 @@
+//! Sums over the accounts of a ledger: by the prefixes of their ids, and the trial balance.
+
+use quorate_client::api::answer::Indexed;
+use quorate_client::api::schema;
+use quorate_client::api::sums::{Group, PrefixSums, TrialBalanceBody};
+use quorate_interchange::record;
+use quorate_machine::{Balance, decimal, id};
+use quorate_storage::state::{LedgerRow, TrialBalance};
+
+use crate::access::{Access, READ_ALL_LEDGERS, READ_LEDGER, Scope};
+use crate::app::{Shared, blocking};
+use crate::core::{
+    ApiError, ClientRequest, Code, Permitted, Place, READ_PARAMS, ReadTerms, Response, Result,
+    Rules,
+};
+use crate::ledger::ledgers::LEDGERS;
+use crate::ledger::past::{self, CUTOFF, Cutoff, in_time};
+use crate::ledger::spreadsheet::{self, CSV, CSV_WITH_HEADER, JSON_OR_CSV, LAYOUT};
+use crate::openapi::Operation;
+use crate::routes::Routes;
+
+/// Maximum number of groups in an answer, at all depths together.
+const GROUPS_MAX: usize = 10_000;
+/// Maximum of the parameter `depth`. Common JSON parsers refuse much deeper answers.
+const DEPTH_MAX: usize = 16;
+
+pub fn routes() -> Routes {
+    let about = |id, summary, description| {
+        let operation = Operation::new(id, "ledgers", summary, description);
+        Cutoff::describe(operation.reads().path("id", "The ledger.", schema::id()))
+    };
+    Routes::default()
+        .route(
+            "GET /v1/ledgers/{id}/trial-balance",
+            Rules::read(READ_ALL_LEDGERS),
+            trial_balance,
+            about(
+                "getTrialBalance",
+                "Get the trial balance of a ledger",
+                "Shows the stored totals of the ledger and the sums over its accounts, all at the \
+                 same log index. No totals are stored for the past, so `totals` repeats `summed` there.",
+            )
+            .answers::<Indexed<TrialBalanceBody>>(200, "The trial balance."),
+        )
+        .route(
+            "GET /v1/ledgers/{id}/sums",
+            Rules::read(READ_LEDGER),
+            sums,
+            spreadsheet::describe(about(
+                "getSums",
+                "Add up the accounts with a prefix",
+                "All balances are those of one log index. The work grows with the number of \
+                 accounts that have the prefix, and with `by=date` with their transfers.",
+            ))
+            .makes(JSON_OR_CSV)
+            .query(
+                "prefix",
+                "Only accounts whose id starts with this prefix, such as `sellers:`.",
+                schema::id_prefix(),
+            )
+            .query(
+                "depth",
+                "The number of levels of groups, by default 0. More than 10,000 groups are refused.",
+                schema::integer(0, DEPTH_MAX),
+            )
+            .answers_also::<Indexed<PrefixSums>>(200, "The sums.", &[(CSV, schema::text())]),
+        )
+}
+
+async fn sums(app: &Shared, call: &ClientRequest) -> Result {
+    let ledger = call.path_id(LEDGERS)?;
+    let mut params = call.params(&[READ_PARAMS, &CUTOFF, &["prefix", "depth", LAYOUT]].concat());
+    let terms = call.read_terms(&mut params);
+    let is_spreadsheet = spreadsheet::replaces_json(call, &mut params)?;
+    let cutoff = Cutoff::read(&mut params);
+    let prefix = params.get("prefix").unwrap_or_default();
+    if !prefix.is_empty() && !id::is_valid(&prefix) {
+        params.wrong("prefix", format!("no id can start with {prefix:?}"));
+    }
+    let depth = params.digits(
+        "depth",
+        0..=DEPTH_MAX,
+        &format!("a number from 0 to {DEPTH_MAX}"),
+    );
+    params.problems.finish()?;
+    call.check_access(Scope::Ledger, Access::Read, &prefix)?;
+    let tree = Tree::new(&prefix, depth.unwrap_or(0));
+    let summed = add_up(app, call, terms, &ledger, cutoff, tree).await?;
+    let sums = PrefixSums {
+        ledger: summed.ledger.id,
+        asset: summed.ledger.asset,
+        scale: summed.ledger.scale,
+        is_final: summed.is_final,
+        total: summed.root.into_group(summed.ledger.scale),
+    };
+    let answer = if is_spreadsheet {
+        let mut text = record(COLUMNS);
+        write_rows(&sums, &sums.total, 0, &mut text);
+        Response::bytes(CSV_WITH_HEADER, text.into())
+    } else {
+        Response::at(summed.index, sums)
+    };
+    Ok(answer.read(summed.index, &summed.permit))
+}
+
+async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
+    let id = call.path_id(LEDGERS)?.into_owned();
+    let mut params = call.params(&[READ_PARAMS, &CUTOFF].concat());
+    let terms = call.read_terms(&mut params);
+    let cutoff = Cutoff::read(&mut params);
+    params.problems.finish()?;
+    let body = |trial: TrialBalance, is_final| TrialBalanceBody {
+        trial: trial.into(),
+        is_final,
+    };
+    if cutoff.moment.is_none() {
+        let permit = app.permit(terms).await?;
+        app.take_turn(call).await?;
+        let (view, wanted) = (app.raft.view(), id.clone());
+        let found = blocking(move || view.trial_balance(&wanted)).await?;
+        return Response::found(
+            found,
+            |trial| body(trial, None),
+            Code::LedgerNotFound,
+            &id,
+            &permit,
+        );
+    }
+    let summed = add_up(app, call, terms, &id, cutoff, Tree::new("", 0)).await?;
+    let totals = summed.root.balance;
+    let trial = TrialBalance {
+        ledger: LedgerRow {
+            totals,
+            ..summed.ledger
+        },
+        summed: totals,
+        accounts: summed.root.accounts,
+    };
+    let answer = Response::at(summed.index, body(trial, summed.is_final));
+    Ok(answer.read(summed.index, &summed.permit))
+}
+
+/// The result of [`add_up`].
+struct Summed {
+    ledger: LedgerRow,
+    root: Branch,
+    index: u64,
+    is_final: Option<bool>,
+    permit: Permitted,
+}
+
+/// Adds the accounts of the ledger `id` that have the prefix of `tree` to it.
+async fn add_up(
+    app: &Shared,
+    call: &ClientRequest,
+    terms: ReadTerms,
+    id: &str,
+    cutoff: Cutoff,
+    mut tree: Tree,
+) -> Result<Summed> {
+    let (permit, past) = past::permit(app, terms, cutoff.moment, None).await?;
+    app.take_turn(call).await?;
+    let view = app.raft.view();
+    let found = view.ledger(id)?;
+    let absent = || ApiError::absent(Code::LedgerNotFound, id, found.index, &permit);
+    let ledger = found.value.ok_or_else(absent)?;
+    blocking(move || {
+        let mut reader = cutoff.reader(&view, past)?;
+        let (prefix, proceed) = (tree.root.prefix.clone(), in_time(terms.deadline));
+        let added = reader.for_each(&ledger.id, &prefix, &proceed, |id, own| tree.add(id, own));
+        Ok(added.map(|()| Summed {
+            ledger,
+            root: tree.root,
+            index: reader.index(),
+            is_final: past.map(|past| past.is_final),
+            permit,
+        }))
+    })
+    .await?
+}
+
+/// The sums for a prefix and its groups, while accounts are being added.
+struct Tree {
+    root: Branch,
+    depth: usize,
+    groups: usize,
+}
+
+impl Tree {
+    fn new(prefix: &str, depth: usize) -> Tree {
+        Tree {
+            root: Branch::new(prefix),
+            depth,
+            groups: 0,
+        }
+    }
+
+    /// Adds an account. The ids must come in order, so that only the last group can match.
+    fn add(&mut self, id: &str, balance: Balance) -> Result<()> {
+        let mut branch = &mut self.root;
+        branch.add(balance);
+        let start = branch.prefix.len();
+        for (colon, _) in id[start..].match_indices(':').take(self.depth) {
+            let (prefix, groups) = (&id[..=start + colon], &mut branch.groups);
+            if groups.last().is_none_or(|last| last.prefix != prefix) {
+                groups.push(Branch::new(prefix));
+                self.groups += 1;
+            }
+            branch = groups.last_mut().expect("it was found or added");
+            branch.add(balance);
+        }
+        if self.groups > GROUPS_MAX {
+            let detail = format!(
+                "the accounts form more than {GROUPS_MAX} groups: use a smaller depth or a longer prefix"
+            );
+            return Err(ApiError::invalid(Place::parameter("depth"), detail));
+        }
+        Ok(())
+    }
+}
+
+#[derive(Default)]
+struct Branch {
+    prefix: String,
+    accounts: u64,
+    balance: Balance,
+    groups: Vec<Branch>,
+}
+
+impl Branch {
+    fn new(prefix: &str) -> Branch {
+        Branch {
+            prefix: prefix.to_owned(),
+            ..Branch::default()
+        }
+    }
+
+    fn add(&mut self, balance: Balance) {
+        // The sums cannot overflow, because they are at most the totals of the ledger.
+        self.balance.debits = self.balance.debits.saturating_add(balance.debits);
+        self.balance.credits = self.balance.credits.saturating_add(balance.credits);
+        self.accounts += 1;
+    }
+
+    fn into_group(self, scale: u8) -> Group {
+        let Balance { debits, credits } = self.balance;
+        let sign = if credits < debits { "-" } else { "" };
+        let size = credits.abs_diff(debits);
+        let groups = self.groups.into_iter();
+        Group {
+            prefix: self.prefix,
+            accounts: self.accounts,
+            debits_posted: debits,
+            credits_posted: credits,
+            balance: format!("{sign}{size}"),
+            display: format!("{sign}{}", decimal::format(size, scale)),
+            groups: groups.map(|branch| branch.into_group(scale)).collect(),
+        }
+    }
+}
+
+/// The columns of the spreadsheet.
+const COLUMNS: [&str; 8] = [
+    "prefix", "depth", "accounts", "debits", "credits", "balance", "asset", "final",
+];
+
+/// Appends the row of `group` to `text`, and then those of its groups.
+fn write_rows(sums: &PrefixSums, group: &Group, depth: usize, text: &mut String) {
+    let cells: [&str; COLUMNS.len()] = [
+        &group.prefix,
+        &depth.to_string(),
+        &group.accounts.to_string(),
+        &decimal::format(group.debits_posted, sums.scale),
+        &decimal::format(group.credits_posted, sums.scale),
+        &group.display,
+        &sums.asset,
+        &sums
+            .is_final
+            .map_or_else(String::new, |is_final| is_final.to_string()),
+    ];
+    text.push_str(&record(cells));
+    for inner in &group.groups {
+        write_rows(sums, inner, depth + 1, text);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_groups_of_all_depths_count_against_the_limit() {
+        let (mut tree, balance) = (Tree::new("s:", 2), Balance::default());
+        for number in 0..GROUPS_MAX / 2 {
+            assert!(tree.add(&format!("s:{number:05}:a:b:c"), balance).is_ok());
+        }
+        assert!(tree.add("s:x", balance).is_ok());
+        assert!(tree.add("s:x:", balance).is_err());
+    }
+}
