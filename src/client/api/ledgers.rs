@@ -176,6 +176,19 @@ pub struct AccountBody {
     /// answers about the past.
     #[schema(required = true)]
     pub available: Option<String>,
+    /// How far the balance may go below zero, in minor units. Absent if the account has no credit
+    /// limit, and in answers about the past.
+    #[serde(
+        default,
+        with = "text::option",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schema(schema_with = schema::minor_units, required = false)]
+    pub credit_limit: Option<u128>,
+    /// The sum of `available` and `credit_limit`. Absent without `credit_limit`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::signed_minor_units, required = false)]
+    pub spendable: Option<String>,
     /// Only in answers about the past: false if a later transfer could still get a log time before the requested moment.
     #[serde(rename = "final", skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::flag, required = false)]

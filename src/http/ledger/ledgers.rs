@@ -247,6 +247,8 @@ pub fn account_body(row: AccountRow) -> AccountBody {
         debits_pending: Some(row.pending.debits),
         credits_pending: Some(row.pending.credits),
         available: Some(format!("{free_sign}{free}")),
+        credit_limit: None,
+        spendable: None,
         is_final: None,
     }
 }
