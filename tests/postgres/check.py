@@ -214,7 +214,8 @@ class Feed(unittest.TestCase):
         for reference, day, cents in [*booked, ("B6", "01-31", 700), ("B7", "02-01", 100)]:
             debit, credit = ("bank", "usd:a") if cents > 0 else ("usd:a", "bank")
             metadata = {"reference": reference, "date": f"2026-{day}"}
-            ask("POST", "/v1/transfers", id=f"t{next(NUMBERS)}", debit_account=debit, credit_account=credit, amount=str(abs(cents)), metadata=metadata)
+            posting = {"debit_account": debit, "credit_account": credit, "amount": str(abs(cents))}
+            ask("POST", "/v1/transfers", id=f"t{next(NUMBERS)}", metadata=metadata, **posting)
         copy = new_copy()
         self.assert_continues(copy)
         (WORK / "bank.csv").write_text(bank_file)
