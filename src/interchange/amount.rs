@@ -74,6 +74,14 @@ impl Amount {
         }))
     }
 
+    /// Returns true if the decimal mark of the amount is a point.
+    pub(super) fn has_point(&self) -> bool {
+        let Amount::Major(Decimal { text, places, .. }) = self else {
+            return false;
+        };
+        *places > 0 && text.rfind('.') > text.rfind(',')
+    }
+
     /// Returns the number of decimal places without trailing zeros.
     #[doc(hidden)]
     pub fn needed_places(&self) -> u8 {

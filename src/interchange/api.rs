@@ -70,6 +70,15 @@ pub struct Account {
     pub metadata: BTreeMap<String, String>,
 }
 
+/// An account that was read from a file, with its credit limit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CreditAccount {
+    /// The other fields.
+    pub account: Account,
+    /// How far the balance may go below zero. The API accepts the text of this amount.
+    pub credit_limit: Option<Amount>,
+}
+
 /// Returns metadata in the form that the ledger stores: a canonical JSON object, or an empty string if there is no
 /// metadata.
 pub fn metadata_json(metadata: &BTreeMap<String, String>) -> String {

@@ -29,7 +29,9 @@ mod text;
 use std::collections::HashMap;
 
 pub use amount::Amount;
-pub use api::{Account, Format, Options, Problem, Remedy, Transfer, Unreadable, metadata_json};
+pub use api::{
+    Account, CreditAccount, Format, Options, Problem, Remedy, Transfer, Unreadable, metadata_json,
+};
 use row::Row;
 pub use text::decode;
 
@@ -41,11 +43,68 @@ pub fn read(bytes: &[u8], options: &Options<'_>) -> Result<Vec<Transfer>, Unread
     check(rows(bytes, options)?)
 }
 
+/// Does the same as [`read`], but also accepts a file in which every amount has a decimal point.
+/// These amounts are in major units.
+///
+/// # Errors
+/// As for [`read`], and if only some amounts have a point. Spreadsheets save 12.00 as `12`, which
+/// must not become 12 minor units.
+pub fn read_with_decimals(
+    bytes: &[u8],
+    options: &Options<'_>,
+) -> Result<Vec<Transfer>, Unreadable> {
+    let refusal = match read(bytes, options) {
+        Err(refusal) if !options.major_units => refusal,
+        result => return result,
+    };
+    let transfers = read(
+        bytes,
+        &Options {
+            major_units: true,
+            ..*options
+        },
+    )?;
+    let first = |has_point| {
+        transfers
+            .iter()
+            .find(|row| row.amount.has_point() == has_point)
+    };
+    match (first(true), first(false)) {
+        (None, _) => Err(refusal),
+        (Some(_), None) => Ok(transfers),
+        (Some(with), Some(without)) => Err(Unreadable::from(Problem {
+            line: with.line,
+            detail: format!(
+                "amount \"{}\" has a decimal point, but \"{}\" in line {} has none: write every amount with a point",
+                with.amount, without.amount, without.line
+            ),
+            remedy: Some(Remedy::MajorUnits),
+        })),
+    }
+}
+
+/// Reads all accounts of a file without credit limits.
+///
+/// # Errors
+/// If any part of the file is wrong or ambiguous, or if an account has a credit limit.
+pub fn read_accounts(bytes: &[u8], options: &Options<'_>) -> Result<Vec<Account>, Unreadable> {
+    let rows = read_accounts_with_credit(bytes, options)?;
+    if let Some(row) = rows.iter().find(|row| row.credit_limit.is_some()) {
+        return Err(
+            Problem::new(row.account.line, "this program cannot set a credit_limit").into(),
+        );
+    }
+    Ok(rows.into_iter().map(|row| row.account).collect())
+}
+
 /// Reads all accounts of a file.
 ///
 /// # Errors
 /// If any part of the file is wrong or ambiguous.
-pub fn read_accounts(bytes: &[u8], options: &Options<'_>) -> Result<Vec<Account>, Unreadable> {
+pub fn read_accounts_with_credit(
+    bytes: &[u8],
+    options: &Options<'_>,
+) -> Result<Vec<CreditAccount>, Unreadable> {
     rows(bytes, options)
 }
 

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use quorate_machine::{
-    METADATA_KEY_LEN_MAX, METADATA_LEN_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX, id,
+    METADATA_KEY_LEN_MAX, METADATA_LEN_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX, decimal, id,
 };
 
 use super::amount::Amount;
-use super::api::{Account, Problem, Remedy, Transfer, Unreadable, metadata_json};
+use super::api::{Account, CreditAccount, Problem, Remedy, Transfer, Unreadable, metadata_json};
 use super::json::Object;
 
 /// Maximum length of a wrong value in an error message, in characters. A longer value is shortened.
@@ -229,6 +229,7 @@ impl Row for Transfer {
         "result",
         "refusal",
         "index",
+        "refunded",
         "remaining",
         "expires_at",
         "balances_after",
@@ -339,13 +340,14 @@ impl Row for Transfer {
     }
 }
 
-impl Row for Account {
-    const VALID: &'static str = "id, ledger, code, debits_must_not_exceed_credits, credits_must_not_exceed_debits, metadata.NAME";
+impl Row for CreditAccount {
+    const VALID: &'static str = "id, ledger, code, debits_must_not_exceed_credits, credits_must_not_exceed_debits, credit_limit, metadata.NAME";
     const FIELDS: &'static [&'static str] = &[
         "id",
         "ledger",
         "code",
         "limits",
+        "credit_limit",
         "debits_must_not_exceed_credits",
         "credits_must_not_exceed_debits",
         "metadata",
@@ -359,11 +361,12 @@ impl Row for Account {
         "debits_pending",
         "credits_pending",
         "available",
+        "spendable",
         "closed",
     ];
 
-    fn new(line: usize) -> Account {
-        Account {
+    fn new(line: usize) -> CreditAccount {
+        let account = Account {
             line,
             id: String::new(),
             ledger: String::new(),
@@ -371,31 +374,46 @@ impl Row for Account {
             debits_must_not_exceed_credits: false,
             credits_must_not_exceed_debits: false,
             metadata: BTreeMap::new(),
+        };
+        CreditAccount {
+            account,
+            credit_limit: None,
         }
     }
 
     /// Adds a metadata entry, whose limits the node checks.
-    fn add_metadata(draft: &mut Draft<'_, Account>, name: &str, value: &str) {
-        draft.row.metadata.insert(name.to_owned(), value.to_owned());
+    fn add_metadata(draft: &mut Draft<'_, CreditAccount>, name: &str, value: &str) {
+        draft
+            .row
+            .account
+            .metadata
+            .insert(name.to_owned(), value.to_owned());
     }
 
-    fn set(draft: &mut Draft<'_, Account>, name: &'static str, text: &str) {
+    fn set(draft: &mut Draft<'_, CreditAccount>, name: &'static str, text: &str) {
         match name {
-            "id" => draft.row.id = draft.id(name, text),
-            "ledger" => draft.row.ledger = draft.id(name, text),
-            "code" => draft.row.code = draft.number(name, text).unwrap_or_default(),
+            "id" => draft.row.account.id = draft.id(name, text),
+            "ledger" => draft.row.account.ledger = draft.id(name, text),
+            "code" => draft.row.account.code = draft.number(name, text).unwrap_or_default(),
             "debits_must_not_exceed_credits" => {
-                draft.row.debits_must_not_exceed_credits = draft.flag(name, text);
+                draft.row.account.debits_must_not_exceed_credits = draft.flag(name, text);
             }
             "credits_must_not_exceed_debits" => {
-                draft.row.credits_must_not_exceed_debits = draft.flag(name, text);
+                draft.row.account.credits_must_not_exceed_debits = draft.flag(name, text);
             }
             "metadata" => match Object::<String>::parse(text) {
                 Ok(pairs) => pairs
                     .iter()
-                    .for_each(|(name, value)| Account::add_metadata(draft, name, value)),
+                    .for_each(|(name, value)| CreditAccount::add_metadata(draft, name, value)),
                 Err(why) => draft.refuse(format!(
                     "metadata {} is not a JSON object of strings: {why}",
+                    shown(text)
+                )),
+            },
+            "credit_limit" => match Amount::parse(text, text.contains('.')) {
+                Ok(limit) if decimal::split(text).is_ok() => draft.row.credit_limit = Some(limit),
+                _ => draft.refuse(format!(
+                    "credit_limit {} is not a number such as 1000.00",
                     shown(text)
                 )),
             },
@@ -407,9 +425,9 @@ impl Row for Account {
                 )),
                 Ok(limits) => {
                     for (name, value) in limits {
-                        match field::<Account>(&name) {
+                        match field::<CreditAccount>(&name) {
                             Some(Field::Named(limit)) if limit.contains("_must_not_exceed_") => {
-                                Account::set(draft, limit, &value.to_string());
+                                CreditAccount::set(draft, limit, &value.to_string());
                             }
                             _ => draft.refuse(format!("unknown limit {}", shown(&name))),
                         }

@@ -396,3 +396,29 @@ fn a_name_that_is_given_twice_is_found_among_many() {
     let refused = rows(&format!("{{\"id\":\"t\"{members}}}")).unwrap_err();
     assert!(refused.contains("given twice"), "{refused}");
 }
+
+#[test]
+fn decimal_points_need_no_option_if_every_amount_has_one() {
+    let amounts = |first: &str, second: &str| {
+        let text =
+            format!("id;debit_account;credit_account;amount\nt;a;b;{first}\nu;a;b;{second}\n");
+        let rows = read_with_decimals(text.as_bytes(), &Options::default()).ok()?;
+        rows.iter()
+            .map(|row| row.amount.minor(2).ok())
+            .collect::<Option<Vec<_>>>()
+    };
+    assert_eq!(amounts("12.5", "1,000.00"), Some(vec![1250, 100_000]));
+    assert_eq!(amounts("1250", "12"), Some(vec![1250, 12]));
+    for (first, second) in [("12.50", "12"), ("12,50", "1,00"), ("12.50", "1.000")] {
+        assert_eq!(amounts(first, second), None, "{first} {second}");
+    }
+}
+
+#[test]
+fn a_credit_limit_is_read_and_never_dropped() {
+    let text = b"id,ledger,credit_limit\na,usd,50.00\nb,usd,50\nc,usd,\n";
+    let rows = read_accounts_with_credit(text, &Options::default()).unwrap();
+    let limits = rows.into_iter().map(|row| row.credit_limit?.minor(2).ok());
+    assert_eq!(limits.collect::<Vec<_>>(), [Some(5000), Some(50), None]);
+    assert!(read_accounts(text, &Options::default()).is_err());
+}

@@ -93,6 +93,15 @@ pub struct BatchRow<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::small, required = false)]
     pub seq: Option<u32>,
+    /// The minor units that were moved or held for the amount `available`. For a transaction, they
+    /// belong to its first such posting.
+    #[serde(
+        default,
+        with = "text::option",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schema(schema_with = schema::minor_units, required = false)]
+    pub amount: Option<u128>,
 }
 
 impl<'a> BatchRow<'a> {
@@ -109,6 +118,7 @@ impl<'a> BatchRow<'a> {
             refused_at: None,
             refused_index: None,
             seq: None,
+            amount: None,
         }
     }
 }
