@@ -7,9 +7,12 @@ use std::io::{self, Read as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use bytes::Bytes;
 use clap::builder::{PathBufValueParser, TypedValueParser};
+use quorate_machine::id;
+use quorate_machine::units::parse_duration;
 use tempfile::TempDir;
 
 use super::output::{Failure, Result};
@@ -51,6 +54,32 @@ pub fn new_path() -> impl TypedValueParser<Value = PathBuf> {
         check_visible(&path.to_string_lossy())?;
         Ok::<_, String>(path)
     })
+}
+
+/// Returns `text` if it is a valid id.
+pub fn checked_id(text: &str) -> Result<String, String> {
+    match id::is_valid(text) {
+        true => Ok(text.to_owned()),
+        false => Err(
+            "an id has 1 to 128 characters: letters, digits and :_.@- after a first letter or digit".to_owned(),
+        ),
+    }
+}
+
+/// Returns `text` if it is a valid id of a transfer, which can be a posting of a transaction.
+pub fn checked_transfer(text: &str) -> Result<String, String> {
+    match id::names_transfer(text) {
+        true => Ok(text.to_owned()),
+        false => checked_id(text),
+    }
+}
+
+/// Parses a duration above zero.
+pub fn duration(text: &str) -> Result<Duration, String> {
+    parse_duration(text)
+        .ok()
+        .filter(|duration| !duration.is_zero())
+        .ok_or_else(|| format!("{text:?} is not a duration such as 500ms, 5s, 1m, 12h or 7d"))
 }
 
 /// Fails if one of `names` occurs twice, because only one of its values could take effect. `what` is the kind of the names.

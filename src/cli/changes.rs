@@ -11,7 +11,7 @@ use super::output::Result;
 pub struct Pairs {
     /// Metadata to set. Without a value, as in `phone=`, it is removed.
     #[arg(required = true, value_name = "KEY=VALUE", value_parser = pair)]
-    pairs: Vec<(String, String)>,
+    pub pairs: Vec<(String, String)>,
 }
 
 impl Pairs {

@@ -600,7 +600,7 @@ async fn list_tokens(global: &Global) -> Result {
     let tokens = || decode(&answer).map(|body: Tokens| body.tokens);
     match global.output {
         Format::Json | Format::Jsonl => print_body(global.output, &answer),
-        Format::Csv => {
+        Format::Csv | Format::Spreadsheet => {
             let rows = tokens()?.into_iter().map(TokenRow::from);
             let rows: Vec<_> = rows.map(|row| json!(row)).collect();
             print(&Csv::default().rows(&rows));

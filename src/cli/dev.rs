@@ -298,7 +298,7 @@ Data and logs: {} ({kept}). Ctrl-C stops the cluster.
 Try in another terminal:
 {endpoints}  {program} ledger create usd --asset USD
   for id in bank alice; do {program} account create $id --ledger usd; done
-  {program} transfer send --debit bank --credit alice --amount 1250\n",
+  {program} transfer send --debit bank --credit alice --amount 12.50\n",
         layout.nodes,
         took.as_secs_f64(),
         urls.join(" "),

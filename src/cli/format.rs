@@ -25,6 +25,8 @@ pub enum Format {
     Jsonl,
     /// Comma-separated values with a heading (RFC 4180).
     Csv,
+    /// CSV for people, with decimal amounts and a column for each name of metadata.
+    Spreadsheet,
 }
 
 /// Maximum length of a table cell, in characters. The other formats print the whole value.
@@ -57,9 +59,9 @@ pub struct WithJson<T> {
 }
 
 impl<T> WithJson<T> {
-    /// Returns all fields of the JSON.
+    /// Returns the fields of the JSON that CSV has.
     pub fn cells(&self) -> Cells {
-        flat(&self.json)
+        csv_cells(&self.json)
     }
 }
 
@@ -84,7 +86,7 @@ pub fn print_body(format: Format, answer: &Answer) {
     match format {
         // The body is printed unchanged, so that the fields keep their order.
         Format::Json | Format::Jsonl => print(&format!("{}\n", answer.text().trim_end())),
-        Format::Table | Format::Csv => show(format, &answer.json()),
+        Format::Table | Format::Csv | Format::Spreadsheet => show(format, &answer.json()),
     }
 }
 
@@ -136,7 +138,7 @@ pub fn text_of(format: Format, value: &Value) -> String {
     match format {
         Format::Json | Format::Jsonl => format!("{value}\n"),
         Format::Table => fields(value),
-        Format::Csv => Csv::default().rows(std::slice::from_ref(value)),
+        Format::Csv | Format::Spreadsheet => Csv::default().rows(std::slice::from_ref(value)),
     }
 }
 
@@ -237,6 +239,20 @@ fn flat(value: &Value) -> Cells {
     let mut rows = Vec::new();
     flatten("", value, &mut rows);
     rows
+}
+
+/// Returns the fields of `value` without those that are newer than its released CSV. Columns are
+/// sorted by name and programs may read them by position, so a new one would shift the others.
+fn csv_cells(value: &Value) -> Cells {
+    // A hold has no `refunded`, and its `remaining` is a released column.
+    let newer = if value.get("refunded").is_some() {
+        ["refunded", "remaining"]
+    } else {
+        ["credit_limit", "spendable"]
+    };
+    let mut cells = flat(value);
+    cells.retain(|(name, _)| !newer.contains(&name.as_str()));
+    cells
 }
 
 fn flatten(name: &str, value: &Value, rows: &mut Cells) {
@@ -353,9 +369,9 @@ pub struct Csv {
 }
 
 impl Csv {
-    /// Returns all fields of `rows` as lines, as [`Csv::row`] does.
+    /// Returns the fields of `rows` as lines, as [`Csv::row`] does.
     pub fn rows(&mut self, rows: &[Value]) -> String {
-        rows.iter().map(|row| self.row(&flat(row))).collect()
+        rows.iter().map(|row| self.row(&csv_cells(row))).collect()
     }
 
     /// Returns one line. The first call also returns the header row.

@@ -10,12 +10,11 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use quorate_client::ask::quoted;
 use quorate_client::{Answer, Ask, Client, Error, Level, Options, Session};
-use quorate_machine::units::parse_duration;
 use quorate_net::tls::Connector;
 use quorate_storage::directory::found;
 use tokio::runtime::Builder;
 
-use super::arguments::PIPE;
+use super::arguments::{PIPE, duration};
 use super::format::Format;
 use super::output::{Failure, Result, hint, note};
 use crate::config::settings::check_visible;
@@ -31,7 +30,7 @@ const QUIET_MAX: Duration = Duration::from_secs(2);
 
 /// Options of every command that asks a node.
 #[derive(Clone, Debug, Args)]
-#[command(next_help_heading = "Options of every command that asks a node")]
+#[command(next_help_heading = "Common options (--help lists all of them)")]
 pub struct Global {
     /// URLs of the nodes to ask, separated by commas or spaces; if one does not answer, the next one is asked [default:
     /// http://127.0.0.1:7001].
@@ -39,6 +38,7 @@ pub struct Global {
         short,
         long = "endpoint",
         global = true,
+        hide_short_help = true,
         env = "QUORATE_ENDPOINTS",
         hide_env_values = true,
         value_name = "URL"
@@ -46,32 +46,45 @@ pub struct Global {
     endpoints: Vec<String>,
     /// File with the certificate authority of the cluster, for endpoints with https [default: those that this machine
     /// trusts].
-    #[arg(long, global = true, env = "QUORATE_CA", value_name = "FILE", value_parser = path)]
+    #[arg(long, global = true, hide_short_help = true, env = "QUORATE_CA", value_name = "FILE", value_parser = path)]
     ca: Option<PathBuf>,
     /// File with the certificate and the private key of a user, for endpoints with https.
-    #[arg(long, global = true, env = "QUORATE_CERT", value_name = "FILE", value_parser = path)]
+    #[arg(long, global = true, hide_short_help = true, env = "QUORATE_CERT", value_name = "FILE", value_parser = path)]
     cert: Option<PathBuf>,
     /// File with the token of this client. The environment variable QUORATE_TOKEN can contain the token itself.
-    #[arg(long, global = true, env = "QUORATE_TOKEN_FILE", value_name = "FILE", value_parser = path)]
+    #[arg(long, global = true, hide_short_help = true, env = "QUORATE_TOKEN_FILE", value_name = "FILE", value_parser = path)]
     token_file: Option<PathBuf>,
     /// Time for all attempts together [default: 10s, init and etcd 60s, node 5m, backup 10m].
-    #[arg(long, global = true, value_parser = duration)]
+    #[arg(long, global = true, hide_short_help = true, value_parser = duration)]
     timeout: Option<Duration>,
     /// Read level [default: leader].
-    #[arg(short, long, global = true, value_name = "LEVEL", value_enum)]
+    #[arg(
+        short,
+        long,
+        global = true,
+        hide_short_help = true,
+        value_name = "LEVEL",
+        value_enum
+    )]
     pub consistency: Option<Consistency>,
     /// File that keeps the session between commands, one for each cluster. Reads then show nothing older than earlier
     /// commands with this file have seen, whichever node answers.
-    #[arg(long, global = true, env = "QUORATE_SESSION", value_name = "FILE", value_parser = session_path)]
+    #[arg(long, global = true, hide_short_help = true, env = "QUORATE_SESSION", value_name = "FILE", value_parser = session_path)]
     session: Option<PathBuf>,
     /// Output format.
     #[arg(short, long, global = true, value_enum, value_name = "FORMAT", default_value_t = Format::Table)]
     pub output: Format,
     /// Print each request as a curl command on standard error.
-    #[arg(short, long, global = true)]
+    #[arg(short, long, global = true, hide_short_help = true)]
     verbose: bool,
     /// Log level on standard error, such as `debug` or `quorate=debug`.
-    #[arg(long, global = true, env = "QUORATE_LOG", default_value = "info")]
+    #[arg(
+        long,
+        global = true,
+        hide_short_help = true,
+        env = "QUORATE_LOG",
+        default_value = "info"
+    )]
     pub log: String,
     /// The client, created for the first request. Later requests of the command reuse what it has learned about the
     /// nodes.
@@ -121,13 +134,6 @@ fn session_path(text: &str) -> Result<PathBuf, String> {
 fn set(path: Option<&PathBuf>) -> Option<&Path> {
     let path = path?.as_path();
     (!path.as_os_str().is_empty()).then_some(path)
-}
-
-fn duration(text: &str) -> Result<Duration, String> {
-    parse_duration(text)
-        .ok()
-        .filter(|duration| !duration.is_zero())
-        .ok_or_else(|| format!("{text:?} is not a duration such as 500ms, 5s or 1m"))
 }
 
 impl Global {

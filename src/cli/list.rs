@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::Global;
 use super::format::{Cells, Column, Csv, Format, Table, WithJson, decode, footer};
-use super::output::{Failure, Result, is_lost, note, print, remark};
+use super::output::{Failure, Result, is_lost, note, print, print_bytes, remark};
 
 /// Maximum number of rows that one request asks for.
 const PAGE_MAX: u64 = 1000;
@@ -69,6 +69,14 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
     length: Length,
     mut change: impl AsyncFnMut(WithJson<T>) -> I,
 ) -> Result<u64> {
+    if global.output == Format::Spreadsheet {
+        if length.limit.is_some() {
+            return Err(Failure::usage(
+                "-o spreadsheet prints the whole list, and takes no --limit",
+            ));
+        }
+        return print_spreadsheet(global, ask).await;
+    }
     let mut left = length.rows_max(std::io::stdout().is_terminal());
     let (mut table, mut csv) = (Table::default(), Csv::default());
     let (mut separator, mut cursor) = ("{\"data\":[", None);
@@ -97,7 +105,9 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
         left = left.saturating_sub(rows.len() as u64);
         print(&match global.output {
             Format::Jsonl => rows.iter().map(|row| format!("{}\n", row.json)).collect(),
-            Format::Csv => rows.iter().map(|row| csv.row(&cells(row))).collect(),
+            Format::Csv | Format::Spreadsheet => {
+                rows.iter().map(|row| csv.row(&cells(row))).collect()
+            }
             Format::Json => {
                 let mut text = String::new();
                 for row in &rows {
@@ -135,6 +145,23 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
         footer(&answer);
         return Ok(index);
     }
+}
+
+/// Prints the CSV for people that a node makes of the list `ask`. Returns its log index.
+pub async fn print_spreadsheet(global: &Global, ask: &Ask) -> Result<u64> {
+    let ask = ask.clone().param("layout", Some("spreadsheet"));
+    let ask = ask.header("accept", "text/csv");
+    let client = global.client()?;
+    global.explain(&client.endpoints()[0], &ask);
+    let file = global.patiently(&client, client.download(&ask)).await;
+    let mut file = file.map_err(|error| Failure::of(error, &client))?;
+    let incomplete = |error| Failure::from(error).after_a_part();
+    while !is_lost()
+        && let Some(piece) = file.next().await.map_err(incomplete)?
+    {
+        print_bytes(&piece);
+    }
+    Ok(file.index.unwrap_or(0))
 }
 
 /// Returns the fields of a page other than its rows, also those that this version does not know.

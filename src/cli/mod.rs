@@ -3,6 +3,7 @@
 //!
 //! [`output::EXIT_CODES`] explains the exit codes.
 
+mod amount;
 mod arguments;
 mod audit;
 mod backup;
@@ -24,6 +25,7 @@ mod list;
 mod lock;
 mod logging;
 mod output;
+mod past;
 mod program;
 mod retention;
 mod serve;
@@ -42,6 +44,7 @@ use tokio::signal::unix::SignalKind;
 
 use crate::config::LogFormat;
 use crate::node::on_signals;
+use format::Format;
 use global::{Global, asking};
 use output::{Failure, Result, at, print};
 
@@ -195,7 +198,24 @@ pub fn main() -> ExitCode {
     }
 }
 
+impl Command {
+    fn has_spreadsheet(&self) -> bool {
+        use ledger::{Account, Transfer};
+        matches!(
+            self,
+            Command::Account(Account::List { .. } | Account::Statement { .. } | Account::Sum(_))
+                | Command::Transfer(Transfer::List(_) | Transfer::Steps { .. })
+                | Command::TrialBalance(_)
+        )
+    }
+}
+
 fn run(cli: Cli) -> Result {
+    if cli.global.output == Format::Spreadsheet && !cli.command.has_spreadsheet() {
+        return Err(Failure::usage(
+            "-o spreadsheet is only for `account list|statement|sum`, `transfer list|steps` and `trial-balance`: use -o csv",
+        ));
+    }
     let result = run_command(cli.command, &cli.global);
     cli.global.save_session();
     result

@@ -121,7 +121,7 @@ impl Period {
                 let body: PeriodsBody = decode(&answer)?;
                 print(&tabulate(PERIOD_COLUMNS, &body.periods));
             }
-            Format::Csv => print(&Csv::default().rows(&rows()?)),
+            Format::Csv | Format::Spreadsheet => print(&Csv::default().rows(&rows()?)),
             Format::Jsonl => rows()?.iter().for_each(|row| show(Format::Jsonl, row)),
             Format::Json => show(Format::Json, &Value::Array(rows()?)),
         }

@@ -1,15 +1,16 @@
 //! The command `quorate account statement`.
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use quorate_client::ledgers::StatementLine;
 use quorate_interchange::journal::{DATE, is_day, short_id};
 use quorate_machine::decimal;
 use serde_json::json;
 
 use super::Global;
-use super::format::{Cells, Column, WithJson, optional, seconds};
+use super::format::{Cells, Column, Format, WithJson, optional, seconds};
 use super::list::{Length, list_with};
 use super::output::{Failure, Result, note};
+use super::past::By;
 use super::unit::scale_of;
 
 /// The period and the order of a statement.
@@ -23,18 +24,11 @@ pub struct Statement {
     /// Time or date of the end, which is excluded [default: now].
     #[arg(long, value_name = "TIME")]
     to: Option<String>,
-    /// Select, sort and sum the transfers by another value than the time at which they were posted.
+    /// Select, sort and sum the transfers by another value than the time at which they were posted. The command then reads all transfers of the account.
     #[arg(long, value_enum, conflicts_with = "limit")]
     by: Option<By>,
     #[command(flatten)]
     length: Length,
-}
-
-/// The value that says when a transfer counts.
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum By {
-    /// The metadata `date` (YYYY-MM-DD), or else the day of posting. The command reads all transfers of the account.
-    Date,
 }
 
 /// Columns of the table.
@@ -77,6 +71,11 @@ impl Statement {
                 );
             }
             return Ok(());
+        }
+        if global.output == Format::Spreadsheet {
+            return Err(Failure::usage(
+                "with --by date, use -o csv: the CSV of a statement has decimal amounts too",
+            ));
         }
         let mut columns = COLUMNS;
         columns[1] = ("DATE", |line| optional(line.date.as_ref()));

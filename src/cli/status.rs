@@ -391,7 +391,7 @@ impl View {
     pub fn print(&self, global: &Global) {
         match global.output {
             Format::Json | Format::Jsonl => print(&format!("{}\n", self.json)),
-            Format::Csv => {
+            Format::Csv | Format::Spreadsheet => {
                 let body = ClusterBody::<Value>::deserialize(&self.json);
                 let body = body.expect("the view was decoded from this JSON");
                 print(&Csv::default().rows(&body.members));
@@ -619,7 +619,7 @@ impl Lag {
             };
             match global.output {
                 Format::Json | Format::Jsonl => show(global.output, &answer.json()),
-                Format::Csv => {
+                Format::Csv | Format::Spreadsheet => {
                     let body: ReplicationBody<Value> = decode(&answer)?;
                     print(&csv.rows(&body.members));
                 }

@@ -1,44 +1,53 @@
 //! The command `quorate trial-balance`.
 
 use clap::Args;
-use quorate_client::ledgers::{self, Moment, PastAccount};
+use quorate_client::ledgers::{self, PastAccount};
 use quorate_interchange::journal::short_id;
 use serde::Serialize;
 
 use super::Global;
-use super::format::{Column, WithJson, cells_of, decode, footer, print_record, record_lines};
-use super::ledger::{accounts, checked_id};
-use super::list::{Length, list_with};
+use super::arguments::checked_id;
+use super::format::{
+    Column, Format, WithJson, cells_of, decode, footer, print_record, record_lines,
+};
+use super::ledger::accounts;
+use super::list::{Length, list_with, print_spreadsheet};
 use super::output::{Failure, Result, is_lost, note};
+use super::past::Past;
 use super::unit::Unit;
 
 /// Show the sums over all accounts of a ledger, and whether they balance.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   quorate trial-balance usd
-  quorate trial-balance usd --at 2026-02-01 -o csv >january.csv")]
+  quorate trial-balance usd --at 2026-02-01 --by date -o spreadsheet >january.csv
+
+With --at or -o spreadsheet, the command lists all accounts.")]
 pub struct TrialBalance {
     /// Id of the ledger.
     #[arg(value_parser = checked_id)]
     ledger: String,
-    /// List all accounts as they were right before this time or date, and add them up. A transfer counts from its time of posting.
-    #[arg(long, value_name = "TIME")]
-    at: Option<Moment>,
+    #[command(flatten)]
+    past: Past,
 }
 
 impl TrialBalance {
     /// Prints the trial balance, and fails if the ledger does not balance.
     pub async fn run(self, global: &Global) -> Result {
         let ledger = &self.ledger;
-        let is_balanced = match &self.at {
-            Some(moment) => self.of_past(global, moment).await?,
-            None => {
-                let ask = global.read(&format!("/v1/ledgers/{ledger}/trial-balance"));
-                let answer = global.ask(&ask).await?;
-                print_record(global.output, &answer, describe);
-                footer(&answer);
-                decode::<ledgers::TrialBalance>(&answer)?.balanced
-            }
+        let totals = global.read(&format!("/v1/ledgers/{ledger}/trial-balance"));
+        let is_balanced = if global.output == Format::Spreadsheet {
+            let answer = global.ask(&self.past.of(totals)).await?;
+            let list = accounts(global, Some(ledger), None);
+            print_spreadsheet(global, &self.past.of(list)).await?;
+            decode::<ledgers::TrialBalance>(&answer)?.balanced
+        } else if self.past.at.is_some() {
+            self.of_past(global).await?
+        } else {
+            let answer = global.ask(&totals).await?;
+            print_record(global.output, &answer, describe);
+            footer(&answer);
+            decode::<ledgers::TrialBalance>(&answer)?.balanced
         };
         match is_balanced {
             true => Ok(()),
@@ -49,7 +58,7 @@ impl TrialBalance {
     }
 
     /// Prints all accounts at a past moment, and adds them up. Returns whether the debits equal the credits.
-    async fn of_past(&self, global: &Global, moment: &Moment) -> Result<bool> {
+    async fn of_past(&self, global: &Global) -> Result<bool> {
         let ledger = global.read(&format!("/v1/ledgers/{}", self.ledger));
         let ledger = decode(&global.ask(&ledger).await?);
         let ledger = ledger.map_err(|_| Failure::refused("the answer is not a ledger"))?;
@@ -72,7 +81,7 @@ impl TrialBalance {
                 asset: balance.asset,
             }))
         };
-        let ask = moment.of(accounts(global, Some(&self.ledger), None));
+        let ask = self.past.of(accounts(global, Some(&self.ledger), None));
         let cells = |row: &WithJson<PastRow>| cells_of(PAST_COLUMNS, &row.value);
         let index = list_with(global, &ask, PAST_COLUMNS, cells, Length::ALL, add).await?;
         // A reader that closes the output early, such as `head`, does not get all accounts.
@@ -90,9 +99,9 @@ impl TrialBalance {
                 self.ledger
             ));
         }
-        if count == 0 || is_imported {
+        if self.past.by.is_none() && (count == 0 || is_imported) {
             note(
-                "--at counts each transfer at the time of posting, also an imported one. For balances by the date of the payment, use `quorate account statement --by date` or `quorate journal export --to DATE`",
+                "--at counts each transfer at the time of posting, also an imported one. For balances by the date of the payment, add --by date",
             );
         }
         if !is_final {

@@ -6,7 +6,6 @@ use quorate_client::api::transfers::TransferBody;
 use quorate_client::ledgers::{Account, Ledger};
 use quorate_client::{Ask, Error, Level};
 use quorate_machine::decimal::{self, DecimalError};
-use serde::de::DeserializeOwned;
 
 use super::Global;
 use super::format::decode;
@@ -103,27 +102,14 @@ async fn transfer_unit(global: &Global, transfer: &TransferBody) -> Option<Unit>
 }
 
 /// Reads the unit of the account `id`. Returns `None` if the nodes refuse the request.
-pub async fn account_unit(global: &Global, id: &str) -> Result<Option<Unit>> {
-    read(global, &format!("/v1/accounts/{id}"), Unit::of_account).await
-}
-
-/// Reads the unit of the ledger `id`. Returns `None` if the nodes refuse the request.
-pub async fn ledger_unit(global: &Global, id: &str) -> Result<Option<Unit>> {
-    read(global, &format!("/v1/ledgers/{id}"), Unit::of_ledger).await
-}
-
-async fn read<T: DeserializeOwned>(
-    global: &Global,
-    path: &str,
-    unit: fn(&T) -> Unit,
-) -> Result<Option<Unit>> {
+async fn account_unit(global: &Global, id: &str) -> Result<Option<Unit>> {
     let client = global.client()?;
     // Any node can provide the unit, because it never changes. But a follower may not know a new
-    // ledger or account yet.
+    // account yet.
     for level in [Level::Follower, Level::Leader] {
-        let ask = Ask::read(path, level);
+        let ask = Ask::read(format!("/v1/accounts/{id}"), level);
         match global.patiently(&client, client.ask(&ask)).await {
-            Ok(answer) => return Ok(decode(&answer).as_ref().ok().map(unit)),
+            Ok(answer) => return Ok(decode(&answer).as_ref().ok().map(Unit::of_account)),
             Err(Error::Rejection(refused)) if refused.problem.code == "forbidden" => break,
             Err(Error::Rejection(_)) => {}
             Err(error) => return Err(Failure::of(error, &client)),

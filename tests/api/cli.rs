@@ -2,6 +2,7 @@
 
 mod arguments;
 mod messages;
+mod payments;
 mod pipes;
 mod refusals;
 

@@ -2,6 +2,8 @@
 //! also accept the answers of older and newer nodes. The last tests call the methods that no command
 //! uses.
 
+mod operations;
+
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 

@@ -82,7 +82,7 @@ stop() {
 # ---- what a first user does ------------------------------------------------------------------------------------------
 
 # The last line of the message must be complete.
-dev_is_ready() { ended || grep --quiet --extended-regexp 'transfer send .* --amount [0-9]+$' "$WORK/dev.log"; }
+dev_is_ready() { ended || grep --quiet --extended-regexp 'transfer send .* --amount [0-9]+[.][0-9]{2}$' "$WORK/dev.log"; }
 
 # try_dev: starts `quorate dev`, runs the commands that it prints, and compares the balance.
 try_dev() {
@@ -91,11 +91,11 @@ try_dev() {
   wait_until "$SECONDS_MAX" dev_is_ready || fail dev "dev was not ready after $SECONDS_MAX s"
   ! ended || fail dev "dev ended"
   commands=$(sed --quiet '/^Try in another terminal:/,$ s/^  //p' "$WORK/dev.log")
-  [[ $commands =~ --credit\ ([^ ]+)\ --amount\ ([0-9]+) ]] || fail dev "dev prints no transfer to try"
+  [[ $commands =~ --credit\ ([^ ]+)\ --amount\ ([0-9.]+) ]] || fail dev "dev prints no transfer to try"
   account=${BASH_REMATCH[1]} amount=${BASH_REMATCH[2]}
   bash -euo pipefail -c "$commands
     $PROGRAM account show $account --output json" >"$WORK/commands.log" 2>&1 || fail commands "a command that dev prints failed"
-  grep --quiet "\"credits_posted\": *\"$amount\"" "$WORK/commands.log" || fail commands "$account did not get $amount"
+  grep --quiet "\"display\": *\"$amount\"" "$WORK/commands.log" || fail commands "$account did not get $amount"
   stop dev INT
   [[ -z $(ls "$TMPDIR") ]] || die "dev left files behind: $(ls "$TMPDIR")"
   say "quorate dev: its commands work, $account has $amount, and nothing is left"

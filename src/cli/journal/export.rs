@@ -10,7 +10,7 @@ use super::spool::Spool;
 use super::writer::{Form, Writer};
 use crate::cli::Global;
 use crate::cli::import::{Gap, Posted, Selection, Sources, Transactions, each, whole_list};
-use crate::cli::output::{Failure, Result, at, note, print};
+use crate::cli::output::{Failure, Result, at, hint, note, print};
 use crate::cli::unit::Unit;
 
 /// The first day that ledger accepts.
@@ -44,6 +44,11 @@ impl Export {
         let scales = ledgers.iter().map(|ledger| (&*ledger.id, ledger.scale));
         let scales: BTreeMap<_, _> = scales.collect();
         selection.check(|id| scales.contains_key(id))?;
+        if !self.form.debits_positive {
+            hint(
+                "credits are positive: for books that were not imported, --debits-positive gives the usual signs",
+            );
+        }
         let mut writer = Writer::new(self.form);
         let (mut sources, mut openings) = (Sources::default(), Openings::default());
         let add = |described: DescribedAccount| {

@@ -26,7 +26,7 @@ pub struct Form {
     beancount: bool,
     /// Write debits as positive amounts, and credits as negative ones.
     #[arg(long)]
-    debits_positive: bool,
+    pub debits_positive: bool,
 }
 
 /// An account as the journal shows it.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use quorate_client::answer::{Created, Existence};
 use quorate_client::api::ledgers::{Account, AccountBody, Ledger, Limits};
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
+use quorate_interchange::journal::DATE;
 use quorate_machine::decimal;
 
 use crate::cli::format::{Column, nonzero, optional, record_lines, seconds};
@@ -73,18 +74,26 @@ pub fn account(body: &AccountBody) -> String {
         ("debits", unit.text(balance.sums.debits_posted)),
         ("credits", unit.text(balance.sums.credits_posted)),
     ];
-    let held = body.debits_pending.unwrap_or(0);
-    let awaited = body.credits_pending.unwrap_or(0);
+    let debits = body.debits_pending.unwrap_or(0);
+    let credits = body.credits_pending.unwrap_or(0);
     // Most accounts have no holds.
-    if held > 0 || awaited > 0 {
+    if debits > 0 || credits > 0 {
         lines.extend([
-            ("held", unit.text(held)),
-            ("awaited", unit.text(awaited)),
-            ("available", optional(available(body, &unit))),
+            ("debits pending", unit.text(debits)),
+            ("credits pending", unit.text(credits)),
+            (
+                "available",
+                optional(signed(body.available.as_deref(), &unit)),
+            ),
         ]);
     }
     lines.extend([
         ("limit", limits(account.limits)),
+        ("credit limit", credit_limit(body)),
+        (
+            "spendable",
+            optional(signed(body.spendable.as_deref(), &unit)),
+        ),
         ("code", nonzero(account.code)),
         ("metadata", pairs(&body.metadata)),
         ("closed", optional(body.closed.then_some(true))),
@@ -94,9 +103,14 @@ pub fn account(body: &AccountBody) -> String {
     record_lines(&lines)
 }
 
-/// Formats the available money. With its sign, it does not fit into an integer type.
-fn available(account: &AccountBody, unit: &Unit) -> Option<String> {
-    let minor = account.available.as_deref()?;
+fn credit_limit(body: &AccountBody) -> String {
+    let unit = Unit::of_account(&body.posted);
+    optional(body.credit_limit.map(|minor| unit.text(minor)))
+}
+
+/// Formats minor units that can be negative. With their sign, they do not fit into an integer type.
+fn signed(minor: Option<&str>, unit: &Unit) -> Option<String> {
+    let minor = minor?;
     let (sign, digits) = minor.split_at(usize::from(minor.starts_with('-')));
     Some(format!("{sign}{}", unit.text(digits.parse().ok()?)))
 }
@@ -109,36 +123,34 @@ pub fn new_account(created: &Created<AccountBody>) -> String {
         ("result", result(created.existence)),
         ("ledger", account.ledger.clone()),
         ("limit", limits(account.limits)),
+        ("credit limit", credit_limit(&created.row)),
         ("code", nonzero(account.code)),
         ("metadata", pairs(&created.row.metadata)),
     ])
 }
 
-/// The form of the amounts of a transfer.
-#[derive(Debug)]
-pub enum Notation {
-    /// `12.50`, where the reader knows the asset.
-    Number(Unit),
-    /// `12.50 USD`.
-    WithAsset(Unit),
-    /// `1250 minor units`, if the unit is unknown.
-    MinorUnits,
-}
-
-/// A transfer, and the form of its amounts.
+/// A transfer, and the unit of its amounts if it is known.
 #[derive(Debug)]
 pub struct ShownTransfer {
     pub body: TransferBody,
-    pub notation: Notation,
+    pub unit: Option<Unit>,
 }
 
 impl ShownTransfer {
     fn text(&self, minor: u128) -> String {
-        match &self.notation {
-            Notation::Number(unit) => unit.number(minor),
-            Notation::WithAsset(unit) => unit.text(minor),
-            Notation::MinorUnits => format!("{minor} minor units"),
+        match &self.unit {
+            Some(unit) => unit.text(minor),
+            None => format!("{minor} minor units"),
         }
+    }
+
+    fn kind(&self) -> String {
+        self.body.kind.as_deref().unwrap_or("transfer").to_owned()
+    }
+
+    fn refunded(&self) -> String {
+        let refunded = self.body.refunded.filter(|minor| *minor > 0);
+        optional(refunded.map(|minor| self.text(minor)))
     }
 
     fn amount(&self) -> String {
@@ -157,10 +169,30 @@ impl ShownTransfer {
 /// Columns of `quorate transfer list`.
 pub const TRANSFERS: &[Column<ShownTransfer>] = &[
     ("ID", |row| row.body.id.clone()),
+    ("KIND", ShownTransfer::kind),
     ("DEBIT", |row| row.body.debit_account.clone()),
     ("CREDIT", |row| row.body.credit_account.clone()),
     ("AMOUNT", ShownTransfer::amount),
+    ("REFUNDED", ShownTransfer::refunded),
     ("CODE", |row| row.body.code.to_string()),
+    ("CREATED", |row| seconds(&row.body.created_at)),
+];
+
+/// The further column of `quorate transfer list --by date`.
+pub const DATE_COLUMN: Column<ShownTransfer> = ("DATE", |row| {
+    optional(row.body.metadata.as_ref().and_then(|pairs| pairs.get(DATE)))
+});
+
+/// Columns of the steps of a payment.
+pub const STEPS: &[Column<ShownTransfer>] = &[
+    ("ID", |row| row.body.id.clone()),
+    ("KIND", ShownTransfer::kind),
+    ("OF", |row| optional(row.body.of.as_ref())),
+    ("DEBIT", |row| row.body.debit_account.clone()),
+    ("CREDIT", |row| row.body.credit_account.clone()),
+    ("AMOUNT", ShownTransfer::amount),
+    ("REFUNDED", ShownTransfer::refunded),
+    ("STATUS", |row| row.body.status.to_string()),
     ("CREATED", |row| seconds(&row.body.created_at)),
 ];
 
@@ -185,7 +217,8 @@ pub fn transfer(shown: &ShownTransfer) -> String {
         ("kind", optional(body.kind.as_ref())),
         ("of", optional(body.of.as_ref())),
         ("amount", shown.amount()),
-        ("held", shown.remaining()),
+        ("refunded", shown.refunded()),
+        ("remaining", shown.remaining()),
         ("expires", shown.expires()),
         ("debit", body.debit_account.clone()),
         ("credit", body.credit_account.clone()),
@@ -225,10 +258,11 @@ pub fn transaction(body: &TransactionBody) -> String {
 /// Columns of the postings of a transaction.
 pub const POSTINGS: &[Column<ShownTransfer>] = &[
     ("ID", |row| row.body.id.clone()),
-    ("KIND", |row| optional(row.body.kind.as_ref())),
+    ("KIND", ShownTransfer::kind),
     ("DEBIT", |row| row.body.debit_account.clone()),
     ("CREDIT", |row| row.body.credit_account.clone()),
     ("AMOUNT", ShownTransfer::amount),
+    ("REFUNDED", ShownTransfer::refunded),
     ("LEDGER", |row| optional(row.body.ledger.as_ref())),
     ("STATUS", |row| row.body.status.to_string()),
     ("REFUSAL", |row| optional(row.body.refusal.as_ref())),

@@ -74,7 +74,7 @@ fn a_message_names_the_problem_and_the_remedy() {
                 &url,
                 &mine,
                 2,
-                &["whole number of minor units, such as 1250 for 12.50"],
+                &["a number with a decimal point, such as 12.50"],
             ),
             (
                 &url,
@@ -125,7 +125,11 @@ fn amounts_have_one_unit_and_records_are_short() {
             "--credit",
             "users:alice",
         ];
-        let send = [&send[..], &["--amount", "1250", "--metadata", "order=77"]].concat();
+        let send = [
+            &send[..],
+            &["--minor-units", "1250", "--metadata", "order=77"],
+        ]
+        .concat();
         let sent = "transfer  t1\nresult    created\namount    12.50 USD\ndebit     bank\ncredit    users:alice\n";
         assert_eq!(table(&send).await, sent);
         assert_eq!(table(&send).await, sent.replace("created", "exists"));

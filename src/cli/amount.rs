@@ -1,0 +1,97 @@
+//! The rule for amounts: a number with a decimal point is in the unit of the asset. A whole number
+//! is in minor units, and causes a warning.
+
+use std::str::FromStr;
+
+use quorate_machine::decimal;
+
+use super::output::{Failure, Result, note};
+use super::unit::Unit;
+
+/// An amount as the user wrote it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Number {
+    /// A number without a decimal point.
+    Whole(u128),
+    /// A number such as `12.50`.
+    Decimal(String),
+}
+
+impl FromStr for Number {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Number, Self::Err> {
+        let parsed = if text.contains('.') {
+            let is_valid = decimal::split(text).is_ok();
+            is_valid.then(|| Number::Decimal(text.to_owned()))
+        } else {
+            text.parse().ok().map(Number::Whole)
+        };
+        parsed.ok_or("the amount must be a number with a decimal point, such as 12.50")
+    }
+}
+
+impl Number {
+    /// Returns the amount in minor units, which nodes of every release accept. Only a decimal
+    /// number awaits `unit`.
+    pub async fn minor(&self, unit: impl Future<Output = Result<Unit>>) -> Result<u128> {
+        match self {
+            Number::Whole(minor) => Ok(*minor),
+            Number::Decimal(text) => unit.await?.minor(text).map_err(Failure::usage),
+        }
+    }
+
+    /// Returns the amount for a request that the node converts.
+    pub fn to_amount(&self) -> Result<quorate_client::Amount> {
+        Ok(match self {
+            Number::Whole(minor) => quorate_client::Amount::minor_units(*minor),
+            Number::Decimal(text) => text.parse()?,
+        })
+    }
+
+    /// Returns true if the user may have meant another amount in `unit`, which can be unknown.
+    pub fn misleads(&self, unit: Option<&Unit>) -> bool {
+        matches!(self, Number::Whole(1..)) && unit.is_none_or(|unit| unit.scale > 0)
+    }
+
+    /// Shows how a number was read, if it [misleads](Number::misleads). `place` is its option or field.
+    pub fn warn(&self, place: &str, unit: Option<&Unit>) {
+        if let Number::Whole(minor) = *self
+            && self.misleads(unit)
+        {
+            let reading = match unit {
+                Some(unit) => format!(
+                    "minor units: {}. Write {} for this amount, or {minor}.0 for {minor} {}",
+                    unit.text(minor),
+                    unit.number(minor),
+                    unit.asset
+                ),
+                None => format!("minor units. Write {minor}.0 for the unit of the asset"),
+            };
+            note(&format!("warning: {place} {minor} was read as {reading}"));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_amount_is_a_decimal_number_or_a_whole_number_of_minor_units() {
+        assert_eq!("1250".parse(), Ok(Number::Whole(1250)));
+        assert_eq!("12.50".parse(), Ok(Number::Decimal("12.50".to_owned())));
+        for bad in [
+            "-5",
+            "",
+            "1e3",
+            ".5",
+            "5.",
+            "1.000.000",
+            "12,50",
+            "340282366920938463463374607431768211456",
+        ] {
+            assert!(bad.parse::<Number>().is_err(), "{bad}");
+        }
+    }
+}

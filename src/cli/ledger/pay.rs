@@ -1,0 +1,354 @@
+//! The commands that post one payment: `quorate transfer send`, `hold`, `capture`, `void` and
+//! `refund`.
+
+use std::time::Duration;
+
+use clap::{Args, Subcommand, ValueEnum};
+use quorate_client::api::transfers::{PostedBody, TransferBody};
+use quorate_client::ledgers::path;
+use quorate_client::payments::{Fee, Movement, NewPayment, Remainder, postings_of};
+use quorate_client::request::new_key;
+use quorate_client::{Amount, Answer, Ask, Level, Quantity};
+use quorate_machine::decimal;
+use serde::de::DeserializeOwned;
+
+use super::create::create;
+use super::layout;
+use super::show::{print_transaction, print_transfer};
+use crate::cli::Global;
+use crate::cli::amount::Number;
+use crate::cli::arguments::{check_once, checked_id, checked_transfer, duration};
+use crate::cli::changes::pair;
+use crate::cli::format::decode;
+use crate::cli::output::{Failure, Result};
+use crate::cli::unit::{Unit, UnitCache};
+
+/// The commands that post one payment.
+#[derive(Debug, Subcommand)]
+pub enum Pay {
+    /// Post a transfer.
+    #[command(after_help = "Examples:
+  quorate transfer send --debit users:alice --credit shops:bob --amount 12.50 --metadata order=77
+  quorate transfer send --debit users:alice --credit shops:bob --amount 12.50 --fee 2.9%+0.30 --fee-account fees
+  quorate transfer send --debit shops:bob --credit bank --amount available --max-amount 500.00
+
+An amount without a decimal point is read as minor units, with a warning. With the same --id, a repetition moves nothing twice.
+Without --id, the command generates one and prints it.")]
+    Send {
+        #[command(flatten)]
+        between: Between,
+        #[command(flatten)]
+        fee: FeeOptions,
+        #[command(flatten)]
+        labels: Labels,
+    },
+    /// Reserve money, to capture or release it later.
+    #[command(after_help = "Example:
+  quorate transfer hold --id order-77 --debit users:alice --credit shops:bob --amount 100.00 --expires-in 7d")]
+    Hold {
+        #[command(flatten)]
+        between: Between,
+        /// Time after which the hold ends by itself, such as 30m, 12h or 7d [default: never].
+        #[arg(long, value_name = "DURATION", value_parser = duration)]
+        expires_in: Option<Duration>,
+        #[command(flatten)]
+        labels: Labels,
+    },
+    /// Take money that is held. The rest is released.
+    #[command(after_help = "Examples:
+  quorate transfer capture order-77 --amount 60.00 --keep
+  quorate transfer capture order-77 --fee 2.9% --fee-account fees")]
+    Capture {
+        #[command(flatten)]
+        part: Part,
+        /// Keep holding the rest.
+        #[arg(long)]
+        keep: bool,
+        #[command(flatten)]
+        fee: FeeOptions,
+        #[command(flatten)]
+        labels: Labels,
+    },
+    /// Release everything that is still held.
+    #[command(after_help = "Example:\n  quorate transfer void order-77")]
+    Void {
+        /// Id of the hold, or of a transaction for all of its postings.
+        #[arg(value_parser = checked_transfer)]
+        of: String,
+        #[command(flatten)]
+        labels: Labels,
+    },
+    /// Give money back, at most as much as was paid.
+    #[command(after_help = "Examples:
+  quorate transfer refund order-77-paid --amount 15.00
+  quorate transfer refund order-77-paid
+
+A payment with a fee is a transaction. To refund a part of it, name the posting: order-77-paid/1 is the payment, and
+order-77-paid/2 the fee.")]
+    Refund {
+        #[command(flatten)]
+        part: Part,
+        #[command(flatten)]
+        labels: Labels,
+    },
+}
+
+/// The fields that every payment has.
+#[derive(Debug, Args)]
+pub struct Labels {
+    /// Id of the new transfer [default: a random id].
+    #[arg(long, value_parser = checked_id)]
+    id: Option<String>,
+    /// A number of your choice.
+    #[arg(long, default_value_t = 0)]
+    code: u32,
+    /// Metadata. The option can be repeated.
+    #[arg(long, value_name = "KEY=VALUE", value_parser = pair)]
+    metadata: Vec<(String, String)>,
+}
+
+/// The accounts and the amount of a transfer or a hold.
+#[derive(Debug, Args)]
+pub struct Between {
+    /// Id of the account to debit.
+    #[arg(long, value_parser = checked_id)]
+    debit: String,
+    /// Id of the account to credit.
+    #[arg(long, value_parser = checked_id)]
+    credit: String,
+    /// The amount, such as 12.50, or `available` for all money of the debit account that is not held.
+    #[arg(long, value_parser = wanted, allow_negative_numbers = true, required_unless_present = "minor_units")]
+    amount: Option<Wanted>,
+    /// The amount in minor units, such as cents.
+    #[arg(long, value_name = "N", conflicts_with = "amount")]
+    minor_units: Option<u128>,
+    /// The most that `--amount available` takes.
+    #[arg(long, value_name = "AMOUNT", allow_negative_numbers = true)]
+    max_amount: Option<Number>,
+}
+
+#[derive(Clone, Debug)]
+enum Wanted {
+    Exact(Number),
+    Available,
+}
+
+fn wanted(text: &str) -> Result<Wanted, &'static str> {
+    if text == "available" {
+        return Ok(Wanted::Available);
+    }
+    text.parse().map(Wanted::Exact)
+}
+
+/// An earlier transfer, or a part of it.
+#[derive(Debug, Args)]
+pub struct Part {
+    /// Id of the earlier transfer, or of a transaction for all of its postings.
+    #[arg(value_parser = checked_transfer)]
+    of: String,
+    /// The amount, such as 12.50 [default: all that is left].
+    #[arg(long, allow_negative_numbers = true)]
+    amount: Option<Number>,
+    /// The amount in minor units, such as cents.
+    #[arg(long, value_name = "N", conflicts_with = "amount")]
+    minor_units: Option<u128>,
+}
+
+/// The fee of a payment.
+#[derive(Debug, Args)]
+pub struct FeeOptions {
+    /// A fee that the payee pays in the same transaction: 0.30, 2.9% or 2.9%+0.30.
+    #[arg(long, value_parser = price, requires = "fee_account")]
+    fee: Option<Price>,
+    /// Id of the account that gets the fee.
+    #[arg(long, value_name = "ACCOUNT", value_parser = checked_id, requires = "fee")]
+    fee_account: Option<String>,
+    /// The side that gets the minor unit which a share cannot divide [default: payee].
+    #[arg(long, value_enum, value_name = "SIDE", requires = "fee")]
+    remainder: Option<Side>,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Side {
+    Payee,
+    Fee,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Price {
+    share: Option<String>,
+    fixed: Option<Number>,
+}
+
+fn price(text: &str) -> Result<Price, &'static str> {
+    let mut price = Price::default();
+    for term in text.split('+').map(str::trim) {
+        let percent = term.strip_suffix('%');
+        if price.share.is_none() && percent.is_some_and(|number| decimal::split(number).is_ok()) {
+            price.share = Some(term.to_owned());
+        } else if let (None, Ok(number)) = (&price.fixed, term.parse()) {
+            price.fixed = Some(number);
+        } else {
+            return Err("write an amount, a share or their sum: 0.30, 2.9% or 2.9%+0.30");
+        }
+    }
+    Ok(price)
+}
+
+impl Pay {
+    /// Posts the payment, and prints it.
+    pub async fn run(self, global: &Global) -> Result {
+        let mut cashier = Cashier {
+            global,
+            units: UnitCache::default(),
+            numbers: Vec::new(),
+        };
+        let (movement, labels) = match self {
+            Pay::Send {
+                between,
+                fee,
+                labels,
+            } => {
+                let quantity = cashier.quantity(&between).await?;
+                let transfer = Movement::transfer(&between.debit, &between.credit, quantity);
+                (cashier.with_fee(transfer, fee)?, labels)
+            }
+            Pay::Hold {
+                between,
+                expires_in,
+                labels,
+            } => {
+                let quantity = cashier.quantity(&between).await?;
+                let mut hold = Movement::hold(&between.debit, &between.credit, quantity);
+                if let Some(time) = expires_in {
+                    hold = hold.expires_in(time);
+                }
+                (hold, labels)
+            }
+            Pay::Capture {
+                part,
+                keep,
+                fee,
+                labels,
+            } => {
+                let mut capture = cashier.part(Movement::capture(&part.of), part).await?;
+                if keep {
+                    capture = capture.keep();
+                }
+                (cashier.with_fee(capture, fee)?, labels)
+            }
+            Pay::Void { of, labels } => (Movement::void(&of), labels),
+            Pay::Refund { part, labels } => (
+                cashier.part(Movement::refund(&part.of), part).await?,
+                labels,
+            ),
+        };
+        cashier.post(movement, labels).await
+    }
+}
+
+/// Converts the amounts of one payment, and posts it.
+struct Cashier<'a> {
+    global: &'a Global,
+    units: UnitCache,
+    /// The numbers that the user wrote, each after its option.
+    numbers: Vec<(&'static str, Number)>,
+}
+
+impl Cashier<'_> {
+    async fn quantity(&mut self, between: &Between) -> Result<Quantity> {
+        let minor = match (&between.amount, &between.max_amount) {
+            (Some(Wanted::Available), None) => return Ok(Quantity::Available),
+            (Some(Wanted::Available), Some(max)) => {
+                self.numbers.push(("--max-amount", max.clone()));
+                return Ok(Quantity::AvailableUpTo(max.to_amount()?));
+            }
+            (_, Some(_)) => return Err(Failure::usage("--max-amount needs --amount available")),
+            (Some(Wanted::Exact(number)), None) => {
+                self.numbers.push(("--amount", number.clone()));
+                number.minor(self.account_unit(&between.debit)).await?
+            }
+            (None, None) => between.minor_units.expect("clap requires one of the two"),
+        };
+        Ok(Amount::minor_units(minor).into())
+    }
+
+    async fn part(&mut self, whole: Movement, part: Part) -> Result<Movement> {
+        let minor = match (part.amount, part.minor_units) {
+            (Some(number), _) => {
+                self.numbers.push(("--amount", number.clone()));
+                number.minor(self.transfer_unit(&part.of)).await?
+            }
+            (None, Some(minor)) => minor,
+            (None, None) => return Ok(whole),
+        };
+        Ok(whole.amount(Amount::minor_units(minor)))
+    }
+
+    fn with_fee(&mut self, movement: Movement, options: FeeOptions) -> Result<Movement> {
+        let (Some(price), Some(account)) = (options.fee, options.fee_account) else {
+            return Ok(movement);
+        };
+        let mut fee = Fee::to(&account);
+        if let Some(share) = price.share {
+            fee = fee.share(&share).remainder(match options.remainder {
+                Some(Side::Fee) => Remainder::Fee,
+                Some(Side::Payee) | None => Remainder::Payee,
+            });
+        }
+        if let Some(number) = price.fixed {
+            fee = fee.amount(number.to_amount()?);
+            self.numbers.push(("--fee", number));
+        }
+        Ok(movement.fee(fee))
+    }
+
+    async fn transfer_unit(&mut self, id: &str) -> Result<Unit> {
+        let earlier: TransferBody = self.read("transfers", id).await?;
+        self.account_unit(&earlier.debit_account).await
+    }
+
+    async fn account_unit(&mut self, id: &str) -> Result<Unit> {
+        let account = self.read("accounts", id).await?;
+        Ok(self.units.learn(&account))
+    }
+
+    async fn read<T: DeserializeOwned>(&self, resource: &str, id: &str) -> Result<T> {
+        let ask = Ask::read(path(resource, id, ""), Level::Leader);
+        let answer = self.global.ask(&ask).await;
+        decode(&answer.map_err(|why| why.within("nothing was posted"))?)
+    }
+
+    async fn post(mut self, movement: Movement, labels: Labels) -> Result {
+        check_once("metadata", labels.metadata.iter().map(|(name, _)| name))?;
+        let id = labels.id.unwrap_or_else(new_key);
+        let mut payment = NewPayment::new(&id, movement.code(labels.code));
+        for (name, value) in &labels.metadata {
+            payment = payment.metadata(name, value);
+        }
+        let fields = payment.transfer_fields();
+        let answer = create(self.global, ("transfer", &id), &fields, &payment.ask()).await;
+        self.warn(answer.as_ref().ok()).await;
+        let answer = answer?;
+        if let Ok(PostedBody::Transaction(_)) = decode(&answer) {
+            print_transaction(self.global, &mut self.units, &answer).await;
+        } else {
+            print_transfer(self.global, &mut self.units, &answer, layout::new_transfer).await;
+        }
+        Ok(())
+    }
+
+    /// Shows how whole numbers were read. The unit is read after the write, so that a warning can
+    /// neither delay a payment nor change its result.
+    async fn warn(&mut self, answer: Option<&Answer>) {
+        let posted = answer.and_then(|answer| decode(answer).ok());
+        let postings = posted.map(postings_of).unwrap_or_default();
+        for (option, number) in &self.numbers {
+            let unit = match postings.first() {
+                Some(first) if number.misleads(None) => self.units.of(self.global, first).await,
+                _ => None,
+            };
+            number.warn(option, unit.as_ref());
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! The command `quorate transaction`.
+
+use clap::Subcommand;
+use quorate_client::api::transfers::{TransactionBody, TransferBody};
+use quorate_client::{Answer, Ask, Repeat};
+use serde::Deserialize;
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+use super::show::print_transaction;
+use crate::cli::Global;
+use crate::cli::amount::Number;
+use crate::cli::arguments::{checked_id, content};
+use crate::cli::changes::Pairs;
+use crate::cli::format::{decode, footer};
+use crate::cli::output::{Failure, Result};
+use crate::cli::unit::UnitCache;
+
+/// Post and show transactions: several postings, all or none.
+#[derive(Debug, Subcommand)]
+pub enum Transaction {
+    /// Post a transaction. Repeating the command is harmless.
+    #[command(after_help = r#"Examples:
+  quorate transaction post @order-77.json
+  quorate transaction post - <order-77.json
+
+The file contains the body of the request:
+  {"id": "order-77", "postings": [
+    {"debit_account": "users:alice", "credit_account": "shop", "amount": "12.50"},
+    {"debit_account": "shop", "credit_account": "fees", "amount": "0.30"}]}"#)]
+    Post {
+        /// `@FILE` for a file with the transaction as JSON, or `-` for standard input.
+        #[arg(value_name = "@FILE|-")]
+        transaction: String,
+    },
+    /// Set or remove metadata of all postings of a transaction.
+    #[command(after_help = "Example:\n  quorate transaction set order-77 invoice=A1 phone=")]
+    Set {
+        /// Id of the transaction.
+        #[arg(value_parser = checked_id)]
+        id: String,
+        #[command(flatten)]
+        pairs: Pairs,
+    },
+    /// Show a transaction with its postings.
+    #[command(
+        visible_alias = "get",
+        after_help = "Example:\n  quorate transaction show order-77"
+    )]
+    Show {
+        /// Id of the transaction.
+        #[arg(value_parser = checked_id)]
+        id: String,
+    },
+}
+
+impl Transaction {
+    /// Runs the command.
+    pub async fn run(self, global: &Global) -> Result {
+        let units = &mut UnitCache::default();
+        match self {
+            Transaction::Post { transaction } => {
+                let bytes = content(&transaction)?;
+                // The text is sent unchanged, so that the node sees fields that are misspelt or given twice.
+                let body: &RawValue = serde_json::from_slice(&bytes)
+                    .map_err(|why| Failure::usage(format!("{transaction} is not JSON: {why}")))?;
+                let ask = Ask::post("/v1/transactions", &body, Repeat::ById);
+                let answer = global.ask(&ask).await?;
+                warn(global, units, &bytes, &answer).await;
+                print_transaction(global, units, &answer).await;
+            }
+            Transaction::Set { id, pairs } => {
+                let ask = pairs.into_change()?.ask("transactions", &id);
+                print_transaction(global, units, &global.ask(&ask).await?).await;
+            }
+            Transaction::Show { id } => {
+                let answer = global
+                    .ask(&global.read(&format!("/v1/transactions/{id}")))
+                    .await?;
+                print_transaction(global, units, &answer).await;
+                footer(&answer);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The fields of a request that a warning needs. An amount is a string or a number.
+#[derive(Deserialize)]
+struct Sent {
+    postings: Vec<SentPosting>,
+}
+
+#[derive(Deserialize)]
+struct SentPosting {
+    debit_account: Option<String>,
+    of: Option<String>,
+    amount: Option<Value>,
+    max_amount: Option<Value>,
+    fee: Option<SentFee>,
+}
+
+#[derive(Deserialize)]
+struct SentFee {
+    amount: Option<Value>,
+}
+
+impl SentPosting {
+    /// Returns the numbers of this posting, each after the name of its field.
+    fn numbers(&self) -> impl Iterator<Item = (&'static str, Number)> {
+        let fee = self.fee.as_ref().and_then(|fee| fee.amount.as_ref());
+        let fields = [
+            ("amount", self.amount.as_ref()),
+            ("max_amount", self.max_amount.as_ref()),
+            ("fee.amount", fee),
+        ];
+        fields.into_iter().filter_map(|(name, value)| {
+            Some((name, value?.to_string().trim_matches('"').parse().ok()?))
+        })
+    }
+
+    /// Positions do not identify a posting in the response, because fees add postings.
+    fn has_ledger_of(&self, posted: &TransferBody) -> bool {
+        match (&self.of, &posted.of) {
+            (Some(sent), Some(of)) => sent.trim_end_matches("/1") == of.trim_end_matches("/1"),
+            _ => self.debit_account.as_ref() == Some(&posted.debit_account),
+        }
+    }
+}
+
+/// Shows how the first misleading whole number in `request` was read.
+async fn warn(global: &Global, units: &mut UnitCache, request: &[u8], answer: &Answer) {
+    let sent = serde_json::from_slice::<Sent>(request);
+    let (Ok(sent), Ok(posted)) = (sent, decode::<TransactionBody>(answer)) else {
+        return;
+    };
+    for (place, posting) in (1..).zip(&sent.postings) {
+        let Some((field, number)) = posting.numbers().find(|(_, number)| number.misleads(None))
+        else {
+            continue;
+        };
+        let unit = match posted
+            .postings
+            .iter()
+            .find(|row| posting.has_ledger_of(row))
+        {
+            Some(row) => units.of(global, row).await,
+            None => None,
+        };
+        if number.misleads(unit.as_ref()) {
+            return number.warn(&format!("posting {place}: {field}"), unit.as_ref());
+        }
+    }
+}

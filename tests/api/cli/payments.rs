@@ -1,0 +1,160 @@
+//! Amounts, fees, credit limits, steps and sums on the command line.
+
+use super::{Ran, file, prepared, quorate};
+use crate::nodes::run;
+
+/// Runs the words of `line`, and checks the exit code.
+async fn expect(url: &str, code: i32, line: &str) -> Ran {
+    let ran = quorate(url, &Vec::from_iter(line.split_whitespace())).await;
+    assert_eq!(ran.code, code, "{line}: {ran:?}");
+    ran
+}
+
+const DEPOSIT: &str = "--debit bank --credit users:alice";
+const PAYOUT: &str = "--debit users:alice --credit bank";
+
+#[test]
+fn every_command_warns_of_a_whole_number_and_of_no_decimal_one() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        for (id, amount) in [("whole", "12"), ("decimal", "0.12")] {
+            let rows = format!(
+                "id,debit_account,credit_account,amount\nb{id},bank,users:alice,{amount}\n"
+            );
+            let (_dir, path) = file("rows.csv", rows);
+            let posting = format!(
+                r#"{{"debit_account":"bank","credit_account":"users:alice","amount":"{amount}"}}"#
+            );
+            for line in [
+                format!("transfer send {DEPOSIT} --amount {amount} -o json"),
+                format!("transfer hold --id h{id} {DEPOSIT} --amount {amount}"),
+                format!("transfer capture h{id} --id c{id} --amount {amount}"),
+                format!("transfer refund c{id} --amount {amount}"),
+                format!("transfer batch {path}"),
+                format!(r#"transaction post {{"id":"t{id}","postings":[{posting}]}}"#),
+                format!("transfer send {PAYOUT} --amount available --max-amount {amount}"),
+                format!("account set users:alice --credit-limit {amount}"),
+            ] {
+                let err = expect(&url, 0, &line).await.err;
+                let warns = err.contains("12 was read as minor units: 0.12 USD");
+                assert!(
+                    if id == "whole" { warns } else { err.is_empty() },
+                    "{line}: {err}"
+                );
+            }
+        }
+        let alice = expect(&url, 0, "account show users:alice -o json").await;
+        assert_eq!(alice.json()["balance"]["display"], "0.48");
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn new_fields_do_not_shift_the_columns_of_csv() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        expect(
+            &url,
+            0,
+            &format!("transfer send --id t {DEPOSIT} --amount 5.00"),
+        )
+        .await;
+        expect(
+            &url,
+            0,
+            &format!("transfer hold --id h {DEPOSIT} --amount 1.00"),
+        )
+        .await;
+        let heading = async |line: &str| {
+            let out = expect(&url, 0, &format!("{line} -o csv")).await.out;
+            out.lines().next().unwrap().to_owned()
+        };
+        for line in ["transfer show t", "transfer list --account bank"] {
+            assert!(heading(line).await.ends_with(",metadata,seq,status"));
+        }
+        assert!(heading("transfer show h").await.contains(",remaining,"));
+        let before = heading("account list --prefix users:").await;
+        expect(&url, 0, "account set users:alice --credit-limit 1.00").await;
+        assert_eq!(heading("account list --prefix users:").await, before);
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn an_order_with_a_fee_shows_its_steps_and_sums() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        for line in [
+            "account create users:bob --ledger usd --credit-limit 20.00",
+            "transfer hold --id h --debit users:bob --credit users:alice --amount 19.99 --metadata order=9",
+            "transfer capture h --id c --fee 2.9%+0.30 --fee-account bank --remainder fee",
+            "transfer refund c/1 --id r --minor-units 500",
+        ] {
+            expect(&url, 0, line).await;
+        }
+        for (line, part) in [
+            ("transfer show c", "remaining  14.99 USD"),
+            ("transfer show h", "0.88 USD"),
+            ("transfer list --metadata order=9 --steps", "refund"),
+            ("transfer steps r -o spreadsheet", ",19.99,"),
+            ("account show users:bob", "5.01 USD"),
+            ("account sum usd users:", "-0.88"),
+            ("trial-balance usd --at 2200-01-01 --by date", "-14.99"),
+        ] {
+            let out = expect(&url, 0, line).await.out;
+            assert!(out.contains(part), "{line}: {out}");
+        }
+        let search = expect(&url, 0, "transfer list --metadata order=9").await;
+        assert!(search.err.contains("--steps"), "{search:?}");
+        for wrong in [
+            "--max-amount 2.00",
+            "--fee 1%",
+            "--fee 1%+2% --fee-account bank",
+            "-o spreadsheet",
+        ] {
+            expect(
+                &url,
+                2,
+                &format!("transfer send {DEPOSIT} --amount 1.00 {wrong}"),
+            )
+            .await;
+        }
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn a_dry_run_agrees_with_the_cluster_on_credit_limits_and_available_money() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        let (_dir, path) = file("accounts.csv", "id,ledger,credit_limit\nbob,usd,5.00\n");
+        expect(&url, 0, &format!("account batch {path}")).await;
+        expect(
+            &url,
+            0,
+            "transfer hold --debit bob --credit bank --amount 1.00",
+        )
+        .await;
+        let rows = "id,debit_account,credit_account,amount,max_amount
+a,bob,users:alice,4.00,
+b,bob,users:alice,0.01,
+c,users:alice,bank,available,1.50
+d,users:alice,bank,available,
+e,users:alice,bank,available,
+";
+        let (_dir, path) = file("rows.csv", rows);
+        for posted in ["created", "exists"] {
+            for option in ["--dry-run", ""] {
+                let ran =
+                    expect(&url, 5, &format!("transfer batch {path} {option} -o jsonl")).await;
+                let results = Vec::from_iter(ran.lines().iter().map(|row| row["result"].clone()));
+                assert_eq!(
+                    results,
+                    [posted, "refused", posted, posted, "refused"],
+                    "{ran:?}"
+                );
+            }
+        }
+        nodes.end().await;
+    });
+}
