@@ -112,14 +112,14 @@ deliver() {
 
 # client NUMBER: moves money from the bank to its own wallet until told to stop. The client chooses the id of each transfer.
 client() {
-  local me=$1 sequence id amount node how unsure
+  local me=$1 sequence id cents node how unsure
   node=$((me % ${#NODES[@]}))
   for ((sequence = 1; ; sequence++)); do
     [[ -e $WORK/stop ]] && return
-    id="client$me-$sequence" amount=$((sequence % 9 + 1))
+    id="client$me-$sequence" cents=$((sequence % 9 + 1))
     deliver /v1/transfers "{\"id\":\"$id\",\"debit_account\":\"bank\",\"credit_account\":\"wallet$me\",
-      \"amount\":\"$amount\",\"code\":1}" "$WORK/answer.$me"
-    printf '%s %s %s\n' "$EPOCHREALTIME" "$id" "$amount" >>"$WORK/acknowledged.$me"
+      \"amount\":\"0.0$cents\",\"code\":1}" "$WORK/answer.$me"
+    printf '%s %s %s\n' "$EPOCHREALTIME" "$id" "$cents" >>"$WORK/acknowledged.$me"
     [[ -n $unsure ]] && printf '%s %s\n' "$id" "$how" >>"$WORK/unknown.$me"
   done
 }
@@ -199,7 +199,7 @@ levels() {
   follower=$((leader % ${#NODES[@]} + 1))
   cluster pause "$follower"
   post "$leader" /v1/transfers "{\"id\":\"levels-$1\",\"debit_account\":\"bank\",\"credit_account\":\"wallet1\",
-    \"amount\":\"100\",\"code\":1}" >"$WORK/write.body"
+    \"amount\":\"1.00\",\"code\":1}" >"$WORK/write.body"
   written=$(field index <"$WORK/write.body")
   read_at "$leader" leader fresh
   read_at "$leader" lease lease
@@ -256,14 +256,13 @@ for ((me = 1; me <= CLIENTS; me++)); do
 done
 run_until "$STEP"
 tick "$(acknowledged) transfers acknowledged, through all three nodes"
-order /v1/transfers '{"id":"deposit-1","debit_account":"bank","credit_account":"customer","amount":"15000"}'
-order /v1/transfers '{"id":"order-1","kind":"hold","debit_account":"customer","credit_account":"shop","amount":"10000"}'
+order /v1/transfers '{"id":"deposit-1","debit_account":"bank","credit_account":"customer","amount":"150.00"}'
+order /v1/transfers '{"id":"order-1","kind":"hold","debit_account":"customer","credit_account":"shop","amount":"100.00"}'
 tick "the customer has 150.00 USD and orders for 100.00, which are held"
 LEADER=$(leader)
 cluster kill "$LEADER"
 tick "kill -9 node $LEADER, the leader"
-order /v1/transactions '{"id":"order-1-paid","postings":[{"kind":"capture","of":"order-1"},
-  {"debit_account":"shop","credit_account":"fees","amount":"300"}]}'
+order /v1/transactions '{"id":"order-1-paid","postings":[{"kind":"capture","of":"order-1","fee":{"account":"fees","share":"3%"}}]}'
 tick "the shop ships at this moment: it gets the held money and pays a fee of 3.00, in one transaction"
 run_until $((2 * STEP))
 tick "node $(leader) leads now; $(acknowledged) acknowledged, two nodes are enough"
@@ -278,7 +277,7 @@ cat "$WORK"/unknown.* 2>/dev/null >"$WORK/unknown" || true
 tick "$(acknowledged) transfers acknowledged in all"
 
 heading "The customer sends a part back, and reads the statement"
-order /v1/transfers '{"id":"return-1","kind":"refund","of":"order-1-paid/1","amount":"1500"}'
+order /v1/transfers '{"id":"return-1","kind":"refund","of":"order-1-paid/1","amount":"15.00"}'
 "$(binary)" --endpoint "$(url "$(leader)" '')" account statement customer -o csv >"$WORK/statement"
 while IFS=, read -r type _ _ id other debit credit balance _; do
   note "$(printf '%-10s%-14s%-15s%8s%8s%9s' "$type" "$id" "$other" "$debit" "$credit" "$balance")"

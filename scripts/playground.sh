@@ -176,12 +176,12 @@ topic "Write conflicts" "An account has 100.00 USD. Ten clients on all nodes spe
   "$BIN" ledger create playground --asset USD --scale 2
   "$BIN" account create playground:bank --ledger playground
   "$BIN" account create playground:alice --ledger playground --debits-must-not-exceed-credits
-  "$BIN" transfer send --debit playground:bank --credit playground:alice --amount 10000
+  "$BIN" transfer send --debit playground:bank --credit playground:alice --amount 100.00
 } >/dev/null
 paying=()
 for number in {1..10}; do
   curl --silent --output /dev/null --write-out '%{http_code}\n' --header "$JSON" "$(url $((number % 3 + 1)))/v1/transfers" \
-    --data "{\"id\":\"spend-$number\",\"debit_account\":\"playground:alice\",\"credit_account\":\"playground:bank\",\"amount\":\"10000\"}" \
+    --data "{\"id\":\"spend-$number\",\"debit_account\":\"playground:alice\",\"credit_account\":\"playground:bank\",\"amount\":\"100.00\"}" \
     >"$WORK/paid.$number" &
   paying+=($!)
 done
@@ -189,7 +189,7 @@ wait "${paying[@]}"
 paid=$(cat "$WORK"/paid.* | grep --count '^201$' || true)
 expect "exactly one payment is accepted" test "$paid" -eq 1
 result "$paid of 10 payments was accepted. The page \"Conflicts\" of the console shows what several masters would have done."
-repeat "quorate transfer send --debit playground:alice --credit playground:bank --amount 10000"
+repeat "quorate transfer send --debit playground:alice --credit playground:bank --amount 100.00"
 
 topic "Latency over distance" "The nodes are in three regions. A client is near a follower."
 faults 1 PUT '' '{"preset":"three-regions"}'

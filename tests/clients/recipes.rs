@@ -2,12 +2,13 @@
 
 #![expect(clippy::print_stdout, reason = "the recipes show their results")]
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_client::accounts::AccountTerms;
 use quorate_client::kv::{Condition, Put};
-use quorate_client::ledgers::*;
-use quorate_client::{Client, Error, Options};
+use quorate_client::ledgers::{Limits, NewLedger, Range};
+use quorate_client::payments::{Fee, Movement, NewPayment};
+use quorate_client::{Amount, Client, Error, Options};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -25,97 +26,47 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
             debits_must_not_exceed_credits: id == "alice",
             ..Limits::default()
         };
-        let account = NewAccount {
-            id: id.into(),
-            ledger: "usd".into(),
-            code: 0,
-            limits,
-        };
-        println!("{}", q.create_account(&account).await?.value.row.id);
+        let terms = AccountTerms::new(id, "usd").limits(limits);
+        println!("{}", q.open_account(&terms).await?.value.row.account.id);
     }
 
-    let transfer = |id: &str, debit: &str, credit: &str, amount: u128| NewTransfer {
-        id: id.into(),
-        debit_account: debit.into(),
-        credit_account: credit.into(),
-        amount,
-        code: 0,
-        linked: false,
-        metadata: BTreeMap::new(),
-    };
-    let deposit = transfer("deposit-1", "bank", "alice", 10000);
+    let amount: Amount = "100.00".parse()?;
+    let deposit = NewPayment::new("deposit-1", Movement::transfer("bank", "alice", amount));
     for _ in 0..2 {
-        let is_new = q.transfer(&deposit).await?.is_new();
+        let is_new = q.pay(&deposit).await?.is_new();
         println!("{}", if is_new { "created" } else { "exists" });
     }
 
-    match q
-        .transfer(&transfer("order-1", "alice", "shop", 25000))
-        .await
-    {
+    let order = Movement::transfer("alice", "shop", "250.00".parse::<Amount>()?);
+    match q.pay(&NewPayment::new("order-1", order)).await {
         Ok(_) => println!("paid"),
         Err(Error::Rejection(refusal)) => println!("{}", refusal.problem.code),
         Err(Error::Unknown(_)) => println!("send the same transfer again"),
         Err(error) => println!("not paid: {error}"),
     }
 
-    let step = |id: &str, kind: StepKind| NewStep {
-        id: id.into(),
-        kind,
-        code: 0,
-        metadata: BTreeMap::new(),
-    };
-    let hold = StepKind::Hold {
-        debit_account: "alice".into(),
-        credit_account: "shop".into(),
-        amount: 6000,
-        expires_in: Some("3600s".into()),
-    };
-    q.step(&step("order-2", hold)).await?;
-    let capture = StepKind::Capture {
-        of: "order-2".into(),
-        amount: Some(4750),
-        keep: false,
-    };
-    q.step(&step("order-2-paid", capture)).await?;
+    let hold = Movement::hold("alice", "shop", "60.00".parse::<Amount>()?);
+    let hold = hold.expires_in(Duration::from_secs(3600));
+    q.pay(&NewPayment::new("order-2", hold)).await?;
+    let capture = Movement::capture("order-2").amount("47.50".parse()?);
+    q.pay(&NewPayment::new("order-2-paid", capture)).await?;
     let held = q.transfer_by_id("order-2").await?.ok_or("no hold")?;
     println!("{}", held.value.status);
 
-    let posting = |debit: &str, credit: &str, amount: u128| Posting::Transfer {
-        debit_account: debit.into(),
-        credit_account: credit.into(),
-        amount,
-        code: 0,
-    };
-    let postings = vec![posting("alice", "shop", 2000), posting("shop", "fees", 60)];
-    let order = NewTransaction {
-        id: "order-3".into(),
-        metadata: BTreeMap::new(),
-        postings,
-    };
-    for posted in q.transaction(&order).await?.value.row.postings {
+    let payment = Movement::transfer("alice", "shop", "20.00".parse::<Amount>()?);
+    let order = NewPayment::new("order-3", payment.fee(Fee::to("fees").share("3%")));
+    for posted in q.pay(&order).await?.value.row.postings {
         println!("{}", posted.id);
     }
 
-    let refund = StepKind::Refund {
-        of: "order-2-paid".into(),
-        amount: Some(500),
-    };
-    q.step(&step("return-2", refund)).await?;
+    let refund = Movement::refund("order-2-paid").amount("5.00".parse()?);
+    q.pay(&NewPayment::new("return-2", refund)).await?;
     let alice = q.account("alice").await?.ok_or("no account")?;
     println!("{}", alice.value.balance.display);
 
-    let mut range = Range::default();
-    loop {
-        let page = q.statement("alice", Some("2020-01-01"), None, &range);
-        let page = page.await?.ok_or("no account")?.value;
-        for line in page.data {
-            println!("{} {}", line.kind, line.balance);
-        }
-        range.cursor = page.next_cursor;
-        if range.cursor.is_none() {
-            break;
-        }
+    let mut lines = q.statement_lines("alice", Some("2020-01-01".into()), None);
+    while let Some(line) = lines.next().await? {
+        println!("{} {}", line.kind, line.balance);
     }
 
     let mut feed = q.feed(Some("usd"), Some("0"));

@@ -136,7 +136,7 @@ expect_voters() {
 pay() {
   "$(binary)" --ca "$WORK/cluster/certs/ca.pem" --token-file "$WORK/shop.token" --timeout 30s \
     --endpoint "https://$NETWORK.1:7001" --endpoint "https://$NETWORK.2:7001" --endpoint "https://$NETWORK.3:7001" \
-    transfer send --id "$1" --debit shop:1 --credit "$2" --amount 1
+    transfer send --id "$1" --debit shop:1 --credit "$2" --amount 0.01
 }
 
 # pay_all_the_time: posts one transfer after the other, until one fails or the file `stop` appears.
