@@ -4,7 +4,7 @@
 #
 #   scripts/test.sh check             format, all lints, documentation and rules of the source
 #   scripts/test.sh quick             format, lints, `cargo test` and a small cluster: eight minutes after the build
-#   scripts/test.sh                   everything that must succeed before a change is merged: 70 minutes on two cores
+#   scripts/test.sh                   everything that must succeed before a change is merged: 80 minutes on two cores
 #   scripts/test.sh --list            lists the steps with their usual duration
 #   scripts/test.sh --only STEP,...   runs these steps, and the steps that they need
 #   scripts/test.sh --from STEP       the same for STEP and all steps after it

@@ -5,8 +5,8 @@
 #
 #   tests/install/manual.sh [FILE...]
 #
-# Needs the ports 7001 to 7003 and 7101 to 7103. `cargo install` installs into a temporary directory. scripts/test.sh and
-# `cargo test` are left out: the complete run contains this script and those tests.
+# Needs the ports 7001 to 7003 and 7101 to 7103. `cargo install` installs into a temporary directory. scripts/test.sh is
+# left out, because it runs this script.
 set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
@@ -27,13 +27,16 @@ cleanup() {
 }
 trap cleanup EXIT
 
-# commands FILE: prints the blocks marked `sh` as a script. All other lines are empty, so that line numbers match those of the
-# file.
+# commands FILE: prints the blocks marked `sh` or `python` as a script. All other lines are empty, so that line numbers
+# match those of the file.
 commands() {
   awk '
     /^```sh$/ { inside = 1; print ""; next }
+    /^```python$/ { python = 1; print "PYTHONPATH=src/client/python python3 -B - <<\"PYTHON\""; next }
+    python && /^```/ { python = 0; print "PYTHON"; next }
+    python { print; next }
     /^```/ { inside = 0 }
-    !inside || /^(scripts\/test\.sh|cargo test)/ { print ""; next }
+    !inside || /^scripts\/test\.sh/ { print ""; next }
     # The next command needs the cluster, which a reader sees become ready.
     /^quorate dev.*&$/ { print $0 " echo $! >>\"$WORK/started\"; until quorate status >/dev/null 2>&1; do sleep 0.1; done"; next }
     { print }' "$1"
