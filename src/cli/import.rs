@@ -19,13 +19,15 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorate_client::ledgers::{Account, Ledger, NewTransfer};
+use quorate_client::api::ledgers::{Account, AccountBody};
+use quorate_client::ledgers::NewTransfer;
 use quorate_client::{Ask, Client, Level, Page};
 use quorate_interchange::journal::{DATE, is_day};
-use quorate_interchange::{Format, Options, Problem, Remedy, Transfer, Unreadable};
+use quorate_interchange::{Amount, Format, Options, Problem, Remedy, Transfer, Unreadable};
 use quorate_machine::{BATCH_LEN_MAX, SCALE_MAX};
 
 use super::Global;
+use super::amount::Number;
 use super::arguments::read as read_file;
 use super::output::{Exit, Failure, Progress, Result, note};
 use super::unit::Unit;
@@ -41,12 +43,15 @@ pub use whole::{each, list as whole_list};
 #[command(after_help = "Examples:
   quorate transfer batch transfers.csv --dry-run
   quorate transfer batch transfers.csv
-  quorate transfer batch amounts-in-dollars.csv --decimal
+  quorate transfer batch from-a-spreadsheet.csv --decimal
   generate | quorate transfer batch - -o jsonl >results.jsonl
 
 A CSV file has a heading with the columns id, debit_account, credit_account and amount, and optionally code, linked and
 metadata.NAME. Each line of a JSONL file is a transfer as the API takes it. Files from `transfer list -o csv` and `-o jsonl` can be
 posted too, unless they contain transactions.
+
+An amount with a decimal point, such as 12.50, is in the unit of the asset. Whole numbers are read as minor units, with a warning,
+unless --decimal or --minor-units names their unit.
 
 Nothing is sent if a row cannot be read or an account does not exist. Batches follow each other in order, and linked transfers stay
 in one batch. The command stops at the first batch that fails. It is safe to run it again: transfers that were posted are found by
@@ -54,7 +59,7 @@ their ids. The exit code is 5 if any transfer was refused, and 10 if the command
 pub struct Import {
     #[command(flatten)]
     source: Source,
-    /// Amounts are decimal numbers such as 12.50. Their decimal places are those of the ledger, or PLACES.
+    /// All amounts are in the unit of the asset, also 12 and 12,50. Their decimal places are those of the ledger, or PLACES.
     #[arg(
         long,
         value_name = "PLACES",
@@ -64,6 +69,9 @@ pub struct Import {
         value_parser = scale
     )]
     decimal: Option<Scale>,
+    /// All amounts are in minor units, such as cents.
+    #[arg(long, conflicts_with = "decimal")]
+    minor_units: bool,
     /// Show new transfers, refusals, and the sums of each account and ledger, and post nothing.
     #[arg(long)]
     dry_run: bool,
@@ -99,16 +107,21 @@ fn scale(text: &str) -> Result<Scale, String> {
 impl Import {
     /// Reads the file, sends its transfers, and prints the results.
     pub async fn run(self, global: &Global) -> Result {
-        let file = self
-            .source
-            .read(self.decimal.is_some(), quorate_interchange::read)?;
+        let read = if self.minor_units {
+            quorate_interchange::read
+        } else {
+            quorate_interchange::read_with_decimals
+        };
+        let file = self.source.read(self.decimal.is_some(), read)?;
         file.warn_of_repeated_ids();
         file.warn_of_dates();
         let client = global.client()?;
         let accounts = Accounts::of(&file.rows, global, &client).await?;
-        // With `--decimal` and no number, the scale of the ledger is needed to convert an amount. The ledger is found
-        // through the accounts, so they must then exist even for a dry run.
-        if !self.dry_run || self.decimal == Some(Scale::OfLedger) {
+        // The scale of a decimal amount is found through its accounts, so they must then exist even
+        // for a dry run.
+        let is_decimal = |row: &Transfer| matches!(row.amount, Amount::Major(_));
+        let has_scale = matches!(self.decimal, Some(Scale::Given(_)));
+        if !self.dry_run || !has_scale && file.rows.iter().any(is_decimal) {
             file.check(|transfer| accounts.check_exist(transfer))
                 .map_err(|why| {
                     let advice = "nothing was sent, and all ids are free. Correct the file or create the accounts, then run the command again";
@@ -117,9 +130,10 @@ impl Import {
         }
         file.check(|transfer| accounts.check_ledger(transfer))
             .map_err(|why| Failure::usage(format!("nothing was sent\n{why}")))?;
-        let transfers = self
-            .in_minor_units(&file, &accounts, global, &client)
-            .await?;
+        let transfers = self.in_minor_units(&file, &accounts)?;
+        if !self.minor_units {
+            file.warn_of_whole_numbers(&accounts);
+        }
         let max = usize::try_from(self.batch).expect("bounded above");
         let ends = post::ends(&transfers, max)
             .map_err(|why| Failure::usage(format!("nothing was sent\n{}: {why}", file.name)))?;
@@ -145,21 +159,17 @@ impl Import {
     }
 
     /// Returns the transfers to send, with amounts in minor units.
-    async fn in_minor_units(
+    fn in_minor_units(
         &self,
         file: &File<Transfer>,
         accounts: &Accounts,
-        global: &Global,
-        client: &Client,
     ) -> Result<Vec<NewTransfer>> {
-        let scales = match self.decimal {
-            Some(Scale::OfLedger) => accounts.scales(global, client).await?,
-            Some(Scale::Given(_)) | None => Default::default(),
-        };
+        // Only an amount in minor units can lack its account, and it needs no scale.
         let scale = |transfer: &Transfer| match self.decimal {
             Some(Scale::Given(places)) => places,
-            Some(Scale::OfLedger) => scales[accounts.ledger_of(transfer)],
-            None => 0,
+            Some(Scale::OfLedger) | None => accounts
+                .unit(&transfer.debit_account)
+                .map_or(0, |unit| unit.scale),
         };
         let mut new = Vec::with_capacity(file.rows.len());
         file.check(|transfer| {
@@ -285,6 +295,23 @@ impl File<Transfer> {
         }
     }
 
+    /// Shows how the first misleading whole number was read.
+    fn warn_of_whole_numbers(&self, accounts: &Accounts) {
+        for row in &self.rows {
+            let Amount::Minor(minor) = row.amount else {
+                continue;
+            };
+            let (number, unit) = (Number::Whole(minor), accounts.unit(&row.debit_account));
+            if number.misleads(unit.as_ref()) {
+                let place = format!("{}, line {}: amount", self.name, row.line);
+                number.warn(&place, unit.as_ref());
+                return note(
+                    "--minor-units or --decimal names the unit of all amounts in the file",
+                );
+            }
+        }
+    }
+
     /// Warns about dates that statements do not read, such as those that a spreadsheet has formatted.
     fn warn_of_dates(&self) {
         let mut unread = self.rows.iter().filter_map(|transfer| {
@@ -348,7 +375,7 @@ fn message(name: &str, why: &Unreadable) -> String {
 const GROUP_BYTES_MAX: usize = 6000;
 
 /// The accounts that a file refers to and that exist in the cluster.
-struct Accounts(BTreeMap<String, Account>);
+struct Accounts(BTreeMap<String, AccountBody>);
 
 impl Accounts {
     /// Reads the accounts of all `transfers` from the cluster.
@@ -375,12 +402,12 @@ impl Accounts {
 
     /// Returns the existing accounts.
     fn all(&self) -> impl Iterator<Item = &Account> + Clone {
-        self.0.values()
+        self.0.values().map(|body| &body.posted)
     }
 
     /// Returns the unit of the amounts in the account `id`, if it exists.
     fn unit(&self, id: &str) -> Option<Unit> {
-        self.0.get(id).map(Unit::of_account)
+        self.0.get(id).map(|body| Unit::of_account(&body.posted))
     }
 
     /// Checks that both accounts of `transfer` exist.
@@ -398,7 +425,7 @@ impl Accounts {
             return Ok(());
         };
         let sides = [&transfer.debit_account, &transfer.credit_account];
-        let mut accounts = sides.iter().filter_map(|id| self.0.get(*id));
+        let mut accounts = sides.iter().filter_map(|id| Some(&self.0.get(*id)?.posted));
         match accounts.find(|account| account.ledger != *ledger) {
             None => Ok(()),
             Some(Account {
@@ -407,21 +434,6 @@ impl Accounts {
                 "the account {id} belongs to the ledger {own}, not {ledger}"
             )),
         }
-    }
-
-    /// Returns the id of the ledger of `transfer`. The accounts of the transfer must exist.
-    fn ledger_of(&self, transfer: &Transfer) -> &str {
-        &self.0[&transfer.debit_account].ledger
-    }
-
-    /// Reads the number of decimal places of each ledger from the cluster.
-    async fn scales(&self, global: &Global, client: &Client) -> Result<BTreeMap<String, u8>> {
-        let ids = self.all().map(|account| account.ledger.as_str());
-        let ledgers: BTreeMap<String, Ledger> = find(global, client, "ledgers", ids).await?;
-        Ok(ledgers
-            .into_iter()
-            .map(|(id, ledger)| (id, ledger.scale))
-            .collect())
     }
 }
 
@@ -446,17 +458,17 @@ async fn together(
     global: &Global,
     client: &Client,
     ids: &[&str],
-) -> Result<BTreeMap<String, Account>> {
+) -> Result<BTreeMap<String, AccountBody>> {
     let target = format!("/v1/accounts?ids={}&limit={GROUP_LEN_MAX}", ids.join(","));
     let ask = Ask::read(target, Level::Leader);
     global.explain(&client.endpoints()[0], &ask);
     match client.ask(&ask).await {
         Ok(answer) => {
-            let page: Result<Page<Account>, _> = serde_json::from_slice(&answer.body);
+            let page: Result<Page<AccountBody>, _> = serde_json::from_slice(&answer.body);
             let wrong = |error| Failure::refused(format!("the answer on accounts: {error}"));
             let accounts = page.map_err(wrong)?.data.into_iter();
             Ok(accounts
-                .map(|account| (account.id.clone(), account))
+                .map(|account| (account.posted.id.clone(), account))
                 .collect())
         }
         Err(error) if error.code() == Some("unknown_parameter") => {

@@ -90,6 +90,10 @@ pub struct AccountState {
     pub credits_pending: Option<u128>,
     /// The balance without the money that is held.
     pub available: Option<String>,
+    /// The amount by which the balance may go below zero.
+    pub credit_limit: Option<u128>,
+    /// `available` plus the credit limit, if there is one.
+    pub spendable: Option<String>,
     /// Only in a read of the past: false if a later transfer could still count.
     pub is_final: Option<bool>,
 }
@@ -103,6 +107,8 @@ impl From<AccountBody> for AccountState {
             debits_pending: body.debits_pending,
             credits_pending: body.credits_pending,
             available: body.available,
+            credit_limit: body.credit_limit,
+            spendable: body.spendable,
             is_final: body.is_final,
         }
     }

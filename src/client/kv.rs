@@ -14,6 +14,7 @@ use super::request::{Ask, Key, Repeat, escaped};
 use super::time::duration_text;
 use crate::api::events::KeyLog;
 use crate::api::kv::{DeleteBody, PutBody};
+use crate::api::revision::RevisionBody;
 
 pub use crate::api::kv::{Record, Tag};
 
@@ -192,6 +193,14 @@ pub struct StoredReply {
     pub result: serde_json::Value,
 }
 
+/// Builds the request of [`Client::raise_revision`].
+#[doc(hidden)]
+pub fn revision_ask(at_least: u64) -> Ask {
+    let body = serde_json::json!({ "at_least": at_least.to_string() });
+    Ask::put("/v1/kv-revision", body.to_string().into(), Repeat::ById)
+        .header("content-type", "application/json")
+}
+
 /// Returns the API path of the changes of a key.
 #[doc(hidden)]
 pub fn history_path(key: &str) -> Result<String, Error> {
@@ -297,6 +306,15 @@ impl Client {
         let ask = Ask::read(history_path(key)?, self.options().level);
         self.read(&ask.param("limit", Some(&limit.to_string())))
             .await
+    }
+
+    /// Raises the revision of the keys, as a move from etcd needs. Returns the present revision.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn raise_revision(&self, at_least: u64) -> Result<u64, Error> {
+        let raised = self.write::<RevisionBody>(&revision_ask(at_least)).await?;
+        Ok(raised.value.revision)
     }
 
     /// Reads the result of the write with this idempotency key. Returns `None` if none is stored,

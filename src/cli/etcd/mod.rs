@@ -16,9 +16,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use quorate_client::{Ask, Repeat};
+use quorate_client::kv::revision_ask;
 use quorate_etcd::client::EtcdClient;
-use quorate_machine::text::Text;
 use quorate_machine::units::parse_duration;
 use serde_json::json;
 
@@ -150,10 +149,6 @@ async fn raise_revision(global: &Global, quorate: &EtcdClient, revision: i64) ->
         let why = "--endpoint and --listener name different clusters, so nothing was written";
         return Err(Failure::usage(why));
     }
-    let body = json!({ "at_least": Text(revision) }).to_string();
-    let ask = Ask::put("/v1/kv-revision", body.into(), Repeat::ById);
-    global
-        .ask(&ask.header("content-type", "application/json"))
-        .await?;
+    global.ask(&revision_ask(revision)).await?;
     Ok(quorate.revision().await?)
 }

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 
 use clap::{Args, ValueEnum};
+use quorate_client::api::ledgers::AccountBody;
 use quorate_client::ledgers::{
     Account, Balance, DescribedAccount, Ledger, Limits, NewAccount, NewDescribedAccount, NewLedger,
     NewTransaction, NewTransfer, Posting, Sums,
@@ -183,6 +184,9 @@ impl ImportJournal {
                 .map(|transfer| sent(transfer, minor(transfer)));
             let transfers: Vec<NewTransfer> = transfers.collect();
             let ends = post::ends(&transfers, BATCH_LEN_MAX).map_err(Failure::usage)?;
+            // Only a dry run needs the holds and the credit limits of the existing accounts.
+            let existing = Accounts::of(&file.rows, global, &client).await?;
+            let accounts = Accounts(accounts.0.into_iter().chain(existing.0).collect());
             let (known, exist) = (BTreeMap::new(), plan.exist);
             return preview::run(
                 &file,
@@ -489,7 +493,18 @@ fn with_missing(
                 });
                 empty
             });
-            accounts.0.insert(id.clone(), account);
+            let body = AccountBody {
+                posted: account,
+                metadata: BTreeMap::new(),
+                closed: false,
+                debits_pending: None,
+                credits_pending: None,
+                available: None,
+                credit_limit: None,
+                spendable: None,
+                is_final: None,
+            };
+            accounts.0.insert(id.clone(), body);
         }
     }
     (accounts, new)

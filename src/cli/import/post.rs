@@ -8,17 +8,18 @@ use std::slice;
 
 use clap::Args;
 use futures_util::{StreamExt as _, stream};
+use quorate_client::accounts::AccountTerms;
 use quorate_client::answer::{Created, Existence};
 use quorate_client::api::batch::{BatchBody, BatchRow};
-use quorate_client::ledgers::{
-    Batch, BatchFate, Limits, NewAccount, NewDescribedAccount, NewTransfer,
-};
+use quorate_client::ledgers::{Batch, BatchFate, Limits, NewTransfer};
 use quorate_client::{Ask, Client, Error, Repeat};
+use quorate_interchange::{Amount, CreditAccount};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::Source;
 use crate::cli::Global;
+use crate::cli::amount::Number;
 use crate::cli::format::{
     Column, Csv, Format, WithJson, cells_of, decode, fields, optional, show, tabulate,
 };
@@ -206,7 +207,7 @@ fn summarize(format: Format, summary: &Value, refused: &[&RowResult]) {
             print(&refusals(refused));
             print(&fields(summary));
         }
-        Format::Jsonl | Format::Csv | Format::Spreadsheet => {}
+        Format::Jsonl | Format::Csv => {}
     }
 }
 
@@ -231,7 +232,7 @@ pub fn lines(format: Format, csv: &mut Csv, results: &[RowResult]) -> String {
             .iter()
             .map(|row| format!("{}\n", row.json))
             .collect(),
-        Format::Csv | Format::Spreadsheet => results
+        Format::Csv => results
             .iter()
             .map(|row| csv.row(&cells_of(CSV_COLUMNS, &row.value)))
             .collect(),
@@ -294,11 +295,11 @@ pub const AT_ONCE: usize = 256;
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   quorate account batch accounts.csv
-  quorate account list --all -o csv >accounts.csv
+  quorate account list -o jsonl >accounts.jsonl
 
-A CSV file has a heading with the columns id and ledger, and optionally code, debits_must_not_exceed_credits and
+A CSV file has a heading with the columns id and ledger, and optionally code, credit_limit, debits_must_not_exceed_credits and
 credits_must_not_exceed_debits. Each line of a JSONL file is an account as the API takes it. Files from `account list -o csv` and
-`-o jsonl` can be used too; the new accounts have no balance.
+`-o jsonl` can be used too; the new accounts have no balance, and only JSONL has the credit limits.
 
 Nothing is sent if a row cannot be read. It is safe to run the command again: accounts that exist with the same fields stay as they
 are. The exit code is 5 if any account was refused, and 10 if the command stopped after some accounts.")]
@@ -312,22 +313,20 @@ impl CreateAll {
     pub async fn run(self, global: &Global) -> Result {
         let file = self
             .source
-            .read(false, quorate_interchange::read_accounts)?;
+            .read(false, quorate_interchange::read_accounts_with_credit)?;
         let client = global.client()?;
         let mut results = Results::default();
-        let accounts = file.rows.into_iter().map(|account| NewDescribedAccount {
-            account: NewAccount {
-                id: account.id,
-                ledger: account.ledger,
-                code: account.code,
-                limits: Limits {
-                    debits_must_not_exceed_credits: account.debits_must_not_exceed_credits,
-                    credits_must_not_exceed_debits: account.credits_must_not_exceed_debits,
-                },
-            },
-            metadata: account.metadata,
+        let whole = file.rows.iter().find_map(|row| match row.credit_limit {
+            Some(Amount::Minor(minor @ 1..)) => Some((row.account.line, Number::Whole(minor))),
+            _ => None,
         });
-        let asks = accounts.map(|new| (new.account.id.clone(), create_account(&new)));
+        if let Some((line, number)) = whole {
+            number.warn(&format!("{}, line {line}: credit_limit", file.name), None);
+        }
+        let accounts: Vec<_> = file.rows.into_iter().map(terms).collect::<Result<_>>()?;
+        let asks = accounts
+            .into_iter()
+            .map(|(id, terms)| (id, create_account(&terms)));
         results
             .collect(&client, "creating", AT_ONCE, asks, |row, csv| {
                 print(&lines(global.output, csv, slice::from_ref(row)));
@@ -335,6 +334,26 @@ impl CreateAll {
             .await;
         results.end(global, &client, "accounts")
     }
+}
+
+/// Returns the id and the fields of the account in `row`.
+fn terms(row: CreditAccount) -> Result<(String, AccountTerms)> {
+    let account = row.account;
+    let limits = Limits {
+        debits_must_not_exceed_credits: account.debits_must_not_exceed_credits,
+        credits_must_not_exceed_debits: account.credits_must_not_exceed_debits,
+    };
+    let mut terms = AccountTerms::new(&account.id, &account.ledger)
+        .code(account.code)
+        .limits(limits);
+    for (name, value) in &account.metadata {
+        terms = terms.metadata(name, value);
+    }
+    if let Some(limit) = row.credit_limit {
+        let number: Number = limit.to_string().parse().map_err(Failure::usage)?;
+        terms = terms.credit_limit(number.to_amount()?);
+    }
+    Ok((account.id, terms))
 }
 
 /// Builds the request to create an account. Without idempotency keys, a large file cannot fill the space that the cluster has for them.

@@ -4,13 +4,16 @@
 use std::collections::BTreeMap;
 
 use quorate_client::api::batch::{BatchFate, BatchRow};
+use quorate_client::api::ledgers::AccountBody;
 use quorate_client::api::text;
 use quorate_client::ledgers::{Account, NewTransfer, Transfer};
+use quorate_client::request::new_key;
 use quorate_interchange::metadata_json;
 use quorate_machine::id::{self, AccountNumber};
 use quorate_machine::{
-    AccountRecord, AccountRef, Balance, Command, Fault, LedgerRecord, Limits, Memory, Record,
-    Rejection, Reply, Step, Store as _, TransferRecord, TransferResult, entry, refusal,
+    AccountRecord, AccountRef, Balance, Change, ChangeOf, Command, Fault, LedgerRecord, Limits,
+    Memory, Record, Rejection, Reply, Step, Store as _, TransferRecord, TransferResult, entry,
+    refusal,
 };
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -299,7 +302,59 @@ impl Books {
             }
         }
         books.0.finish(1);
+        for account in accounts.0.values() {
+            books.restrict(account)?;
+        }
         Ok(books)
+    }
+
+    /// Gives an account its held money and its credit limit.
+    fn restrict(&mut self, account: &AccountBody) -> Result<(), Fault> {
+        let id = account.posted.id.as_str();
+        let rest = format!("rest of {}", account.posted.ledger);
+        let [own, rest] = [id, &rest].map(|id| self.0.find_account(id));
+        let [own, rest] = [own?, rest?].map(|number| AccountRef::Number(number.expect("created")));
+        let limit = |credit_limit| {
+            Command::Change(Change {
+                of: ChangeOf::CreditLimit {
+                    id,
+                    closed: None,
+                    credit_limit,
+                },
+                metadata: "",
+            })
+        };
+        // The holds can be older than a lower credit limit, which would refuse them.
+        if account.credit_limit.is_some() {
+            self.apply(limit(u128::MAX))?;
+        }
+        for (debit, credit, pending) in [
+            (own, rest, account.debits_pending),
+            (rest, own, account.credits_pending),
+        ] {
+            if let Some(amount @ 1..) = pending {
+                self.apply(Command::Transfers(vec![quorate_machine::NewTransfer {
+                    id: &new_key(),
+                    debit,
+                    credit,
+                    amount,
+                    code: 0,
+                    linked: false,
+                    metadata: "",
+                    step: Step::Hold { lasts_ns: 0 },
+                }]))?;
+            }
+        }
+        if let Some(credit_limit) = account.credit_limit {
+            self.apply(limit(credit_limit))?;
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, command: Command<'_>) -> Result<Option<Reply>, Fault> {
+        let index = self.0.applied() + 1;
+        let outcome = self.0.apply(index, &entry::assemble(&[command], 0))?;
+        Ok(outcome.replies.into_iter().next())
     }
 
     /// Posts a batch to the copy, as the cluster would do. Returns the result of each transfer.
@@ -317,9 +372,7 @@ impl Books {
             step: Step::Transfer,
         });
         let command = Command::Transfers(transfers.collect());
-        let index = self.0.applied() + 1;
-        let outcome = self.0.apply(index, &entry::assemble(&[command], 0))?;
-        match outcome.replies.into_iter().next() {
+        match self.apply(command)? {
             Some(Reply::Transfers(results)) => Ok(results),
             other => Err(Fault::new(format!("a batch was answered with {other:?}"))),
         }

@@ -124,7 +124,7 @@ fn an_order_with_a_fee_shows_its_steps_and_sums() {
 }
 
 #[test]
-fn a_dry_run_agrees_with_the_cluster_on_credit_limits_and_available_money() {
+fn a_dry_run_agrees_with_the_cluster_on_credit_limits_and_held_money() {
     run(async {
         let (nodes, url) = prepared().await;
         let (_dir, path) = file("accounts.csv", "id,ledger,credit_limit\nbob,usd,5.00\n");
@@ -135,12 +135,9 @@ fn a_dry_run_agrees_with_the_cluster_on_credit_limits_and_available_money() {
             "transfer hold --debit bob --credit bank --amount 1.00",
         )
         .await;
-        let rows = "id,debit_account,credit_account,amount,max_amount
-a,bob,users:alice,4.00,
-b,bob,users:alice,0.01,
-c,users:alice,bank,available,1.50
-d,users:alice,bank,available,
-e,users:alice,bank,available,
+        let rows = "id,debit_account,credit_account,amount
+a,bob,bank,4.00
+b,bob,bank,0.01
 ";
         let (_dir, path) = file("rows.csv", rows);
         for posted in ["created", "exists"] {
@@ -148,11 +145,7 @@ e,users:alice,bank,available,
                 let ran =
                     expect(&url, 5, &format!("transfer batch {path} {option} -o jsonl")).await;
                 let results = Vec::from_iter(ran.lines().iter().map(|row| row["result"].clone()));
-                assert_eq!(
-                    results,
-                    [posted, "refused", posted, posted, "refused"],
-                    "{ran:?}"
-                );
+                assert_eq!(results, [posted, "refused"], "{ran:?}");
             }
         }
         nodes.end().await;
