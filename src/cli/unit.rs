@@ -48,7 +48,12 @@ impl Unit {
     /// Converts an amount such as `12.50` to minor units.
     pub fn minor(&self, amount: &str) -> Result<u128, String> {
         let Unit { scale, asset } = self;
-        decimal::parse(amount, *scale).map_err(|why| match why {
+        // Zeros at the end change nothing, except that the point in 12.500 can separate thousands.
+        let significant = match decimal::places(amount) {
+            0 | 3 => amount,
+            _ => amount.trim_end_matches('0').trim_end_matches('.'),
+        };
+        decimal::parse(significant, *scale).map_err(|why| match why {
             DecimalError::TooManyPlaces => {
                 let places = decimal::places(amount);
                 format!("{amount} has {places} decimal places, but {asset} has {scale}")
@@ -131,9 +136,10 @@ mod tests {
         assert_eq!(unit(2).minor("12.50"), Ok(1250));
         assert_eq!(unit(2).minor("0.5"), Ok(50));
         assert_eq!(unit(3).minor("1.000"), Ok(1000));
+        assert_eq!(unit(0).minor("50.0"), Ok(50));
         for (scale, amount, says) in [
             (2, "12.500", "12.500 has 3 decimal places, but USD has 2"),
-            (0, "5.0", "5.0 has 1 decimal places, but USD has 0"),
+            (0, "5.1", "5.1 has 1 decimal places, but USD has 0"),
             (38, "9.0", "9.0 is above 2^128 - 1 minor units"),
         ] {
             assert_eq!(unit(scale).minor(amount).unwrap_err(), says);

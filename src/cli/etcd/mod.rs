@@ -149,6 +149,8 @@ async fn raise_revision(global: &Global, quorate: &EtcdClient, revision: i64) ->
         let why = "--endpoint and --listener name different clusters, so nothing was written";
         return Err(Failure::usage(why));
     }
-    global.ask(&revision_ask(revision)).await?;
+    global
+        .ask(&revision_ask(revision.try_into().unwrap_or(0)))
+        .await?;
     Ok(quorate.revision().await?)
 }

@@ -207,7 +207,7 @@ fn summarize(format: Format, summary: &Value, refused: &[&RowResult]) {
             print(&refusals(refused));
             print(&fields(summary));
         }
-        Format::Jsonl | Format::Csv => {}
+        Format::Jsonl | Format::Csv | Format::Spreadsheet => {}
     }
 }
 
@@ -232,7 +232,7 @@ pub fn lines(format: Format, csv: &mut Csv, results: &[RowResult]) -> String {
             .iter()
             .map(|row| format!("{}\n", row.json))
             .collect(),
-        Format::Csv => results
+        Format::Csv | Format::Spreadsheet => results
             .iter()
             .map(|row| csv.row(&cells_of(CSV_COLUMNS, &row.value)))
             .collect(),
