@@ -298,7 +298,9 @@ impl Caller {
                 })
             }
             Command::Change(change) => match change.of {
-                ChangeOf::Account { id, .. } | ChangeOf::CreditLimit { id, .. } => ledger(id),
+                ChangeOf::Account { id, .. } => ledger(id),
+                // A token that may spend from an account must not give credit to that account.
+                ChangeOf::CreditLimit { .. } => ledger(""),
                 // The endpoint has checked both accounts of the transfer.
                 ChangeOf::Transfer { .. } => self.check(WRITE_LEDGER),
             },

@@ -126,7 +126,10 @@ fn json(bytes: &[u8]) {
         b'7' => drop(read_object(body, tokens::rotation)),
         b'8' => drop(read_object(body, faults::read_plan)),
         b'9' => {
-            if let Ok((metadata, closed)) = read_object(body, changes::of_account) {
+            if let Ok(changes::AccountChange {
+                metadata, closed, ..
+            }) = read_object(body, changes::of_account)
+            {
                 check_command(Command::Change(Change {
                     of: ChangeOf::Account { id: "a", closed },
                     metadata: &metadata,

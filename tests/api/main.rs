@@ -5,6 +5,7 @@
     reason = "a test that meets the unexpected is to fail"
 )]
 
+mod amounts;
 mod audit;
 mod backup;
 mod books;

@@ -161,7 +161,7 @@ fn all_that_is_wrong_with_a_body_is_listed() {
     run(async {
         let nodes = Nodes::formed(1).await;
         let body =
-            json!({ "id": "", "debit_account": 1, "amount": "1.5", "code": -1, "more": null });
+            json!({ "id": "", "debit_account": 1, "amount": "1,5", "code": -1, "more": null });
         let answer = nodes.post(1, "/v1/transfers", &body).await;
         assert_eq!(answer.problem().0, 400);
         let mut pointers: Vec<_> = answer.json()["errors"]
@@ -299,7 +299,7 @@ fn a_refusal_names_the_values_that_caused_it() {
             (
                 "/v1/transfers",
                 transfer("p5", "alice", "bank", json!(12.5)),
-                "\"amount\" must be a whole number of minor units: write \"1250\" for 12.50",
+                "\"amount\" must be a number in a string, such as \"12.50\"",
             ),
         ] {
             assert_eq!(detail(&nodes, path, body).await, expected);

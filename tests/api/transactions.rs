@@ -611,7 +611,7 @@ fn each_transaction_of_a_batch_has_its_own_result() {
         for (all, pointer) in [
             (&[][..], "/transactions"),
             (
-                &wrong(posting("alice", "shop", "1.5")),
+                &wrong(posting("alice", "shop", "1.505")),
                 "/transactions/1/postings/1/amount",
             ),
             (
@@ -664,7 +664,7 @@ fn invalid_input_changes_nothing() {
             (json!({ "id": "x", "postings": [good, 5] }), "/postings/1"),
             (json!({ "postings": [good] }), "/id"),
             (transaction("x/2", std::slice::from_ref(&good)), "/id"),
-            (with("amount", json!("12.50")), "/postings/1/amount"),
+            (with("amount", json!("12.505")), "/postings/1/amount"),
             (with("amount", Value::Null), "/postings/1/amount"),
             (with("id", json!("y")), "/postings/1/id"),
             (with("linked", json!(true)), "/postings/1/linked"),

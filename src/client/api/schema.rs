@@ -83,10 +83,10 @@ pub fn maybe_digits() -> Object {
     nullable(Type::String).pattern(Some("^[0-9]+$")).build()
 }
 
-/// Returns the schema of an amount in minor units in a request. The maximum is 2^128 - 1, but the pattern can limit only the
-/// number of digits.
+/// Returns the schema of an amount in a request. The maximum is 2^128 - 1 minor units, but the
+/// pattern can limit only the number of digits.
 pub fn amount() -> Object {
-    object(Type::String).pattern(Some("^[0-9]{1,39}$")).build()
+    pattern("^[0-9]{1,39}([.][0-9]+)?$")
 }
 
 /// Returns the schema of a value that is either a string or null. `about` describes the value.

@@ -15,16 +15,13 @@ use quorate_machine::{
     METADATA_KEY_LEN_MAX, METADATA_LEN_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX, id,
 };
 use utoipa::openapi::schema::{
-    AdditionalProperties, ArrayBuilder, Object, ObjectBuilder, OneOfBuilder, Schema, Type,
+    AdditionalProperties, ArrayBuilder, Object, ObjectBuilder, Schema, Type,
 };
 
 use crate::core::{Code, DURATION_UNITS, Place, Problems, parse_duration};
+use crate::input::amount::{AVAILABLE, SentAmount, TransferAmount};
 use crate::input::json::{Pairs, Value};
 
-/// Largest integer that every JSON parser represents exactly.
-const EXACT_MAX: u64 = (1 << 53) - 1;
-/// Number of digits of 2^128 - 1.
-const AMOUNT_LEN_MAX: usize = 39;
 /// Describes a valid id.
 const AN_ID: &str = "an id: 1 to 128 letters, digits or : _ . @ -, the first a letter or digit";
 /// Describes a valid id of a transfer.
@@ -264,12 +261,29 @@ impl<'v, 'a> Fields<'v, 'a> {
         self.text_if(name, false, A_TRANSFER, schema, id::names_transfer)
     }
 
-    /// Takes an optional amount in minor units. The value is a string of digits, or an integer up to [`EXACT_MAX`]. Zero is
-    /// accepted here, but the ledger may refuse it later.
-    pub fn amount(&mut self, name: &str) -> Option<u128> {
+    /// Takes an optional amount. Zero is accepted here, but the ledger may refuse it later.
+    pub fn amount(&mut self, name: &str) -> Option<SentAmount> {
+        // A limit that is null by mistake must not count as no limit.
+        let value = self.take_any(name, false, || Schema::OneOf(SentAmount::schema().build()))?;
+        let parsed = SentAmount::parse(name, &value);
+        parsed.map_err(|detail| self.wrong(name, detail)).ok()
+    }
+
+    /// Takes an optional amount that can also be `available`.
+    #[inline]
+    pub fn transfer_amount(&mut self, name: &str) -> Option<TransferAmount> {
+        let schema = || {
+            Schema::OneOf(
+                SentAmount::schema()
+                    .item(schema::one_of(&[AVAILABLE]))
+                    .build(),
+            )
+        };
         // A program whose amount is null by mistake must not move everything that is left.
-        let value = self.take_any(name, false, amount_schema)?;
-        let parsed = minor_units(name, value);
+        let parsed = match &self.take_any(name, false, schema)? {
+            Value::Text(text) if text == AVAILABLE => Ok(TransferAmount::Available),
+            value => SentAmount::parse(name, value).map(TransferAmount::Fixed),
+        };
         parsed.map_err(|detail| self.wrong(name, detail)).ok()
     }
 
@@ -573,28 +587,6 @@ pub fn wrong_length(name: &str, lengths: &RangeInclusive<usize>, count: usize) -
     }
 }
 
-/// Converts the value of the field `name` into an amount in minor units.
-fn minor_units(name: &str, value: Value<'_>) -> Result<u128, String> {
-    Err(match value {
-        Value::Uint(value) if value <= EXACT_MAX => return Ok(value.into()),
-        Value::Uint(value) => {
-            format!("{name:?} is above 2^53 - 1: send it as a string, \"{value}\"")
-        }
-        Value::Text(text) if id::is_digits(&text) => match text.parse() {
-            Ok(amount) if text.len() <= AMOUNT_LEN_MAX => return Ok(amount),
-            _ => format!("{name:?} is above 2^128 - 1"),
-        },
-        Value::Text(text) if text.starts_with('-') => {
-            format!("{name:?} must not be negative: swap the accounts instead")
-        }
-        Value::Text(_) | Value::Number => {
-            format!("{name:?} must be a whole number of minor units: write \"1250\" for 12.50")
-        }
-        Value::Null => format!("{name:?} must not be null"),
-        other => mismatch(name, "minor units as a string, such as \"1250\"", &other),
-    })
-}
-
 /// Describes an invalid `value` in the field `name`, which takes certain strings.
 fn unwanted_text(name: &str, wanted: &str, value: &Value<'_>) -> String {
     let Value::Text(text) = value else {
@@ -621,14 +613,6 @@ fn integer(name: &str, max: u32, value: &Value<'_>) -> Result<u32, String> {
             other,
         )),
     }
-}
-
-fn amount_schema() -> Schema {
-    let exact = usize::try_from(EXACT_MAX).unwrap_or(usize::MAX);
-    let either = OneOfBuilder::new()
-        .item(schema::amount())
-        .item(schema::integer(0, exact));
-    Schema::OneOf(either.build())
 }
 
 fn integer_schema(max: u32) -> Schema {

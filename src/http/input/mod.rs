@@ -1,6 +1,7 @@
 //! Request bodies. This file reads whole bodies, and enforces the limits on their length and on the time until they have arrived. If
 //! a body is refused, the client can still receive the reason. [`json`] and [`fields`] parse JSON bodies.
 
+pub mod amount;
 pub mod fields;
 pub mod json;
 

@@ -13,7 +13,7 @@ use quorate_client::api::schema;
 use quorate_machine::metadata::pairs;
 use quorate_machine::mutants::Mutant;
 use quorate_machine::{Fault, id, mutants};
-use quorate_storage::state::{AccountRow, At, BalanceReader, View};
+use quorate_storage::state::{AccountRow, AccountWithCredit, At, BalanceReader, View};
 
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::{Shared, blocking};
@@ -127,13 +127,18 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
     let source =
         move |view: &View, after, limit| look(view, &wanted, ids.as_ref(), &metadata, after, limit);
     if is_spreadsheet {
-        let source = Box::new(move |view: &View, after| source(view, after, CHUNK));
+        let source = Box::new(move |view: &View, after| {
+            source(view, after, CHUNK).map(Found::without_credit)
+        });
         return sheet::answer(call, view, source, cutoff, past, &permit).await;
     }
     let (index, rows, more) = blocking(move || {
         let found = source(&view, after, limit)?;
         let rows = match past {
-            Some(past) => past_accounts(&view, found.rows, &cutoff, past, terms.deadline),
+            Some(past) => {
+                let rows = found.rows.into_iter().map(|account| account.row).collect();
+                past_accounts(&view, rows, &cutoff, past, terms.deadline)
+            }
             None => Ok(found.rows.into_iter().map(account_body).collect()),
         };
         Ok(rows.map(|rows| (found.index, rows, found.more)))
@@ -167,12 +172,20 @@ struct Wanted {
 }
 
 /// The accounts that were found for one page of a list.
-struct Found {
+struct Found<R = AccountRow> {
     /// Log index of the state that the balances belong to.
     index: u64,
-    rows: Vec<AccountRow>,
+    rows: Vec<R>,
     /// Id of the last scanned account. `None` if no further account can match.
     more: Option<String>,
+}
+
+impl Found<AccountWithCredit> {
+    fn without_credit(self) -> Found {
+        let Found { index, rows, more } = self;
+        let rows = rows.into_iter().map(|account| account.row).collect();
+        Found { index, rows, more }
+    }
 }
 
 /// Maximum number of accounts that are scanned for one page.
@@ -193,7 +206,7 @@ fn look(
     metadata: &str,
     mut after: Option<String>,
     limit: usize,
-) -> Result<Found, Fault> {
+) -> Result<Found<AccountWithCredit>, Fault> {
     let matches = |row: &AccountRow| {
         let mut wanted_pairs = pairs(metadata);
         wanted.code.is_none_or(|code| code == row.code)
@@ -211,7 +224,7 @@ fn look(
             None => candidates(view, wanted, metadata, after.as_deref(), count + 1)?,
         };
         let named = with.as_ref().or(ids);
-        let read = || view.accounts(ledger, prefix, named, after.as_deref(), count + 1);
+        let read = || view.accounts_with_credit(ledger, prefix, named, after.as_deref(), count + 1);
         let looked = read()?;
         let (mut rows, index) = (looked.value, looked.index);
         if mutants::on(Mutant::BankReadTorn) {
@@ -227,13 +240,15 @@ fn look(
                 .nth(count)
                 .and(with.iter().nth(count - 1))
                 .cloned(),
-            None => (rows.len() > count).then(|| rows[count - 1].id.clone()),
+            None => (rows.len() > count).then(|| rows[count - 1].row.id.clone()),
         };
         looked_at += with.as_ref().map_or(rows.len(), BTreeSet::len);
-        rows.retain(|row| more.as_ref().is_none_or(|last| row.id <= *last) && matches(row));
+        rows.retain(|AccountWithCredit { row, .. }| {
+            more.as_ref().is_none_or(|last| row.id <= *last) && matches(row)
+        });
         if rows.len() > limit {
             rows.truncate(limit);
-            more = rows.last().map(|row| row.id.clone());
+            more = rows.last().map(|last| last.row.id.clone());
         }
         if !rows.is_empty() || more.is_none() || looked_at >= SCAN_MAX {
             return Ok(Found { index, rows, more });
@@ -282,14 +297,14 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
     call.check_access(Scope::Ledger, Access::Read, &id)?;
     let (permit, past) = past::permit(app, terms, moment, None).await?;
     let view = app.raft.view();
-    let found = view.account(&id)?;
+    let found = view.account_with_credit(&id)?;
     let Some(past) = past else {
         return Response::found(found, account_body, Code::AccountNotFound, &id, &permit);
     };
     app.take_turn(call).await?;
     let exists = found.value.is_some();
     let account = move || match found.value {
-        Some(row) => past_account(&view, row, past),
+        Some(account) => past_account(&view, account.row, past),
         None => Ok(None),
     };
     let found = At {
@@ -351,6 +366,9 @@ fn past_body(row: AccountRow, past: Past) -> AccountBody {
         credits_pending: None,
         available: None,
         is_final: Some(past.is_final),
-        ..account_body(row)
+        ..account_body(AccountWithCredit {
+            row,
+            credit_limit: None,
+        })
     }
 }

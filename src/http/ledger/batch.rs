@@ -9,7 +9,7 @@ use std::time::Instant;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use quorate_client::api::batch::{BatchBody, BatchFate, BatchRow, Summary};
 use quorate_client::api::schema;
-use quorate_interchange::{Format, Options, Transfer, Unreadable};
+use quorate_interchange::{Amount, Format, Options, Transfer, Unreadable};
 use quorate_machine::{Command, Fault, NewTransfer, Rejection, Reply, TransferResult, reply};
 use quorate_raft::{ReadLevel, Written};
 use quorate_storage::state::View;
@@ -25,9 +25,10 @@ use crate::core::{
 use crate::idempotency::{Terms, WRITE_PARAMS, write};
 use crate::input::fields::{self, Fields};
 use crate::input::json::{Pairs, Value, read_list};
-use crate::ledger::draft::{Draft, find_units};
+use crate::ledger::draft::{Draft, find_units, place_in_request, resolve_amounts};
 use crate::ledger::references::find_earlier_transfers;
 use crate::ledger::refusals::{Earlier, REFUSED_EARLIER, TAKEN, find_earlier};
+use crate::ledger::scales;
 use crate::ledger::transactions::{self, OTHER_POSTINGS};
 use crate::ledger::transfers::example;
 use crate::openapi::Operation;
@@ -123,14 +124,59 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
     let mut drafts = drafts(app, call, terms.deadline).await?;
     let pointer = |place| format!("/transfers/{place}");
     find_earlier_transfers(app, call, pointer, &mut drafts, terms.deadline).await?;
+    resolve_amounts(app, call, pointer, &mut drafts, terms.deadline).await?;
     let transfers: Vec<NewTransfer<'_>> = drafts.iter().map(Draft::command).collect();
     let pending = write(app, call, &terms, Command::Transfers(transfers));
     let written = pending.await?;
     let Reply::Transfers(results) = &written.reply else {
         return Err(ApiError::refused(&written));
     };
-    let results = explain(app, call, written.index, &mut drafts, results).await?;
+    let moved = available_amounts(app, &drafts, results).await?;
+    let mut results = explain(app, call, written.index, &mut drafts, results).await?;
+    for (place, amount) in moved {
+        results.results[place].amount = Some(amount);
+    }
     conclude(&results, must_post, &written)
+}
+
+/// Returns the place and the amount of each transfer in `drafts` that took what was available.
+async fn available_amounts(
+    app: &Shared,
+    drafts: &[Draft<'_>],
+    results: &[TransferResult],
+) -> Result<Vec<(usize, u128)>> {
+    let wanted: Vec<_> = drafts
+        .iter()
+        .enumerate()
+        .filter(|(_, draft)| draft.takes_available())
+        .filter_map(|(place, draft)| {
+            Some((place, results[place].position()?, draft.id.to_string()))
+        })
+        .collect();
+    if wanted.is_empty() {
+        return Ok(Vec::new());
+    }
+    let view = app.raft.view();
+    blocking(move || {
+        wanted
+            .into_iter()
+            .map(|(place, at, id)| Ok((place, view.transfer_at(at, &id)?.value.amount)))
+            .collect()
+    })
+    .await
+}
+
+/// Returns the places of the postings of each transaction in `drafts`.
+fn spans_of(drafts: &[Draft<'_>]) -> Vec<Range<usize>> {
+    let mut end = 0;
+    let span = |chain: &[Draft<'_>]| {
+        end += chain.len();
+        end - chain.len()..end
+    };
+    drafts
+        .split_inclusive(|draft| !draft.linked)
+        .map(span)
+        .collect()
 }
 
 /// Describes the body that [`read_transactions`] reads.
@@ -196,13 +242,9 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
     let (terms, must_post) = read_terms(call, TRANSACTIONS)?;
     call.expect_json()?;
     let max = app.limits.batch_transfers_max;
-    // Each span has the places of the postings of one transaction.
-    let (mut drafts, mut spans) = (Vec::new(), Vec::<Range<usize>>::new());
-    for chain in read_transactions(&call.body, max)? {
-        spans.push(drafts.len()..drafts.len() + chain.len());
-        drafts.extend(chain);
-    }
-    transactions::copy_metadata(call, &mut drafts)?;
+    let chains = read_transactions(&call.body, max)?;
+    let mut drafts: Vec<_> = chains.into_iter().flatten().collect();
+    let spans = spans_of(&drafts);
     let pointer = |place| {
         let which = spans.partition_point(|span| span.end <= place);
         format!(
@@ -211,12 +253,25 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
         )
     };
     find_earlier_transfers(app, call, pointer, &mut drafts, terms.deadline).await?;
+    resolve_amounts(app, call, pointer, &mut drafts, terms.deadline).await?;
+    if drafts.len() > max {
+        return Err(too_many(
+            "postings and fees",
+            drafts.len(),
+            max,
+            "batch_transfers_max",
+        ));
+    }
+    // Fees have become postings.
+    let spans = spans_of(&drafts);
+    transactions::copy_metadata(call, &mut drafts)?;
     let transfers = drafts.iter().map(Draft::command).collect();
     let pending = write(app, call, &terms, Command::Transfers(transfers));
     let written = pending.await?;
     let Reply::Transfers(results) = &written.reply else {
         return Err(ApiError::refused(&written));
     };
+    let moved = available_amounts(app, &drafts, results).await?;
     // A transaction has the result of the posting that caused its refusal, or else that of its first posting.
     let is_cause = |place: &usize| matches!(results[*place], TransferResult::Refused(why) if why != Rejection::ChainFailed);
     let places = spans
@@ -238,9 +293,15 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
             {
                 fate.detail = Some(OTHER_POSTINGS.to_owned());
             }
-            TransferResult::Refused(_) => fate.posting = Some(places[which] - first),
+            TransferResult::Refused(_) => {
+                fate.posting = Some(place_in_request(&drafts[first..], places[which] - first))
+            }
             TransferResult::Created(_) | TransferResult::Exists(_) => {}
         }
+    }
+    for (place, amount) in moved {
+        let which = spans.partition_point(|span| span.end <= place);
+        explained.results[which].amount.get_or_insert(amount);
     }
     conclude(&explained, must_post, &written)
 }
@@ -482,13 +543,14 @@ pub async fn read_file(
     deadline: Instant,
 ) -> Result<Vec<Draft<'static>>> {
     check_file_size(&call.body, options)?;
-    let transfers = quorate_interchange::read(&call.body, options).map_err(|why| {
-        let has_lines = call.body.iter().any(|byte| b"\r\n".contains(byte));
-        match has_lines {
-            true => refused_file(&why),
-            false => refused_file(&why).hint(ONE_LINE),
-        }
-    })?;
+    let transfers =
+        quorate_interchange::read_with_decimals(&call.body, options).map_err(|why| {
+            let has_lines = call.body.iter().any(|byte| b"\r\n".contains(byte));
+            match has_lines {
+                true => refused_file(&why),
+                false => refused_file(&why).hint(ONE_LINE),
+            }
+        })?;
     let (count, max) = (transfers.len(), app.limits.batch_transfers_max);
     if count == 0 {
         return Err(ApiError::new(
@@ -504,8 +566,39 @@ pub async fn read_file(
             call.check_access(Scope::Ledger, Access::Write, account)?;
         }
     }
-    let transfers = in_their_ledgers(app, transfers, deadline).await?;
+    let mut transfers = in_their_ledgers(app, transfers, deadline).await?;
+    if transfers
+        .iter()
+        .any(|row| matches!(row.amount, Amount::Major(_)))
+    {
+        to_minor_units(app, call, &mut transfers, deadline).await?;
+    }
     Ok(transfers.into_iter().map(Draft::from).collect())
+}
+
+/// Converts the decimal amounts of a file.
+async fn to_minor_units(
+    app: &Shared,
+    call: &ClientRequest,
+    transfers: &mut [Transfer],
+    deadline: Instant,
+) -> Result<()> {
+    let accounts = transfers
+        .iter()
+        .map(|row| [row.debit_account.clone(), row.credit_account.clone()])
+        .collect();
+    let scales = scales::of_transfers(app, call, accounts, deadline).await?;
+    let mut wrong = Unreadable::default();
+    for (row, scale) in transfers.iter_mut().zip(scales) {
+        match row.amount.minor(scale) {
+            Ok(units) => row.amount = Amount::Minor(units),
+            Err(why) => wrong.add(quorate_interchange::Problem::new(row.line, why)),
+        }
+    }
+    if wrong.count > 0 {
+        return Err(refused_file(&wrong));
+    }
+    Ok(())
 }
 
 /// Refuses the whole file if it names a ledger for a transfer, but an account of this transfer belongs to another ledger.

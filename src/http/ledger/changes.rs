@@ -1,4 +1,5 @@
-//! The endpoints that change accounts, transfers and transactions: their metadata, and whether an account is closed.
+//! The endpoints that change accounts, transfers and transactions: their metadata, a credit limit,
+//! and whether an account is closed.
 
 use std::borrow::Cow;
 
@@ -14,14 +15,16 @@ use quorate_raft::Written;
 use quorate_storage::state::TransferRow;
 use serde_json::json;
 
-use crate::access::WRITE_LEDGER;
+use crate::access::{Access, Scope, WRITE_LEDGER};
 use crate::app::{Shared, blocking};
 use crate::core::{ApiError, ClientRequest, Code, Repeat, Response, Result, Rules};
 use crate::idempotency::{Terms, write};
+use crate::input::amount::SentAmount;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
-use crate::ledger::ledgers::{ACCOUNTS, account_body};
+use crate::ledger::ledgers::{ACCOUNTS, NEEDS_ONE_LIMIT, account_body, resolve_credit_limit};
 use crate::ledger::references::{postings, read_named};
+use crate::ledger::scales;
 use crate::ledger::transactions::{TRANSACTIONS, transaction_body};
 use crate::ledger::transfer_row::{check_writable, transfer_body};
 use crate::ledger::transfers::TRANSFERS;
@@ -43,7 +46,7 @@ pub fn routes() -> Routes {
                 "changeAccount",
                 "accounts",
                 "Change an account",
-                format!("Changes metadata, and closes the account or opens it again. {repeat}"),
+                format!("Changes metadata and the credit limit, and closes the account or opens it again. {repeat}"),
             )
             .writes()
             .path("id", "The account.", schema::id())
@@ -91,26 +94,55 @@ fn of_transfer<'a>(fields: &mut Fields<'_, 'a>) -> Cow<'a, str> {
         .metadata_changes("metadata")
 }
 
-/// Reads a change of an account: its metadata, and whether it is closed.
-pub fn of_account<'a>(fields: &mut Fields<'_, 'a>) -> (Cow<'a, str>, Option<bool>) {
+/// The change of an account that a request body describes.
+pub struct AccountChange<'a> {
+    pub metadata: Cow<'a, str>,
+    pub closed: Option<bool>,
+    credit_limit: Option<SentAmount>,
+}
+
+pub fn of_account<'a>(fields: &mut Fields<'_, 'a>) -> AccountChange<'a> {
     let metadata = of_transfer(fields);
     let closed = fields
         .about(
             "True closes the account for new transfers, holds and refunds. False opens it again.",
         )
         .optional_flag("closed");
-    (metadata, closed)
+    let credit_limit = fields
+        .about(
+            "How far the balance may go below zero, such as `50.00`. It can be less than the present debt. The account needs \
+             exactly one of the two limits, and a token needs `ledger:write` without a prefix.",
+        )
+        .amount("credit_limit");
+    AccountChange {
+        metadata,
+        closed,
+        credit_limit,
+    }
 }
 
 async fn change_account(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(ACCOUNTS)?;
     call.expect_json()?;
     let terms = call.terms("PATCH /v1/accounts/{id}")?;
-    let (metadata, closed) = read_object(&call.body, of_account)?;
-    let of = ChangeOf::Account { id: &id, closed };
+    let AccountChange {
+        metadata,
+        closed,
+        credit_limit,
+    } = read_object(&call.body, of_account)?;
+    call.check_access(Scope::Ledger, Access::Write, &id)?;
+    let scale = scales::of_account(app, &id, terms.deadline);
+    let of = match resolve_credit_limit(credit_limit, scale).await? {
+        None => ChangeOf::Account { id: &id, closed },
+        Some(credit_limit) => ChangeOf::CreditLimit {
+            id: &id,
+            closed,
+            credit_limit,
+        },
+    };
     let metadata = &metadata;
     let written = change(app, call, &terms, Change { of, metadata }).await?;
-    let account = app.raft.view().account(&id)?.value;
+    let account = app.raft.view().account_with_credit(&id)?.value;
     let account = account.ok_or_else(|| ApiError::lost("account"))?;
     Ok(Response::at(written.index, account_body(account)).written(&written))
 }
@@ -211,6 +243,11 @@ async fn change(
         .map_err(|error| error.check(|| call.uri.path().to_owned()))?;
     let detail = match written.reply {
         Reply::Changed => return Ok(written),
+        Reply::Rejected(Rejection::WrongKind)
+            if matches!(change.of, ChangeOf::CreditLimit { .. }) =>
+        {
+            NEEDS_ONE_LIMIT.to_owned()
+        }
         Reply::Rejected(Rejection::WrongKind) => {
             "The transfer was refused, so its metadata cannot be changed".to_owned()
         }

@@ -1,5 +1,6 @@
 //! A transfer as a request describes it: its fields, and the command that they become.
 
+mod amounts;
 mod reasons;
 
 use std::borrow::Cow;
@@ -7,24 +8,33 @@ use std::collections::BTreeSet;
 
 use quorate_client::api::transfers::KINDS;
 use quorate_machine::units::nanos;
-use quorate_machine::{AccountRef, Left, NewTransfer, Position, Step, id};
+use quorate_machine::{AccountRef, Left, NO_MAXIMUM, NewTransfer, Position, Step, id, reply};
 use quorate_storage::state::TransferRow;
 
+use self::amounts::Unresolved;
+pub use self::amounts::{place_in_request, resolve_amounts};
 pub use self::reasons::find_units;
 use self::reasons::{Referred, Unit};
 use crate::core::{ApiError, ClientRequest, Code, Result};
+use crate::input::amount::{SentAmount, TransferAmount};
 use crate::input::fields::Fields;
 use crate::ledger::describe_differences;
+use crate::ledger::fee::Fee;
 use crate::ledger::metadata::{original_metadata, read_metadata, shown};
 use crate::ledger::transfer_row::check_writable;
 
 /// The transfer that a request body describes. Its strings borrow from the body, unless they contain escape sequences.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Draft<'a> {
     pub id: Cow<'a, str>,
     debit: Cow<'a, str>,
     credit: Cow<'a, str>,
+    /// Minor units, or their maximum for `available`. Valid only without `unresolved`.
     amount: u128,
+    /// A decimal amount or a fee, until [`resolve_amounts`] has completed the transfer.
+    unresolved: Option<Box<Unresolved<'a>>>,
+    /// Set if the node has added this posting, for the fee of the one before it.
+    is_fee: bool,
     code: u32,
     pub linked: bool,
     pub metadata: Cow<'a, str>,
@@ -33,7 +43,7 @@ pub struct Draft<'a> {
     /// The earlier transfer that the step refers to: see [`id::names_transfer`].
     pub of: Option<Cow<'a, str>>,
     /// Unit of the amounts in a refusal, see [`find_units`].
-    unit: Option<Unit>,
+    unit: Option<Box<Unit>>,
     /// The transfer that `of` names, after [`Draft::refer_to`].
     referred: Option<Box<Referred>>,
 }
@@ -50,7 +60,8 @@ impl<'a> Draft<'a> {
         Draft::read_fields(fields, true)
     }
 
-    /// Reads a posting of a transaction. It has the fields of a transfer without `id`, `linked` and `metadata`.
+    /// Reads a posting of a transaction. It has the fields of a transfer without `id`, `linked` and `metadata`,
+    /// and can have a `fee`.
     pub fn read_posting(fields: &mut Fields<'_, 'a>) -> Draft<'a> {
         Draft::read_fields(fields, false)
     }
@@ -72,16 +83,15 @@ impl<'a> Draft<'a> {
             .optional_id("credit_account");
         let amount = fields
             .about(
-                "The amount in minor units of the ledger's asset, at least 1: with scale 2, `1250` stands for 12.50. An \
-                 integer may be at most 2^53 - 1. Required unless there is an `of`: without it, a capture or a refund takes \
-                 all that is left.",
+                "The amount, above zero. With a decimal point, it is in the unit of the asset, such as `12.50`. A whole number is in \
+                 minor units. `available` takes all that the debit account has, without held money and credit. Required unless \
+                 there is an `of`: without it, a capture or a refund takes all that is left.",
             )
-            .amount("amount");
+            .transfer_amount("amount");
         let mut draft = Draft {
             id,
             debit: debit.unwrap_or_default(),
             credit: credit.unwrap_or_default(),
-            amount: amount.unwrap_or_default(),
             code: fields.about("A number of your choice. The default is 0.").optional_integer("code", u32::MAX),
             linked: is_transfer
                 && fields
@@ -93,26 +103,78 @@ impl<'a> Draft<'a> {
                 true => read_metadata(fields),
                 false => Cow::default(),
             },
-            step: Step::Transfer,
-            of: None,
-            unit: None,
-            referred: None,
+            ..Draft::default()
         };
+        // A batch has thousands of ordinary transfers.
+        if let Some(TransferAmount::Fixed(amount)) = amount
+            && !draft.debit.is_empty()
+            && !draft.credit.is_empty()
+            && fields.is_finished()
+        {
+            draft.set_amount(amount, None);
+            return draft;
+        }
         draft.read_step(fields, amount);
+        let amount = draft.read_maximum(fields, amount);
+        let fee = if is_transfer {
+            None
+        } else {
+            draft.read_fee(fields)
+        };
+        draft.set_amount(amount, fee);
         draft
     }
 
+    #[inline]
+    fn set_amount(&mut self, amount: SentAmount, fee: Option<Fee<'a>>) {
+        match (amount, fee) {
+            (SentAmount::Minor(units), None) => self.amount = units,
+            (amount, fee) => self.unresolved = Some(Box::new(Unresolved { amount, fee })),
+        }
+    }
+
+    /// Reads `max_amount`, and returns the amount for the command.
+    fn read_maximum(
+        &mut self,
+        fields: &mut Fields<'_, 'a>,
+        amount: Option<TransferAmount>,
+    ) -> SentAmount {
+        let max = fields
+            .about("The most that the amount `available` takes, such as `500.00`.")
+            .amount("max_amount");
+        if max.is_some() && amount != Some(TransferAmount::Available) {
+            fields.wrong("max_amount", "\"max_amount\" needs the amount available");
+        } else if max.is_some_and(SentAmount::is_zero) {
+            fields.wrong("max_amount", "\"max_amount\" must be above zero");
+        }
+        match amount {
+            None => SentAmount::ZERO,
+            Some(TransferAmount::Fixed(amount)) => amount,
+            Some(TransferAmount::Available) => {
+                self.step = self.step.sweeping();
+                max.unwrap_or(SentAmount::Minor(NO_MAXIMUM))
+            }
+        }
+    }
+
+    fn read_fee(&self, fields: &mut Fields<'_, 'a>) -> Option<Fee<'a>> {
+        let fee = fields
+            .about("A fee that the payee pays. Unless it is 0, it becomes the next posting.")
+            .object("fee", |fields| Some(Fee::read(fields)))?;
+        if !matches!(self.step, Step::Transfer | Step::Capture { .. }) {
+            let why = "\"fee\" needs a capture, or an ordinary posting with a fixed amount";
+            fields.wrong("fee", why);
+        }
+        Some(fee)
+    }
+
     /// Reads the fields that make the transfer a hold, or a step of an earlier transfer, and checks which fields belong together.
-    fn read_step(&mut self, fields: &mut Fields<'_, 'a>, amount: Option<u128>) {
+    fn read_step(&mut self, fields: &mut Fields<'_, 'a>, amount: Option<TransferAmount>) {
         let given = [
             !self.debit.is_empty(),
             !self.credit.is_empty(),
             amount.is_some(),
         ];
-        // A batch has thousands of ordinary transfers.
-        if given == [true; 3] && fields.is_finished() {
-            return;
-        }
         let kind = fields
             .about(
                 "`hold` reserves the amount. `capture` moves held money, `void` releases it, and `refund` moves money back. Without \
@@ -167,7 +229,12 @@ impl<'a> Draft<'a> {
             ),
             (
                 "amount",
-                refers && amount == Some(0),
+                refers && amount == Some(TransferAmount::Available),
+                "can be available only in a transfer or a hold: leave it out for all that is left",
+            ),
+            (
+                "amount",
+                refers && matches!(amount, Some(TransferAmount::Fixed(sent)) if sent.is_zero()),
                 "must be at least 1: leave it out for all that is left",
             ),
             (
@@ -209,23 +276,18 @@ impl<'a> Draft<'a> {
             || describe_step(Step::Transfer, None),
             |step| describe_step(step.step, step.of.as_deref().map(id::named_transfer)),
         );
-        let sent = describe_step(self.step, self.of.as_deref().map(id::named_transfer));
-        let all = step.is_some_and(|step| step.all);
-        let amount = |amount: u128, all: bool| match all {
-            true => "all that is left".to_owned(),
-            false => amount.to_string(),
-        };
+        let sent = describe_step(
+            self.step.recorded(),
+            self.of.as_deref().map(id::named_transfer),
+        );
+        let [stored_amount, sent_amount] = self.compare_amounts(row, fields);
         describe_differences(
             "Transfer",
             &row.id,
             &[
                 ("debit_account", &row.debit_account, &self.debit),
                 ("credit_account", &row.credit_account, &self.credit),
-                (
-                    "amount",
-                    &amount(row.amount, all),
-                    &amount(self.amount, self.amount == 0),
-                ),
+                ("amount", &stored_amount, &sent_amount),
                 ("code", &row.code, &self.code),
                 ("linked", &row.linked, &self.linked),
                 (
@@ -238,7 +300,33 @@ impl<'a> Draft<'a> {
         )
     }
 
-    /// Returns the transfer as a command for the state machine.
+    /// Describes the amounts of the existing transfer `row` and of this one, if they differ.
+    fn compare_amounts(&self, row: &TransferRow, fields: u16) -> [String; 2] {
+        const LEFT: &str = "all that is left";
+        if fields & reply::fields::AMOUNT == 0 {
+            return Default::default();
+        }
+        let sent = match (self.takes_available(), self.amount) {
+            (true, NO_MAXIMUM) => "all that is available".to_owned(),
+            (true, max) => format!("all that is available up to {max}"),
+            (false, 0) => LEFT.to_owned(),
+            (false, amount) => amount.to_string(),
+        };
+        let stored = match &row.step {
+            Some(step) if step.all && step.step.of().is_some() => LEFT.to_owned(),
+            // The same number differs only if the first request had the amount `available`.
+            _ if row.amount.to_string() == sent => "all that was available".to_owned(),
+            _ => row.amount.to_string(),
+        };
+        [stored, sent]
+    }
+
+    /// Returns true if the amount is `available`.
+    pub fn takes_available(&self) -> bool {
+        self.step.is_sweep()
+    }
+
+    /// Returns the transfer as a command for the state machine. [`resolve_amounts`] comes first.
     pub fn command(&self) -> NewTransfer<'_> {
         NewTransfer {
             id: &self.id,
@@ -265,10 +353,7 @@ impl From<quorate_interchange::Transfer> for Draft<'static> {
             amount,
             code: row.code,
             linked: row.linked,
-            step: Step::Transfer,
-            of: None,
-            unit: None,
-            referred: None,
+            ..Draft::default()
         }
     }
 }
@@ -290,7 +375,9 @@ fn describe_step(step: Step, of: Option<&str>) -> String {
 impl Draft<'_> {
     /// Returns true if the step can be taken for several transfers at once, because it takes all that is left of each.
     pub fn takes_all(&self) -> bool {
-        self.amount == 0 && !matches!(self.step, Step::Capture { keep: true, .. })
+        self.amount == 0
+            && self.unresolved.is_none()
+            && !matches!(self.step, Step::Capture { keep: true, .. })
     }
 
     /// Gives the step the position and the accounts of the `earlier` transfer, which is the one that `of` names.

@@ -8,21 +8,23 @@ use quorate_client::api::{ledgers, schema};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::{
     ASSET_LEN_MAX, Balance, Command, Limits, NewAccount, NewLedger, Rejection, Reply, SCALE_MAX,
-    decimal,
+    decimal, reply,
 };
-use quorate_storage::state::{AccountRow, At, LedgerRow, View};
+use quorate_storage::state::{AccountRow, AccountWithCredit, At, LedgerRow, View};
 use serde_json::json;
 
 use crate::access::{Access, Need, READ_ALL_LEDGERS, Scope, WRITE_LEDGER};
 use crate::app::{Shared, blocking};
 use crate::core::{
-    ApiError, ClientRequest, Code, Permitted, Range, Repeat, Response, Result, Rules, list_params,
+    ApiError, ClientRequest, Code, Permitted, Place, Range, Repeat, Response, Result, Rules,
+    list_params,
 };
 use crate::idempotency::write;
+use crate::input::amount::SentAmount;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
-use crate::ledger::describe_differences;
 use crate::ledger::metadata::{metadata_pairs, original_metadata, read_metadata, shown};
+use crate::ledger::{describe_differences, scales};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -81,8 +83,8 @@ fn account_routes() -> Routes {
             about(
                 "createAccount",
                 "Create an account",
-                "The limits of an account apply to every transfer and never change. Because of the id, the request can be \
-                 repeated safely.",
+                "The limits of an account apply to every transfer, and only `credit_limit` can change. Because of the id, the \
+                 request can be repeated safely.",
             )
             .writes()
             .takes(describe(new_account), example)
@@ -143,7 +145,7 @@ pub fn new_ledger<'a>(fields: &mut Fields<'_, 'a>) -> (Cow<'a, str>, Cow<'a, str
         .about("The asset of all accounts in the ledger, such as `USD`.")
         .text("asset", wanted, schema::asset, is_asset);
     let scale = fields
-        .about("The decimal places of the minor unit, in which all amounts are given: with 2, `1250` stands for 12.50.")
+        .about("The decimal places of the minor unit, in which responses give amounts: with 2, `1250` stands for 12.50.")
         .integer("scale", u32::from(SCALE_MAX));
     let scale = u8::try_from(scale).expect("bounded by SCALE_MAX");
     (id, asset, scale)
@@ -205,7 +207,7 @@ pub fn balance_text(row: &AccountRow, balance: Balance) -> String {
 }
 
 /// Returns an account as responses show it.
-pub fn account_body(row: AccountRow) -> AccountBody {
+pub fn account_body(AccountWithCredit { row, credit_limit }: AccountWithCredit) -> AccountBody {
     let side = normal_side(row.limits);
     let (sign, size) = signed(side, row.balance);
     // Held money is missing on the normal side, so it counts on the other one.
@@ -221,6 +223,14 @@ pub fn account_body(row: AccountRow) -> AccountBody {
         },
     };
     let (free_sign, free) = signed(side, counted);
+    let spendable = credit_limit.map(|limit| {
+        if free_sign.is_empty() {
+            // No transfer can move more than the largest amount.
+            return free.saturating_add(limit).to_string();
+        }
+        let sign = if limit < free { "-" } else { "" };
+        format!("{sign}{}", limit.abs_diff(free))
+    });
     let display = balance_text(&row, row.balance);
     let posted = ledgers::Account {
         id: row.id,
@@ -247,8 +257,8 @@ pub fn account_body(row: AccountRow) -> AccountBody {
         debits_pending: Some(row.pending.debits),
         credits_pending: Some(row.pending.credits),
         available: Some(format!("{free_sign}{free}")),
-        credit_limit: None,
-        spendable: None,
+        credit_limit,
+        spendable,
         is_final: None,
     }
 }
@@ -262,7 +272,11 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
         code,
         limits,
         metadata,
+        credit_limit,
     } = read_object(&call.body, new_account)?;
+    call.check_access(Scope::Ledger, Access::Write, &id)?;
+    let scale = scales::of_ledger(app, &ledger, terms.deadline);
+    let credit_limit = resolve_credit_limit(credit_limit, scale).await?;
     let new = NewAccount {
         id: &id,
         ledger: &ledger,
@@ -270,28 +284,36 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
         limits,
         metadata: &metadata,
     };
-    let command = Command::CreateAccount(new);
+    let command = match credit_limit {
+        None => Command::CreateAccount(new),
+        Some(credit_limit) => Command::CreateAccountWithCredit {
+            account: new,
+            credit_limit,
+        },
+    };
     let pending = write(app, call, &terms, command);
     let written = pending
         .await
         .map_err(|error| error.check(|| format!("{ACCOUNTS}{id}")))?;
     match written.reply {
         Reply::Account { existence, balance } => {
-            let row = app.raft.view().account(&id)?.value;
-            let row = row.ok_or_else(|| ApiError::lost("account"))?;
+            let account = app.raft.view().account_with_credit(&id)?.value;
+            let mut account = account.ok_or_else(|| ApiError::lost("account"))?;
+            let row = &mut account.row;
             // The stored balance may already include later writes, so the balance comes from the reply to this write.
-            let mut row = AccountRow { balance, ..row };
-            if existence == quorate_machine::reply::Existence::Created {
+            row.balance = balance;
+            if existence == reply::Existence::Created {
                 // A request that is repeated with its idempotency key gets the first answer, although the account may have changed.
                 row.metadata = metadata.to_string();
                 (row.pending, row.is_closed) = (Balance::default(), false);
+                account.credit_limit = credit_limit;
             }
             let url = format!("{ACCOUNTS}{id}");
             Ok(Response::created(
                 existence,
                 &written,
                 &url,
-                account_body(row),
+                account_body(account),
             ))
         }
         Reply::Rejected(rejection) => {
@@ -302,7 +324,9 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
                 }
                 Rejection::ExistsWithDifferentFields { fields } => {
                     match app.raft.view().account(&id)?.value {
-                        Some(row) => refused.explained(differences(&row, &new, fields)),
+                        Some(row) => {
+                            refused.explained(differences(&row, &new, credit_limit, fields))
+                        }
                         None => refused,
                     }
                 }
@@ -314,8 +338,17 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
 }
 
 /// Describes the differences between the request `new` and the existing account. They are in `fields`, as bits of `reply::fields`.
-fn differences(row: &AccountRow, new: &NewAccount<'_>, fields: u16) -> String {
+fn differences(
+    row: &AccountRow,
+    new: &NewAccount<'_>,
+    credit_limit: Option<u128>,
+    fields: u16,
+) -> String {
     let limits = new.limits;
+    let sent = credit_limit.map_or_else(|| "absent".to_owned(), |limit| limit.to_string());
+    // The request is compared with the first credit limit, which reads do not show.
+    let is_other = fields & reply::fields::LIMITS != 0 && row.limits == limits;
+    let first = if is_other { "different" } else { &sent };
     describe_differences(
         "Account",
         &row.id,
@@ -332,6 +365,7 @@ fn differences(row: &AccountRow, new: &NewAccount<'_>, fields: u16) -> String {
                 &row.limits.credits_must_not_exceed_debits,
                 &limits.credits_must_not_exceed_debits,
             ),
+            ("the original credit_limit", &first, &sent),
             (
                 "metadata",
                 &original_metadata(&row.metadata, new.metadata, fields),
@@ -347,12 +381,13 @@ pub struct AccountDraft<'a> {
     pub ledger: Cow<'a, str>,
     pub code: u32,
     pub limits: Limits,
+    pub credit_limit: Option<SentAmount>,
     pub metadata: Cow<'a, str>,
 }
 
 /// Reads the fields of a new account.
 pub fn new_account<'a>(fields: &mut Fields<'_, 'a>) -> AccountDraft<'a> {
-    AccountDraft {
+    let mut draft = AccountDraft {
         id: fields.about("The id, chosen by the client.").id("id"),
         ledger: fields.about("The id of the ledger.").id("ledger"),
         code: fields
@@ -361,7 +396,38 @@ pub fn new_account<'a>(fields: &mut Fields<'_, 'a>) -> AccountDraft<'a> {
         limits: fields
             .about("Limits on the balance. Without them, it can have any value.")
             .object("limits", limits),
+        credit_limit: fields
+            .about(
+                "How far the balance may go below zero, holds included, such as `50.00`. It implies \
+                 `debits_must_not_exceed_credits`, unless the other limit is set.",
+            )
+            .amount("credit_limit"),
         metadata: read_metadata(fields),
+    };
+    if draft.credit_limit.is_some() {
+        let limits = &mut draft.limits;
+        if limits.debits_must_not_exceed_credits && limits.credits_must_not_exceed_debits {
+            fields.wrong("credit_limit", NEEDS_ONE_LIMIT);
+        }
+        limits.debits_must_not_exceed_credits = !limits.credits_must_not_exceed_debits;
+    }
+    draft
+}
+
+/// Description of the refusal of a credit limit that does not fit the limits of its account.
+pub const NEEDS_ONE_LIMIT: &str =
+    "A credit limit needs an account with exactly one of the two limits";
+
+/// Converts the field `credit_limit` to minor units. Only a decimal amount awaits `scale`.
+pub async fn resolve_credit_limit(
+    sent: Option<SentAmount>,
+    scale: impl Future<Output = Result<u8>>,
+) -> Result<Option<u128>> {
+    let wrong = |why: String| ApiError::invalid(Place::Pointer("/credit_limit".to_owned()), why);
+    match sent {
+        None => Ok(None),
+        Some(SentAmount::Minor(units)) => Ok(Some(units)),
+        Some(decimal) => decimal.minor(scale.await?).map(Some).map_err(wrong),
     }
 }
 

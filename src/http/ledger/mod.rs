@@ -8,17 +8,19 @@
 //! | [`transfers`] | post and show one transfer, hold, capture, void or refund |
 //! | [`transactions`] | post and show one transaction |
 //! | [`batch`] | post many transfers or transactions |
-//! | [`changes`] | change metadata; close an account |
+//! | [`changes`] | change metadata or a credit limit; close an account |
 //! | [`transfer_list`] | list and search transfers; list the steps of a payment |
 //! | [`statement`] | the statement of an account |
 //!
 //! | File | Shared by the endpoints |
 //! |---|---|
 //! | [`draft`] | the fields of a transfer in a request |
+//! | [`fee`] | the fee of a posting |
 //! | [`transfer_row`] | a stored transfer in a response, and who may see it |
 //! | [`transfer_scan`], [`steps`] | find the transfers of a list |
 //! | [`transfer_stream`] | sends a whole list as CSV or NDJSON |
 //! | [`references`] | finds the earlier transfer that a request names |
+//! | [`scales`] | finds the scale for a decimal amount |
 //! | [`refusals`] | the errors for refused transfers |
 //! | [`metadata`] | metadata in requests and responses |
 //! | [`past`] | finds the state at a past moment |
@@ -30,11 +32,13 @@ pub mod batch;
 pub mod changes;
 pub mod dates;
 pub mod draft;
+pub mod fee;
 pub mod ledgers;
 pub mod metadata;
 pub mod past;
 pub mod references;
 pub mod refusals;
+pub mod scales;
 pub mod spreadsheet;
 pub mod statement;
 pub mod steps;

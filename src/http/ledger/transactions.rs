@@ -25,7 +25,7 @@ use crate::core::{
 use crate::idempotency::{Terms, write};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
-use crate::ledger::draft::{Draft, show_as_made};
+use crate::ledger::draft::{Draft, place_in_request, resolve_amounts, show_as_made};
 use crate::ledger::metadata::read_metadata;
 use crate::ledger::references::{find_earlier_transfers, postings};
 use crate::ledger::refusals::refused;
@@ -82,8 +82,8 @@ pub fn example(id: &str) -> Value {
         "id": id,
         "metadata": { "order": "77" },
         "postings": [
-            { "debit_account": "bank", "credit_account": "users:alice", "amount": "1250" },
-            { "debit_account": "users:alice", "credit_account": "bank", "amount": "30", "code": 2 },
+            { "debit_account": "bank", "credit_account": "users:alice", "amount": "12.50" },
+            { "debit_account": "users:alice", "credit_account": "bank", "amount": "0.30", "code": 2 },
         ],
     })
 }
@@ -158,6 +158,7 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
     let mut chain = read_object(&call.body, read)?;
     let pointer = |place| format!("/postings/{place}");
     find_earlier_transfers(app, call, pointer, &mut chain, terms.deadline).await?;
+    resolve_amounts(app, call, pointer, &mut chain, terms.deadline).await?;
     post(app, call, &terms, chain, "postings").await
 }
 
@@ -177,10 +178,11 @@ pub async fn post(
     let Reply::Transfers(results) = &written.reply else {
         return Err(ApiError::refused(&written));
     };
-    for (place, (draft, result)) in chain.iter_mut().zip(results).enumerate() {
+    for (place, result) in results.iter().enumerate() {
         if let TransferResult::Refused(rejection) = *result
             && rejection != Rejection::ChainFailed
         {
+            let (place, draft) = (place_in_request(&chain, place), &mut chain[place]);
             let error = refused(app, call, draft, rejection, &written).await?;
             return Err(in_posting(field, place, draft.of.as_deref(), error));
         }

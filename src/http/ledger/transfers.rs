@@ -20,7 +20,7 @@ use crate::core::{
 use crate::idempotency::{Terms, write};
 use crate::input::fields::describe;
 use crate::input::json::read_object;
-use crate::ledger::draft::{Draft, show_as_made};
+use crate::ledger::draft::{Draft, resolve_amounts, show_as_made};
 use crate::ledger::references::{read_earlier, several_postings};
 use crate::ledger::refusals::refused;
 use crate::ledger::transactions::{self, link};
@@ -71,7 +71,7 @@ pub fn routes() -> Routes {
 /// Returns an example of a valid transfer.
 pub fn example(id: &str) -> Value {
     json!({
-        "id": id, "debit_account": "bank", "credit_account": "users:alice", "amount": "1250", "code": 1,
+        "id": id, "debit_account": "bank", "credit_account": "users:alice", "amount": "12.50", "code": 1,
         "metadata": { "order": "77" },
     })
 }
@@ -81,6 +81,7 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
     let terms = call.terms("POST /v1/transfers")?;
     let draft = read_object(&call.body, Draft::read)?;
     let mut chain = steps(app, call, draft, terms.deadline).await?;
+    resolve_amounts(app, call, |_| String::new(), &mut chain, terms.deadline).await?;
     match chain.len() {
         1 => post(app, call, &terms, chain.remove(0)).await,
         2..=QUICK_STEPS_MAX => transactions::post(app, call, &terms, chain, "of").await,

@@ -3,8 +3,8 @@
 use std::sync::OnceLock;
 
 use quorate_client::api::ledgers::Ledger;
-use quorate_machine::{KeyRange, Position, Step};
-use quorate_storage::state::{At, StateChange, TransferRow, View};
+use quorate_machine::{Fault, KeyRange, Position, Step};
+use quorate_storage::state::{AccountWithCredit, At, StateChange, TransferRow, View};
 use serde_json::value::to_raw_value;
 
 use crate::app::blocking;
@@ -24,7 +24,7 @@ pub async fn of_keys(view: View, after: u64, keys: Option<KeyRange>) -> Result<B
         Ok(match found {
             Some(found) => Ok(Batch {
                 keys,
-                ..batch(after, applied, found)
+                ..batch(&view, after, applied, found)?
             }),
             None => Err(view.history()?.floor),
         })
@@ -43,23 +43,40 @@ pub async fn of_ledgers(view: View, after: u64, subjects: Subjects) -> Result<Ba
         let found = view.changes_of_ledgers(after, subjects.as_ref())?;
         Ok(Batch {
             subjects,
-            ..batch(after, applied, found)
+            ..batch(&view, after, applied, found)?
         })
     })
     .await
 }
 
-fn batch(after: u64, applied: u64, found: At<Vec<(Position, StateChange)>>) -> Batch {
-    Batch {
+fn batch(
+    view: &View,
+    after: u64,
+    applied: u64,
+    found: At<Vec<(Position, StateChange)>>,
+) -> Result<Batch, Fault> {
+    let mut events = Vec::with_capacity(found.value.len());
+    for (at, mut change) in found.value {
+        let mut credit_limit = None;
+        // Events show the present state of an account, all from one read.
+        if let StateChange::Account(row) | StateChange::AccountChanged(row) = &mut change
+            && let Some(account) = view.account_with_credit(&row.id)?.value
+        {
+            (*row, credit_limit) = (account.row, account.credit_limit);
+        }
+        events.push(event_of(at, change, credit_limit));
+    }
+    Ok(Batch {
         after,
         last: found.index,
         has_more: found.index < applied,
-        events: found.value.into_iter().map(event_of).collect(),
+        events,
         ..Batch::default()
-    }
+    })
 }
 
-pub fn event_of((at, state_change): (Position, StateChange)) -> Event {
+/// Returns the event for a change. `credit_limit` belongs to the changed account, if any.
+pub fn event_of(at: Position, state_change: StateChange, credit_limit: Option<u128>) -> Event {
     let of_transfer = |name, row: TransferRow| {
         let ledger = row.ledger.clone().unwrap_or_default();
         (name, ledger, to_raw_value(&transfer_body(row)))
@@ -82,12 +99,12 @@ pub fn event_of((at, state_change): (Position, StateChange)) -> Event {
         StateChange::Account(row) => (
             "account",
             row.ledger.clone(),
-            to_raw_value(&account_body(row)),
+            to_raw_value(&account_body(AccountWithCredit { row, credit_limit })),
         ),
         StateChange::AccountChanged(row) => (
             "account_changed",
             row.ledger.clone(),
-            to_raw_value(&account_body(row)),
+            to_raw_value(&account_body(AccountWithCredit { row, credit_limit })),
         ),
         StateChange::Transfer(row) => match row.step.as_ref().map(|step| step.step) {
             None | Some(Step::Transfer | Step::Sweep) => of_transfer("transfer", row),

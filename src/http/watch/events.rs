@@ -352,7 +352,7 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
     let found =
         blocking(move || view.kv_log(&key, limit.unwrap_or(LOG_MAX / 10), bytes_max)).await?;
     let (changes, since) = found.value;
-    let event = |(at, change)| event_body(&event_of((at, StateChange::Key(change))), None);
+    let event = |(at, change)| event_body(&event_of(at, StateChange::Key(change), None), None);
     let log = KeyLog {
         events: changes.into_iter().map(event).collect(),
         since: since.to_string(),

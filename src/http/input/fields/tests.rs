@@ -23,11 +23,16 @@ fn problems<'a, T>(body: &'a str, read: impl Fn(&mut Fields<'_, 'a>) -> T) -> Ve
 
 fn amount(json: &str) -> Option<u128> {
     let body = format!("{{\"amount\":{json}}}");
-    read_object(body.as_bytes(), |fields| fields.amount("amount")).ok()?
+    read_object(body.as_bytes(), |fields| fields.amount("amount"))
+        .ok()??
+        .minor(2)
+        .ok()
 }
 
 #[test]
-fn an_amount_is_digits_or_an_exact_integer() {
+fn an_amount_is_a_decimal_or_digits_or_an_exact_integer() {
+    assert_eq!(amount("\"12.5\""), Some(1250));
+    assert_eq!(amount("\"12.0000\""), Some(1200));
     assert_eq!(amount("\"0\""), Some(0));
     assert_eq!(amount("\"1250\""), Some(1250));
     assert_eq!(amount("1250"), Some(1250));
@@ -43,7 +48,12 @@ fn an_amount_is_digits_or_an_exact_integer() {
         "1e3",
         "\"\"",
         "\"-1\"",
-        "\"1.5\"",
+        "\"1.505\"",
+        "\"1.\"",
+        "\".5\"",
+        "\"1,5\"",
+        "\"available\"",
+        "\"340282366920938463463374607431768211455.0\"",
         "\" 1\"",
         "\"0x1\"",
         "\"340282366920938463463374607431768211456\"",
@@ -57,8 +67,8 @@ fn an_amount_is_digits_or_an_exact_integer() {
 #[test]
 fn a_wrong_amount_is_refused_with_the_right_way_to_write_it() {
     for (json, expected) in [
-        ("12.50", "write \"1250\" for 12.50"),
-        ("\"12.50\"", "write \"1250\" for 12.50"),
+        ("12.50", "in a string, such as \"12.50\""),
+        ("\"12,50\"", "in a string, such as \"12.50\""),
         ("\"-5\"", "swap the accounts instead"),
         (
             "9007199254740993",

@@ -1,9 +1,10 @@
 //! Explains in words why the ledger refused a transfer. A request that is repeated with its idempotency key must get the same text, so the
-//! texts describe the moment of the refusal and not the present state.
+//! texts describe the moment of the refusal and not the present state. The exception is the credit limit, which has
+//! no history.
 
 use quorate_machine::reply::fields;
 use quorate_machine::{Balance, Ending, Exceeded, Rejection, Step, TransferResult, decimal};
-use quorate_storage::state::{AccountRow, TransferRow};
+use quorate_storage::state::{AccountWithCredit, TransferRow};
 
 use super::Draft;
 use crate::app::{Shared, blocking};
@@ -54,11 +55,12 @@ impl Referred {
     }
 }
 
-/// The unit of the amounts in a ledger.
+/// The unit of the amounts in a ledger, and the credit limit of the account that refused them.
 #[derive(Clone, Debug)]
 pub struct Unit {
     asset: String,
     scale: u8,
+    credit_limit: Option<u128>,
 }
 
 /// Finds the units for the descriptions of the refusals in `results` that name amounts, and the amounts that the client left out.
@@ -75,23 +77,29 @@ pub async fn find_units(
         TransferResult::Created(_) | TransferResult::Exists(_) => false,
     };
     let pairs = drafts.iter_mut().zip(results);
-    let drafts: Vec<_> = pairs
-        .filter(|(_, result)| names_amounts(result))
-        .map(|(draft, _)| draft)
-        .collect();
+    let drafts: Vec<_> = pairs.filter(|(_, result)| names_amounts(result)).collect();
     if drafts.is_empty() {
         return Ok(());
     }
     let wanted: Vec<_> = drafts
         .iter()
-        .map(|draft| (draft.debit.to_string(), draft.whole_refund()))
+        .map(|(draft, result)| {
+            (
+                draft.refusing_account(result).to_owned(),
+                draft.whole_refund(),
+            )
+        })
         .collect();
     let refunds = wanted.iter().filter(|(_, refund)| refund.is_some()).count();
     let (view, limit) = (app.raft.view(), LATER_MAX / refunds.max(1));
     let find = move |(account, refund): (String, Option<(String, u128)>)| {
         // Both accounts of such a transfer are in one ledger.
-        let row = view.account(&account)?.value;
-        let unit = row.map(|AccountRow { asset, scale, .. }| Unit { asset, scale });
+        let account = view.account_with_credit(&account)?.value;
+        let unit = account.map(|AccountWithCredit { row, credit_limit }| Unit {
+            asset: row.asset,
+            scale: row.scale,
+            credit_limit,
+        });
         let left = match refund {
             Some((id, paid)) if limit > 0 => view.left_at_refusal(&id, paid, limit)?,
             _ => None,
@@ -100,8 +108,8 @@ pub async fn find_units(
     };
     let found: Vec<_> =
         blocking(move || wanted.into_iter().map(find).collect::<Result<_, _>>()).await?;
-    for (draft, (unit, left)) in drafts.into_iter().zip(found) {
-        draft.unit = unit;
+    for ((draft, _), (unit, left)) in drafts.into_iter().zip(found) {
+        draft.unit = unit.map(Box::new);
         if let Some(referred) = &mut draft.referred {
             referred.left = left;
         }
@@ -110,6 +118,16 @@ pub async fn find_units(
 }
 
 impl Draft<'_> {
+    /// Returns the account whose limit has caused `result`, or else the debit account.
+    fn refusing_account(&self, result: &TransferResult) -> &str {
+        match result {
+            TransferResult::Refused(why) if why.exceeded().is_some_and(|it| !it.is_debit) => {
+                &self.credit
+            }
+            _ => &self.debit,
+        }
+    }
+
     /// Returns the id of this transfer and the amount of a payment, if the transfer refunds all that the state has left of it.
     fn whole_refund(&self) -> Option<(String, u128)> {
         let payment = self.referred.as_ref()?;
@@ -127,12 +145,15 @@ impl Draft<'_> {
             unit,
             ..
         } = self;
-        let shown = |amount: u128| match unit {
-            Some(Unit { asset, scale }) => format!("{} {asset}", decimal::format(amount, *scale)),
+        let shown = |amount: u128| match unit.as_deref() {
+            Some(Unit { asset, scale, .. }) => {
+                format!("{} {asset}", decimal::format(amount, *scale))
+            }
             None => amount.to_string(),
         };
         let referred = self.referred.as_deref();
         let amount = match (*amount, referred) {
+            _ if self.takes_available() => "all that was available".to_owned(),
             (0, Some(payment)) => match payment.left {
                 Some(left) => shown(left),
                 None => format!("all that was left of {}", shown(payment.amount)),
@@ -152,17 +173,29 @@ impl Draft<'_> {
             pending,
         }) = rejection.exceeded()
         {
-            // The account was within its limit before this transfer, so the difference is not negative.
-            let left = match is_debit {
-                true => credits.saturating_sub(debits),
-                false => debits.saturating_sub(credits),
+            let (has, used) = if is_debit {
+                (credits, debits)
+            } else {
+                (debits, credits)
             };
-            let left = shown(left.saturating_sub(pending));
+            let used = used.saturating_add(pending);
+            let sign = if has < used { "-" } else { "" };
+            let left = format!("{sign}{}", shown(has.abs_diff(used)));
             let held = match (pending, is_debit) {
                 (0, _) => String::new(),
                 (_, true) => format!(", because {} are held", shown(pending)),
                 (_, false) => format!(", because {} are held for it", shown(pending)),
             };
+            if is_debit && self.takes_available() {
+                return format!("Account {debit} had nothing available{held}");
+            }
+            if let Some(limit) = unit.as_ref().and_then(|unit| unit.credit_limit) {
+                let (account, limit) = (if is_debit { debit } else { credit }, shown(limit));
+                return format!(
+                    "Account {account} had {left} available{held}: the transfer of {amount} would have exceeded its credit limit, \
+                     which is now {limit}"
+                );
+            }
             return match is_debit {
                 true => format!(
                     "Account {debit} had only {left} available for the transfer of {amount}{held}: its debits must not exceed its \

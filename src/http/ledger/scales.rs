@@ -1,0 +1,111 @@
+//! Finds the scales that convert decimal amounts to minor units.
+//!
+//! The scale of a ledger and the ledger of an account never change, so any state that contains them
+//! gives the same command. Only their absence needs a read at the level `leader`.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use quorate_machine::Fault;
+use quorate_raft::ReadLevel;
+use quorate_storage::state::View;
+
+use crate::access::{Access, Scope};
+use crate::app::{Shared, blocking};
+use crate::core::{ApiError, ClientRequest, Code, Result};
+
+/// Maximum number of transfers whose accounts are read on the thread of the request.
+const LIGHT_MAX: usize = 8;
+
+/// The debit account and the credit account of a transfer.
+pub type AccountPair = [String; 2];
+
+/// Returns the scale of the ledger in which an account is to be created.
+pub async fn of_ledger(app: &Shared, id: &str, deadline: Instant) -> Result<u8> {
+    let find = || async move {
+        let absent = || {
+            ApiError::new(
+                Code::RefusedLedgerNotFound,
+                format!("Ledger {id} does not exist"),
+            )
+        };
+        Ok(app.raft.view().ledger(id)?.value.ok_or_else(absent)?.scale)
+    };
+    confirm_failure(app, deadline, find).await
+}
+
+/// Returns the scale of the account `id`.
+pub async fn of_account(app: &Shared, id: &str, deadline: Instant) -> Result<u8> {
+    let find = || async move {
+        let absent = || ApiError::new(Code::AccountNotFound, format!("{id:?} does not exist"));
+        Ok(app.raft.view().account(id)?.value.ok_or_else(absent)?.scale)
+    };
+    confirm_failure(app, deadline, find).await
+}
+
+/// Returns the scale for each of the `transfers`. One of its accounts is enough, because the state
+/// machine refuses the transfer unless the other one is in the same ledger.
+pub async fn of_transfers(
+    app: &Shared,
+    call: &ClientRequest,
+    transfers: Vec<AccountPair>,
+    deadline: Instant,
+) -> Result<Vec<u8>> {
+    // An error must not reveal the scale or the existence of another client's account.
+    for account in transfers.iter().flatten() {
+        call.check_access(Scope::Ledger, Access::Write, account)?;
+    }
+    let transfers: &Arc<[AccountPair]> = &transfers.into();
+    let find = || async move {
+        let (view, wanted) = (app.raft.view(), transfers.clone());
+        let scales = if transfers.len() <= LIGHT_MAX {
+            known_scales(&view, &wanted)?
+        } else {
+            let read = async move { blocking(move || known_scales(&view, &wanted)).await };
+            app.budget.run_if(true, read).await?
+        };
+        let Some([debit, credit]) = transfers.get(scales.len()) else {
+            return Ok(scales);
+        };
+        let detail = format!(
+            "Accounts {debit} and {credit} do not exist, so the unit of the amount is unknown"
+        );
+        Err(ApiError::new(Code::DebitAccountNotFound, detail))
+    };
+    confirm_failure(app, deadline, find).await
+}
+
+/// Returns the scales of the `transfers` before the first one whose accounts are both missing.
+fn known_scales(view: &View, transfers: &[AccountPair]) -> Result<Vec<u8>, Fault> {
+    let mut known = HashMap::new();
+    let mut scales = Vec::with_capacity(transfers.len());
+    'transfers: for accounts in transfers {
+        for id in accounts {
+            let scale = match known.get(id) {
+                Some(scale) => Some(*scale),
+                None => view.account(id)?.value.map(|row| row.scale),
+            };
+            if let Some(scale) = scale {
+                known.insert(id, scale);
+                scales.push(scale);
+                continue 'transfers;
+            }
+        }
+        break;
+    }
+    Ok(scales)
+}
+
+/// Calls `find`. If it fails, calls it again once this node has applied all acknowledged writes.
+async fn confirm_failure<T, F: Future<Output = Result<T>>>(
+    app: &Shared,
+    deadline: Instant,
+    find: impl Fn() -> F,
+) -> Result<T> {
+    if let Ok(found) = find().await {
+        return Ok(found);
+    }
+    app.raft.read(ReadLevel::Leader, deadline).await?;
+    find().await
+}
