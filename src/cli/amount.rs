@@ -66,7 +66,7 @@ impl Number {
                     unit.number(minor),
                     unit.asset
                 ),
-                None => format!("minor units. Write {minor}.0 for the unit of the asset"),
+                None => "minor units, such as cents, because it has no decimal point".to_owned(),
             };
             note(&format!("warning: {place} {minor} was read as {reading}"));
         }

@@ -67,8 +67,9 @@ struct Differing {
 /// Describes the fields that differ according to `problem`, each with its existing value and the
 /// value that was sent. The node chooses the names, so both objects are JSON values.
 fn differences(problem: &Problem, sent: &Value, existing: &Value, unit: Option<&Unit>) -> String {
-    // The stored object of a transaction or a credit limit has other fields than the request.
+    // A read does not show a fee, a maximum or the original credit limit as they were sent.
     if sent.is_null()
+        || sent["amount"] == "available"
         || [sent, existing]
             .iter()
             .any(|object| !object["credit_limit"].is_null())

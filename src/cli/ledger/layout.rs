@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_client::answer::{Created, Existence};
 use quorate_client::api::ledgers::{Account, AccountBody, Ledger, Limits};
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
-use quorate_interchange::journal::DATE;
+use quorate_interchange::journal::{DATE, is_day};
 use quorate_machine::decimal;
 
 use crate::cli::format::{Column, nonzero, optional, record_lines, seconds};
@@ -180,7 +180,11 @@ pub const TRANSFERS: &[Column<ShownTransfer>] = &[
 
 /// The further column of `quorate transfer list --by date`.
 pub const DATE_COLUMN: Column<ShownTransfer> = ("DATE", |row| {
-    optional(row.body.metadata.as_ref().and_then(|pairs| pairs.get(DATE)))
+    let given = row.body.metadata.as_ref().and_then(|pairs| pairs.get(DATE));
+    let date = given
+        .filter(|text| is_day(text))
+        .unwrap_or(&row.body.created_at);
+    optional(date.split('T').next())
 });
 
 /// Columns of the steps of a payment.
