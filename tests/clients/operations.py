@@ -118,7 +118,7 @@ class Operations:
         rows = [new("NewTransfer", id=f"{self.tid}{at}", posting=self.posting(amount), linked=at == 3) for at, amount in enumerate(amounts)]
         self.assertEqual([row["code"] for row in self.q.transfer_batch(rows)], [None, None, None, "chain_failed", "exceeds_credits"])
         rows = [new("NewTransaction", id=f"{self.tid}{name}", postings=[self.posting("30.00")] * 2) for name in "ab"]
-        self.assertEqual(fields(self.q.transaction_batch(rows), "result", "posting"), [("created", None), ("refused", 2)])
+        self.assertEqual(fields(self.q.transaction_batch(rows), "result", "posting"), [("created", None), ("refused", 1)])
         with self.fails("Refused", "decimal places"):
             self.q.transfer_batch([new("NewTransfer", id=self.tid, posting=self.posting("1.005"))])
         self.assertEqual(self.balance(), "38.45")

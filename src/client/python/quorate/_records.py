@@ -52,7 +52,7 @@ class NewTransaction:
 
 @dataclass(frozen=True)
 class BatchResult:
-    """The result of one row. A refusal has a `code`, and in a transaction also the number of its `posting`."""
+    """The result of one row. A refusal has a `code`, and in a transaction also the place of its `posting`, from 0."""
 
     id: str
     result: Literal["created", "exists", "refused"]

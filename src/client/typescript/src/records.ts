@@ -41,7 +41,7 @@ export interface NewTransaction {
   metadata?: Metadata;
 }
 
-/** The result of one row. A refusal has a `code`, and in a transaction also the number of its `posting`. */
+/** The result of one row. A refusal has a `code`, and in a transaction also the place of its `posting`, from 0. */
 export interface BatchResult {
   id: string;
   result: "created" | "exists" | "refused";
