@@ -94,10 +94,10 @@ def test_statement(browser):
     expect(balances).to_have_text(["1,473.50", "1,473.50", "1,474.50", "1,500.00", "0.00"])
     expect(page.locator("#transfers td:nth-child(4)")).to_have_text(["", "-1.00", "-25.50", "+1,500.00", ""])
     lines = export(page)
-    assert len(lines) == 6 and lines[0].startswith("type,time") and ",1473.50,USD," in lines[-1], lines
+    assert len(lines) == 6 and lines[0].startswith("type,date") and ",1473.50,USD," in lines[-1], lines
     tab.shoot("statement")
 
-    today = datetime.datetime.now(datetime.timezone.utc).date()
+    today = datetime.datetime.now(datetime.UTC).date()
     page.get_by_label("First day (UTC)").fill(str(today + datetime.timedelta(days=1)))
     expect(balances).to_have_text(["1,473.50", "1,473.50"])
     other = Tab(browser)
@@ -185,7 +185,7 @@ def test_metadata(browser):
     other.page.goto(page.url)
     expect(other.page.locator("#payment-list tbody tr")).to_have_text([re.compile("find:b")])
     other.end()
-    tomorrow = datetime.datetime.now(datetime.timezone.utc).date() + datetime.timedelta(days=1)
+    tomorrow = datetime.datetime.now(datetime.UTC).date() + datetime.timedelta(days=1)
     page.get_by_label("First day (UTC)").fill(str(tomorrow))
     expect(page.locator("main")).to_contain_text("No payment matches")
     for text in ["order=77 order=7", "via=" + "x" * 65, "via="]:
