@@ -14,7 +14,13 @@ const SUMS: &str = "/v1/ledgers/usd/sums";
 const SELLERS: usize = 1100;
 
 async fn post(nodes: &Nodes, path: &str, body: Value) {
-    let answer = nodes.post(1, path, &body).await;
+    // Under load, a write can time out or meet an election. Its id makes a repetition safe.
+    let mut answer = nodes.post(1, path, &body).await;
+    for _ in 0..5 {
+        if matches!(answer.status, 429 | 503 | 504) {
+            answer = nodes.post(1, path, &body).await;
+        }
+    }
     assert!(matches!(answer.status, 200 | 201), "{answer:?}");
 }
 
