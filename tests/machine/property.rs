@@ -486,7 +486,6 @@ fn compare(histories: &impl Strategy<Value = History>, names: &[&str]) {
         check_retries(&mut store, &mut model, &batches)
     });
     let seen = seen.0.into_inner();
-    println!("{seen:?}");
     if std::env::var_os("QUORATE_CASES").is_some() {
         return;
     }
