@@ -244,12 +244,7 @@ fn flat(value: &Value) -> Cells {
 /// Returns the fields of `value` without those that are newer than its released CSV. Columns are
 /// sorted by name and programs may read them by position, so a new one would shift the others.
 fn csv_cells(value: &Value) -> Cells {
-    // A hold has no `refunded`, and its `remaining` is a released column.
-    let newer = if value.get("refunded").is_some() {
-        ["refunded", "remaining"]
-    } else {
-        ["credit_limit", "spendable"]
-    };
+    let newer = ["refunded", "refundable", "credit_limit", "spendable"];
     let mut cells = flat(value);
     cells.retain(|(name, _)| !newer.contains(&name.as_str()));
     cells

@@ -591,10 +591,6 @@ impl TryFrom<TransferBody> for Hold {
     type Error = &'static str;
 
     fn try_from(mut body: TransferBody) -> Result<Hold, Self::Error> {
-        // A payment has `remaining` too.
-        if body.refunded.is_some() {
-            return Err("the transfer is not a hold");
-        }
         Ok(Hold {
             remaining: body.remaining.ok_or("missing field `remaining`")?,
             expires_at: body.expires_at.take(),

@@ -325,7 +325,9 @@ pub struct TransferState {
     pub minor_units: u128,
     /// The sum of the refunds. Only a read of a transfer that moved money has it.
     pub refunded: Option<u128>,
-    /// The amount that can still be refunded, or that a hold still reserves.
+    /// The amount that remains after `refunded`.
+    pub refundable: Option<u128>,
+    /// The amount that a hold still reserves.
     pub remaining: Option<u128>,
     /// The number that the sender chose.
     pub code: u32,
@@ -354,6 +356,7 @@ impl TryFrom<TransferBody> for TransferState {
             credit_account: body.credit_account,
             minor_units: body.amount,
             refunded: body.refunded,
+            refundable: body.refundable,
             remaining: body.remaining,
             code: body.code,
             metadata: body.metadata.unwrap_or_default(),
@@ -473,7 +476,7 @@ impl Client {
     /// See [`Error`].
     pub async fn payment(&self, id: &str) -> Result<Option<Read<Payment>>, Error> {
         let ask = Ask::read(path("transactions", id, ""), self.options().level);
-        self.find(&ask, "transfer_not_found").await
+        self.find(&ask.with_refunds(), "transfer_not_found").await
     }
 
     /// Lists the hold, captures, void, refunds and fees that belong together, the oldest first.
@@ -493,6 +496,6 @@ impl Client {
             .param("status", query.is_held.then_some("held"))
             .param("steps", query.has_steps.then_some("true"))
             .param("by", query.is_by_date.then_some("date"));
-        self.rows(query.filter.of(ask))
+        self.rows(query.filter.of(ask).with_refunds())
     }
 }

@@ -145,6 +145,12 @@ impl Ask {
         self
     }
 
+    /// Asks for the refunded and the refundable amount of each transfer in the response.
+    #[must_use]
+    pub fn with_refunds(self) -> Ask {
+        self.header("prefer", "refunds")
+    }
+
     /// Adds a query parameter if `value` is present.
     #[must_use]
     pub fn param(mut self, name: &str, value: Option<&str>) -> Ask {

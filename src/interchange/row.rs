@@ -230,6 +230,7 @@ impl Row for Transfer {
         "refusal",
         "index",
         "refunded",
+        "refundable",
         "remaining",
         "expires_at",
         "balances_after",

@@ -47,7 +47,12 @@ async fn ordered() -> Nodes {
 }
 
 fn amounts(transfer: &Value) -> Value {
-    json!([transfer["refunded"], transfer["remaining"]])
+    json!([transfer["refunded"], transfer["refundable"]])
+}
+
+async fn with_refunds(nodes: &Nodes, target: &str) -> Value {
+    let prefer = [("prefer", "wait=5, refunds")];
+    nodes.ask(1, "GET", target, &prefer, "").await.json()
 }
 
 #[test]
@@ -121,7 +126,7 @@ fn every_read_shows_the_refunds_up_to_its_log_index() {
         for (target, pointer, wanted) in [
             ("transfers/c", "", &partly),
             ("transfers/r", "", &json!(["0", "1500"])),
-            ("transfers/other", "", &json!([null, "10000"])),
+            ("transfers/other", "", &json!([null, null])),
             ("transfers/v", "", &json!([null, null])),
             ("transactions/c", "/postings/1", &json!(["300", "0"])),
             ("transfers?ledger=usd", "/data/0", &partly),
@@ -131,7 +136,13 @@ fn every_read_shows_the_refunds_up_to_its_log_index() {
                 &partly,
             ),
         ] {
-            let body = nodes.get(1, &format!("/v1/{target}")).await.json();
+            let target = format!("/v1/{target}");
+            let plain = nodes.get(1, &target).await.json();
+            assert_eq!(
+                amounts(plain.pointer(pointer).unwrap()),
+                json!([null, null])
+            );
+            let body = with_refunds(&nodes, &target).await;
             assert_eq!(&amounts(body.pointer(pointer).unwrap()), wanted, "{target}");
         }
         let first = nodes.get(1, "/v1/transfers/h/steps?limit=1").await.json();
@@ -146,7 +157,7 @@ fn every_read_shows_the_refunds_up_to_its_log_index() {
             .json();
         assert_eq!(rest["data"].as_array().unwrap().len(), ORDER.len() - 1);
         assert_eq!(amounts(&rest["data"][0]), partly);
-        let now = nodes.get(1, "/v1/transfers/c").await.json();
+        let now = with_refunds(&nodes, "/v1/transfers/c").await;
         assert_eq!(amounts(&now), json!(["6000", "0"]));
         nodes.end().await;
     });

@@ -101,7 +101,7 @@ class Operations:
         self.q.refund(refund, capture, amount="10.00")
         for steps in (self.q.steps(refund), self.q.transfers(metadata=order), self.q.transfers(self.wallet, metadata=order)):
             self.assertEqual(ids(steps), [hold, capture, refund])
-        self.assertEqual(fields([self.q.get_transfer(capture)], "refunded", "remaining"), [("10.00", "20.00")])
+        self.assertEqual(fields([self.q.get_transfer(capture)], "refunded", "refundable", "remaining"), [("10.00", "20.00", None)])
         self.assertEqual(self.q.change_transfer(refund, metadata=order)["metadata"], order)
         self.assertEqual(ids(self.q.transfers(metadata=order, steps=False)), [refund])
 

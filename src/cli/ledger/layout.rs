@@ -158,7 +158,8 @@ impl ShownTransfer {
     }
 
     fn remaining(&self) -> String {
-        optional(self.body.remaining.map(|minor| self.text(minor)))
+        let left = self.body.remaining.or(self.body.refundable);
+        optional(left.map(|minor| self.text(minor)))
     }
 
     fn expires(&self) -> String {

@@ -75,7 +75,11 @@ impl Transaction {
             }
             Transaction::Show { id } => {
                 let answer = global
-                    .ask(&global.read(&format!("/v1/transactions/{id}")))
+                    .ask(
+                        &global
+                            .read(&format!("/v1/transactions/{id}"))
+                            .with_refunds(),
+                    )
                     .await?;
                 print_transaction(global, units, &answer).await;
                 footer(&answer);

@@ -78,7 +78,8 @@ pub struct TransferBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::transfer_id, required = false)]
     pub of: Option<String>,
-    /// The sum of the refunds so far, in minor units. Only in reads of transfers that moved money.
+    /// The sum of the refunds so far, in minor units. Only for transfers that moved money, in lists
+    /// of steps and in reads with `Prefer: refunds`.
     #[serde(
         default,
         with = "text::option",
@@ -86,8 +87,15 @@ pub struct TransferBody {
     )]
     #[schema(schema_with = schema::minor_units, required = false)]
     pub refunded: Option<u128>,
-    /// The amount that a hold still reserves, in minor units. Together with `refunded`, the amount
-    /// that can still be refunded.
+    /// The amount that remains after `refunded`, in minor units.
+    #[serde(
+        default,
+        with = "text::option",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schema(schema_with = schema::minor_units, required = false)]
+    pub refundable: Option<u128>,
+    /// The amount that a hold still reserves, in minor units.
     #[serde(
         default,
         with = "text::option",

@@ -29,7 +29,7 @@ use crate::ledger::draft::{Draft, place_in_request, resolve_amounts, show_as_mad
 use crate::ledger::metadata::read_metadata;
 use crate::ledger::references::{find_earlier_transfers, postings};
 use crate::ledger::refusals::refused;
-use crate::ledger::transfer_row::{check_seen, show_refunds, transfer_body};
+use crate::ledger::transfer_row::{Refunds, check_seen, show_refunds, transfer_body};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -64,12 +64,12 @@ pub fn routes() -> Routes {
             "GET /v1/transactions/{id}",
             Rules::read(READ_LEDGER),
             show,
-            Operation::new(
+            Refunds::describe(Operation::new(
                 "getTransaction",
                 "transfers",
                 "Get a transaction",
                 "Returns a transaction with its postings. A transfer is shown as a transaction with one posting.",
-            )
+            ))
             .reads()
             .path("id", "The transaction.", schema::id())
             .answers::<TransactionBody>(200, "The transaction."),
@@ -268,9 +268,10 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let permit = app.permit(call.only_read_terms()?).await?;
     app.take_turn(call).await?;
     let (view, wanted) = (app.raft.view(), id.clone());
+    let refunds = Refunds::preferred_by(call);
     let (refunded, At { index, value }) = blocking(move || {
         let rows = postings(&view, &wanted)?;
-        Ok((view.refunded(&rows.value, rows.index)?, rows))
+        Ok((refunds.read(&view, &rows.value, rows.index)?, rows))
     })
     .await?;
     let absent = || ApiError::absent(Code::TransferNotFound, &id, index, &permit);

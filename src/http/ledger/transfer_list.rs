@@ -19,7 +19,7 @@ use crate::ledger::dates::{self, BY};
 use crate::ledger::ledgers::{ACCOUNTS, check_ledger};
 use crate::ledger::spreadsheet::{self, CSV, LAYOUT};
 use crate::ledger::steps::{self, STEPS};
-use crate::ledger::transfer_row::read_bodies;
+use crate::ledger::transfer_row::{Refunds, read_bodies};
 use crate::ledger::transfer_scan::{Days, Filter, STATUSES, Scan, Search, Side};
 use crate::ledger::transfer_stream::{Layout, NDJSON, answer_stream, survey, with_start};
 use crate::ledger::transfers::TRANSFERS;
@@ -101,7 +101,8 @@ fn about(id: &'static str, summary: &'static str) -> Operation {
         Spreadsheets cannot mistake a CSV cell for a formula, because ids begin with a letter or a digit, and metadata begins \
         with a brace.";
     let time = "The format is RFC 3339, or a date, which means midnight UTC.";
-    dates::describe(about_list(id, summary, description), "`from` and `to`")
+    let list = Refunds::describe(about_list(id, summary, description));
+    dates::describe(list, "`from` and `to`")
         .query(
             "sort",
             "The order: `created_at` starts with the oldest transfer, `-created_at` with the newest.",
@@ -150,7 +151,7 @@ async fn of_query(app: &Shared, call: &ClientRequest) -> Result {
 async fn of_payment(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id_if(TRANSFERS, id::names_transfer)?.into_owned();
     let mut asked = Asked::read(call, STEPS, &[], |_, _| ((), id.clone()))?;
-    asked.avoid_plain_csv();
+    asked.show_steps();
     let permit = asked.permit(app, call).await?;
     let (all, caller) = (Filter::all(Order::Ascending), call.caller.clone());
     let scan = Scan::new(app.raft.view(), all, Search::default(), caller, asked.begin);
@@ -234,7 +235,7 @@ async fn answer_list(
     let caller = call.caller.clone();
     let mut scan = Scan::new(view, filter, search, caller, asked.begin).within(days);
     if has_steps {
-        asked.avoid_plain_csv();
+        asked.show_steps();
         scan = steps::of_matches(scan, &permit).await?;
     }
     asked.answer(scan, call, permit).await
@@ -246,6 +247,7 @@ pub struct Asked<F> {
     pub media: &'static str,
     /// Set if a list in CSV has the layout for people.
     pub is_spreadsheet: bool,
+    refunds: Refunds,
     /// Conditions for the read.
     pub terms: ReadTerms,
     /// The requested page.
@@ -288,6 +290,7 @@ impl<F> Asked<F> {
         Ok(Asked {
             media,
             is_spreadsheet,
+            refunds: Refunds::preferred_by(call),
             terms,
             range,
             begin: begin.flatten(),
@@ -295,9 +298,11 @@ impl<F> Asked<F> {
         })
     }
 
-    /// Selects the spreadsheet as the layout of CSV. The plain layout cannot show holds and voids:
-    /// a program that posts the file again would move their money.
-    fn avoid_plain_csv(&mut self) {
+    /// Selects the form for the steps of payments.
+    fn show_steps(&mut self) {
+        self.refunds = Refunds::Shown;
+        // Plain CSV cannot show holds and voids: a program that posts the file again would move
+        // their money.
         self.is_spreadsheet = self.media == CSV;
     }
 
@@ -316,9 +321,9 @@ impl<F> Asked<F> {
     /// Answers with the transfers of `scan` in the requested format.
     async fn answer(&self, scan: Scan, call: &ClientRequest, permit: Permitted) -> Result {
         let layout = match self.media {
-            JSON => return answer_page(scan, &self.range, call, &permit).await,
+            JSON => return answer_page(scan, &self.range, self.refunds, call, &permit).await,
             _ if self.is_spreadsheet => Layout::of_spreadsheet(survey(scan.clone()).await?),
-            media => Layout::of_list(media),
+            media => Layout::of_list(media, self.refunds),
         };
         answer_stream(scan, layout, call.needs_length, permit).await
     }
@@ -327,6 +332,7 @@ impl<F> Asked<F> {
 async fn answer_page(
     mut scan: Scan,
     range: &Range,
+    refunds: Refunds,
     call: &ClientRequest,
     permit: &Permitted,
 ) -> Result {
@@ -335,7 +341,7 @@ async fn answer_page(
         let Some(found) = scan.next(limit)? else {
             return Ok((scan, None));
         };
-        let rows = read_bodies(scan.view(), found.rows, scan.pin())?;
+        let rows = read_bodies(scan.view(), found.rows, scan.pin(), refunds)?;
         Ok((scan, Some((rows, found.more))))
     })
     .await?;

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use quorate_client::api::schema;
 use quorate_client::api::transfers::{ArchivedIn, BalancesAfter, TransferBody};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::{Ending, Fault, refusal};
@@ -10,25 +11,70 @@ use quorate_storage::state::{TransferRow, View};
 use crate::access::{Access, Caller, Scope};
 use crate::core::{ApiError, ClientRequest, Code, Result};
 use crate::ledger::metadata::metadata_pairs;
+use crate::openapi::Operation;
+
+/// Whether a read shows the refunds of transfers. A client must ask for them, because released
+/// programs refuse a list with unknown fields when they post it again.
+#[derive(Clone, Copy, Debug)]
+pub enum Refunds {
+    Omitted,
+    Shown,
+}
+
+impl Refunds {
+    /// Reads the header `Prefer`. Older nodes ignore it, whereas they would refuse a parameter.
+    pub fn preferred_by(call: &ClientRequest) -> Refunds {
+        let values = call.headers.get_all("prefer").iter();
+        let mut preferences = values
+            .filter_map(|value| value.to_str().ok())
+            .flat_map(|text| text.split(','));
+        if preferences.any(|name| name.trim().eq_ignore_ascii_case("refunds")) {
+            Refunds::Shown
+        } else {
+            Refunds::Omitted
+        }
+    }
+
+    /// Adds the header to the description of a read.
+    pub fn describe(operation: Operation) -> Operation {
+        let about =
+            "With `refunds`, each transfer that moved money has `refunded` and `refundable`.";
+        operation.reads_header("Prefer", about, schema::text())
+    }
+
+    /// Reads the amounts for [`show_refunds`]. It may wait for the disk.
+    pub fn read(
+        self,
+        view: &View,
+        rows: &[TransferRow],
+        index: u64,
+    ) -> Result<Vec<Option<u128>>, Fault> {
+        match self {
+            Refunds::Omitted => Ok(Vec::new()),
+            Refunds::Shown => view.refunded(rows, index),
+        }
+    }
+}
 
 /// Returns transfers as reads show them at the log index `index`. It may wait for the disk.
 pub fn read_bodies(
     view: &View,
     rows: Vec<TransferRow>,
     index: u64,
+    refunds: Refunds,
 ) -> Result<Vec<TransferBody>, Fault> {
-    let refunded = view.refunded(&rows, index)?;
+    let refunded = refunds.read(view, &rows, index)?;
     let mut bodies: Vec<_> = rows.into_iter().map(transfer_body).collect();
     show_refunds(&mut bodies, &refunded);
     Ok(bodies)
 }
 
-/// Adds the result of [`View::refunded`] to the `bodies` of the same transfers.
+/// Adds the result of [`Refunds::read`] to the `bodies` of the same transfers.
 pub fn show_refunds(bodies: &mut [TransferBody], refunded: &[Option<u128>]) {
     for (body, refunded) in bodies.iter_mut().zip(refunded) {
         if let Some(refunded) = *refunded {
             body.refunded = Some(refunded);
-            body.remaining = Some(body.amount - refunded);
+            body.refundable = Some(body.amount - refunded);
         }
     }
 }
@@ -50,6 +96,7 @@ pub fn transfer_body(row: TransferRow) -> TransferBody {
         status: status.into(),
         kind: step.and_then(|step| step.step.name()).map(Cow::from),
         refunded: None,
+        refundable: None,
         remaining: left.map(|left| left.amount),
         expires_at: expires.map(|step| rfc3339(step.ends_ns)),
         of: row.step.and_then(|step| step.of),

@@ -16,7 +16,7 @@ use crate::core::{ApiError, Code, Permitted, Place, Response, Result};
 use crate::ledger::spreadsheet::{
     CSV, CSV_WITH_HEADER, MetadataColumns, SURVEYED_ROWS, TRANSFER_COLUMNS, transfer_line,
 };
-use crate::ledger::transfer_row::read_bodies;
+use crate::ledger::transfer_row::{Refunds, read_bodies};
 use crate::ledger::transfer_scan::{ROWS, Scan, step};
 
 pub const NDJSON: &str = "application/x-ndjson";
@@ -59,13 +59,16 @@ pub struct Layout {
 
 impl Layout {
     /// Returns the layout for programs in the format `media`.
-    pub fn of_list(media: &'static str) -> Layout {
+    pub fn of_list(media: &'static str, refunds: Refunds) -> Layout {
         let (beginning, lines): (_, Box<Lines>) = match media {
             CSV => (
                 record(COLUMNS),
                 Box::new(|_, rows| Ok(rows.into_iter().map(csv_line).collect())),
             ),
-            _ => (String::new(), Box::new(json_lines)),
+            _ => (
+                String::new(),
+                Box::new(move |scan, rows| json_lines(scan, rows, refunds)),
+            ),
         };
         Layout {
             media,
@@ -211,8 +214,8 @@ async fn length(mut scan: Scan, layout: &Arc<Layout>) -> Result<u64> {
     }
 }
 
-fn json_lines(scan: &Scan, rows: Vec<TransferRow>) -> Result<String, Fault> {
-    let bodies = read_bodies(scan.view(), rows, scan.pin())?;
+fn json_lines(scan: &Scan, rows: Vec<TransferRow>, refunds: Refunds) -> Result<String, Fault> {
+    let bodies = read_bodies(scan.view(), rows, scan.pin(), refunds)?;
     let line = |body| serde_json::to_string(body).expect("our own types are JSON") + "\n";
     Ok(bodies.iter().map(line).collect())
 }

@@ -24,7 +24,7 @@ use crate::ledger::draft::{Draft, resolve_amounts, show_as_made};
 use crate::ledger::references::{read_earlier, several_postings};
 use crate::ledger::refusals::refused;
 use crate::ledger::transactions::{self, link};
-use crate::ledger::transfer_row::{check_seen, show_refunds, transfer_body};
+use crate::ledger::transfer_row::{Refunds, check_seen, show_refunds, transfer_body};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -56,12 +56,12 @@ pub fn routes() -> Routes {
             "GET /v1/transfers/{id}",
             Rules::read(READ_LEDGER),
             show,
-            Operation::new(
+            Refunds::describe(Operation::new(
                 "getTransfer",
                 "transfers",
                 "Get a transfer",
                 "Returns a transfer that was posted or permanently refused.",
-            )
+            ))
             .reads()
             .path("id", "The transfer.", schema::transfer_id())
             .answers::<TransferBody>(200, "The transfer."),
@@ -177,9 +177,10 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id_if(TRANSFERS, id::names_transfer)?.into_owned();
     let permit = app.permit(call.only_read_terms()?).await?;
     let (view, wanted) = (app.raft.view(), id.clone());
+    let refunds = Refunds::preferred_by(call);
     let (refunded, row) = blocking(move || {
         let row = view.transfer(id::named_transfer(&wanted))?;
-        Ok((view.refunded(row.value.as_slice(), row.index)?, row))
+        Ok((refunds.read(&view, row.value.as_slice(), row.index)?, row))
     })
     .await?;
     let found = row

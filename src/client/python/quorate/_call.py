@@ -190,6 +190,8 @@ class Caller:
         parameters = urlencode(present(query))
         target = f"{path}?{parameters}" if parameters else path
         sent = {"accept": "application/json", **self._headers, **headers}
+        if is_read and not is_raw:
+            sent["prefer"] = "refunds"
         if isinstance(body, dict):
             body, sent["content-type"] = json.dumps(body).encode(), "application/json"
 

@@ -139,15 +139,16 @@ class Transfer:
     debit_account: str
     credit_account: str
     amount: Decimal
-    #: What a hold still reserves. In a read of a posted transfer, what can still be refunded.
+    #: What a hold still reserves.
     remaining: Decimal | None
     of: str | None
     code: int
     metadata: dict[str, str]
     created_at: str
     created: bool
-    #: The sum of the refunds. Only a read of a posted transfer has it.
+    #: The sum of the refunds, and the amount that remains. Only a read of a posted transfer has them.
     refunded: Decimal | None = field(default=None, compare=False)
+    refundable: Decimal | None = field(default=None, compare=False)
     expires_at: str | None = field(default=None, compare=False)
 
 
@@ -299,10 +300,10 @@ def to_account(row: Json) -> Account:
 
 
 def to_transfer(row: Json, scale: int, created: bool) -> Transfer:
-    remaining, refunded = (to_optional_decimal(row.get(name), scale) for name in ("remaining", "refunded"))
+    remaining, refunded, refundable = (to_optional_decimal(row.get(name), scale) for name in ("remaining", "refunded", "refundable"))
     return Transfer(
         row["id"], row.get("kind", "transfer"), row["status"], row["debit_account"], row["credit_account"], to_decimal(row["amount"], scale),
-        remaining, row.get("of"), row["code"], row["metadata"] or {}, row["created_at"], created, refunded, row.get("expires_at"),
+        remaining, row.get("of"), row["code"], row["metadata"] or {}, row["created_at"], created, refunded, refundable, row.get("expires_at"),
     )
 
 

@@ -115,7 +115,7 @@ export interface Transfer {
   debitAccount: string;
   creditAccount: string;
   amount: Amount;
-  /** What a hold still reserves. In a read of a posted transfer, what can still be refunded. */
+  /** What a hold still reserves. */
   remaining: Amount | null;
   of: string | null;
   code: number;
@@ -124,6 +124,8 @@ export interface Transfer {
   created: boolean;
   /** The sum of the refunds. Only a read of a posted transfer has it. */
   refunded?: Amount | null;
+  /** The amount that remains after `refunded`. */
+  refundable?: Amount | null;
   expiresAt?: string | null;
 }
 
@@ -265,6 +267,7 @@ export function toTransfer(row: Json, scale: number, created: boolean): Transfer
     createdAt: row.created_at,
     created,
     refunded: toOptionalDecimal(row.refunded, scale),
+    refundable: toOptionalDecimal(row.refundable, scale),
     expiresAt: row.expires_at ?? null,
   };
 }

@@ -46,6 +46,7 @@ export const token = {
  */
 export async function ask(url, method, path, { headers = {}, body, patience = PATIENCE_MS, mayMiss = false } = {}) {
   const sent = { ...headers };
+  if (method === 'GET' && /\/(transfers|transactions)\b/.test(path)) sent.Prefer = 'refunds';
   if (token.get()) sent.Authorization = `Bearer ${token.get()}`;
   const began = performance.now();
   let response, bytes;

@@ -82,13 +82,13 @@ export const Route = ({ row }) => html`<span class="route">
   ${accountLink(row.ledger, row.debit_account)} → ${accountLink(row.ledger, row.credit_account)}</span>`;
 
 /** Returns the state of a transfer in words, and its color. */
-function stateOf({ status, kind, amount, refunded, remaining }) {
+function stateOf({ status, kind, amount, refunded, refundable, remaining }) {
   if (status === 'refused') return ['Refused', 'bad'];
   if (status === 'held') return [remaining === amount ? 'Held' : 'Partly captured', 'warn'];
   if (status === 'captured') return ['Captured', ''];
   if (status === 'expired') return ['Expired', ''];
   if (status === 'voided' || kind === 'void') return ['Voided', ''];
-  if (remaining === '0') return ['Refunded', ''];
+  if (refundable === '0') return ['Refunded', ''];
   if (Number(refunded) > 0) return ['Partly refunded', 'info'];
   return kind === 'refund' ? ['Refund', ''] : ['Posted', 'good'];
 }

@@ -105,7 +105,7 @@ export function Settle({ row, main, done }) {
 
 function RefundFields({ row, transaction }) {
   const [isWhole, setWhole] = useState(false);
-  const left = withAsset(row.remaining ?? row.amount, row.ledger);
+  const left = withAsset(row.refundable ?? row.amount, row.ledger);
   return html`<p>Up to ${left} can go back from ${row.credit_account} to ${row.debit_account}.</p>
     <div class="wide">
       <${Amount} ledger=${row.ledger} placeholder="all that is left" disabled=${isWhole} /></div>
@@ -116,7 +116,7 @@ function RefundFields({ row, transaction }) {
 /** `transaction` is the id of the transaction of `row`, if it has other postings too. */
 export function Refund({ row, transaction, main, done }) {
   const transfer = useTransfer(done);
-  if (row.status !== 'posted' || row.kind === 'void' || row.remaining === '0') return null;
+  if (row.status !== 'posted' || row.kind === 'void' || row.refundable === '0') return null;
   const send = (values) => transfer({
     kind: 'refund',
     of: values.whole ? transaction : postingId(row),

@@ -54,7 +54,8 @@ function Facts({ row }) {
   const facts = [
     ['Amount', amount(row.amount)],
     ['Refunded', amount(row.refunded)],
-    [row.kind === 'hold' ? 'Still held' : 'Remaining', amount(row.remaining)],
+    ['Remaining', amount(row.refundable)],
+    ['Still held', amount(row.remaining)],
     ['Refusal', row.refusal],
     ['From', accountLink(row.ledger, row.debit_account)],
     ['To', accountLink(row.ledger, row.credit_account)],
