@@ -78,6 +78,7 @@ async fn resolve<'a>(
         ApiError::invalid(Place::Pointer(format!("{pointer}/{field}")), detail)
     };
     let mut list = Expanded::default();
+    let is_batch = drafts.iter().filter(|draft| !draft.linked).count() > 1;
     let mut referred = BTreeSet::new();
     for (place, mut draft) in drafts.into_iter().enumerate() {
         let is_shared = draft.step.of().is_some_and(|of| !referred.insert(of));
@@ -101,6 +102,12 @@ async fn resolve<'a>(
         call.check_access(Scope::Ledger, Access::Write, &fee.account)?;
         if needs_rest && is_shared {
             let why = "after another step for its hold, a capture with a fee needs an amount";
+            return Err(wrong(pointer(place), field, why.to_owned()));
+        }
+        // If this capture is refused and the hold changes, a retry gives another command. Its
+        // idempotency key would then hide the results of the other transactions.
+        if needs_rest && is_batch {
+            let why = "in a batch, a capture with a fee needs an amount";
             return Err(wrong(pointer(place), field, why.to_owned()));
         }
         if needs_rest {
