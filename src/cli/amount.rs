@@ -45,6 +45,15 @@ impl Number {
     pub fn to_amount(&self) -> Result<quorate_client::Amount> {
         Ok(match self {
             Number::Whole(minor) => quorate_client::Amount::minor_units(*minor),
+            // The node drops trailing zeros, and so would accept a point that separates thousands.
+            Number::Decimal(text)
+                if decimal::places(text) == 3 && text.ends_with('0') && !text.starts_with('0') =>
+            {
+                let (small, large) = (&text[..text.len() - 1], text.replace('.', ""));
+                return Err(Failure::usage(format!(
+                    "{text} is ambiguous: write {small} or {large}.0"
+                )));
+            }
             Number::Decimal(text) => text.parse()?,
         })
     }
@@ -76,6 +85,13 @@ impl Number {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_point_that_may_separate_thousands_does_not_reach_the_node() {
+        let is_sent = |text: &str| Number::Decimal(text.to_owned()).to_amount().is_ok();
+        assert!(!is_sent("5.000") && !is_sent("12.500"));
+        assert!(is_sent("5.00") && is_sent("0.250") && is_sent("5.125"));
+    }
 
     #[test]
     fn an_amount_is_a_decimal_number_or_a_whole_number_of_minor_units() {

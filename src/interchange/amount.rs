@@ -82,6 +82,11 @@ impl Amount {
         *places > 0 && text.rfind('.') > text.rfind(',')
     }
 
+    /// Returns true for an amount such as `1250.0`, which is how programs print a whole float.
+    pub(super) fn is_whole_float(&self) -> bool {
+        matches!(self, Amount::Major(decimal) if decimal.text.ends_with(".0"))
+    }
+
     /// Returns the number of decimal places without trailing zeros.
     #[doc(hidden)]
     pub fn needed_places(&self) -> u8 {

@@ -48,7 +48,7 @@ pub fn read(bytes: &[u8], options: &Options<'_>) -> Result<Vec<Transfer>, Unread
 ///
 /// # Errors
 /// As for [`read`], and if only some amounts have a point. Spreadsheets save 12.00 as `12`, which
-/// must not become 12 minor units.
+/// must not become 12 minor units. Also if all end in `.0`, because they may be minor units.
 pub fn read_with_decimals(
     bytes: &[u8],
     options: &Options<'_>,
@@ -71,6 +71,16 @@ pub fn read_with_decimals(
     };
     match (first(true), first(false)) {
         (None, _) => Err(refusal),
+        (Some(row), None) if transfers.iter().all(|row| row.amount.is_whole_float()) => {
+            Err(Unreadable::from(Problem {
+                line: row.line,
+                detail: format!(
+                    "every amount ends in .0, so the unit is unclear: write \"{}0\", or minor units without a point",
+                    row.amount
+                ),
+                remedy: Some(Remedy::MajorUnits),
+            }))
+        }
         (Some(_), None) => Ok(transfers),
         (Some(with), Some(without)) => Err(Unreadable::from(Problem {
             line: with.line,

@@ -409,7 +409,13 @@ fn decimal_points_need_no_option_if_every_amount_has_one() {
     };
     assert_eq!(amounts("12.5", "1,000.00"), Some(vec![1250, 100_000]));
     assert_eq!(amounts("1250", "12"), Some(vec![1250, 12]));
-    for (first, second) in [("12.50", "12"), ("12,50", "1,00"), ("12.50", "1.000")] {
+    assert_eq!(amounts("12.0", "0.5"), Some(vec![1200, 50]));
+    for (first, second) in [
+        ("1250.0", "12.0"),
+        ("12.50", "12"),
+        ("12,50", "1,00"),
+        ("12.50", "1.000"),
+    ] {
         assert_eq!(amounts(first, second), None, "{first} {second}");
     }
 }
