@@ -80,7 +80,7 @@ fn differences(problem: &Problem, sent: &Value, existing: &Value, unit: Option<&
         .unwrap_or_default()
         .fields;
     let differing = names.iter().filter(|name| !existing[name].is_null());
-    let pairs = differing.map(|name| {
+    let pairs = differing.filter_map(|name| {
         let is_amount = fields::names(fields::AMOUNT).any(|amount| amount == name);
         let [is, not] = [existing, sent].map(|object| match &object[name] {
             Value::String(text) => match (unit, text.parse()) {
@@ -90,7 +90,11 @@ fn differences(problem: &Problem, sent: &Value, existing: &Value, unit: Option<&
             Value::Null => "empty".to_owned(),
             other => other.to_string(),
         });
-        format!("{name} is {is}, not {not}")
+        // A transfer of all that was available differs from a fixed amount of the same size.
+        if is == not {
+            return None;
+        }
+        Some(format!("{name} is {is}, not {not}"))
     });
     pairs.collect::<Vec<_>>().join("; ")
 }
@@ -114,6 +118,7 @@ mod tests {
             differences(&both, &sent, &existing, None),
             "amount is 2500, not 5; code is 7, not 0"
         );
+        assert_eq!(differences(&both, &sent, &sent, None), "");
         // The existing object could not be read.
         assert_eq!(differences(&both, &sent, &Value::Null, None), "");
     }
