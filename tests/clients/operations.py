@@ -104,6 +104,7 @@ class Operations:
         self.assertEqual(fields([self.q.get_transfer(capture)], "refunded", "refundable", "remaining"), [("10.00", "20.00", None)])
         self.assertEqual(self.q.change_transfer(refund, metadata=order)["metadata"], order)
         self.assertEqual(ids(self.q.transfers(metadata=order, steps=False)), [refund])
+        self.assertEqual(ids(self.q.transfers(self.wallet, metadata=order, side="credit")), [refund])
 
     def test_a_fee_above_zero_is_a_second_posting(self):
         account = self.q.create_account(f"{self.name}:fees", self.name)["id"]
@@ -122,6 +123,8 @@ class Operations:
         with self.fails("Refused", "decimal places"):
             self.q.transfer_batch([new("NewTransfer", id=self.tid, posting=self.posting("1.005"))])
         self.assertEqual(self.balance(), "38.45")
+        [swept] = self.q.transfer_batch([new("NewTransfer", id=self.tid, posting=self.posting(new("Available")))])
+        self.assertEqual(int(swept["minor_units"]), 3845)
 
     def test_pages_of_transfers_continue_at_their_cursor(self):
         self.pay(self.q)

@@ -13,7 +13,7 @@ from ._lock import Lock, locked
 from ._records import (
     Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, Listing, NewTransaction, NewTransfer, Page, Posting, Response,
     StatementLine, Sums, Transaction, Transfer, TrialBalance,
-    scale_of, to_account, to_bytes, to_change, to_entry, to_lease, to_ledger, to_page, to_sums, to_transfer, to_trial_balance,
+    scale_of, to_account, to_batch_result, to_bytes, to_change, to_entry, to_lease, to_ledger, to_page, to_sums, to_transfer, to_trial_balance,
 )
 from ._times import Duration, Time, to_duration, to_time
 
@@ -380,7 +380,7 @@ class AsyncClient:
     async def _batch(self, path: str, body: Json, idempotency_key: str | None) -> list[BatchResult]:
         # Not every refusal of a row is remembered. Without the key, a delayed attempt could still post such a row.
         data = (await self._caller.call("POST", path, body=body, headers=keyed(idempotency_key))).data
-        return [BatchResult(row["id"], row["result"], row.get("code"), row.get("detail"), row.get("posting")) for row in data["results"]]
+        return [to_batch_result(row) for row in data["results"]]
 
 
 def condition(tag: str | None) -> dict[str, str]:

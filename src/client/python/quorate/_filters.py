@@ -39,7 +39,8 @@ class AccountFilter(Moment, total=False):
 class TransferFilter(Period, total=False):
     """The conditions that each listed transfer meets. `status="held"` lists the open holds of an account.
 
-    A search by `metadata` also finds holds and all steps of each match, unless `steps` is false.
+    A search by `metadata` also finds holds and all steps of each match, unless `steps` is false or there is a filter that steps
+    would not meet: status, side, code or period.
     """
 
     ledger: str | None
@@ -82,7 +83,8 @@ def transfer_list(account: str | None, options: TransferFilter) -> tuple[str, Js
     query = to_query(options, TransferFilter)
     if query.pop("newest_first", False):
         query["sort"] = "-created_at"
-    if query.pop("steps", bool(options.get("metadata")) and "status" not in query):
+    is_narrowed = bool(query.keys() & {"status", "side", "code", "from", "to"})
+    if query.pop("steps", bool(options.get("metadata")) and not is_narrowed):
         query["steps"] = "true"
     if account is None or "ledger" in query or "steps" in query:
         return "/v1/transfers", {**query, "account": account}

@@ -59,6 +59,8 @@ class BatchResult:
     code: str | None
     detail: str | None
     posting: int | None
+    #: The amount that moved if the row asked for all that is available.
+    minor_units: int | None
 
 
 @dataclass(frozen=True)
@@ -297,6 +299,11 @@ def to_account(row: Json) -> Account:
         row["id"], row["ledger"], row["balance"]["asset"], Decimal(row["balance"]["display"]),
         closed=row["closed"], code=row["code"], metadata=row["metadata"], final=row.get("final"), **amounts,
     )
+
+
+def to_batch_result(row: Json) -> BatchResult:
+    moved = int(row["amount"]) if "amount" in row else None
+    return BatchResult(row["id"], row["result"], row.get("code"), row.get("detail"), row.get("posting"), moved)
 
 
 def to_transfer(row: Json, scale: int, created: bool) -> Transfer:

@@ -458,6 +458,8 @@ export class Client {
   async #batch(path: string, body: Json, key: Keyed): Promise<BatchResult[]> {
     // Not every refusal of a row is remembered. Without the key, a delayed attempt could still post such a row.
     const { results } = await this.#caller.call("POST", path, { body, headers: keyHeader(key) });
-    return results.map(({ id, result, code = null, detail = null, posting = null }: Json) => ({ id, result, code, detail, posting }));
+    return results.map(({ id, result, code = null, detail = null, posting = null, amount = null }: Json) => (
+      { id, result, code, detail, posting, minorUnits: amount }
+    ));
   }
 }

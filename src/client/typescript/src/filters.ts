@@ -32,7 +32,7 @@ export interface AccountFilter extends Moment {
 export interface TransferFilter extends Period {
   account?: string;
   ledger?: string;
-  /** A search also finds holds and all steps of each match, unless `steps` is false. */
+  /** A search also finds holds and all steps of each match, unless `steps` is false or status, side, code or period is set. */
   metadata?: Metadata;
   steps?: boolean;
   /** `held` lists the open holds of an account. */
@@ -68,7 +68,8 @@ export function transferList(filter: TransferFilter): { path: string; query: Que
   const { account, ledger, metadata = {}, steps, status, side, code, by, newestFirst, ...period } = filter;
   const query: Query = { status, side, code, by, ...metadataQuery(metadata), ...periodQuery(period) };
   if (newestFirst) query.sort = "-created_at";
-  if (steps ?? (Object.keys(metadata).length > 0 && status === undefined)) query.steps = true;
+  const isNarrowed = [status, side, code, query.from, query.to].some((value) => value !== undefined);
+  if (steps ?? (Object.keys(metadata).length > 0 && !isNarrowed)) query.steps = true;
   if (account === undefined || ledger !== undefined || query.steps) return { path: "/v1/transfers", query: { ...query, account, ledger } };
   return { path: `/v1/accounts/${segment(account)}/transfers`, query };
 }

@@ -48,6 +48,8 @@ export interface BatchResult {
   code: string | null;
   detail: string | null;
   posting: number | null;
+  /** The amount that moved if the row asked for all that is available. */
+  minorUnits: string | null;
 }
 
 interface PostedSums {
