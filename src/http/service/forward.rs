@@ -51,7 +51,7 @@ const EFFECTIVE_HEADERS: [HeaderName; 6] = [
 
 /// Parameters that a leader of an older release refuses, although this node has accepted them. A point at the end stands for any name
 /// after it.
-const NEW_PARAMETERS: [&str; 9] = [
+const NEW_PARAMETERS: [&str; 12] = [
     "ttl",
     "lease",
     "ack",
@@ -61,6 +61,9 @@ const NEW_PARAMETERS: [&str; 9] = [
     "status",
     "ledger",
     "metadata.",
+    "steps",
+    "by",
+    "layout",
 ];
 
 impl ClientService {
