@@ -4,14 +4,15 @@
 #
 #   scripts/bench.sh [options]
 #
-#   --against LIST    also measure etcd, zookeeper, postgres (comma-separated; Debian packages, installed if missing), or `bare`, a
-#                     server that answers every read with the same 256 bytes over HTTP
+#   --against LIST    also measure etcd, zookeeper, postgres (comma-separated; Debian packages, installed if missing); `bare`, a
+#                     server that answers every read with the same 256 bytes over HTTP; or `disk`, a write and an fdatasync for kv-put-one
 #   --grpc            measure Quorate on its port for clients of etcd, against etcd: kv-put and kv-get-leader, with 10,000 values of
 #                     256 bytes and with 2,000 of 8 KiB. Fails unless each rate is at least 1.5 times that of etcd
 #   --earlier BINARY  also measure another version of Quorate
 #   --cost-max RATIO  fail if a request costs more processor time than with the earlier version, by more than this ratio
 #   --window AGE      keep the journal only for this time, such as 5s, and cut it as often; not in the earlier version
-#   --workloads LIST  of kv-put, kv-get-leader, kv-get-lease, kv-get-follower, transfer, transfer-batch (default: all)
+#   --workloads LIST  of kv-put, kv-put-one (from one client), kv-get-leader, kv-get-lease, kv-get-follower, transfer, transfer-batch
+#                     (default: all)
 #   --clients N       number of concurrent clients with one request each (default 64; a sixteenth of them for batches)
 #   --seconds N       duration of each run, after a warm-up of one second (default 5)
 #   --rounds N        number of times that everything is measured (default 5)
@@ -84,13 +85,13 @@ if [[ -n $GRPC ]]; then
   AGAINST=etcd WORKLOADS=kv-put,kv-get-leader
   DATA_SETS+=(2000:8192)
 fi
-IFS=, read -r -a workloads <<<"${WORKLOADS:-kv-put,kv-get-leader,kv-get-lease,kv-get-follower,transfer,transfer-batch}"
+IFS=, read -r -a workloads <<<"${WORKLOADS:-kv-put,kv-put-one,kv-get-leader,kv-get-lease,kv-get-follower,transfer,transfer-batch}"
 IFS=, read -r -a peers <<<"$AGAINST"
 for workload in "${workloads[@]}"; do
-  [[ $workload =~ ^(kv-put|kv-get-(leader|lease|follower)|transfer|transfer-batch)$ ]] || die "no workload is called $workload"
+  [[ $workload =~ ^(kv-put|kv-put-one|kv-get-(leader|lease|follower)|transfer|transfer-batch)$ ]] || die "no workload is called $workload"
 done
 for peer in "${peers[@]}"; do
-  [[ $peer =~ ^(bare|etcd|zookeeper|postgres)$ ]] || die "no system is called $peer"
+  [[ $peer =~ ^(bare|disk|etcd|zookeeper|postgres)$ ]] || die "no system is called $peer"
 done
 
 if [[ -n $EARLIER ]]; then
@@ -197,6 +198,13 @@ leader_bare() {
 }
 fill_bare() { :; }
 
+# --- The disk alone. It has no process, and its endpoint is a file.
+
+install_disk() { VERSIONS[disk]="fdatasync"; }
+start_disk() { PIDS[disk]=''; }
+leader_disk() { printf '%s' "$DIR/synced"; }
+fill_disk() { :; }
+
 # --- Measuring.
 
 ticks_of() {
@@ -222,20 +230,25 @@ machine_ticks() { awk '/^cpu /{print $2 + $3 + $4 + $7 + $8, $9}' /proc/stat; }
 # applies WORKLOAD SYSTEM: whether the system supports the workload.
 applies() {
   case $2:$1 in
-    bare:kv-put) return 1 ;;
-    quorate:* | earlier:* | *:kv-put | *:kv-get-leader | *:kv-get-follower | postgres:transfer*) return 0 ;;
+    disk:kv-put-one) return 0 ;;
+    disk:* | bare:kv-put*) return 1 ;;
+    quorate:* | earlier:* | *:kv-put* | *:kv-get-leader | *:kv-get-follower | postgres:transfer*) return 0 ;;
     *) return 1 ;;
   esac
 }
 
 clients_of() {
-  if [[ $1 == transfer-batch ]]; then printf '%s' "$((CLIENTS / 16 > 0 ? CLIENTS / 16 : 1))"; else printf '%s' "$CLIENTS"; fi
+  case $1 in
+    kv-put-one) printf 1 ;;
+    *-batch) printf '%s' "$((CLIENTS / 16 > 0 ? CLIENTS / 16 : 1))" ;;
+    *) printf '%s' "$CLIENTS" ;;
+  esac
 }
 
 # load WORKLOAD SYSTEM ENDPOINTS: runs a workload and prints its report as JSON. The first endpoint is that of the leader.
 load() {
   local flags=(--clients "$(clients_of "$1")" --seconds "$SECONDS_EACH" --warmup-seconds 1 --value-bytes "$VALUE_BYTES")
-  local to=$TO kind=$1
+  local to=$TO kind=${1%-one}
   [[ $1 != kv-get-follower ]] || to=all
   flags+=(--keys "$KEYS" --accounts "$ACCOUNTS")
   if [[ $2 == quorate || $2 == earlier ]]; then
@@ -247,7 +260,7 @@ load() {
   else
     local endpoints=$3
     [[ $to == all && ! ($2 == postgres && $1 != kv-get-follower) ]] || endpoints=${3%%,*}
-    "$PEERS" load "$2" "$1" --endpoints "$endpoints" "${flags[@]}" --connections "$ETCD_CONNECTIONS"
+    "$PEERS" load "$2" "$kind" --endpoints "$endpoints" "${flags[@]}" --connections "$ETCD_CONNECTIONS"
   fi
 }
 

@@ -62,6 +62,16 @@ struct Plan {
 }
 
 impl Plan {
+    fn new(options: &Options) -> Plan {
+        let from = Instant::now() + Duration::from_secs(options.warmup_seconds);
+        Plan {
+            options: options.clone(),
+            from,
+            until: from + Duration::from_secs(options.seconds),
+            next: AtomicU64::new(0),
+        }
+    }
+
     /// The number of the next request, if there is to be one.
     fn next(&self) -> Option<u64> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
@@ -88,13 +98,7 @@ where
     P: Protocol + 'static,
     F: Fn(&Options, &str, usize) -> P,
 {
-    let from = Instant::now() + Duration::from_secs(options.warmup_seconds);
-    let plan = Arc::new(Plan {
-        options: options.clone(),
-        from,
-        until: from + Duration::from_secs(options.seconds),
-        next: AtomicU64::new(0),
-    });
+    let plan = Arc::new(Plan::new(options));
     let local = tokio::task::LocalSet::new();
     let connections: Vec<_> = (0..options.connections)
         .map(|number| {
@@ -123,6 +127,23 @@ where
         return Err(io::Error::other(format!("filling: {:?}", all.errors)));
     }
     Ok(report(options, all))
+}
+
+/// Runs the load of one client that calls `request` with the number of each request.
+///
+/// # Errors
+/// If a request fails.
+pub(crate) fn run_blocking(
+    options: &Options,
+    request: impl Fn(u64) -> io::Result<()>,
+) -> io::Result<Value> {
+    let (plan, mut tally) = (Plan::new(options), Tally::default());
+    while let Some(number) = plan.next() {
+        let begun = Instant::now();
+        request(number)?;
+        tally.count(&plan, begun, Instant::now(), None);
+    }
+    Ok(report(options, tally))
 }
 
 async fn connection<P: Protocol>(

@@ -6,6 +6,7 @@
 
 mod bare;
 mod cpu;
+mod disk;
 mod drive;
 mod etcd;
 mod options;
@@ -22,6 +23,7 @@ const USAGE: &str = "usage:
   peers serve PORT
   peers load bare|etcd|zookeeper|postgres WORKLOAD --endpoints HOST:PORT,... [--clients N] [--connections N] [--seconds N]
     [--warmup-seconds N] [--keys N] [--accounts N] [--value-bytes N] [--batch N]
+  peers load disk kv-put --endpoints NEW-FILE --clients 1 [--seconds N] [--warmup-seconds N] [--value-bytes N]
   peers fill etcd|zookeeper|postgres --endpoints HOST:PORT,... [--keys N] [--value-bytes N]
   peers cpu SECONDS PID... <REPORT
   peers table FILE [--json [CONDITIONS]]
@@ -52,6 +54,7 @@ fn run(args: &[String]) -> io::Result<String> {
             let report = runtime.block_on(async {
                 match options.system {
                     System::Bare => drive::run(&options, bare::Bare::new).await,
+                    System::Disk => disk::run(&options),
                     System::Etcd => drive::run(&options, etcd::Etcd::new).await,
                     System::Zookeeper => drive::run(&options, zookeeper::Zookeeper::new).await,
                     System::Postgres => drive::run(&options, postgres::Postgres::new).await,

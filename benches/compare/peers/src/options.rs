@@ -7,6 +7,8 @@ use std::io;
 pub(crate) enum System {
     /// A server that only answers, over HTTP.
     Bare,
+    /// A file that is written and synced.
+    Disk,
     /// Over gRPC.
     Etcd,
     /// Over its own protocol.
@@ -67,12 +69,13 @@ impl Options {
         let verb = args.next().unwrap_or_default();
         let system = match args.next().unwrap_or_default() {
             "bare" => System::Bare,
+            "disk" => System::Disk,
             "etcd" => System::Etcd,
             "zookeeper" => System::Zookeeper,
             "postgres" => System::Postgres,
             other => {
                 return Err(bad(format!(
-                    "{other:?} is none of bare, etcd, zookeeper, postgres"
+                    "{other:?} is none of bare, disk, etcd, zookeeper, postgres"
                 )));
             }
         };
@@ -114,7 +117,7 @@ impl Options {
         }
         options.connections = match system {
             System::Etcd => options.connections.clamp(1, options.clients),
-            System::Bare | System::Zookeeper | System::Postgres => options.clients,
+            System::Bare | System::Disk | System::Zookeeper | System::Postgres => options.clients,
         };
         Ok(options)
     }

@@ -186,6 +186,7 @@ fn row(runs: &[Run], workload: &str, system: &str) -> Value {
             "rate": median(rate_ratios.clone()),
             "rate_min": rate_ratios.iter().copied().fold(f64::INFINITY, f64::min),
             "rate_max": rate_ratios.iter().copied().fold(0.0, f64::max),
+            "p50": median(ratios("/latency_us/p50")),
             "p99": median(p99_ratios),
             "cpu": median(cpu_ratios),
         })),
@@ -194,8 +195,8 @@ fn row(runs: &[Run], workload: &str, system: &str) -> Value {
 
 fn table(rows: &[Value]) -> String {
     let mut text = String::from(
-        "| workload | system | clients | a second, median (min-max) | p50 | p99 | CPU of the nodes | errors | other load, cores | Quorate's rate | Quorate's p99 | Quorate's CPU |\n\
-         |---|---|---|---|---|---|---|---|---|---|---|---|\n",
+        "| workload | system | clients | a second, median (min-max) | p50 | p99 | CPU of the nodes | errors | other load, cores | Quorate's rate | Quorate's p50 | Quorate's p99 | Quorate's CPU |\n\
+         |---|---|---|---|---|---|---|---|---|---|---|---|---|\n",
     );
     for row in rows {
         let number = |name: &str| row[name].as_f64().unwrap_or(0.0);
@@ -209,11 +210,11 @@ fn table(rows: &[Value]) -> String {
                 max.unwrap_or_default()
             )
         });
-        let p99 = times("p99").map_or_else(String::new, |p99| format!("{p99} x"));
-        let cpu = times("cpu").map_or_else(String::new, |cpu| format!("{cpu} x"));
+        let [p50, p99, cpu] = ["p50", "p99", "cpu"]
+            .map(|name| times(name).map_or_else(String::new, |ratio| format!("{ratio} x")));
         let _ = writeln!(
             text,
-            "| {} | {} | {} | {:.0} ({:.0}-{:.0}) | {:.2} ms | {:.2} ms | {:.1} us | {} | {:.2} | {rate} | {p99} | {cpu} |",
+            "| {} | {} | {} | {:.0} ({:.0}-{:.0}) | {:.2} ms | {:.2} ms | {:.1} us | {} | {:.2} | {rate} | {p50} | {p99} | {cpu} |",
             row["workload"].as_str().unwrap_or_default(),
             row["system"].as_str().unwrap_or_default(),
             row["clients"],
