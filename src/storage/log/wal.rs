@@ -40,6 +40,8 @@ pub struct Wal<D: Disk> {
     pub mark_sequence: u64,
     /// State of the spare file that will become the next segment.
     pub next: Next,
+    /// Moving average of the size of a group, in bytes.
+    group_bytes: usize,
     /// Numbers of the segments that are no longer needed. The segments must be removed in this order.
     pub unneeded: Vec<u32>,
     /// Segments that were created since the last call of [`Wal::write_group`] returned.
@@ -124,6 +126,7 @@ impl<D: Disk> Wal<D> {
         Some(Chores {
             disk: self.disk.clone(),
             prepare,
+            fill: Fill::for_groups_of(self.group_bytes),
             previous: previous.map(|segment| segment.file.clone()),
             remove: std::mem::take(&mut self.unneeded),
         })
@@ -211,6 +214,7 @@ impl<D: Disk> Wal<D> {
         crash::at("log:synced");
         self.chain = chain;
         self.end.offset += padded(bytes) as u64;
+        self.group_bytes = (self.group_bytes * 15 + bytes) / 16;
         for op in ops {
             self.shape.apply(op);
         }
@@ -338,13 +342,35 @@ fn interleave<'a>(head: &'a [u8], ops: &'a [Op], bodies: &[(usize, usize)]) -> V
 /// Number of steps to create a spare file.
 const STEPS: u64 = 64;
 
+/// How the blocks of a spare file are prepared. Reads return zeros in both cases.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fill {
+    /// Zeros are written, so that later syncs need not write metadata.
+    Written,
+    /// The space is only reserved.
+    Reserved,
+}
+
+impl Fill {
+    /// Written zeros save a fixed time for each group, but double the bytes that go to the disk.
+    /// They pay only for small groups.
+    fn for_groups_of(bytes: usize) -> Fill {
+        const LARGE_GROUP_BYTES: usize = 64 << 10;
+        if bytes < LARGE_GROUP_BYTES {
+            Fill::Written
+        } else {
+            Fill::Reserved
+        }
+    }
+}
+
 /// A file of zeros that will become a segment.
 pub struct Spare {
     pub file: Arc<dyn File>,
     /// Length of the file, in bytes.
     pub length: u64,
     pub name: &'static str,
-    /// Number of bytes at the beginning of the file that are already written and synced.
+    /// Number of bytes at the beginning of the file that are prepared.
     ready: u64,
 }
 
@@ -367,22 +393,24 @@ impl Spare {
         })
     }
 
-    /// Writes all zeros that are not written yet.
+    /// Prepares the rest of the file.
     pub fn complete(&mut self) -> io::Result<()> {
-        self.prepare(self.length)
+        self.prepare(self.length, Fill::Written)
     }
 
-    /// Returns the number of bytes that are written and synced.
+    /// Returns the number of bytes that are prepared.
     #[cfg(test)]
     pub fn ready(&self) -> u64 {
         self.ready
     }
 
-    fn prepare(&mut self, upto: u64) -> io::Result<()> {
+    fn prepare(&mut self, upto: u64, fill: Fill) -> io::Result<()> {
         if upto <= self.ready {
             return Ok(());
         }
-        self.file.zero(self.ready, upto)?;
+        if fill == Fill::Written {
+            self.file.zero(self.ready, upto)?;
+        }
         if upto == self.length {
             self.file.sync()?;
         }
@@ -453,12 +481,12 @@ pub struct Prepare {
 }
 
 impl Prepare {
-    pub fn run<D: Disk>(self, disk: &D) -> io::Result<Spare> {
+    pub fn run<D: Disk>(self, disk: &D, fill: Fill) -> io::Result<Spare> {
         let mut spare = match self.begun {
             Some(spare) => spare,
             None => Spare::begin(disk, SPARE, self.length)?,
         };
-        spare.prepare(self.upto.min(spare.length))?;
+        spare.prepare(self.upto.min(spare.length), fill)?;
         Ok(spare)
     }
 }
@@ -468,6 +496,7 @@ pub struct Chores<D: Disk> {
     pub disk: D,
     /// The next step in the preparation of the spare file, if it is due.
     pub prepare: Option<Prepare>,
+    fill: Fill,
     /// The segment before the active one.
     previous: Option<Arc<dyn File>>,
     /// Numbers of the segments to remove, in this order.
@@ -497,7 +526,7 @@ impl<D: Disk> Chores<D> {
         if let Some(previous) = self.previous {
             previous.evict(prepare.upto);
         }
-        match prepare.run(&self.disk) {
+        match prepare.run(&self.disk, self.fill) {
             Ok(spare) => Ok(Some(Next::Here(spare))),
             Err(error) => {
                 tracing::warn!(%error, "cannot prepare the log's next segment");
@@ -636,6 +665,7 @@ fn recover<D: Disk>(
         shape: scan.shape,
         mark_sequence: scan.mark.sequence,
         next: Next::Missing,
+        group_bytes: 0,
         unneeded: Vec::new(),
         made: Vec::new(),
         failed: false,

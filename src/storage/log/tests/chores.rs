@@ -4,7 +4,7 @@ use std::io;
 
 use super::*;
 use crate::log::scan::SPARE;
-use crate::log::wal::Next;
+use crate::log::wal::{Fill, Next};
 
 /// 64 steps of one block.
 const LONG: u64 = 64 * 4096;
@@ -37,7 +37,7 @@ fn the_next_segment_grows_from_the_first_to_the_third_quarter_of_this_one() {
             next.due(offset, LONG, LONG).is_none(),
             "it is being worked at"
         );
-        let spare = prepare.run(&disk).unwrap();
+        let spare = prepare.run(&disk, Fill::Written).unwrap();
         assert!(
             spare.ready() > done.last().map_or(0, |(_, ready)| *ready),
             "work that is none is not handed out"
@@ -50,6 +50,34 @@ fn the_next_segment_grows_from_the_first_to_the_third_quarter_of_this_one() {
     assert!(done.len() >= 32, "in small steps: {done:?}");
     let largest = done.windows(2).map(|two| two[1].1 - two[0].1).max();
     assert_eq!(largest, Some(2 * 4096));
+}
+
+#[test]
+fn large_groups_get_a_segment_without_written_zeros_and_survive_a_power_cut() {
+    let operations_of_chores = |bytes: usize| {
+        let disk = ModelDisk::new();
+        let options = LogOptions {
+            segment_bytes: 16 * bytes as u64,
+            ..small()
+        };
+        let (mut wal, _) = Wal::open(disk.clone(), UUID, options).unwrap();
+        let mut operations = 0;
+        for index in 0..17 {
+            wal.write_group(&[append(1, index, bytes - 1000)]).unwrap();
+            let before = disk.operations();
+            chores(&mut wal);
+            operations += disk.operations() - before;
+        }
+        let (_, _, (_, entries)) = open(&disk.after_power_cut(&[], &[])).unwrap();
+        assert_eq!((wal.segments.len(), entries.len()), (2, 17));
+        operations
+    };
+    assert_eq!(
+        operations_of_chores(512 << 10),
+        3,
+        "create, reserve and sync"
+    );
+    assert!(operations_of_chores(16 << 10) > 8);
 }
 
 #[test]
