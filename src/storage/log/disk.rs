@@ -20,9 +20,12 @@ use crate::directory::found;
 /// Maximum number of buffers that one system call can write (`IOV_MAX` on Linux).
 const SLICES_MAX: usize = 1024;
 
-/// Number of zeros in one write to a new file. The file is synced after each of these writes, so a sync of the log at the same
-/// time waits for at most one of them.
-const ZEROS_BYTES: usize = 1 << 20;
+/// Number of zeros in one write to a new file. Linux sizes the units of its page cache by the
+/// write that creates them, and each later write and sync walks all blocks of its unit.
+const ZEROS_BYTES: usize = 64 << 10;
+/// Number of these writes between two syncs. A sync of the log at the same time waits for at most
+/// this many.
+const ZERO_WRITES_PER_SYNC: usize = 16;
 
 /// A directory on a disk. All names are file names in this directory, without a path.
 pub trait Disk: Clone + Send + Sync + 'static {
@@ -159,14 +162,15 @@ impl File for RealFile {
     /// Writes actual zeros, although the space is already reserved. When data is written to a reserved block for the first time,
     /// the next sync must also record in the metadata that the block now contains data. Such a sync takes 50% longer (measured on
     /// ext4: 132 us instead of 88 us).
-    fn zero(&self, mut from: u64, to: u64) -> io::Result<()> {
+    fn zero(&self, from: u64, to: u64) -> io::Result<()> {
         let zeros = vec![0; ZEROS_BYTES];
-        while from < to {
-            let left = usize::try_from(to - from).unwrap_or(usize::MAX);
-            let piece = &zeros[..left.min(ZEROS_BYTES)];
-            self.0.write_all_at(piece, from)?;
+        for start in (from..to).step_by(ZEROS_BYTES * ZERO_WRITES_PER_SYNC) {
+            for offset in (start..to).step_by(ZEROS_BYTES).take(ZERO_WRITES_PER_SYNC) {
+                let left = usize::try_from(to - offset).unwrap_or(usize::MAX);
+                self.0
+                    .write_all_at(&zeros[..left.min(ZEROS_BYTES)], offset)?;
+            }
             self.0.sync_data()?;
-            from += piece.len() as u64;
         }
         Ok(())
     }
