@@ -235,13 +235,25 @@ impl Db {
         table: Table,
         keys: impl IntoIterator<Item = &'k [u8]>,
     ) -> Result<Vec<Option<Vec<u8>>>, Fault> {
+        self.map_sorted(table, keys, None, |_, value| value.map(<[u8]>::to_vec))
+    }
+
+    /// Returns the results of `take` for the place and the value of each of the sorted `keys`.
+    pub fn map_sorted<'k, T>(
+        &self,
+        table: Table,
+        keys: impl IntoIterator<Item = &'k [u8]>,
+        at: Option<&Snapshot<'_>>,
+        take: impl Fn(usize, Option<&[u8]>) -> T,
+    ) -> Result<Vec<T>, Fault> {
         /// A value that is not copied keeps its whole block in memory, even beyond the size of the cache.
         const KEYS_AT_ONCE: usize = 256;
         let keys: Vec<&[u8]> = keys.into_iter().collect();
-        let read = |keys| self.db.batched_multi_get_cf(self.handle(table), keys, true);
-        let values = keys.chunks(KEYS_AT_ONCE).flat_map(read);
-        let copies = values.map(|value| value.map(|value| value.as_deref().map(<[u8]>::to_vec)));
-        wait_for_disk(|| copies.collect::<Result<_, _>>())
+        let (rows, options) = (self.handle(table), read_options(at));
+        let read = |keys| self.db.batched_multi_get_cf_opt(rows, keys, true, &options);
+        let values = keys.chunks(KEYS_AT_ONCE).flat_map(read).enumerate();
+        let taken = values.map(|(place, value)| value.map(|value| take(place, value.as_deref())));
+        wait_for_disk(|| taken.collect::<Result<_, _>>())
             .map_err(|error| self.fault(format_args!("read of {}", table.name()), error))
     }
 
@@ -333,11 +345,7 @@ impl Db {
         range: Range<'_>,
         at: Option<&Snapshot<'a>>,
     ) -> Cursor<'a> {
-        let mut options = ReadOptions::default();
-        if let Some(at) = at {
-            options.set_snapshot(at);
-        }
-        self.cursor(table, range, options)
+        self.cursor(table, range, read_options(at))
     }
 
     /// Returns the results of `take` for the first rows in `range`, but at most `max` of them. Waits for the disk as [`Db::get`] does.
@@ -470,6 +478,15 @@ impl Db {
             .cf_handle(table.name())
             .expect("open names every table")
     }
+}
+
+/// Returns the options for a read of the snapshot `at`, or else of the present rows.
+fn read_options(at: Option<&Snapshot<'_>>) -> ReadOptions {
+    let mut options = ReadOptions::default();
+    if let Some(at) = at {
+        options.set_snapshot(at);
+    }
+    options
 }
 
 /// Returns a message about the database in `path`.

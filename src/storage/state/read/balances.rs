@@ -158,11 +158,17 @@ impl BalanceReader {
         // The table has the present balance of each account that is not in memory.
         let snapshot = db.snapshot();
         drop(live);
+        // Reading the pages together and in order costs less than reading them one by one.
+        let uncached = in_memory.iter().filter(|(_, cached, _)| cached.is_none());
+        let mut slots = Vec::from_iter(uncached.map(|(number, ..)| slot(*number)));
+        slots.sort_unstable();
+        let keys = Vec::from_iter(slots.iter().map(|slot| page_key(slot / PAGE_ACCOUNTS)));
+        let keys = keys.iter().map(|key| &key[..]);
+        let in_table = db.map_sorted(Table::Balances, keys, Some(&snapshot), |place, page| {
+            Some(parse_page_row(page?, slots[place] % PAGE_ACCOUNTS)?.balance)
+        })?;
         let stored = |number| {
-            let key = page_key(slot(number) / PAGE_ACCOUNTS);
-            let page = db.get_at(&snapshot, Table::Balances, &key)?;
-            let row = page.and_then(|page| parse_page_row(&page, slot(number) % PAGE_ACCOUNTS));
-            let balance = row.map(|account| account.balance);
+            let balance = in_table[slots.partition_point(|other| *other < slot(number))];
             db.intact(
                 Table::Balances,
                 format_args!("of account {number}"),
