@@ -24,7 +24,7 @@ LOAD_SECONDS=${QUORATE_FAILOVER_SECONDS:-10}
 PORT=${QUORATE_FAILOVER_PORT:-18800}
 NODES=(1 2 3)
 # Limits, in milliseconds.
-KILL_MAX=1500
+KILL_MAX=900
 RESTART_MAX=300
 # Longer than a restarted node refuses votes. A failure that follows a restart sooner is another case.
 SETTLE_SECONDS=3

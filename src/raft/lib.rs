@@ -11,7 +11,7 @@
 //! | `health` | facts about this node and its peers: clocks, disks, votes, contacts |
 //! | `network`, `peer` | requests to peers, and responses to their requests |
 //! | `write`, `read` | the path of a write into the log; the barriers that permit reads |
-//! | `members` | membership changes, leadership transfers and upgrades |
+//! | `members` | membership changes, leadership transfers, early elections and upgrades |
 //! | `maintenance`, `recovery` | background tasks of a running node; repair, restore and other steps before consensus starts |
 //! | `sim` | whole clusters with simulated time, disks and network (feature `simulation`) |
 

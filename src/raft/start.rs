@@ -34,6 +34,7 @@ use crate::maintenance::retention::ArchiveTask;
 use crate::maintenance::scrub::{ScrubCounters, Scrubber};
 use crate::maintenance::watchdog;
 use crate::members::Members;
+use crate::members::early_election::EarlyElection;
 use crate::members::leadership_transfer::HandOver;
 use crate::network::connect::Tcp;
 use crate::network::unary::UnaryCall;
@@ -240,8 +241,8 @@ where
     });
     faults.supervise("ticking", ticker.clone().run());
 
-    // These tasks record contacts between this node and the leader, silence a leader without a majority, and keep the promises of
-    // a voter.
+    // These tasks record contacts between this node and the leader, silence a leader without a majority, keep the promises of
+    // a voter, and replace a dead leader.
     let contact = LastContact::default();
     let watching = contact::watch_contact(raft.clone(), contact.clone(), options.clone());
     faults.supervise("contact", watching);
@@ -251,6 +252,12 @@ where
     let heard = health.heard.clone();
     let keeping = vote_gate::keep_promise(raft.clone(), context.gate, options.clone(), heard);
     faults.supervise("promise", keeping);
+    let early = EarlyElection {
+        context: context.clone(),
+        raft: raft.clone(),
+        call: call.clone(),
+    };
+    faults.supervise("early election", early.run());
     let (barriers, reading) = read::new(
         context.clone(),
         raft.clone(),

@@ -26,6 +26,7 @@ pub struct Options {
     pub heartbeat: Duration,
     /// Minimum election timeout. If a node has no contact with a leader for the duration of the leader lease, it waits for a
     /// random time between `election_min` and `election_max`, and then stands for election.
+    /// The node skips this wait if the leader refuses connections.
     pub election_min: Duration,
     /// Maximum election timeout. It is also the duration of the leader lease.
     pub election_max: Duration,

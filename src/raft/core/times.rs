@@ -2,7 +2,7 @@
 //!
 //! The lease lasts `election_max`. During this time after a message from a leader, a node votes for no other node. The leader can
 //! therefore answer reads without asking a majority. If a leader fails, a new one is elected once the lease and an election
-//! timeout have passed.
+//! timeout have passed. If the leader refuses connections, only the lease must pass.
 //!
 //! | time | length | use |
 //! |---|---|---|
