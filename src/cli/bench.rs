@@ -44,6 +44,7 @@ const ACCOUNT_CLIENTS: u16 = 256;
   quorate bench transfer --clients 64 --seconds 10
   quorate bench kv-get -c lease --clients 64
   quorate bench transfer-batch --clients 4 --ops 100 --json
+  quorate bench transfer-batch --clients 4 --ops 100 --capture
 
 The command creates a ledger, accounts and keys first, which is not measured. The clients use all endpoints.")]
 pub struct Bench {
@@ -158,7 +159,11 @@ impl Bench {
                         scale: 2,
                     };
                     client.create_ledger(&ledger).await?;
-                    fill(&endpoints, shape, shape.accounts).await
+                    fill(&endpoints, shape, shape.accounts).await?;
+                    match self.ops {
+                        Some(ops) if shape.capture => place_holds(&endpoints, shape, ops).await,
+                        _ => Ok(()),
+                    }
                 }
             }
         })?;
@@ -179,7 +184,8 @@ impl Bench {
                 .ops
                 .is_none()
                 .then(|| from + Duration::from_secs(self.seconds)),
-            left: AtomicU64::new(self.ops.unwrap_or(u64::MAX)),
+            ops: self.ops.unwrap_or(u64::MAX),
+            started: AtomicU64::new(0),
             interval: self.interval(),
         });
         let threads: Vec<_> = (0..self.threads)
@@ -200,15 +206,10 @@ impl Bench {
             Some(until) => until - from,
             None => from.elapsed(),
         };
-        let items = if shape.workload == Workload::TransferBatch {
-            shape.batch
-        } else {
-            1
-        };
         Ok(Report {
             workload: shape.workload,
             clients: self.clients,
-            items,
+            items: shape.items(),
             rate: self.rate,
             elapsed,
             tally,
@@ -222,7 +223,7 @@ impl Bench {
         while progress.is_shown() && threads.iter().any(|thread| !thread.is_finished()) {
             std::thread::sleep(WATCH);
             progress.at(match self.ops {
-                Some(ops) => ops.saturating_sub(plan.left.load(Ordering::Relaxed)),
+                Some(ops) => ops.min(plan.started.load(Ordering::Relaxed)),
                 None => plan.from.elapsed().as_secs(),
             });
         }
@@ -238,23 +239,21 @@ struct Plan {
     /// End of the measurement. Requests that are answered later are not counted. Absent if the number of requests is
     /// limited instead.
     until: Option<Instant>,
-    /// Number of requests left to send, if the user limited it with `--ops`. Relaxed ordering is enough, because no other
-    /// data depends on this counter.
-    left: AtomicU64,
+    /// Maximum number of requests.
+    ops: u64,
+    /// Number of the next request. Relaxed ordering is enough, because no other data depends on
+    /// this counter.
+    started: AtomicU64,
     /// Time between two requests of the same client. Absent if `--rate` is not given.
     interval: Option<Duration>,
 }
 
 impl Plan {
-    fn may_start(&self) -> bool {
-        if let Some(until) = self.until {
-            return Instant::now() < until;
-        }
-        self.left
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
-                left.checked_sub(1)
-            })
-            .is_ok()
+    /// Returns the number of the next request, or `None` if the measurement is over.
+    fn start(&self) -> Option<u64> {
+        let number = self.started.fetch_add(1, Ordering::Relaxed);
+        let has_time = self.until.is_none_or(|until| Instant::now() < until);
+        (has_time && number < self.ops).then_some(number)
     }
 }
 
@@ -286,11 +285,14 @@ async fn run_client(plan: Arc<Plan>, endpoint: Endpoint, client: u64) -> Tally {
     let mut request = Vec::new();
     let mut wire = None;
     let mut pace = plan.interval.map(|interval| Pace::new(interval, client));
-    while plan.may_start() {
+    while let Some(number) = plan.start() {
         let due = match &mut pace {
             Some(pace) => pace.wait().await,
             None => Instant::now(),
         };
+        if plan.shape.capture {
+            maker.seek(number);
+        }
         maker.next(&mut request);
         let answered = attempt(&mut wire, &endpoint, &request).await;
         let ended = Instant::now();
@@ -453,6 +455,28 @@ async fn fill(endpoints: &[Endpoint], shape: &Shape, count: u64) -> Result {
         filled.map_err(|error| {
             Failure::from(error).within("creating the data for the measurement failed")
         })?;
+    }
+    Ok(())
+}
+
+/// Places the holds that `ops` requests of this `shape` capture.
+async fn place_holds(endpoints: &[Endpoint], shape: &Shape, ops: u64) -> Result {
+    /// Minimum size of a batch, so that the holds for single captures are placed quickly.
+    const BATCH_MIN: u64 = 100;
+    let holds = Shape {
+        workload: Workload::TransferBatch,
+        batch: shape.items().max(BATCH_MIN),
+        hold: true,
+        capture: false,
+        ..shape.clone()
+    };
+    let mut maker = Maker::new(&holds, &endpoints[0].headers, 0);
+    let (mut wire, mut request) = (None, Vec::new());
+    for number in 0..ops.saturating_mul(shape.items()).div_ceil(holds.batch) {
+        maker.seek(number);
+        maker.next(&mut request);
+        let placed = persist(&mut wire, endpoints, &request).await;
+        placed.map_err(|error| Failure::from(error).within("placing the holds failed"))?;
     }
     Ok(())
 }

@@ -52,6 +52,9 @@ pub struct Shape {
     /// Hold the money for a week, instead of moving it.
     #[arg(long)]
     pub hold: bool,
+    /// Capture holds, the oldest first. Needs --ops, because the holds are placed before the measurement.
+    #[arg(long, requires = "ops", conflicts_with_all = ["hold", "seconds", "warmup_seconds"])]
+    pub capture: bool,
     /// Give each transfer a pair of metadata with a value of its own, such as the number of an order.
     #[arg(long)]
     pub metadata: bool,
@@ -64,6 +67,17 @@ pub struct Shape {
     /// Prefix of all transfer ids, chosen at random for each run.
     #[arg(skip)]
     pub run: String,
+}
+
+impl Shape {
+    /// Returns the number of transfers in a batch, or 1 for all other requests.
+    pub fn items(&self) -> u64 {
+        if self.workload == Workload::TransferBatch {
+            self.batch
+        } else {
+            1
+        }
+    }
 }
 
 /// Generates the requests of one client.
@@ -98,6 +112,12 @@ impl Maker {
         self.random ^= self.random >> 7;
         self.random ^= self.random << 17;
         self.random % bound
+    }
+
+    /// Gives the next request the ids of request `number` in a sequence that all clients share.
+    /// Any client can then capture the holds of any other.
+    pub fn seek(&mut self, number: u64) {
+        (self.client, self.made) = (0, number * self.shape.items());
     }
 
     /// Replaces the content of `out` with the next request.
@@ -176,12 +196,17 @@ impl Maker {
         body.push(b'-');
         digits(body, self.made, 10);
         let id = start..body.len();
-        body.extend_from_slice(b"\",\"debit_account\":\"bench:");
-        digits(body, debit, 8);
-        body.extend_from_slice(b"\",\"credit_account\":\"bench:");
-        digits(body, credit, 8);
-        body.extend_from_slice(b"\",\"amount\":\"");
-        digits(body, amount, 4);
+        if self.shape.capture {
+            body.extend_from_slice(b"-c\",\"kind\":\"capture\",\"of\":\"");
+            body.extend_from_within(id.clone());
+        } else {
+            body.extend_from_slice(b"\",\"debit_account\":\"bench:");
+            digits(body, debit, 8);
+            body.extend_from_slice(b"\",\"credit_account\":\"bench:");
+            digits(body, credit, 8);
+            body.extend_from_slice(b"\",\"amount\":\"");
+            digits(body, amount, 4);
+        }
         if self.shape.hold {
             body.extend_from_slice(b"\",\"kind\":\"hold\",\"expires_in\":\"168h");
         }

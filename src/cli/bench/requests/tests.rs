@@ -10,6 +10,7 @@ fn shape(workload: Workload) -> Shape {
         accounts: 2,
         batch: 3,
         hold: false,
+        capture: false,
         metadata: false,
         query: "?consistency=lease".to_owned(),
         ack: "?ack=all",
@@ -45,6 +46,31 @@ fn a_transfer_can_be_a_hold_and_can_have_metadata() {
             "{transfer}"
         );
     }
+}
+
+#[test]
+fn a_client_captures_the_holds_that_another_one_has_placed() {
+    let ids = |capture: bool, client, number, field: &str| {
+        let shape = Shape {
+            hold: !capture,
+            capture,
+            ..shape(Workload::TransferBatch)
+        };
+        let mut maker = Maker::new(&shape, "", client);
+        maker.seek(number);
+        maker.next(&mut Vec::new());
+        let batch: Value = serde_json::from_slice(&maker.body).unwrap();
+        [0, 1, 2].map(|place| {
+            batch["transfers"][place][field]
+                .as_str()
+                .unwrap()
+                .to_owned()
+        })
+    };
+    let holds = ids(false, 1, 5, "id");
+    assert_eq!(ids(true, 2, 5, "of"), holds);
+    let others = [ids(true, 2, 5, "id"), ids(false, 1, 6, "id")].concat();
+    assert!(others.iter().all(|id| !holds.contains(id)), "{others:?}");
 }
 
 #[test]
