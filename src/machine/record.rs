@@ -40,6 +40,7 @@ use super::idempotency::{ForgottenRecord, ReplyRecord};
 use super::store::{self, RowChange, Side};
 use crate::commands::timers;
 pub use crate::position::Position;
+use crate::row_write::RowWrite;
 
 /// One row of the journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -195,6 +196,21 @@ impl<'a> Record<'a> {
     /// its position `at` alone, so deriving them again after a restart changes nothing.
     #[inline]
     pub fn rows(&self, at: Position) -> Vec<RowChange> {
+        let writes = self.row_writes(at).into_iter();
+        writes
+            .map(|write| (write.key.to_vec(), write.value.map(|value| value.to_vec())))
+            .collect()
+    }
+
+    /// Returns the same changes as [`Record::rows`], with what is known about the old values.
+    #[doc(hidden)]
+    pub fn row_writes(&self, at: Position) -> Vec<RowWrite> {
+        let copied = |changes: &[RowChange]| {
+            changes
+                .iter()
+                .map(|(key, value)| RowWrite::copied(key, value.as_deref()))
+                .collect()
+        };
         match self {
             Record::Transfer(_)
             | Record::KvPut(_)
@@ -204,14 +220,14 @@ impl<'a> Record<'a> {
             | Record::AccountCreated(_)
             | Record::Answered(_)
             | Record::AnswerForgotten(_) => Vec::new(),
-            Record::Row(key, value) => vec![(key.to_vec(), value.map(<[u8]>::to_vec))],
+            Record::Row(key, value) => vec![RowWrite::copied(key, *value)],
             Record::Step(step) => step.rows(at),
             Record::Ended(ended) => ended.rows(),
-            Record::Changed(change) => change.rows(),
-            Record::CreditLimit(limit) => limit.rows(),
-            Record::StoodStill { total_ns } => vec![timers::standstill_row(*total_ns)],
-            Record::Window(retention) => vec![retention.row()],
-            Record::Cut { last } => vec![(truncation_key(*last), Some(Vec::new()))],
+            Record::Changed(change) => copied(&change.rows()),
+            Record::CreditLimit(limit) => copied(&limit.rows()),
+            Record::StoodStill { total_ns } => copied(&[timers::standstill_row(*total_ns)]),
+            Record::Window(retention) => copied(&[retention.row()]),
+            Record::Cut { last } => copied(&[(truncation_key(*last), Some(Vec::new()))]),
         }
     }
 

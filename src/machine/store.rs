@@ -11,6 +11,7 @@ use super::id::{AccountNumber, LedgerNumber};
 use super::record::{Position, Record};
 use crate::commands::timers::Upcoming;
 use crate::mutants::{self, Mutant};
+use crate::row_write::RowKey;
 
 /// A failure of the storage: I/O has failed, stored bytes are invalid, or a period file is missing.
 /// `Fault::kind` says what the caller must do.
@@ -132,7 +133,13 @@ const MARK: u8 = b'm';
 
 /// Returns the key of the auxiliary row that gives `account` this mark. The row can have any value.
 pub fn mark_key(mark: u8, account: AccountNumber) -> Vec<u8> {
-    [&[MARK, mark], &account.to_be_bytes()[..]].concat()
+    mark_row_key(mark, account).to_vec()
+}
+
+/// Does the same as [`mark_key`] without an allocation.
+#[inline]
+pub(crate) fn mark_row_key(mark: u8, account: AccountNumber) -> RowKey {
+    RowKey::concat([&[MARK, mark], &account.to_be_bytes()])
 }
 
 /// Returns the range of the keys of all auxiliary rows that mark an account.

@@ -48,8 +48,9 @@ use crate::bytes::{DecodeError, Reader, fixed};
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
 use crate::reply::fields;
-use crate::store::{self, CLOSED, HELD, Side, mark_key};
-use crate::{Account, Fault, Position, Record, Rejection, RowChange, Store};
+use crate::row_write::{RowBefore, RowKey, RowValue, RowWrite};
+use crate::store::{self, CLOSED, HELD, Side, mark_row_key};
+use crate::{Account, Fault, Position, Record, Rejection, Store};
 
 /// Effect of a transfer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -250,7 +251,7 @@ pub(super) fn plan<S: Store>(
     if earlier.refusal.is_some() || !fits {
         return Ok(Err(Rejection::WrongKind));
     }
-    let left = store.row(&left_key(of))?;
+    let left = store.row(&left_row_key(of))?;
     let left = Left::of(left.as_deref(), earlier.amount);
     let is_over = (1..=time_ns).contains(&ends_ns);
     if let Some(how) = left.ended.or(is_over.then_some(Ending::Expired)) {
@@ -302,7 +303,7 @@ pub(super) fn pending<S: Store>(store: &mut S, number: AccountNumber) -> Result<
     let is_held = |account: Account| account.marks & HELD != 0;
     match store.load_account(number)?.is_some_and(is_held) {
         true => Ok(parse_pending(
-            store.row(&mark_key(HELD, number))?.as_deref(),
+            store.row(&mark_row_key(HELD, number))?.as_deref(),
         )),
         false => Ok(Balance::default()),
     }
@@ -323,7 +324,7 @@ pub(super) fn expire<S: Store>(store: &mut S, timer: &Timer<'_>) -> Result<(), F
         return Err(wrong("another record"));
     }
     let accounts = past.accounts;
-    let left = store.row(&left_key(hold))?;
+    let left = store.row(&left_row_key(hold))?;
     let left = Left::of(left.as_deref(), past.amount).amount;
     let mut pending = [pending(store, accounts[0])?, pending(store, accounts[1])?];
     release(&mut pending, left)?;
@@ -374,25 +375,38 @@ impl Left {
         })
     }
 
-    fn encode(self) -> Vec<u8> {
+    /// Returns the auxiliary row that gives the transfer at `at` this remainder.
+    fn row(self, at: Position) -> RowWrite {
         let ended = self.ended.map_or(0, |ended| ended as u8);
-        [&[ended], &self.amount.to_le_bytes()[..]].concat()
+        let value = RowValue::concat([&[ended], &self.amount.to_le_bytes()]);
+        RowWrite::new(left_row_key(at), Some(value))
     }
 }
 
 /// Returns the key of the auxiliary row with the remainder of the transfer at `at`.
 pub fn left_key(at: Position) -> Vec<u8> {
-    [b"l", &position_bytes(at)[..]].concat()
+    left_row_key(at).to_vec()
 }
+
+fn left_row_key(at: Position) -> RowKey {
+    RowKey::concat([b"l", &position_bytes(at)])
+}
+
+/// First byte of the keys of open holds.
+const OPEN_HOLD: &[u8] = b"h";
 
 /// Returns the beginning of the keys of all auxiliary rows with open holds of an account.
 pub fn holds_key(account: AccountNumber) -> Vec<u8> {
-    [b"h", &account.to_be_bytes()[..]].concat()
+    [OPEN_HOLD, &account.to_be_bytes()[..]].concat()
 }
 
 /// Returns the key of the auxiliary row for the open hold at `at`.
 pub fn hold_key(account: AccountNumber, at: Position) -> Vec<u8> {
-    [&holds_key(account)[..], &position_bytes(at)].concat()
+    hold_row_key(account, at).to_vec()
+}
+
+fn hold_row_key(account: AccountNumber, at: Position) -> RowKey {
+    RowKey::concat([OPEN_HOLD, &account.to_be_bytes(), &position_bytes(at)])
 }
 
 /// Returns the position of the hold in the key of its auxiliary row.
@@ -415,31 +429,47 @@ pub(super) fn parse_position(bytes: &[u8]) -> Option<Position> {
     })
 }
 
-/// Returns the auxiliary rows that show a hold between `accounts` as open or as ended, with the new
+/// What a record does to a hold.
+#[derive(Clone, Copy, Debug)]
+enum HoldChange {
+    Begins,
+    Continues,
+    Ends,
+}
+
+/// Returns the auxiliary rows for a `change` of the hold at `at` between `accounts`, with the new
 /// pending sums.
 fn hold_rows(
     at: Position,
     accounts: [AccountNumber; 2],
     ends_ns: u64,
-    is_open: bool,
+    change: HoldChange,
     pending: [Balance; 2],
-) -> Vec<RowChange> {
+) -> Vec<RowWrite> {
+    // The keys contain the position of the hold, so their rows exist exactly while it is open.
+    let (before, is_open) = match change {
+        HoldChange::Begins => (RowBefore::Absent, true),
+        HoldChange::Continues => (RowBefore::Empty, true),
+        HoldChange::Ends => (RowBefore::Empty, false),
+    };
+    let while_open = |key| {
+        let value = is_open.then(|| RowValue::new(&[]));
+        RowWrite { key, value, before }
+    };
     let mut rows = Vec::with_capacity(6);
     for (account, pending) in accounts.into_iter().zip(pending) {
-        rows.push((hold_key(account, at), is_open.then(Vec::new)));
-        let sums = (pending != Balance::default()).then(|| encode_sums(pending).to_vec());
-        rows.push((mark_key(HELD, account), sums));
+        rows.push(while_open(hold_row_key(account, at)));
+        let sums = (pending != Balance::default()).then(|| RowValue::new(&encode_sums(pending)));
+        rows.push(RowWrite::new(mark_row_key(HELD, account), sums));
     }
-    let timer = Timer {
-        clock: Clock::Log,
-        due_ns: ends_ns,
-        kind: HOLD,
-        object: &position_bytes(at),
-    };
-    match (ends_ns, is_open) {
-        (0, _) => {}
-        (_, true) => rows.push(timer.file()),
-        (_, false) => rows.push(timer.remove()),
+    if ends_ns != 0 {
+        let timer = Timer {
+            clock: Clock::Log,
+            due_ns: ends_ns,
+            kind: HOLD,
+            object: &position_bytes(at),
+        };
+        rows.push(while_open(timer.key()));
     }
     rows
 }
@@ -585,20 +615,25 @@ impl<'a> StepRecord<'a> {
     }
 
     /// Returns the auxiliary rows that the record sets or removes. `at` is its position.
-    pub(crate) fn rows(&self, at: Position) -> Vec<RowChange> {
+    pub(crate) fn rows(&self, at: Position) -> Vec<RowWrite> {
         let mut rows = self.effects(at);
         rows.extend(sweeps::maximum_row(self, at));
         rows
     }
 
     /// Returns the auxiliary rows of the hold or of the earlier transfer.
-    fn effects(&self, at: Position) -> Vec<RowChange> {
+    fn effects(&self, at: Position) -> Vec<RowWrite> {
         if self.transfer.refusal != 0 {
             return Vec::new();
         }
         let accounts = [self.transfer.debit, self.transfer.credit];
         let is_open = self.left > 0;
-        let hold_rows = |hold| hold_rows(hold, accounts, self.ends_ns, is_open, self.pending);
+        let change = match self.step.of() {
+            None => HoldChange::Begins,
+            Some(_) if is_open => HoldChange::Continues,
+            Some(_) => HoldChange::Ends,
+        };
+        let hold_rows = |hold| hold_rows(hold, accounts, self.ends_ns, change, self.pending);
         let (of, mut rows, ended) = match self.step {
             Step::Transfer | Step::Sweep => return Vec::new(),
             Step::Hold { .. } | Step::SweepHold { .. } => return hold_rows(at),
@@ -610,7 +645,7 @@ impl<'a> StepRecord<'a> {
             ended: ended.filter(|_| !is_open),
             amount: self.left,
         };
-        rows.push((left_key(of), Some(left.encode())));
+        rows.push(left.row(of));
         rows
     }
 
@@ -671,13 +706,19 @@ impl EndedRecord {
     }
 
     /// Returns the auxiliary rows that the record sets or removes.
-    pub(crate) fn rows(&self) -> Vec<RowChange> {
+    pub(crate) fn rows(&self) -> Vec<RowWrite> {
         let left = Left {
             ended: Some(Ending::Expired),
             amount: 0,
         };
-        let mut rows = hold_rows(self.hold, self.accounts, self.ends_ns, false, self.pending);
-        rows.push((left_key(self.hold), Some(left.encode())));
+        let mut rows = hold_rows(
+            self.hold,
+            self.accounts,
+            self.ends_ns,
+            HoldChange::Ends,
+            self.pending,
+        );
+        rows.push(left.row(self.hold));
         rows
     }
 }

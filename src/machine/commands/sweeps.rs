@@ -19,8 +19,9 @@
 use super::holds::position_bytes;
 use super::{Balance, Step, StepRecord};
 use crate::mutants::{self, Mutant};
+use crate::row_write::RowWrite;
 use crate::store::parse_amount;
-use crate::{Fault, Position, RowChange, Store};
+use crate::{Fault, Position, Store};
 
 /// The amount of a sweep that takes everything.
 pub const NO_MAXIMUM: u128 = u128::MAX;
@@ -70,9 +71,9 @@ pub(super) fn maximum<S: Store>(store: &mut S, at: Position) -> Result<u128, Fau
 }
 
 /// Returns the auxiliary row for the `record` at `at`, if it is that of a sweep with a maximum.
-pub(super) fn maximum_row(record: &StepRecord<'_>, at: Position) -> Option<RowChange> {
+pub(super) fn maximum_row(record: &StepRecord<'_>, at: Position) -> Option<RowWrite> {
     let has_maximum = record.all && record.step.of().is_none() && record.left != NO_MAXIMUM;
-    has_maximum.then(|| (maximum_key(at), Some(record.left.to_le_bytes().to_vec())))
+    has_maximum.then(|| RowWrite::copied(&maximum_key(at), Some(&record.left.to_le_bytes())))
 }
 
 fn maximum_key(at: Position) -> Vec<u8> {

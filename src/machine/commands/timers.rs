@@ -25,6 +25,7 @@ mod tests;
 use super::{Reviser, cluster_version, holds, leases};
 use crate::idempotency::{self, FORGET_MIN};
 use crate::mutants::{self, Mutant};
+use crate::row_write::RowKey;
 use crate::{Fault, Record, RowChange, Store, since};
 
 /// Maximum time between two entries that still counts as lease time, in nanoseconds.
@@ -71,19 +72,17 @@ pub struct Timer<'a> {
 impl<'a> Timer<'a> {
     /// Returns the auxiliary row that sets the timer.
     pub fn file(&self) -> RowChange {
-        (self.key(), Some(Vec::new()))
+        (self.key().to_vec(), Some(Vec::new()))
     }
 
     /// Returns the auxiliary row that removes the timer.
     pub fn remove(&self) -> RowChange {
-        (self.key(), None)
+        (self.key().to_vec(), None)
     }
 
-    fn key(&self) -> Vec<u8> {
-        let mut key = key(self.clock, self.due_ns);
-        key.push(self.kind);
-        key.extend_from_slice(self.object);
-        key
+    #[inline]
+    pub(super) fn key(&self) -> RowKey {
+        RowKey::concat([&key(self.clock, self.due_ns), &[self.kind], self.object])
     }
 
     /// Decodes the key of an auxiliary row. Returns `None` for a row that is not a timer.
@@ -106,8 +105,9 @@ impl<'a> Timer<'a> {
 }
 
 /// Returns the beginning of the keys of all timers that are due at `due_ns`.
-fn key(clock: Clock, due_ns: u64) -> Vec<u8> {
-    [&[TIMER, clock as u8], &due_ns.to_be_bytes()[..]].concat()
+#[inline]
+fn key(clock: Clock, due_ns: u64) -> RowKey {
+    RowKey::concat([&[TIMER, clock as u8], &due_ns.to_be_bytes()])
 }
 
 /// For each clock, a time before which no timer is due. A store keeps these times in memory, so

@@ -37,6 +37,7 @@ use super::db::{Access, Db, meta};
 use super::load::load;
 use super::memory::cache::{BoundedCache, Held};
 use super::memory::lease_rows::LeaseRows;
+use super::memory::stored_rows::StoredRows;
 use super::options::Tuning;
 use super::write::index_flush::Flusher;
 
@@ -98,7 +99,8 @@ impl Engine {
         let (mut loaded, flush_state) = load(&db, &tuning)?;
         let live = &mut loaded.live;
         live.keys = BoundedCache::new(live.seed, tuning.key_cache_bytes, Held::size);
-        live.leases = LeaseRows::load(&db, tuning.lease_cache_bytes)?;
+        let leases = LeaseRows::load(&db, tuning.lease_cache_bytes)?;
+        live.stored_rows = StoredRows::new(live.seed, leases, tuning.amount_cache_bytes);
         let core = Arc::new(Core::new(db, path, tuning, loaded, catalog, hook));
         let flusher = Arc::new(Flusher::new(Arc::clone(&core), flush_state));
         let archiver = Archiver::new(Arc::clone(&core), Arc::clone(&flusher));

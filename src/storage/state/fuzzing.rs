@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use super::archive::periods::{Block, Stored};
 use super::archive::rows::{Stub, StubRow, checksummed};
 use super::db::dirs::strange;
-use super::db::journal::Chunk;
+use super::db::journal::{Chunk, ChunkCopy};
 use super::db::layout::{
     AccountFixed, KvCell, LedgerFixed, journal_key, old_reply_row, parse_journal_key, parse_list,
     parse_list_key, parse_old_reply, parse_page, parse_position, parse_reply, position, push_list,
@@ -49,7 +49,7 @@ pub(crate) fn journal(bytes: &[u8]) {
         let crc = crc32c::crc32c_append(crc32c::crc32c(&key), value);
         let value = [value, &crc.to_le_bytes()].concat();
         if let Ok(chunk) = Chunk::parse(&key, &value) {
-            chunk.record(3);
+            ChunkCopy::default().set(&chunk);
         }
         let mut each = |entry: &_| records(entry);
         if reader.row(&key, &value, &mut each).is_err() {

@@ -301,6 +301,7 @@ fn roll_forward(
         trail.follow(&chunk).map_err(damaged)?;
         let reach = Reach {
             rows: false,
+            auxiliary_rows: false,
             transfer_index: chunk.index > transfers.index,
             exact: false,
         };

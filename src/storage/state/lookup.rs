@@ -9,7 +9,7 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{AuxiliaryRow, Fault, OldReply, Position, StoredReply};
 
 use super::core::Core;
-use super::db::journal::{Chunk, chunk_of};
+use super::db::journal::{CHUNK_RECORDS, Chunk, chunk_of};
 use super::db::layout::{
     AccountFixed, FIRST, IdKey, KvCell, REPLIES_END, account_id_key, as_index, auxiliary_row_key,
     journal_key, next_position, parse_auxiliary_row_key, parse_old_reply, parse_position,
@@ -39,28 +39,45 @@ impl Core {
         positions: &[Position],
         each: &mut impl FnMut(Position, u64, &[u8]) -> Result<(), Fault>,
     ) -> Result<bool, Fault> {
-        let first = &positions[0];
-        let missing = |at: &Position| {
-            self.db
-                .damaged(Table::Journal, format_args!("no record {at}"))
-        };
-        let key = journal_key(
-            first.index,
-            chunk_of(first.record).ok_or_else(|| missing(first))?,
-        );
+        let read = self.with_chunk(positions[0], |chunk| {
+            let mut records = [None; CHUNK_RECORDS];
+            for (place, (_, bytes)) in records.iter_mut().zip(chunk.records()) {
+                *place = Some(bytes);
+            }
+            positions.iter().try_for_each(|at| {
+                let record = records[as_index(at.record) % CHUNK_RECORDS];
+                each(
+                    *at,
+                    chunk.time_ns,
+                    record.ok_or_else(|| self.missing_record(*at))?,
+                )
+            })
+        })?;
+        Ok(read.transpose()?.is_some())
+    }
+
+    /// Calls `read` with the chunk of [`Table::Journal`] that has the record `at`. Returns `None`
+    /// instead if its entry is archived.
+    pub fn with_chunk<T>(
+        &self,
+        at: Position,
+        read: impl FnOnce(&Chunk<'_>) -> T,
+    ) -> Result<Option<T>, Fault> {
+        let missing = || self.missing_record(at);
+        let key = journal_key(at.index, chunk_of(at.record).ok_or_else(missing)?);
         let value = self.db.get(Table::Journal, &key)?;
         // The floor is read last, because it rises before the rows below it are deleted.
-        if first.index <= self.floor() {
-            return Ok(false);
+        if at.index <= self.floor() {
+            return Ok(None);
         }
-        let value = value.ok_or_else(|| missing(first))?;
+        let value = value.ok_or_else(missing)?;
         self.counters.read_cost.add(value.len() as u64);
-        let chunk = Chunk::read(&self.db, &key, &value)?;
-        for at in positions {
-            let record = chunk.record(at.record).ok_or_else(|| missing(at))?;
-            each(*at, chunk.time_ns, record)?;
-        }
-        Ok(true)
+        Ok(Some(read(&Chunk::read(&self.db, &key, &value)?)))
+    }
+
+    fn missing_record(&self, at: Position) -> Fault {
+        self.db
+            .damaged(Table::Journal, format_args!("no record {at}"))
     }
 
     /// Looks up the transfer `id` in [`Table::Ids`] and returns its journal position. If `filter` shows that the table does not
@@ -181,12 +198,9 @@ impl Core {
     /// Returns the value of the auxiliary row with this key.
     pub fn auxiliary_row(&self, live: &Live, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
         if let Some(row) = live.overlay.rows.get(key) {
-            return Ok(row.value.clone());
+            return Ok(row.value.as_deref().map(<[u8]>::to_vec));
         }
-        if let Some(stored) = live.leases.get(key) {
-            return Ok(stored.map(<[u8]>::to_vec));
-        }
-        let stored = self.db.get(Table::KeyedCommand, &auxiliary_row_key(key))?;
+        let stored = live.stored_rows.get(&self.db, &live.accounts, key)?;
         Ok(stored.map(|value| value.to_vec()))
     }
 
@@ -215,7 +229,8 @@ impl Core {
         // A client can ask for a range that begins after its end. The map would panic.
         let to = to.max(from);
         let range = newer.range::<[u8], _>((Bound::Included(from), Bound::Excluded(to)));
-        let held = range.filter_map(|(key, row)| Some((key.clone(), row.value.clone()?)));
+        let held =
+            range.filter_map(|(key, row)| Some((key.to_vec(), row.value.as_ref()?.to_vec())));
         let mut found: BTreeMap<Vec<u8>, Vec<u8>> = match is_reversed {
             true => held.rev().take(max).collect(),
             false => held.take(max).collect(),
@@ -223,7 +238,12 @@ impl Core {
         let current = |(key, value): (&[u8], &[u8])| {
             (!newer.contains_key(key)).then(|| (key.to_vec(), value.to_vec()))
         };
-        if let Some(stored) = live.leases.range([from, to]).filter(|_| !is_reversed) {
+        if let Some(stored) = live
+            .stored_rows
+            .leases
+            .range([from, to])
+            .filter(|_| !is_reversed)
+        {
             found.extend(stored.filter_map(current).take(max));
         } else {
             let (from, to) = (auxiliary_row_key(from), auxiliary_row_key(to));

@@ -14,7 +14,8 @@ pub const MARK_BYTES: u64 = 4 << 20;
 pub struct StateOptions {
     /// Number of journal bytes after which an index flush begins.
     pub seal_journal_bytes: u64,
-    /// Memory for the caches of keys, of leases, of account ids and of RocksDB's blocks, in bytes.
+    /// Memory for the caches of keys, of auxiliary rows, of account ids and of RocksDB's blocks,
+    /// in bytes.
     pub cache_bytes: u64,
     /// Size of the cache for accounts, in bytes. An account takes 64.
     pub accounts_bytes: u64,
@@ -62,6 +63,8 @@ pub struct Tuning {
     pub key_cache_bytes: usize,
     /// Maximum size of the copy of the rows of leases, in bytes.
     pub lease_cache_bytes: usize,
+    /// Size of the cache for pending sums and credit limits, in bytes.
+    pub amount_cache_bytes: usize,
     /// Size of RocksDB's block cache, in bytes.
     pub cache_bytes: u64,
     /// Size of the cache for accounts, in bytes.
@@ -87,10 +90,12 @@ impl Tuning {
         const NAME_BYTES: u64 = 64;
         let key_cache_bytes = (options.cache_bytes / 16).min(32 << 20);
         let lease_cache_bytes = options.cache_bytes / 16;
+        let amount_cache_bytes = (options.cache_bytes / 32).min(1 << 30);
         let name_cache_bytes = (options.cache_bytes / 8).min(1 << 30);
         // Blocks are read by any thread, and each arena of the allocator keeps the memory of its peak. A block cache that changes all the
         // time therefore takes about twice its size.
-        let others_bytes = key_cache_bytes + lease_cache_bytes + name_cache_bytes;
+        let others_bytes =
+            key_cache_bytes + lease_cache_bytes + amount_cache_bytes + name_cache_bytes;
         let block_cache_bytes = (options.cache_bytes - others_bytes) / 2;
         Tuning {
             index_flush_journal_bytes: options.seal_journal_bytes,
@@ -108,6 +113,7 @@ impl Tuning {
             names_max: as_index(name_cache_bytes / NAME_BYTES),
             key_cache_bytes: as_index(key_cache_bytes),
             lease_cache_bytes: as_index(lease_cache_bytes),
+            amount_cache_bytes: as_index(amount_cache_bytes),
             cache_bytes: block_cache_bytes,
             accounts_bytes: options.accounts_bytes,
             ingest_archived_min: 16 << 20,

@@ -5,6 +5,8 @@
 //! entry with commands has at least one chunk. If the entry has no records, this chunk is empty. The digest of the state can
 //! therefore be computed from the journal alone, and a missing entry is detected.
 
+use std::ops::Range;
+
 use quorate_machine::digest::Chain;
 use quorate_machine::{Fault, Position, Record};
 
@@ -202,13 +204,6 @@ impl<'a> Chunk<'a> {
             .map_while(move |record| Some((Position { index, record }, take_record(&mut rest)?)))
     }
 
-    /// Returns the bytes of record `number` of the entry, if this chunk contains it.
-    pub fn record(&self, number: u32) -> Option<&'a [u8]> {
-        self.records()
-            .find(|(at, _)| at.record == number)
-            .map(|(_, bytes)| bytes)
-    }
-
     /// Checks that the number of records matches the header, and that the records fill the chunk exactly.
     pub fn check(&self) -> Result<(), String> {
         let (count, bytes) = self
@@ -223,6 +218,34 @@ impl<'a> Chunk<'a> {
             ));
         }
         Ok(())
+    }
+}
+
+/// A copy of one chunk, so that the neighbors of a record need no further read.
+#[derive(Debug, Default)]
+pub struct ChunkCopy {
+    bytes: Vec<u8>,
+    /// Position of each record, and its place in `bytes`.
+    records: Vec<(Position, Range<usize>)>,
+}
+
+impl ChunkCopy {
+    /// Replaces the records with those of `chunk`.
+    pub fn set(&mut self, chunk: &Chunk<'_>) {
+        self.bytes.clear();
+        self.records.clear();
+        self.bytes.reserve(chunk.framed.len());
+        for (at, record) in chunk.records() {
+            let start = self.bytes.len();
+            self.bytes.extend_from_slice(record);
+            self.records.push((at, start..self.bytes.len()));
+        }
+    }
+
+    /// Returns the bytes of the record at `at`, if it is in this chunk.
+    pub fn record(&self, at: Position) -> Option<&[u8]> {
+        let (found, place) = self.records.get(as_index(at.record) % CHUNK_RECORDS)?;
+        (*found == at).then(|| &self.bytes[place.clone()])
     }
 }
 

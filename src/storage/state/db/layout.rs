@@ -3,6 +3,7 @@
 //! Integers in keys are big-endian, so that keys sort in numerical order. Integers in values are little-endian.
 
 use bytes::Bytes;
+use quorate_machine::row_write::RowKey;
 use quorate_machine::{
     Account, Balance, KvMeta, Limits, ModIndex, OldReply, Position, Revisions, StoredReply,
 };
@@ -194,8 +195,8 @@ pub const REPLIES_END: &[u8] = b"p";
 const AUXILIARY_ROW: u8 = b's';
 
 /// Returns the key under which the table of idempotency keys stores the auxiliary row `key`.
-pub fn auxiliary_row_key(key: &[u8]) -> Vec<u8> {
-    [&[AUXILIARY_ROW], key].concat()
+pub fn auxiliary_row_key(key: &[u8]) -> RowKey {
+    RowKey::concat([&[AUXILIARY_ROW], key])
 }
 
 /// Returns the key of the auxiliary row that is stored under `key` in the table of idempotency

@@ -309,6 +309,7 @@ impl Db {
         DbBatch {
             db: self,
             batch: WriteBatch::with_capacity_bytes(bytes + bytes / 2),
+            last: None,
         }
     }
 
@@ -559,17 +560,28 @@ impl Cursor<'_> {
 pub struct DbBatch<'a> {
     db: &'a Db,
     batch: WriteBatch,
+    /// The table of the last write. Finding its handle by name costs as much as adding a small row.
+    last: Option<(Table, &'a ColumnFamily)>,
 }
 
-impl DbBatch<'_> {
+impl<'a> DbBatch<'a> {
+    fn handle(&mut self, table: Table) -> &'a ColumnFamily {
+        match self.last {
+            Some((last, handle)) if last == table => handle,
+            _ => self.last.insert((table, self.db.handle(table))).1,
+        }
+    }
+
     /// Writes a row. If the table already has a row with this key, replaces its value.
     pub fn put(&mut self, table: Table, key: &[u8], value: &[u8]) {
-        self.batch.put_cf(self.db.handle(table), key, value);
+        let handle = self.handle(table);
+        self.batch.put_cf(handle, key, value);
     }
 
     /// Deletes the row with this key, if there is one.
     pub fn delete(&mut self, table: Table, key: &[u8]) {
-        self.batch.delete_cf(self.db.handle(table), key);
+        let handle = self.handle(table);
+        self.batch.delete_cf(handle, key);
     }
 
     /// Writes a row, or deletes it if `value` is `None`.

@@ -11,7 +11,7 @@
 //! | ledgers, accounts and their ids | with the rows, which are never removed |
 //! | keys | with the rows. The old row is known without a read, because each write to a key looks it up before |
 //! | idempotency keys | with the rows. Only the key and the reply's position count: replies are removed without reading them |
-//! | auxiliary rows | with the rows, in the checksum of the same table. The old row is known, because a change looks it up before |
+//! | auxiliary rows | with the rows, in the checksum of the same table. The old row is known, because the record implies it or a change looks it up before |
 //! | balances | with each batch of pages that an index flush writes |
 //! | ids of transfers | at the end of an index flush, with the row `Indexed`: rows for later entries do not count |
 //!

@@ -1,4 +1,4 @@
-//! Caches of limited size: rows of the key-value store, and numbers of accounts.
+//! Caches of limited size: rows of the key-value store, numbers of accounts, and auxiliary rows.
 //!
 //! Every write to a key first needs the creation position and the version of the key, and most reads need a key that was written or
 //! read a short time ago. Looking a row up in a memtable of RocksDB is slow, because every step of the search misses the processor's
@@ -20,13 +20,13 @@ mod tests;
 /// old one is dropped. An entry that is used returns to the young generation. Unlike an LRU cache, this cache has no list that every
 /// look-up must update. Readers that share a lock use [`BoundedCache::peek`], which leaves an entry where it is.
 #[derive(Debug)]
-pub struct BoundedCache<V> {
+pub struct BoundedCache<V, K: ?Sized = str> {
     seed: Seed,
     young: Generation<V>,
     /// Older entries. If a key is in both generations, the entry in `young` is valid.
     old: Generation<V>,
     /// Returns the size of an entry.
-    size: fn(&str, &V) -> usize,
+    size: fn(&K, &V) -> usize,
     /// Maximum size of one generation.
     generation_max: usize,
 }
@@ -50,9 +50,9 @@ struct Entry<V> {
 
 impl<V> Entry<V> {
     #[inline]
-    fn is(&self, keys: &[u8], hash: u64, key: &str) -> bool {
+    fn is(&self, keys: &[u8], hash: u64, key: &[u8]) -> bool {
         let start = as_index(self.start);
-        self.hash == hash && keys[start..start + as_index(self.len)] == *key.as_bytes()
+        self.hash == hash && keys[start..start + as_index(self.len)] == *key
     }
 }
 
@@ -67,20 +67,20 @@ impl<V> Default for Generation<V> {
 }
 
 impl<V> Generation<V> {
-    fn get(&self, hash: u64, key: &str) -> Option<&V> {
+    fn get(&self, hash: u64, key: &[u8]) -> Option<&V> {
         let found = self.entries.find(hash, |e| e.is(&self.keys, hash, key));
         found.map(|entry| &entry.value)
     }
 
     /// Removes an entry. Its key stays in the buffer until the generation ends.
-    fn remove(&mut self, hash: u64, key: &str) -> Option<V> {
+    fn remove(&mut self, hash: u64, key: &[u8]) -> Option<V> {
         let is = |entry: &Entry<V>| entry.is(&self.keys, hash, key);
         let (entry, _) = self.entries.find_entry(hash, is).ok()?.remove();
         Some(entry.value)
     }
 
     /// Stores an entry. Returns the value that it replaces.
-    fn set(&mut self, hash: u64, key: &str, value: V) -> Option<V> {
+    fn set(&mut self, hash: u64, key: &[u8], value: V) -> Option<V> {
         let is = |entry: &Entry<V>| entry.is(&self.keys, hash, key);
         if let Some(entry) = self.entries.find_mut(hash, is) {
             return Some(std::mem::replace(&mut entry.value, value));
@@ -92,15 +92,15 @@ impl<V> Generation<V> {
             len: offset(key.len()),
             value,
         };
-        self.keys.extend_from_slice(key.as_bytes());
+        self.keys.extend_from_slice(key);
         self.entries.insert_unique(hash, entry, |entry| entry.hash);
         None
     }
 }
 
-impl<V: Clone> BoundedCache<V> {
+impl<V: Clone, K: AsRef<[u8]> + ?Sized> BoundedCache<V, K> {
     /// Creates an empty cache. `size` returns the size of an entry, and `max` is the maximum size of all entries.
-    pub fn new(seed: Seed, max: usize, size: fn(&str, &V) -> usize) -> BoundedCache<V> {
+    pub fn new(seed: Seed, max: usize, size: fn(&K, &V) -> usize) -> BoundedCache<V, K> {
         BoundedCache {
             seed,
             young: Generation::default(),
@@ -111,49 +111,49 @@ impl<V: Clone> BoundedCache<V> {
     }
 
     /// Returns the cached value of `key`, if any.
-    pub fn peek(&self, key: &str) -> Option<&V> {
-        let hash = self.seed.hash(key.as_bytes());
+    pub fn peek(&self, key: &K) -> Option<&V> {
+        let hash = self.seed.hash(key.as_ref());
         self.young
-            .get(hash, key)
-            .or_else(|| self.old.get(hash, key))
+            .get(hash, key.as_ref())
+            .or_else(|| self.old.get(hash, key.as_ref()))
     }
 
     /// Returns the cached value of `key`, if any, and keeps it in the cache for longer.
-    pub fn get(&mut self, key: &str) -> Option<V> {
+    pub fn get(&mut self, key: &K) -> Option<V> {
         self.read(key, V::clone)
     }
 
     /// Does the same as [`BoundedCache::get`], but returns only the part of the value that `part` selects.
-    pub fn read<T>(&mut self, key: &str, part: impl FnOnce(&V) -> T) -> Option<T> {
-        let hash = self.seed.hash(key.as_bytes());
-        if let Some(value) = self.young.get(hash, key) {
+    pub fn read<T>(&mut self, key: &K, part: impl FnOnce(&V) -> T) -> Option<T> {
+        let hash = self.seed.hash(key.as_ref());
+        if let Some(value) = self.young.get(hash, key.as_ref()) {
             return Some(part(value));
         }
-        let value = self.old.remove(hash, key)?;
+        let value = self.old.remove(hash, key.as_ref())?;
         let part = part(&value);
         self.put(hash, key, value);
         Some(part)
     }
 
     /// Stores the value of `key`.
-    pub fn set(&mut self, key: &str, value: V) {
-        self.put(self.seed.hash(key.as_bytes()), key, value);
+    pub fn set(&mut self, key: &K, value: V) {
+        self.put(self.seed.hash(key.as_ref()), key, value);
     }
 
     /// Removes `key`.
-    pub fn remove(&mut self, key: &str) {
-        let hash = self.seed.hash(key.as_bytes());
-        self.young.remove(hash, key);
-        self.old.remove(hash, key);
+    pub fn remove(&mut self, key: &K) {
+        let hash = self.seed.hash(key.as_ref());
+        self.young.remove(hash, key.as_ref());
+        self.old.remove(hash, key.as_ref());
     }
 
-    fn put(&mut self, hash: u64, key: &str, value: V) {
+    fn put(&mut self, hash: u64, key: &K, value: V) {
         if self.young.size >= self.generation_max {
             self.old = std::mem::take(&mut self.young);
         }
         self.young.size += (self.size)(key, &value);
         // Otherwise, writes to the same keys would end generations although all these keys fit.
-        if let Some(replaced) = self.young.set(hash, key, value) {
+        if let Some(replaced) = self.young.set(hash, key.as_ref(), value) {
             self.young.size -= (self.size)(key, &replaced);
         }
     }

@@ -41,7 +41,10 @@ impl LeaseRows {
     pub fn load(db: &Db, bytes_max: usize) -> Result<LeaseRows, Fault> {
         let mut copy = LeaseRows::new(bytes_max);
         for prefix in LEASE_ROWS {
-            let (from, mut to) = (auxiliary_row_key(prefix), auxiliary_row_key(prefix));
+            let (from, mut to) = (
+                auxiliary_row_key(prefix),
+                auxiliary_row_key(prefix).to_vec(),
+            );
             *to.last_mut().expect("a prefix is not empty") += 1;
             let mut rows = db.rows(Table::KeyedCommand, Range::whole(&from).to(&to), None);
             while copy.rows.is_some()
@@ -93,6 +96,10 @@ impl LeaseRows {
 
 /// Returns true if all keys between these two belong to leases.
 fn covers(keys: [&[u8]; 2]) -> bool {
-    let begins_both = |prefix: &&[u8]| keys.iter().all(|key| key.starts_with(prefix));
+    // Every changed row comes here, and the first byte rules out most of them without a call.
+    let begins_both = |prefix: &&[u8]| {
+        keys.iter()
+            .all(|key| key.first() == prefix.first() && key.starts_with(prefix))
+    };
     LEASE_ROWS.iter().any(begins_both)
 }

@@ -3,22 +3,25 @@
 //! the state.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_machine::id::{AccountNumber, LedgerNumber};
+use quorate_machine::row_write::{RowBefore, RowKey, RowValue, RowWrite};
 use quorate_machine::store::Side;
 use quorate_machine::timers::Upcoming;
 use quorate_machine::{
     ACCESS_KEY, Account, Balance, COUNTER_KEY, Counter, Fault, ForgottenRecord, KvPutRecord,
-    Ledger, ModIndex, OldReply, Position, Record, ReplyRecord, RowChange, StoredReply,
-    TransferRecord, metadata, since, store,
+    Ledger, ModIndex, OldReply, Position, Record, ReplyRecord, StoredReply, TransferRecord,
+    metadata, since, store,
 };
 
 use super::accounts::{ACCOUNTS_MAX, AccountState, Accounts, slot};
 use super::cache::{BoundedCache, Held};
 use super::filter::Filter;
 use super::lease_rows::LeaseRows;
+use super::stored_rows::{AuxiliaryRowState, StoredRows};
 use super::transfer_index::TransferIndex;
 use crate::state::db::anchors::{Anchor, ChangeSummary};
 use crate::state::db::journal::EntryRows;
@@ -73,21 +76,12 @@ pub struct Overlay {
     /// Added and removed replies to commands with idempotency keys.
     pub replies: RepliesOverlay,
     /// Auxiliary rows that were changed or looked up.
-    pub rows: BTreeMap<Vec<u8>, AuxiliaryRowState>,
+    pub rows: BTreeMap<RowKey, AuxiliaryRowState>,
     /// Changes of the table checksums that are already known before the results are written. New rows of accounts, ledgers and
     /// keys are not included, because they are added to the checksums when the batch is built.
     pub tallies: Tallies,
     /// Approximate size of the entries and values in this overlay, in bytes.
     pub bytes: usize,
-}
-
-/// An auxiliary row in the overlay.
-#[derive(Clone, Debug, Default)]
-pub struct AuxiliaryRowState {
-    /// Value in the table, which the table checksum covers.
-    pub stored: Option<Vec<u8>>,
-    /// Current value, or `None` if the row does not exist.
-    pub value: Option<Vec<u8>>,
 }
 
 /// Selects the parts of the state that [`Live::derive`] updates.
@@ -96,6 +90,9 @@ pub struct Reach {
     /// Set if changed rows of accounts, ledgers, keys and replies are collected for the tables. Not
     /// set if the tables already contain them.
     pub rows: bool,
+    /// Set if changed auxiliary rows are collected, without their old values. A caller that needs
+    /// these values uses [`Live::write_row`] instead.
+    pub auxiliary_rows: bool,
     /// Set if transfers are added to the index of recent transfers. Not set if the tables already contain them.
     pub transfer_index: bool,
     /// Set if the balances in memory must equal the balances before the record. Not set when the
@@ -106,11 +103,18 @@ pub struct Reach {
 }
 
 impl Reach {
-    /// Selects all parts of the state, as is necessary when a new entry is applied.
-    pub const APPLY: Reach = Reach {
+    /// Selects all parts of the state.
+    pub const ALL: Reach = Reach {
         rows: true,
+        auxiliary_rows: true,
         transfer_index: true,
         exact: true,
+    };
+
+    /// Selects the parts for a new entry, whose auxiliary rows need their old values.
+    pub const APPLY: Reach = Reach {
+        auxiliary_rows: false,
+        ..Reach::ALL
     };
 }
 
@@ -146,8 +150,8 @@ pub struct Live {
     pub upcoming: Upcoming,
     /// Rows of the key-value store, as they are in the tables.
     pub keys: BoundedCache<Held>,
-    /// Auxiliary rows of leases, as they are in the tables.
-    pub leases: LeaseRows,
+    /// Auxiliary rows, as they are in the tables.
+    pub stored_rows: StoredRows,
     /// Counter of revisions, as it is in the tables.
     pub stored_counter: Option<Vec<u8>>,
     /// Log index after which all changes of keys have their links and anchors. Readers must scan
@@ -180,7 +184,7 @@ impl Live {
             overlay: Overlay::default(),
             upcoming: Upcoming::unread(),
             keys: BoundedCache::new(seed, 0, Held::size),
-            leases: LeaseRows::default(),
+            stored_rows: StoredRows::new(seed, LeaseRows::default(), 0),
             stored_counter: None,
             anchored_after: 0,
             access: None,
@@ -214,9 +218,6 @@ impl Live {
                     lists.each_of(self.seed, step, at, |list| {
                         self.transfer_index.push_pair(list)
                     });
-                }
-                if reach.rows {
-                    self.set_rows(record.rows(at));
                 }
             }
             Record::AccountCreated(new) => {
@@ -265,8 +266,13 @@ impl Live {
             Record::Answered(reply) if reach.rows => self.add_reply(reply, at),
             Record::AnswerForgotten(old) if reach.rows => self.forget_reply(old),
             // All other records only change auxiliary rows.
-            _ if reach.rows => self.set_rows(record.rows(at)),
             _ => {}
+        }
+        if reach.auxiliary_rows {
+            for write in record.row_writes(at) {
+                let before = RowBefore::Absent;
+                self.write_row(db, RowWrite { before, ..write })?;
+            }
         }
         Ok(())
     }
@@ -289,16 +295,39 @@ impl Live {
     /// Returns the counter of revisions, or `None` if they have not begun.
     pub fn counter(&self) -> Result<Option<Counter>, Fault> {
         let newer = self.overlay.rows.get(COUNTER_KEY);
-        Counter::of(newer.map_or(&self.stored_counter, |row| &row.value).clone())
+        let row = newer.map_or(self.stored_counter.as_deref(), |row| row.value.as_deref());
+        Counter::of(row.map(<[u8]>::to_vec))
     }
 
-    /// Sets and removes auxiliary rows, and the marks that follow from them.
-    pub fn set_rows(&mut self, changes: impl IntoIterator<Item = RowChange>) {
-        for change in changes {
-            self.upcoming.note(&change.0);
-            self.mark(&change.0, change.1.is_some());
-            self.overlay.set_row(change);
-        }
+    /// Returns the auxiliary row `key`, and keeps it in the overlay. `before` is what the caller
+    /// knows about its value.
+    #[inline]
+    pub fn load_row(
+        &mut self,
+        db: &Db,
+        key: RowKey,
+        before: RowBefore,
+    ) -> Result<&mut AuxiliaryRowState, Fault> {
+        self.overlay.keep_row(key, |key| match before {
+            RowBefore::Unknown => self.stored_rows.get(db, &self.accounts, key),
+            RowBefore::Absent => Ok(None),
+            RowBefore::Empty => Ok(Some(RowValue::new(&[]))),
+        })
+    }
+
+    /// Sets or removes an auxiliary row, and the mark that follows from it. Returns the write that
+    /// undoes the change.
+    #[inline]
+    pub fn write_row(&mut self, db: &Db, write: RowWrite) -> Result<RowWrite, Fault> {
+        let RowWrite { key, value, before } = write;
+        let is_set = value.is_some();
+        self.overlay.bytes += value.as_deref().map_or(0, <[u8]>::len);
+        let row = self.load_row(db, key.clone(), before)?;
+        let old = std::mem::replace(&mut row.value, value);
+        // The mark changes last, because the look-up relies on it.
+        self.mark(&key, is_set);
+        self.upcoming.note(&key);
+        Ok(RowWrite::new(key, old))
     }
 
     /// Sets or removes the mark of an account if the auxiliary row `key` stands for one.
@@ -650,24 +679,25 @@ impl Overlay {
         self.bytes < bytes_max && self.rows.len() < HELD_ROWS_MAX
     }
 
-    /// Sets or removes an auxiliary row. When an entry is applied, the caller has looked the row up
-    /// before.
-    pub fn set_row(&mut self, (key, value): RowChange) {
-        self.bytes +=
-            size_of::<AuxiliaryRowState>() + key.len() + value.as_ref().map_or(0, Vec::len);
-        self.rows.entry(key).or_default().value = value;
-    }
-
-    /// Keeps an auxiliary row that was read from the tables, because it may be changed next. Does
-    /// nothing if the overlay has the row.
-    pub fn keep_row(&mut self, key: &[u8], stored: Option<&[u8]>) {
-        if !self.rows.contains_key(key) {
-            self.bytes +=
-                size_of::<AuxiliaryRowState>() + key.len() + stored.map_or(0, <[u8]>::len);
-            let [stored, value] = [stored; 2].map(|row| row.map(<[u8]>::to_vec));
-            let row = AuxiliaryRowState { stored, value };
-            self.rows.insert(key.to_vec(), row);
-        }
+    /// Returns the auxiliary row `key`. If the overlay lacks it, `stored` gives its value in the
+    /// tables. The overlay then keeps the row, because it may be changed next.
+    #[inline]
+    pub fn keep_row(
+        &mut self,
+        key: RowKey,
+        stored: impl FnOnce(&[u8]) -> Result<Option<RowValue>, Fault>,
+    ) -> Result<&mut AuxiliaryRowState, Fault> {
+        Ok(match self.rows.entry(key) {
+            Entry::Occupied(row) => row.into_mut(),
+            Entry::Vacant(place) => {
+                let stored = stored(place.key())?;
+                self.bytes += size_of::<(RowKey, AuxiliaryRowState)>()
+                    + place.key().len()
+                    + stored.as_deref().map_or(0, <[u8]>::len);
+                let value = stored.clone();
+                place.insert(AuxiliaryRowState { stored, value })
+            }
+        })
     }
 
     /// Returns the rows of the new anchors.
@@ -683,7 +713,7 @@ impl Overlay {
         seed: Seed,
         tally: &mut TableChecksum,
     ) {
-        for (key, row) in self.rows.iter().filter(|(_, row)| row.value != row.stored) {
+        for (key, row) in self.rows.iter().filter(|(_, row)| row.is_changed()) {
             let key = auxiliary_row_key(key);
             if let Some(stored) = &row.stored {
                 tally.remove(seed.row(&key, stored));

@@ -9,6 +9,7 @@
 //! | `cache.rs` | the bounded cache for keys and account ids |
 //! | `key_counts.rs` | the numbers of keys in ranges that readers have counted |
 //! | `lease_rows.rs` | a copy of the auxiliary rows of leases |
+//! | `stored_rows.rs` | look-ups of auxiliary rows, and the cache of pending sums and credit limits |
 
 pub mod accounts;
 pub mod cache;
@@ -16,4 +17,5 @@ pub mod filter;
 pub mod key_counts;
 pub mod lease_rows;
 pub mod live;
+pub mod stored_rows;
 pub mod transfer_index;

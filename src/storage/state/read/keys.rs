@@ -182,7 +182,7 @@ impl View {
             while let Some((key, value)) =
                 newer.next_if(|(key, _)| stored.is_none_or(|(next, _)| &key[..] <= next))
             {
-                is_replaced = stored.is_some_and(|(next, _)| key == next);
+                is_replaced = stored.is_some_and(|(next, _)| &key[..] == next);
                 if let Some(value) = value
                     && !each(&key, &value)?
                 {

@@ -549,7 +549,7 @@ impl<'a> Rebuilt<'a> {
         check(&self.live, record).map_err(wrong)?;
         let reach = Reach {
             transfer_index: false,
-            ..Reach::APPLY
+            ..Reach::ALL
         };
         let derived = self.live.derive(self.db, record, at, reach);
         derived.map_err(|fault| wrong(fault.what))?;

@@ -9,6 +9,7 @@
 //! The results of small entries stay in the overlay until enough of them fill a batch. Code that needs the results in the tables
 //! calls [`Core::write_held`] first.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -16,19 +17,20 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::row_write::{RowBefore, RowKey, RowValue, RowWrite};
 use quorate_machine::store::KeyVisitor;
 use quorate_machine::timers::Upcoming;
 use quorate_machine::{
     Account, AccountRef, AuxiliaryRow, COUNTER_KEY, Fault, KeyRange, KvMeta, Ledger, NewTransfer,
-    OldReply, Outcome, Past, Position, Record, Reply, RowChange, Store, StoredReply, timers,
+    OldReply, Outcome, Past, Position, Record, Reply, Store, StoredReply, left_key, timers,
 };
 
 use super::index_flush::Flusher;
 use super::key_scan::KeyScanner;
 use crate::state::core::{ApplierState, Core};
 use crate::state::db::anchors::Anchored;
-use crate::state::db::journal::EntryRows;
-use crate::state::db::layout::{IdKey, KvCell};
+use crate::state::db::journal::{ChunkCopy, EntryRows};
+use crate::state::db::layout::{IdKey, KvCell, auxiliary_row_key};
 use crate::state::db::meta::{AppliedRow, MembershipRow, Origin, Tallies};
 use crate::state::db::{DbBatch, Table, meta, wait_for_disk};
 use crate::state::handle::State;
@@ -334,12 +336,10 @@ impl Core {
                 }
             }
             for (key, row) in &overlay.rows {
-                if row.value != row.stored {
-                    live.leases.set(key, row.value.as_deref());
-                }
+                live.stored_rows.update(key, row);
             }
             if let Some(row) = overlay.rows.remove(COUNTER_KEY) {
-                live.stored_counter = row.value;
+                live.stored_counter = row.value.map(|value| value.to_vec());
             }
             // Under the same lock, so that no reader puts an older row into the cache.
             let applied = self.applied.lock().log_id;
@@ -423,8 +423,12 @@ pub(in crate::state) struct Applier<'a> {
     pub(in crate::state) rows: EntryRows,
     /// Number of refused transfers in `rows`. This number never decreases, because refused transfers are never undone.
     refused: u64,
-    /// Auxiliary rows that this entry has changed, with the number of the record and the old value.
-    old_rows: Vec<(u32, RowChange)>,
+    /// Set once the state machine has asked for a mark. Earlier records are never undone.
+    may_undo: Cell<bool>,
+    /// The writes that undo the changes of auxiliary rows since then, with the number of the record.
+    old_rows: Vec<(u32, RowWrite)>,
+    /// The chunk with the earlier transfer that was read last.
+    last_chunk: ChunkCopy,
     ahead: Ahead,
     scanner: KeyScanner,
 }
@@ -440,7 +444,9 @@ impl<'a> Applier<'a> {
             live,
             rows,
             refused: 0,
+            may_undo: Cell::new(false),
             old_rows: Vec::new(),
+            last_chunk: ChunkCopy::default(),
             ahead: Ahead::default(),
             scanner: KeyScanner::default(),
         }
@@ -452,6 +458,28 @@ impl<'a> Applier<'a> {
             true => self.rows.record(at.record),
             false => self.live.overlay.entries.get(&at.index)?.record(at.record),
         }
+    }
+
+    /// Reads what is left of the transfers that the steps in `batch` refer to. Reading these rows
+    /// together and in order costs less than reading them one by one.
+    fn fetch_remainders(&mut self, batch: &[NewTransfer<'_>]) -> Result<(), Fault> {
+        /// Fewer rows do not pay for the change of thread in [`wait_for_disk`].
+        const STEPS_MIN: usize = 32;
+        let mut earlier = Vec::from_iter(batch.iter().filter_map(|transfer| transfer.step.of()));
+        if earlier.len() < STEPS_MIN {
+            return Ok(());
+        }
+        earlier.sort_unstable();
+        earlier.dedup();
+        let keys = Vec::from_iter(earlier.into_iter().map(|of| RowKey::new(&left_key(of))));
+        let in_table = Vec::from_iter(keys.iter().map(|key| auxiliary_row_key(key)));
+        let in_table = in_table.iter().map(|key| &key[..]);
+        let values = self.core.db.get_sorted(Table::KeyedCommand, in_table)?;
+        for (key, value) in keys.into_iter().zip(values) {
+            let stored = value.as_deref().map(RowValue::new);
+            self.live.overlay.keep_row(key, |_| Ok(stored))?;
+        }
+        Ok(())
     }
 
     /// Returns a `part` of the row of `key`, as it is in the tables. Returns `None` if the tables do not contain the key. Most callers
@@ -526,6 +554,7 @@ impl Store for Applier<'_> {
     }
 
     fn expect(&mut self, batch: &[NewTransfer<'_>]) -> Result<(), Fault> {
+        self.fetch_remainders(batch)?;
         self.ahead.expect(self.core, self.live, batch)?;
         if self.live.accounts.is_complete() {
             return Ok(());
@@ -559,7 +588,14 @@ impl Store for Applier<'_> {
     }
 
     fn past(&mut self, at: Position) -> Result<Past, Fault> {
-        match self.recent(at) {
+        if let Some(record) = self.recent(at).or_else(|| self.last_chunk.record(at)) {
+            return Past::decode(record, at);
+        }
+        if at.index > self.core.floor() {
+            self.core
+                .with_chunk(at, |chunk| self.last_chunk.set(chunk))?;
+        }
+        match self.last_chunk.record(at) {
             Some(record) => Past::decode(record, at),
             None => self.core.past(at),
         }
@@ -638,12 +674,9 @@ impl Store for Applier<'_> {
     }
 
     fn row(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
-        if let Some(row) = self.live.overlay.rows.get(key) {
-            return Ok(row.value.clone());
-        }
-        let stored = self.core.auxiliary_row(self.live, key)?;
-        self.live.overlay.keep_row(key, stored.as_deref());
-        Ok(stored)
+        let key = RowKey::new(key);
+        let row = self.live.load_row(&self.core.db, key, RowBefore::Unknown)?;
+        Ok(row.value.as_deref().map(<[u8]>::to_vec))
     }
 
     fn upcoming(&mut self) -> &mut Upcoming {
@@ -653,7 +686,8 @@ impl Store for Applier<'_> {
     fn rows(&mut self, from: &[u8], to: &[u8], max: usize) -> Result<Vec<AuxiliaryRow>, Fault> {
         let rows = self.core.auxiliary_rows(self.live, from, to, max)?;
         for (key, value) in &rows {
-            self.live.overlay.keep_row(key, Some(value));
+            let stored = |_: &[u8]| Ok(Some(RowValue::new(value)));
+            self.live.overlay.keep_row(RowKey::new(key), stored)?;
         }
         Ok(rows)
     }
@@ -669,9 +703,11 @@ impl Store for Applier<'_> {
             Record::KvDeleted { key, .. } => self.replace(key)?,
             _ => {
                 self.refused += u64::from(record.transfer().is_some_and(|new| new.refusal != 0));
-                for (key, _) in record.rows(at) {
-                    let old = self.row(&key)?;
-                    self.old_rows.push((at.record, (key, old)));
+                for write in record.row_writes(at) {
+                    let undo = self.live.write_row(&self.core.db, write)?;
+                    if self.may_undo.get() {
+                        self.old_rows.push((at.record, undo));
+                    }
                 }
             }
         }
@@ -680,6 +716,7 @@ impl Store for Applier<'_> {
     }
 
     fn mark(&self) -> u32 {
+        self.may_undo.set(true);
         self.rows.len()
     }
 
@@ -700,7 +737,7 @@ impl Store for Applier<'_> {
             }
             while let Some((_, old)) = self.old_rows.pop_if(|(record, _)| *record == newest) {
                 if !mutants::on(Mutant::RowSurvivesChain) {
-                    self.live.set_rows([old]);
+                    self.live.write_row(&self.core.db, old)?;
                 }
             }
             self.rows.pop();

@@ -36,7 +36,9 @@ fn chunks_give_back_every_record_and_the_digest() {
             trail.follow(&chunk).unwrap();
             for (at, bytes) in chunk.records() {
                 assert_eq!(rows.record(at.record), Some(bytes));
-                assert_eq!(chunk.record(at.record), Some(bytes));
+                let mut copy = ChunkCopy::default();
+                copy.set(&chunk);
+                assert_eq!(copy.record(at), Some(bytes));
                 assert_eq!(chunk_of(at.record), Some(chunk.number));
                 seen += 1;
             }
