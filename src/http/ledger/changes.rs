@@ -23,7 +23,7 @@ use crate::input::amount::SentAmount;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::ledger::ledgers::{ACCOUNTS, NEEDS_ONE_LIMIT, account_body, resolve_credit_limit};
-use crate::ledger::references::{postings, read_named};
+use crate::ledger::references::{RowDetail, postings, read_named};
 use crate::ledger::scales;
 use crate::ledger::transactions::{TRANSACTIONS, transaction_body};
 use crate::ledger::transfer_row::{check_writable, transfer_body};
@@ -192,7 +192,8 @@ async fn find_writable(
     terms: &Terms<'_>,
     name: &str,
 ) -> Result<Vec<TransferRow>> {
-    let mut found = read_named(app, vec![name.to_owned()], terms.deadline, |_| ()).await?;
+    let mut found =
+        read_named(app, vec![name.to_owned()], terms.deadline, RowDetail::Whole).await?;
     let found = found.pop().unwrap_or_default();
     if found.is_empty() {
         let detail = format!("{name:?} does not exist");

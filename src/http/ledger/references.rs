@@ -16,6 +16,14 @@ use crate::ledger::draft::{Draft, mark_shared};
 /// Maximum number of names, and of postings of one name, that are read without a turn.
 const LIGHT_MAX: usize = 32;
 
+/// How much of each transfer a caller needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RowDetail {
+    Whole,
+    /// See [`View::earlier_transfers`].
+    ForStep,
+}
+
 /// Looks up the earlier transfers that the steps in `drafts` refer to, and gives the steps their accounts. `pointer` returns the JSON
 /// pointer to the draft at a place of the list.
 pub async fn find_earlier_transfers(
@@ -51,36 +59,35 @@ pub async fn read_earlier(
 ) -> Result<Vec<Vec<TransferRow>>> {
     let names = drafts.iter().filter_map(|draft| draft.of.as_deref());
     let names = names.map(str::to_owned).collect();
-    read_named(app, names, deadline, |row| row.metadata = String::new()).await
+    read_named(app, names, deadline, RowDetail::ForStep).await
 }
 
 /// Reads the transfers that a write refers to by `names`. The result has an element for each name, which is empty if the transfer does not
-/// exist. If the name is that of a transaction, the element contains all postings, and the result may end there. `shrink` removes
-/// from each row what the caller does not need.
+/// exist. If the name is that of a transaction, the element contains all postings, and the result may end there.
 pub async fn read_named(
     app: &Shared,
     names: Vec<String>,
     deadline: Instant,
-    shrink: fn(&mut TransferRow),
+    detail: RowDetail,
 ) -> Result<Vec<Vec<TransferRow>>> {
     if names.is_empty() {
         return Ok(Vec::new());
     }
     let names: Arc<[String]> = names.into();
-    let found = look_up(app, names.clone(), shrink).await?;
+    let found = look_up(app, names.clone(), detail).await?;
     if !found.iter().any(Vec::is_empty) {
         return Ok(found);
     }
     // This node may not have applied the latest writes yet.
     app.raft.read(ReadLevel::Leader, deadline).await?;
-    look_up(app, names, shrink).await
+    look_up(app, names, detail).await
 }
 
 /// Calls [`rows_of`] on another thread, and in a turn if there is much to read.
 async fn look_up(
     app: &Shared,
     names: Arc<[String]>,
-    shrink: fn(&mut TransferRow),
+    detail: RowDetail,
 ) -> Result<Vec<Vec<TransferRow>>> {
     if names.len() <= LIGHT_MAX {
         let (view, names) = (app.raft.view(), names.clone());
@@ -94,7 +101,7 @@ async fn look_up(
                     return Ok(None);
                 }
             }
-            rows_of(&view, &names, shrink).map(Some)
+            rows_of(&view, &names, detail).map(Some)
         });
         if let Some(found) = unless_long.await? {
             return Ok(found);
@@ -102,7 +109,7 @@ async fn look_up(
     }
     let read = async move {
         let view = app.raft.view();
-        blocking(move || rows_of(&view, &names, shrink)).await
+        blocking(move || rows_of(&view, &names, detail)).await
     };
     app.budget.run_if(true, read).await
 }
@@ -111,18 +118,28 @@ async fn look_up(
 fn rows_of(
     view: &View,
     names: &[String],
-    shrink: fn(&mut TransferRow),
+    detail: RowDetail,
 ) -> Result<Vec<Vec<TransferRow>>, Fault> {
+    let ids: Vec<&str> = names.iter().map(|name| named_transfer(name)).collect();
+    let firsts = match detail {
+        RowDetail::Whole => ids.iter().map(|id| Ok(view.transfer(id)?.value)).collect(),
+        RowDetail::ForStep => view.earlier_transfers(&ids),
+    }?;
     let mut found = Vec::with_capacity(names.len());
-    for name in names {
-        let id = named_transfer(name);
-        let first = view.transfer(id)?.value;
-        let is_posted = |row: &TransferRow| row.linked && row.refusal == 0;
-        let mut rows: Vec<_> = match first.as_ref().is_some_and(is_posted) && !name.contains('/') {
-            true => postings(view, id)?.value,
-            false => first.into_iter().collect(),
+    for (name, first) in names.iter().zip(firsts) {
+        let is_transaction = first
+            .as_ref()
+            .is_some_and(|row| row.linked && row.refusal == 0)
+            && !name.contains('/')
+            && view.transfer(&posting(name, 2))?.value.is_some();
+        let mut rows = if is_transaction {
+            postings(view, name)?.value
+        } else {
+            Vec::from_iter(first)
         };
-        rows.iter_mut().for_each(shrink);
+        if detail == RowDetail::ForStep {
+            rows.iter_mut().for_each(|row| row.metadata = String::new());
+        }
         let is_several = rows.len() > 1;
         found.push(rows);
         if is_several {

@@ -35,6 +35,28 @@ impl View {
         Ok(At { index, value })
     }
 
+    /// Returns the transfer for each of `ids`, as far as a later step needs it: without metadata,
+    /// [`StepRow::of`] and [`StepRow::left`]. Each chunk of the journal is read only once.
+    #[doc(hidden)]
+    pub fn earlier_transfers(&self, ids: &[&str]) -> Result<Vec<Option<TransferRow>>, Fault> {
+        let mut found = Vec::with_capacity(ids.len());
+        for (place, id) in ids.iter().enumerate() {
+            found.extend(self.core.transfer_position(id)?.value.map(|at| (at, place)));
+        }
+        found.sort_unstable();
+        let (positions, places): (Vec<_>, Vec<_>) = found.into_iter().unzip();
+        let mut places = places.into_iter();
+        let mut rows = vec![None; ids.len()];
+        self.recorded_rows(&positions, |mut row| {
+            let place = places.next().expect("each position has one row");
+            // The stub of an archived transfer has no id.
+            ids[place].clone_into(&mut row.id);
+            (row.metadata, row.is_changed) = (String::new(), false);
+            rows[place] = Some(row);
+        })?;
+        Ok(rows)
+    }
+
     /// Returns the transfer `id` at journal position `at`. The caller knows this position from the reply to the transfer. Fails if
     /// there is no transfer at this position.
     pub fn transfer_at(&self, at: Position, id: &str) -> Result<At<TransferRow>, Fault> {
@@ -167,9 +189,23 @@ impl View {
         Ok(row)
     }
 
-    /// Returns the transfer at each of `positions`. Reads every account only once.
+    /// Returns the transfer at each of `positions`.
     pub(in crate::state) fn rows(&self, positions: &[Position]) -> Result<Vec<TransferRow>, Fault> {
         let mut rows = Vec::with_capacity(positions.len());
+        self.recorded_rows(positions, |row| rows.push(row))?;
+        for row in &mut rows {
+            self.complete(row)?;
+        }
+        Ok(rows)
+    }
+
+    /// Calls `each` with the transfer at each of `positions`, without what [`View::complete`] adds.
+    /// Reads every account only once.
+    fn recorded_rows(
+        &self,
+        positions: &[Position],
+        mut each: impl FnMut(TransferRow),
+    ) -> Result<(), Fault> {
         let mut accounts: BTreeMap<u64, AccountOfTransfer> = BTreeMap::new();
         self.core.records(positions, &mut |at, time_ns, found| {
             let (decoded, archived, lacks_metadata) = match &found {
@@ -207,7 +243,7 @@ impl View {
             };
             let debit = account(record.debit, record.debit_id)?;
             let credit = account(record.credit, record.credit_id)?;
-            rows.push(TransferRow {
+            each(TransferRow {
                 id: record.id.to_owned(),
                 debit_account: debit.id,
                 credit_account: credit.id,
@@ -228,11 +264,7 @@ impl View {
                 lacks_metadata,
             });
             Ok(())
-        })?;
-        for row in &mut rows {
-            self.complete(row)?;
-        }
-        Ok(rows)
+        })
     }
 
     /// Adds what the record of a transfer does not contain: changed metadata, and for a step the id of the earlier transfer and what is

@@ -22,6 +22,7 @@ mod balances;
 mod checkpoints;
 mod crashes;
 mod damage;
+mod hold_costs;
 mod journal_reader;
 mod key_costs;
 mod key_history;
@@ -50,6 +51,7 @@ fn tuning(ingest: bool) -> Tuning {
         names_max: 16,
         rewrite_pause: std::time::Duration::ZERO,
         key_cache_bytes: 2 << 10,
+        amount_cache_bytes: 2 << 10,
         cache_bytes: 1 << 20,
         ingest_archived_min: if ingest { 0 } else { u64::MAX },
         ..Tuning::new(StateOptions::default())

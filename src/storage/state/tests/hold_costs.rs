@@ -1,0 +1,154 @@
+//! Batches of holds and of their steps: the work that they cost, and their results against the
+//! machine's memory.
+
+use quorate_machine::testing::{account, ledger, transfer};
+use quorate_machine::{AccountRef, Command, Limits, Memory, NewTransfer, Position, Reply, Step};
+use tempfile::TempDir;
+
+use super::{open, unsynced_dir};
+use crate::state::State;
+use crate::state::db::table_checksum;
+use crate::state::options::{StateOptions, Tuning};
+use crate::testing::commands;
+
+/// Number of transfers in a batch. They fill several chunks of the journal.
+const COUNT: usize = 200;
+const HOLD: Step = Step::Hold { lasts_ns: 1 << 60 };
+
+/// A state and the machine's memory, which get the same entries.
+struct Twins {
+    state: State,
+    memory: Memory,
+    _dir: TempDir,
+}
+
+impl Twins {
+    fn new() -> Twins {
+        let dir = unsynced_dir();
+        let state = open(
+            &dir.path().join("state"),
+            Tuning::new(StateOptions::default()),
+            None,
+        );
+        let mut twins = Twins {
+            state,
+            memory: Memory::new(),
+            _dir: dir,
+        };
+        let [a, b] = ["a", "b"].map(|id| account(id, "usd", Limits::default()));
+        twins.apply(&[ledger("usd"), a, b]);
+        twins
+    }
+
+    /// Applies an entry and writes it to the tables. Returns the last reply.
+    fn apply(&mut self, all: &[Command<'_>]) -> Reply {
+        let entry = commands(self.state.view().index() + 1, all);
+        let wanted = self
+            .memory
+            .apply_in_term(entry.id.term, entry.id.index, &entry.body);
+        let mut replies = self.state.apply(&[entry]).unwrap().remove(0);
+        assert_eq!(replies, wanted.unwrap().replies);
+        self.state.core().write_held().unwrap();
+        replies.pop().unwrap()
+    }
+
+    /// Posts a [`batch`], and returns the positions of its transfers.
+    fn post(&mut self, prefix: &str, amount: u128, step: impl Fn(usize) -> Step) -> Vec<Position> {
+        let Reply::Transfers(results) = self.apply(&[batch(&ids(prefix), amount, step)]) else {
+            panic!("the batch was refused");
+        };
+        let positions = results.iter().map(|result| result.position().unwrap());
+        positions.collect()
+    }
+
+    fn row_reads(&self) -> u64 {
+        self.state.core().read().unwrap().stored_rows.misses.get()
+    }
+
+    fn journal_reads(&self) -> u64 {
+        self.state.core().counters.read_cost.get()
+    }
+
+    fn check(&self) {
+        assert_eq!(self.state.dump().unwrap(), self.memory.dump());
+        table_checksum::check_all(&self.state.core().db).unwrap();
+    }
+}
+
+fn ids(prefix: &str) -> Vec<String> {
+    (0..COUNT).map(|place| format!("{prefix}{place}")).collect()
+}
+
+fn batch(ids: &[String], amount: u128, step: impl Fn(usize) -> Step) -> Command<'_> {
+    let [a, b] = ["a", "b"].map(AccountRef::Id);
+    let all = ids.iter().enumerate().map(|(place, id)| NewTransfer {
+        step: step(place),
+        ..transfer(id, a, b, amount)
+    });
+    Command::Transfers(all.collect())
+}
+
+fn capture(of: Position, keep: bool) -> Step {
+    Step::Capture { of, keep }
+}
+
+#[test]
+fn holds_and_captures_look_up_no_more_rows_than_transfers() {
+    let mut twins = Twins::new();
+    let start = twins.row_reads();
+    twins.post("plain", 9, |_| Step::Transfer);
+    let plain = twins.row_reads() - start;
+    let holds = twins.post("hold", 9, |_| HOLD);
+    twins.post("beside", 9, |_| Step::Transfer);
+    twins.post("part", 2, |place| capture(holds[place], true));
+    twins.check();
+    twins.post("rest", 0, |place| capture(holds[place], false));
+    let reads = twins.row_reads() - start;
+    assert!(reads <= 5 * plain, "{reads}, {plain}");
+    twins.check();
+}
+
+#[test]
+fn rows_that_are_read_ahead_do_not_replace_changes_of_the_same_entry() {
+    let mut twins = Twins::new();
+    let holds = twins.post("hold", 9, |_| HOLD);
+    let ids = ["first", "second", "excess"].map(ids);
+    let part = |place: usize| capture(holds[place * 67 % COUNT], true);
+    twins.apply(&ids.each_ref().map(|ids| batch(ids, 4, part)));
+    twins.check();
+}
+
+#[test]
+fn captures_read_each_chunk_of_their_holds_once() {
+    let mut twins = Twins::new();
+    let small = twins.post("small", 1, |_| HOLD);
+    let large = twins.post("large", 9, |_| HOLD);
+    let other = twins.post("other", 5, |_| HOLD);
+    let journal_bytes = twins.state.stats().journal_bytes;
+    let before = twins.journal_reads();
+    twins.post("capture", 0, |place| capture(small[place], false));
+    assert!(twins.journal_reads() - before < journal_bytes / 2);
+    // Records of two entries have the same places in their chunks.
+    twins.post("mixed", 0, |place| {
+        capture([&large, &other][place % 2][place / 2], false)
+    });
+    twins.check();
+}
+
+#[test]
+fn earlier_transfers_come_in_the_order_of_their_ids_and_share_chunks() {
+    let mut twins = Twins::new();
+    twins.post("hold", 9, |_| HOLD);
+    let all = ids("hold");
+    let mut wanted = vec!["hold7", "missing"];
+    wanted.extend((0..COUNT).map(|place| &*all[place * 67 % COUNT]));
+    let (view, before) = (twins.state.view(), twins.journal_reads());
+    let found = view.earlier_transfers(&wanted).unwrap();
+    assert!(twins.journal_reads() - before <= twins.state.stats().journal_bytes);
+    let singly = wanted.iter().map(|id| {
+        let mut row = view.transfer(id).unwrap().value?;
+        (row.index, row.step.as_mut().unwrap().left) = (0, None);
+        Some(row)
+    });
+    assert_eq!(found, Vec::from_iter(singly));
+}
