@@ -52,7 +52,8 @@ pub struct Shape {
     /// Hold the money for a week, instead of moving it.
     #[arg(long)]
     pub hold: bool,
-    /// Capture holds, the oldest first. Needs --ops, because the holds are placed before the measurement.
+    /// Capture holds, the oldest first. Needs --ops, because the holds are placed before the
+    /// measurement.
     #[arg(long, requires = "ops", conflicts_with_all = ["hold", "seconds", "warmup_seconds"])]
     pub capture: bool,
     /// Give each transfer a pair of metadata with a value of its own, such as the number of an order.

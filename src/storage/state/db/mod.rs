@@ -560,7 +560,7 @@ impl Cursor<'_> {
 pub struct DbBatch<'a> {
     db: &'a Db,
     batch: WriteBatch,
-    /// The table of the last write. Finding its handle by name costs as much as adding a small row.
+    /// The table of the last write, so that its handle is not searched by name for each row.
     last: Option<(Table, &'a ColumnFamily)>,
 }
 

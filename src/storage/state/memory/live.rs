@@ -1,6 +1,6 @@
 //! State in memory, which is derived from the journal. A single function, [`Live::derive`], updates this state. It is called for
 //! each journal record when an entry is applied, when the journal is replayed after a start, and when `quorate verify` rebuilds
-//! the state.
+//! the state. When an entry is applied, its auxiliary rows go to [`Live::write_row`] directly.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

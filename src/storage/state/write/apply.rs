@@ -425,7 +425,7 @@ pub(in crate::state) struct Applier<'a> {
     refused: u64,
     /// Set once the state machine has asked for a mark. Earlier records are never undone.
     may_undo: Cell<bool>,
-    /// The writes that undo the changes of auxiliary rows since then, with the number of the record.
+    /// The writes that undo the later changes of auxiliary rows, with the number of the record.
     old_rows: Vec<(u32, RowWrite)>,
     /// The chunk with the earlier transfer that was read last.
     last_chunk: ChunkCopy,
