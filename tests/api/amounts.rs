@@ -89,7 +89,8 @@ fn a_decimal_amount_is_the_same_as_its_minor_units() {
                 .await
         };
         assert_eq!(file("0.001").await.json()["errors"][0]["line"], 2);
-        assert_eq!(file("5.0").await.status, 200);
+        assert_eq!(file("5.0").await.status, 400);
+        assert_eq!(file("5.00").await.status, 200);
         let mut rows = vec![with(pay("lost", "1.00"), "debit_account", "nobody")];
         rows.extend((0..10).map(|number| pay(&format!("b{number}"), "0.1")));
         let batch = nodes
