@@ -202,7 +202,7 @@ impl<'a> Record<'a> {
             .collect()
     }
 
-    /// Returns the same changes as [`Record::rows`], with what is known about the old values.
+    /// Returns the same changes as [`Record::rows`], each with the earlier state of its row.
     #[doc(hidden)]
     pub fn row_writes(&self, at: Position) -> Vec<RowWrite> {
         let copied = |changes: &[RowChange]| {

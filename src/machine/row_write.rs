@@ -7,8 +7,8 @@ pub type RowKey = InlineBytes<24>;
 /// Value of an auxiliary row. The values of holds need no allocation.
 pub type RowValue = InlineBytes<32>;
 
-/// What a record implies about an auxiliary row before it. A store needs the old value for its
-/// checksums and to undo the change, and a look-up costs more than the change itself.
+/// State of an auxiliary row before a write. A store needs the old value for its checksums and to
+/// undo the write. A known state saves a look-up, which costs more than the write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RowBefore {
     /// The store must look the row up.
@@ -26,7 +26,7 @@ pub struct RowWrite {
     pub key: RowKey,
     /// New value, or `None` if the row is removed.
     pub value: Option<RowValue>,
-    /// What is known about the old value.
+    /// State of the row before this write.
     pub before: RowBefore,
 }
 

@@ -429,7 +429,7 @@ pub(super) fn parse_position(bytes: &[u8]) -> Option<Position> {
     })
 }
 
-/// What a record does to a hold.
+/// Effect of a record on a hold.
 #[derive(Clone, Copy, Debug)]
 enum HoldChange {
     Begins,

@@ -299,8 +299,8 @@ impl Live {
         Counter::of(row.map(<[u8]>::to_vec))
     }
 
-    /// Returns the auxiliary row `key`, and keeps it in the overlay. `before` is what the caller
-    /// knows about its value.
+    /// Returns the auxiliary row `key`, and keeps it in the overlay. The tables are read only
+    /// if `before` is [`RowBefore::Unknown`].
     #[inline]
     pub fn load_row(
         &mut self,
