@@ -93,7 +93,7 @@ fn capture(of: Position, keep: bool) -> Step {
 }
 
 #[test]
-fn holds_and_captures_look_up_no_more_rows_than_transfers() {
+fn holds_and_captures_need_no_more_single_look_ups_than_transfers() {
     let mut twins = Twins::new();
     let start = twins.row_reads();
     twins.post("plain", 9, |_| Step::Transfer);
