@@ -17,8 +17,8 @@
 //! A leader contacts each peer several times a second, on several connections. A failure is logged only if it lasts, because a
 //! peer that restarts or is busy refuses or drops connections for a moment.
 
+mod commit_notices;
 pub mod connect;
-
 pub mod link;
 pub mod snapshot;
 pub mod stream;

@@ -27,6 +27,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
 use crate::core::Types;
+use crate::network::commit_notices::Requests;
 use crate::network::connect::{Connect, Lane};
 use crate::network::link::{BoxFuture, Link, RpcError, unreachable};
 use crate::network::snapshot::Halves;
@@ -152,7 +153,7 @@ where
         };
         let health = self.link.shared.health.clone();
         let window = Arc::new(Window::new(self.link.target, health));
-        let writer = write(kept.out, first, input, Arc::clone(&window));
+        let writer = write(kept.out, first, Requests::new(input), Arc::clone(&window));
         Ok(Running {
             frames: kept.frames,
             writer: Some(Box::pin(writer)),
@@ -288,7 +289,7 @@ async fn upgrade<Io: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
 async fn write<S, Io>(
     mut out: Outbound<Io>,
     first: AppendEntriesRequest<Types>,
-    mut input: S,
+    mut input: Requests<S>,
     window: Arc<Window>,
 ) -> Written<Io>
 where
