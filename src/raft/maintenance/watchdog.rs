@@ -28,15 +28,14 @@ use crate::write::queue::Queue;
 /// Reports a fault if the consensus core fails or ends. A fault of the state also ends the core. In that case, [`watch_state`]
 /// makes the report, because its message explains what the next start does.
 pub async fn watch_core(raft: Raft, of_state: watch::Receiver<Option<Fault>>, faults: Faults) {
-    let mut metrics = raft.metrics();
-    let what = loop {
-        let verdict = metrics.borrow_and_update().running_state.clone();
-        if let Err(fatal) = verdict {
-            break format!("consensus stopped: {fatal}");
-        }
-        if metrics.changed().await.is_err() {
-            break "the consensus core has stopped".to_owned();
-        }
+    // The core drops this channel when it ends. Its other metrics change several times for each
+    // entry, and would wake this task as often.
+    let mut server = raft.server_metrics();
+    while server.changed().await.is_ok() {}
+    let verdict = raft.metrics().borrow_watched().running_state.clone();
+    let what = match verdict {
+        Err(fatal) => format!("consensus stopped: {fatal}"),
+        Ok(()) => "the consensus core has stopped".to_owned(),
     };
     if of_state.borrow().is_some() {
         return std::future::pending().await;

@@ -150,6 +150,10 @@ impl Task {
                 self.queue.changed().await;
                 continue;
             }
+            if self.log.unflushed_bytes() > self.options.unflushed_bytes_max {
+                self.wait_for_disk().await;
+                continue;
+            }
             let waits = self.waits();
             if !self.may_send(waits) {
                 self.wait_for_room(waits).await;
@@ -167,18 +171,17 @@ impl Task {
         }
     }
 
-    /// Returns whether a batch may be proposed now. The disk must keep up, and it must be pointless to wait for more commands.
+    /// Returns whether a batch may be proposed now. It must be pointless to wait for more commands.
     /// Waiting is pointless in three cases: few enough entries and commands are in flight ([`InFlight::leaves_room`]), the batch
     /// is full, or a proposed command has had no answer for the duration of a lease. In the last case there is no quorum, and
     /// consensus immediately refuses the new proposal for that reason. `waits` is the result of [`Task::waits`].
     fn may_send(&self, waits: Option<Duration>) -> bool {
         let backlog = self.queue.backlog();
         let entries_max = entries_max(waits, self.options.batch_in_flight);
-        let gains_nothing = self.in_flight.leaves_room(&backlog, entries_max)
+        self.in_flight.leaves_room(&backlog, entries_max)
             || backlog.commands >= self.options.batch_commands_max
             || backlog.bytes >= full_bytes(&self.options)
-            || waits.is_some_and(|waits| waits >= times::lease(&self.options));
-        gains_nothing && self.log.unflushed_bytes() <= self.options.unflushed_bytes_max
+            || waits.is_some_and(|waits| waits >= times::lease(&self.options))
     }
 
     /// Returns how long the oldest proposed command has waited for its answer.
@@ -187,8 +190,8 @@ impl Task {
         Some(now().saturating_duration_since(since))
     }
 
-    /// Waits until a command arrives, an entry is answered or has waited long for its answer, or the disk makes progress.
-    async fn wait_for_room(&mut self, waits: Option<Duration>) {
+    /// Waits until a command arrives, or an entry is answered or has waited long for its answer.
+    async fn wait_for_room(&self, waits: Option<Duration>) {
         // The answer of [`Task::may_send`] can change when the oldest command reaches one of these ages.
         let next = waits.and_then(|waits| {
             let ages = [SOON, times::lease(&self.options)];
@@ -204,6 +207,14 @@ impl Task {
         tokio::select! {
             biased;
             () = aged => {}
+            () = self.queue.changed() => {}
+        }
+    }
+
+    /// Waits until the disk makes progress or the queue changes.
+    async fn wait_for_disk(&mut self) {
+        tokio::select! {
+            biased;
             () = self.queue.changed() => {}
             changed = self.flushed.changed() => {
                 if changed.is_err() {
@@ -394,6 +405,7 @@ mod tests {
             commands: 10,
             bytes: 1000,
             wait: Duration::MAX,
+            wait_commands: 0,
             wait_bytes: 1000,
         });
         let commands = ["a", "b", "c"].map(|key| {

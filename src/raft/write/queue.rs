@@ -38,8 +38,9 @@ pub struct Limits {
     pub commands: usize,
     pub bytes: usize,
     /// Maximum time that the oldest command may wait for its answer. This limit applies only while the commands without an answer
-    /// have more than `wait_bytes` bytes in total.
+    /// have more than `wait_bytes` bytes in total, and are at least `wait_commands`.
     pub wait: Duration,
+    pub wait_commands: usize,
     pub wait_bytes: usize,
 }
 
@@ -53,6 +54,7 @@ impl From<&Options> for Limits {
             commands: options.queue_commands_max,
             bytes: options.queue_bytes_max,
             wait: options.queue_wait_max,
+            wait_commands: WAIT_ENTRIES,
             wait_bytes: options.batch_bytes_max.saturating_mul(WAIT_ENTRIES),
         }
     }
@@ -390,7 +392,8 @@ impl Inner {
     /// Returns the reason to refuse a command if answers take too long. Commands are answered in order, so a new one waits at
     /// least as long for its answer as the oldest one has already waited.
     fn answered_too_late(&self, limits: Limits, now: Instant) -> Option<String> {
-        if self.bytes <= limits.wait_bytes {
+        // A command is never split, so it fills one entry however large it is.
+        if self.bytes <= limits.wait_bytes || self.commands < limits.wait_commands {
             return None;
         }
         let handed_over = self.handed_over.first_key_value().map(|(_, since)| *since);

@@ -5,6 +5,7 @@ fn queue(commands: usize, bytes: usize) -> Arc<Queue> {
         commands,
         bytes,
         wait: Duration::from_secs(1),
+        wait_commands: 0,
         wait_bytes: bytes / 2,
     })
 }
@@ -229,4 +230,20 @@ async fn callers_that_wait_for_a_turn_are_limited_like_the_queue() {
         waiting.pop();
         assert!(turn().now_or_never().is_none());
     }
+}
+
+#[test]
+fn four_large_commands_may_wait_for_any_time() {
+    let queue = Queue::new(Limits::from(&Options::default()));
+    let check = || {
+        let now = Instant::now() + Duration::from_secs(5);
+        queue.inner.lock().check(queue.limits, 1, later(), now)
+    };
+    let mut tickets = Vec::new();
+    for _ in 0..4 {
+        check().unwrap();
+        tickets.push(queue.enter(vec![], 1 << 20, later()).unwrap());
+    }
+    let refused = check().unwrap_err().to_string();
+    assert!(refused.contains("queue_wait_max"), "{refused}");
 }
