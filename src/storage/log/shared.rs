@@ -11,6 +11,8 @@ use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use quorate_machine::mutants::{self, Mutant};
+
 use super::Log;
 use super::disk::File;
 use super::scan::Index;
@@ -55,6 +57,18 @@ pub struct Inner {
     snapshot: Option<LogId>,
     failed: Option<(io::ErrorKind, String)>,
     stopping: bool,
+    writer: WriterState,
+}
+
+/// State of the writer thread. Callers wake it only if necessary, because that takes a system call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum WriterState {
+    /// It looks at the queue before it sleeps again.
+    Awake,
+    /// It wakes by itself before a new operation without a waiting caller is due.
+    AsleepWithTimer,
+    /// It sleeps until it is woken.
+    Asleep,
 }
 
 /// Operations that were submitted, and the callers that wait for them.
@@ -110,6 +124,7 @@ impl Shared {
             snapshot: None,
             failed: None,
             stopping: false,
+            writer: WriterState::Awake,
         };
         Shared {
             flushed: watch::Sender::new(inner.flushed),
@@ -138,19 +153,28 @@ impl Shared {
             drop(inner);
             panic!("{misuse}");
         }
-        inner.queue.waiting.push(done);
         inner.queue.since.get_or_insert_with(now);
-        drop(inner);
-        self.wake.notify_one();
+        if mutants::on(Mutant::AckBeforeSync) {
+            self.wake_writer(inner);
+            return done(Ok(()));
+        }
+        inner.queue.waiting.push(done);
+        self.wake_writer(inner);
     }
 
-    /// Records that an operation without a waiting caller has been queued. If it is the only such operation in the queue, wakes
-    /// the writer, which then waits until the operation is due.
+    /// Records that an operation without a waiting caller has been queued, and ensures that the
+    /// writer is awake when the operation is due.
     fn ride(&self, mut inner: MutexGuard<'_, Inner>) {
-        let first = inner.queue.riding_since.is_none();
         inner.queue.riding_since.get_or_insert_with(now);
+        if inner.writer == WriterState::Asleep {
+            self.wake_writer(inner);
+        }
+    }
+
+    fn wake_writer(&self, mut inner: MutexGuard<'_, Inner>) {
+        let before = std::mem::replace(&mut inner.writer, WriterState::Awake);
         drop(inner);
-        if first {
+        if before != WriterState::Awake {
             self.wake.notify_one();
         }
     }
@@ -167,15 +191,18 @@ impl Shared {
 
     /// Tells the writer to stop as soon as it has written all queued operations.
     pub fn stop(&self) {
-        self.lock().stopping = true;
-        self.wake.notify_one();
+        let mut inner = self.lock();
+        inner.stopping = true;
+        self.wake_writer(inner);
     }
 
     /// Waits until the writer has something to do. An operation without a waiting caller is due
-    /// once it has been queued for `patience`. The next sync of the sync mark is due at `mark_due`.
+    /// once it has been queued for `patience`. The next sync of the sync mark is due at `mark_due`,
+    /// which must be at most `patience` from now.
     pub fn wait(&self, mark_due: Option<Instant>, patience: Duration) -> Wake {
         let mut inner = self.lock();
         loop {
+            inner.writer = WriterState::Awake;
             if inner.queue.since.is_some() {
                 return Wake::Work;
             }
@@ -184,6 +211,7 @@ impl Shared {
             }
             let queue_due = inner.queue.riding_since.map(|since| since + patience);
             let Some(due) = queue_due.into_iter().chain(mark_due).min() else {
+                inner.writer = WriterState::Asleep;
                 inner = self
                     .wake
                     .wait(inner)
@@ -194,6 +222,7 @@ impl Shared {
             if left.is_zero() {
                 return Wake::Idle;
             }
+            inner.writer = WriterState::AsleepWithTimer;
             let waited = self.wake.wait_timeout(inner, left);
             (inner, _) = waited.expect("no thread panics while it holds the lock");
         }
@@ -359,8 +388,7 @@ impl Log {
         inner.cache.purge(first);
         inner.push(Op::Purge(upto));
         inner.queue.since.get_or_insert_with(now);
-        drop(inner);
-        shared.wake.notify_one();
+        shared.wake_writer(inner);
     }
 
     /// Saves the id of the last committed entry. The id is written to the disk together with a later operation, or after a short

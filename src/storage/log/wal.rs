@@ -118,7 +118,9 @@ impl<D: Disk> Wal<D> {
             return None;
         }
         let (offset, length) = (self.end.offset, self.active().length);
-        let prepare = self.next.due(offset, length, self.options.segment_bytes);
+        let prepare = self
+            .next
+            .due(offset, length, self.options.segment_bytes, self.group_bytes);
         if prepare.is_none() && self.unneeded.is_empty() {
             return None;
         }
@@ -339,8 +341,11 @@ fn interleave<'a>(head: &'a [u8], ops: &'a [Op], bodies: &[(usize, usize)]) -> V
 // from one quarter to three quarters of its size. Creating the file in a single step would keep a CPU core and the disk busy for
 // a tenth of a second. All nodes would be slow at the same time, because they write the same entries.
 
-/// Number of steps to create a spare file.
+/// Minimum number of steps to create a spare file.
 const STEPS: u64 = 64;
+/// Approximate maximum size of a step, in groups. A sync of the log waits for a running step, so a
+/// large step would multiply the latency of a small write.
+const STEP_GROUPS: u64 = 32;
 
 /// How the blocks of a spare file are prepared. Reads return zeros in both cases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -433,14 +438,24 @@ pub enum Next {
 
 impl Next {
     /// Returns the next step of the preparation if it is due. `length` is the length of the active segment, and `offset` is the
-    /// end of the data in it. A new spare file gets a length of `spare_bytes`.
-    pub fn due(&mut self, offset: u64, length: u64, spare_bytes: u64) -> Option<Prepare> {
+    /// end of the data in it. A new spare file gets a length of `spare_bytes`. `group_bytes` is the usual size of a group.
+    pub fn due(
+        &mut self,
+        offset: u64,
+        length: u64,
+        spare_bytes: u64,
+        group_bytes: usize,
+    ) -> Option<Prepare> {
         let quarter = length / 4;
         if offset <= quarter {
             return None;
         }
+        // The size is rounded, so that a small change of the average does not cause another step.
+        let group = (group_bytes as u64).max(BLOCK).next_power_of_two();
+        let step = (spare_bytes / STEPS)
+            .min(group * STEP_GROUPS)
+            .next_multiple_of(BLOCK);
         // The preparation advances twice as fast as the active segment fills up.
-        let step = (spare_bytes / STEPS).next_multiple_of(BLOCK);
         let share = (offset - quarter).saturating_mul(2) / step;
         let upto = ((share + 1) * step).min(spare_bytes);
         match self {

@@ -48,8 +48,11 @@ impl<D: Disk> LogWriter<D> {
     /// If the log fails now or has failed before. All waiting callers get the error, and nothing more is written.
     pub fn step(&mut self) -> io::Result<()> {
         self.begin();
-        if mutants::on(Mutant::AckBeforeSync) || mutants::on(Mutant::VoteNotSynced) {
-            // This pause simulates a slow disk, so that a power cut loses more than one write.
+        // These pauses simulate a slow disk, so that a power cut loses more than one write. A lost
+        // entry needs the longer one, which must outlast the cuts of several disks.
+        if mutants::on(Mutant::AckBeforeSync) {
+            thread::sleep(Duration::from_millis(200));
+        } else if mutants::on(Mutant::VoteNotSynced) {
             thread::sleep(Duration::from_millis(20));
         }
         self.end()
@@ -57,13 +60,7 @@ impl<D: Disk> LogWriter<D> {
 
     /// Takes all queued operations. This is the first half of [`LogWriter::step`], for simulations where a write takes time.
     pub fn begin(&mut self) {
-        let mut batch = self.take();
-        if mutants::on(Mutant::AckBeforeSync) {
-            for done in std::mem::take(&mut batch.waiting) {
-                done(Ok(()));
-            }
-        }
-        self.begun = Some(batch);
+        self.begun = Some(self.take());
     }
 
     /// Writes the operations that [`LogWriter::begin`] took, and notifies the waiting callers. This is the second half of

@@ -30,11 +30,11 @@ fn the_next_segment_grows_from_the_first_to_the_third_quarter_of_this_one() {
     let mut next = Next::Missing;
     let mut done = Vec::new();
     for offset in (4096..=LONG).step_by(4096) {
-        let Some(prepare) = next.due(offset, LONG, LONG) else {
+        let Some(prepare) = next.due(offset, LONG, LONG, 4096) else {
             continue;
         };
         assert!(
-            next.due(offset, LONG, LONG).is_none(),
+            next.due(offset, LONG, LONG, 4096).is_none(),
             "it is being worked at"
         );
         let spare = prepare.run(&disk, Fill::Written).unwrap();
@@ -50,6 +50,17 @@ fn the_next_segment_grows_from_the_first_to_the_third_quarter_of_this_one() {
     assert!(done.len() >= 32, "in small steps: {done:?}");
     let largest = done.windows(2).map(|two| two[1].1 - two[0].1).max();
     assert_eq!(largest, Some(2 * 4096));
+}
+
+#[test]
+fn small_groups_get_small_steps() {
+    const SEGMENT: u64 = 32 << 20;
+    let first_step = |group_bytes| {
+        let prepare = Next::Missing.due(SEGMENT / 4 + 1, SEGMENT, SEGMENT, group_bytes);
+        let spare = prepare.unwrap().run(&ModelDisk::new(), Fill::Reserved);
+        spare.unwrap().ready() >> 10
+    };
+    assert_eq!([300, 5000, 1 << 20].map(first_step), [128, 256, 512]);
 }
 
 #[test]
