@@ -10,9 +10,9 @@
 /// The digest before the first entry.
 pub const GENESIS: [u8; 32] = [0; 32];
 
-/// Number of bytes that are collected before they are hashed. BLAKE3 processes many blocks at once, so hashing the
-/// records of a large batch one by one would take five times as long.
-const GATHERED_LEN: usize = 32 << 10;
+/// The hasher gets multiples of this number of bytes. BLAKE3 processes many blocks at once, but
+/// only those of one call, and only from an aligned offset. Other input takes five times as long.
+const GATHERED_LEN: usize = 16 << 10;
 
 /// Computes the new chain digest when a log entry is applied.
 ///
@@ -43,21 +43,24 @@ impl Chain {
     #[inline]
     pub fn record(&mut self, bytes: &[u8]) {
         let len = u32::try_from(bytes.len()).expect("a record is far below 4 GiB");
-        self.gathered.extend_from_slice(&len.to_le_bytes());
-        self.gathered.extend_from_slice(bytes);
-        if self.gathered.len() >= GATHERED_LEN {
-            self.hasher.update(&self.gathered);
-            self.gathered.clear();
-        }
+        self.framed(&len.to_le_bytes());
+        self.framed(bytes);
     }
 
     /// Adds several records, each preceded by its length as u32. The result is the same as calling [`Chain::record`]
-    /// for each of them, but hashing them in one piece is several times as fast.
+    /// for each of them.
     #[inline]
     pub fn framed(&mut self, records: &[u8]) {
+        let room = GATHERED_LEN - self.gathered.len();
+        let Some((head, rest)) = records.split_at_checked(room) else {
+            return self.gathered.extend_from_slice(records);
+        };
+        let (aligned, tail) = rest.as_chunks::<GATHERED_LEN>();
+        self.gathered.extend_from_slice(head);
         self.hasher.update(&self.gathered);
+        self.hasher.update(aligned.as_flattened());
         self.gathered.clear();
-        self.hasher.update(records);
+        self.gathered.extend_from_slice(tail);
     }
 
     /// Returns the chain digest that the node has after this entry.
@@ -112,5 +115,18 @@ mod tests {
             link(&GENESIS, 7, 9, &records),
             *blake3::hash(&wanted).as_bytes()
         );
+    }
+
+    #[test]
+    fn the_digest_does_not_depend_on_how_the_records_are_divided() {
+        let framed: Vec<u8> = (0..30_000u32).flat_map(u32::to_le_bytes).collect();
+        let head = [GENESIS.as_slice(), &7u64.to_le_bytes(), &9u64.to_le_bytes()].concat();
+        let wanted = blake3::hash(&[&head[..], &framed].concat());
+        let first_room = GATHERED_LEN - head.len();
+        for len in [1, first_room, GATHERED_LEN, 50_000, framed.len()] {
+            let mut chain = Chain::start(&GENESIS, 7, 9);
+            framed.chunks(len).for_each(|part| chain.framed(part));
+            assert_eq!(chain.finish(), *wanted.as_bytes(), "{len}");
+        }
     }
 }

@@ -51,7 +51,8 @@ pub struct Tuning {
     /// Approximate size of one batch of writes, in bytes.
     pub batch_bytes_max: usize,
     /// Results of this many bytes may stay in memory after a call of `apply`. Later calls write them to the tables, so that small
-    /// entries share a batch.
+    /// entries share a batch, and a hot key is written once for all of them. More would save CPU
+    /// time, but clients wait while the batch is written.
     pub held_bytes_max: usize,
     /// Maximum number of journal positions in one row of an account's transfer list.
     pub list_row_max: usize,
@@ -103,7 +104,7 @@ impl Tuning {
             ingest_transfers_min: 100_000,
             balances_every: 1,
             batch_bytes_max: 8 << 20,
-            held_bytes_max: 128 << 10,
+            held_bytes_max: 512 << 10,
             list_row_max: 1024,
             filter: Sizes {
                 first: 4 << 20,

@@ -77,10 +77,11 @@ impl FilterSegment {
     /// Returns false if the hash was never inserted, and true if it was probably inserted.
     #[inline]
     pub fn may_contain(&self, hash: u64) -> bool {
-        self.block(hash)
-            .iter()
-            .zip(mask(hash))
-            .all(|(word, mask)| word.load(Relaxed) & mask == mask)
+        // A test of each word would be a branch that the processor cannot predict. It would then
+        // wait for the memory of one segment after the other.
+        let words = self.block(hash).iter().zip(mask(hash));
+        let absent = words.map(|(word, mask)| mask & !word.load(Relaxed));
+        absent.fold(0, |all, bits| all | bits) == 0
     }
 
     /// Returns the words of the segment in little-endian form, for storage.

@@ -69,10 +69,15 @@ impl State {
     pub fn apply_in_memory(&self, entries: &[LogEntry]) -> Option<Result<Vec<Vec<Reply>>, Fault>> {
         /// The journal records and the changed rows of small commands take about this many times the size of the commands.
         const GROWTH: usize = 4;
+        /// More commands than this would keep other tasks from the thread for too long.
+        const QUICK_BYTES_MAX: usize = 32 << 10;
+        let bytes: usize = entries.iter().map(|entry| entry.body.len()).sum();
+        if bytes >= QUICK_BYTES_MAX {
+            return None;
+        }
         let engine = self.engine();
         let core = &engine.core;
         let mut writer = core.writer.try_lock()?;
-        let bytes: usize = entries.iter().map(|entry| entry.body.len()).sum();
         {
             // A reader may hold the lock for long, for example to add up all balances.
             let live = core.try_write()?;
