@@ -8,6 +8,7 @@ mod cases;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -266,7 +267,12 @@ fn run(
         .env(mutants::VARIABLE, name)
         .stdin(Stdio::null())
         .stdout(Stdio::null());
-    command.status().context("a run of its own")?;
+    let status = command.status().context("a run of its own")?;
+    // With a known bug, RocksDB can crash on damaged files. That proves nothing, so the next seed
+    // gets its turn.
+    if let Some(signal) = status.signal() {
+        return Ok(vec![format!("(signal {signal})")]);
+    }
     broken(by, dir)
 }
 

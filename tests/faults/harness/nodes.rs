@@ -328,6 +328,15 @@ impl Nodes {
         Ok(())
     }
 
+    /// Ends several nodes at the same moment.
+    pub(crate) fn kill_together(&mut self, ids: &[u64]) -> anyhow::Result<()> {
+        // The end of one process takes long enough for the others to write all that they have.
+        for node in ids.iter().filter_map(|id| self.running.get(id)) {
+            node.process.signal(Signal::STOP)?;
+        }
+        ids.iter().try_for_each(|id| self.kill(*id))
+    }
+
     /// Ends a node with SIGKILL.
     pub(crate) fn kill(&mut self, id: u64) -> anyhow::Result<()> {
         let mut node = self.running.remove(&id).context("it does not run")?;

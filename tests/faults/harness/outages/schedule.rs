@@ -124,7 +124,7 @@ impl Schedule {
         let trap = (self.outage == Outage::Point).then(|| self.points.next(&mut self.random));
         let chosen = self.choose(nodes, trap.map(|trap| trap.point));
         match self.outage {
-            Outage::Kill => chosen.iter().try_for_each(|id| nodes.kill(*id))?,
+            Outage::Kill => nodes.kill_together(&chosen)?,
             Outage::PowerCut => nodes.cut_power(&chosen)?,
             Outage::Fill => fill(nodes, &chosen, true)?,
             Outage::Point => {}
