@@ -8,6 +8,10 @@
 #                     server that answers every read with the same 256 bytes over HTTP; or `disk`, a write and an fdatasync for kv-put-one
 #   --grpc            measure Quorate on its port for clients of etcd, against etcd: kv-put and kv-get-leader, with 10,000 values of
 #                     256 bytes and with 2,000 of 8 KiB. Fails unless each rate is at least 1.5 times that of etcd
+#   --holds           measure batches of holds and of their captures against plain batches, each on a cluster of its own. Fails unless
+#                     both reach 0.4 of the plain rate without an error
+#   --sustained       post batches to one cluster without a pause, by default for 10 rounds of 60 s, and print each round. Fails unless
+#                     the last one reaches 0.75 of the rate of the first. Needs about 400 bytes of disk for each transfer
 #   --earlier BINARY  also measure another version of Quorate
 #   --cost-max RATIO  fail if a request costs more processor time than with the earlier version, by more than this ratio
 #   --window AGE      keep the journal only for this time, such as 5s, and cut it as often; not in the earlier version
@@ -39,8 +43,8 @@ set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 
-CLIENTS=64 SECONDS_EACH=5 ROUNDS=5 TO=leader JSON='' DIR='' AGAINST='' EARLIER='' COST_MAX='' WINDOW=''
-WORKLOADS='' GRPC='' GRPC_RATE_MIN=1.5 ACCOUNTS=10000
+CLIENTS=64 SECONDS_EACH='' ROUNDS='' WARMUP=1 TO=leader JSON='' DIR='' AGAINST='' EARLIER='' COST_MAX='' WINDOW=''
+WORKLOADS='' MODE='' GRPC_RATE_MIN=1.5 HOLDS_RATE_MIN=0.4 SUSTAINED_RATE_MIN=0.75 ACCOUNTS=10000 CAPTURE_BATCHES_PER_SECOND=10
 # Each as KEYS:VALUE_BYTES.
 DATA_SETS=(10000:256)
 ETCD_CONNECTIONS=${ETCD_CONNECTIONS:-16}
@@ -51,8 +55,9 @@ while (($# > 0)); do
       usage
       exit
       ;;
-    --grpc)
-      GRPC=yes
+    --grpc | --holds | --sustained)
+      [[ -z $MODE || $MODE == "${1#--}" ]] || die "--$MODE excludes $1"
+      MODE=${1#--}
       shift
       continue
       ;;
@@ -76,15 +81,17 @@ while (($# > 0)); do
   esac
   shift 2
 done
+[[ -z $MODE || -z $AGAINST$EARLIER$COST_MAX$WORKLOADS ]] || die "--$MODE excludes --against, --earlier, --cost-max and --workloads"
+case $MODE in
+  grpc) AGAINST=etcd WORKLOADS=kv-put,kv-get-leader DATA_SETS+=(2000:8192) ;;
+  holds) WORKLOADS=transfer-batch ;;
+  sustained) WORKLOADS=transfer-batch WARMUP=0 ROUNDS=${ROUNDS:-10} SECONDS_EACH=${SECONDS_EACH:-60} ;;
+esac
+ROUNDS=${ROUNDS:-5} SECONDS_EACH=${SECONDS_EACH:-5}
 for number in "$CLIENTS" "$SECONDS_EACH" "$ROUNDS"; do
   [[ $number =~ ^[1-9][0-9]*$ ]] || die "$number: a number from 1 up is wanted"
 done
 [[ $TO == leader || $TO == all ]] || die "--to $TO: leader or all"
-if [[ -n $GRPC ]]; then
-  [[ -z $AGAINST$EARLIER$COST_MAX$WORKLOADS ]] || die "--grpc excludes --against, --earlier, --cost-max and --workloads"
-  AGAINST=etcd WORKLOADS=kv-put,kv-get-leader
-  DATA_SETS+=(2000:8192)
-fi
 IFS=, read -r -a workloads <<<"${WORKLOADS:-kv-put,kv-put-one,kv-get-leader,kv-get-lease,kv-get-follower,transfer,transfer-batch}"
 IFS=, read -r -a peers <<<"$AGAINST"
 for workload in "${workloads[@]}"; do
@@ -98,6 +105,7 @@ if [[ -n $EARLIER ]]; then
   [[ -x $EARLIER && -f $EARLIER ]] || die "$EARLIER is not a program"
   peers+=(earlier)
 fi
+[[ $MODE != holds ]] || peers+=(holds captures)
 
 # shellcheck source=benches/compare/peers.sh
 source "$ROOT/benches/compare/peers.sh"
@@ -110,10 +118,11 @@ else
   DIR=$(mktemp --directory --tmpdir quorate-bench.XXXXXX)
 fi
 RUNS=$DIR/runs
-export QUORATE_DIR=$DIR/quorate QUORATE_PORT=${QUORATE_PORT:-$PEER_PORT}
-QUORATE_ENDPOINTS=$(for node in 1 2 3; do printf 'http://127.0.0.1:%d,' "$((QUORATE_PORT + node))"; done)
-export QUORATE_ENDPOINTS=${QUORATE_ENDPOINTS%,}
-[[ -z $GRPC ]] || export QUORATE_ETCD_PORT=$((QUORATE_PORT + 80))
+QUORATE_PORT=${QUORATE_PORT:-$PEER_PORT}
+# The clusters of Quorate, each with the port before those of its nodes.
+declare -A PORTS=([quorate]=$QUORATE_PORT [earlier]=$((QUORATE_PORT + 200)) [holds]=$((QUORATE_PORT + 400)) [captures]=$((QUORATE_PORT + 600)))
+endpoints_of() { printf 'http://127.0.0.1:%d\n' $((PORTS[$1] + 1)) $((PORTS[$1] + 2)) $((PORTS[$1] + 3)) | paste --serial --delimiters ,; }
+[[ $MODE != grpc ]] || export QUORATE_ETCD_PORT=$((QUORATE_PORT + 80))
 
 # family NAME: the process ids of a system: those of its nodes and of their child processes.
 family() {
@@ -154,10 +163,14 @@ not_running() { [[ ! -d /proc/$1 ]] || [[ $(cut --delimiter=' ' --fields=3 "/pro
 
 # --- Quorate: the functions a peer has too.
 
+start_cluster() {
+  QUORATE_DIR=$DIR/$1 QUORATE_PORT=${PORTS[$1]} "$ROOT/scripts/cluster.sh" up >&2
+  PIDS[$1]=$(cat "$DIR/$1"/node[123].pid | paste --serial --delimiters ' ')
+}
+
 start_quorate() {
-  QUORATE_FLAGS="${QUORATE_FLAGS:-} ${WINDOW:+--cut-every $WINDOW}" "$ROOT/scripts/cluster.sh" up >&2
-  PIDS[quorate]=$(cat "$QUORATE_DIR"/node[123].pid | paste --serial --delimiters ' ')
-  [[ -z $WINDOW ]] || "$(binary)" history set --age "$WINDOW" >&2
+  QUORATE_FLAGS="${QUORATE_FLAGS:-} ${WINDOW:+--cut-every $WINDOW}" start_cluster quorate
+  [[ -z $WINDOW ]] || QUORATE_ENDPOINTS=$(endpoints_of quorate) "$(binary)" history set --age "$WINDOW" >&2
 }
 
 # leader_quorate: whether there is a leader with a majority. The read succeeds only with both. With --grpc, it prints the endpoints.
@@ -166,25 +179,32 @@ leader_quorate() {
   status=$(curl --silent --max-time 2 --output /dev/null --write-out '%{http_code}' \
     "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/kv/none")
   [[ $status == 404 ]] || return 1
-  [[ -n $GRPC ]] || return 0
+  [[ $MODE == grpc ]] || return 0
   leader=$(curl --silent --max-time 2 "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/cluster" | jq --exit-status --raw-output .leader.id) &&
     leader_first "$(grpc_endpoint "$leader")" "$(grpc_endpoint 1)" "$(grpc_endpoint 2)" "$(grpc_endpoint 3)"
 }
 grpc_endpoint() { printf '127.0.0.1:%d' "$((QUORATE_ETCD_PORT + $1))"; }
 # fill_quorate ENDPOINTS: has work only with --grpc, because `quorate bench` creates its own data.
-fill_quorate() { [[ -z $GRPC ]] || fill_etcd "$1"; }
+fill_quorate() { [[ $MODE != grpc ]] || fill_etcd "$1"; }
 
 # --- Another version of Quorate. It gets its load from this version, as the other one does.
 
-EARLIER_PORT=$((QUORATE_PORT + 200))
 install_earlier() { VERSIONS[earlier]="earlier $("$EARLIER" --version)"; }
-start_earlier() {
-  QUORATE_DIR=$DIR/earlier QUORATE_PORT=$EARLIER_PORT QUORATE_BIN=$EARLIER "$ROOT/scripts/cluster.sh" up >&2
-  PIDS[earlier]=$(cat "$DIR"/earlier/node[123].pid | paste --serial --delimiters ' ')
-}
-leader_earlier() { QUORATE_PORT=$EARLIER_PORT leader_quorate; }
+start_earlier() { QUORATE_BIN=$EARLIER start_cluster earlier; }
+leader_earlier() { QUORATE_PORT=${PORTS[earlier]} leader_quorate; }
 fill_earlier() { :; }
-earlier_endpoints() { printf 'http://127.0.0.1:%d,http://127.0.0.1:%d,http://127.0.0.1:%d' $((EARLIER_PORT + 1)) $((EARLIER_PORT + 2)) $((EARLIER_PORT + 3)); }
+
+# --- Holds and captures. They have their own clusters, because open holds make the plain transfers of their accounts slower.
+
+install_holds() { VERSIONS[holds]="the same with holds"; }
+start_holds() { start_cluster holds; }
+leader_holds() { QUORATE_PORT=${PORTS[holds]} leader_quorate; }
+fill_holds() { :; }
+
+install_captures() { VERSIONS[captures]="the same with captures"; }
+start_captures() { start_cluster captures; }
+leader_captures() { QUORATE_PORT=${PORTS[captures]} leader_quorate; }
+fill_captures() { :; }
 
 # --- A server that only answers: the least that a request over HTTP can cost on this machine.
 
@@ -232,7 +252,7 @@ applies() {
   case $2:$1 in
     disk:kv-put-one) return 0 ;;
     disk:* | bare:kv-put*) return 1 ;;
-    quorate:* | earlier:* | *:kv-put* | *:kv-get-leader | *:kv-get-follower | postgres:transfer*) return 0 ;;
+    quorate:* | earlier:* | holds:* | captures:* | *:kv-put* | *:kv-get-leader | *:kv-get-follower | postgres:transfer*) return 0 ;;
     *) return 1 ;;
   esac
 }
@@ -247,16 +267,21 @@ clients_of() {
 
 # load WORKLOAD SYSTEM ENDPOINTS: runs a workload and prints its report as JSON. The first endpoint is that of the leader.
 load() {
-  local flags=(--clients "$(clients_of "$1")" --seconds "$SECONDS_EACH" --warmup-seconds 1 --value-bytes "$VALUE_BYTES")
+  local flags=(--clients "$(clients_of "$1")" --value-bytes "$VALUE_BYTES")
   local to=$TO kind=${1%-one}
   [[ $1 != kv-get-follower ]] || to=all
   flags+=(--keys "$KEYS" --accounts "$ACCOUNTS")
-  if [[ $2 == quorate || $2 == earlier ]]; then
-    local endpoints=$QUORATE_ENDPOINTS
-    [[ $2 == quorate ]] || endpoints=$(earlier_endpoints)
+  if [[ $2 == captures ]]; then
+    # The holds are placed before the measurement, so their number must be known.
+    flags+=(--capture --ops "$((SECONDS_EACH * CAPTURE_BATCHES_PER_SECOND))")
+  else
+    flags+=(--seconds "$SECONDS_EACH" --warmup-seconds "$WARMUP")
+  fi
+  if [[ -n ${PORTS[$2]:-} ]]; then
+    [[ $2 != holds ]] || flags+=(--hold)
     [[ $1 != kv-get-* ]] || flags+=(--consistency "${1#kv-get-}") kind=kv-get
     [[ $to == all ]] || flags+=(--leader-only)
-    QUORATE_ENDPOINTS=$endpoints "$(binary)" bench "$kind" "${flags[@]}" --json
+    QUORATE_ENDPOINTS=$(endpoints_of "$2") "$(binary)" bench "$kind" "${flags[@]}" --json
   else
     local endpoints=$3
     [[ $to == all && ! ($2 == postgres && $1 != kv-get-follower) ]] || endpoints=${3%%,*}
@@ -285,10 +310,10 @@ wake() {
 
 # measure ROUND WORKLOAD SYSTEM: wakes the system, runs the load, freezes it again.
 measure() {
-  local round=$1 workload=$2 system=$3 protocol=$3 label=$2 found leader
-  [[ -z $GRPC ]] || protocol=etcd label="$workload, gRPC, $VALUE_BYTES bytes"
+  local round=$1 workload=$2 system=$3 protocol=$3 label=$2 found leader=''
+  [[ $MODE != grpc ]] || protocol=etcd label="$workload, gRPC, $VALUE_BYTES bytes"
   say "bench: round $round of $ROUNDS, $label, $system" >&2
-  leader=$(wake "$system")
+  [[ $MODE == sustained && $round -gt 1 ]] || leader=$(wake "$system")
   local before after machine_before machine_after start=$EPOCHREALTIME
   before=$(($(ticks_of "$system") + $(own_children_ticks)))
   machine_before=$(machine_ticks)
@@ -296,7 +321,7 @@ measure() {
   found=$(load "$workload" "$protocol" "$leader" | "$PEERS" cpu "$SECONDS_EACH" ${PIDS[$system]})
   machine_after=$(machine_ticks)
   after=$(($(ticks_of "$system") + $(own_children_ticks)))
-  signal_all "$system" STOP
+  [[ $MODE == sustained ]] || signal_all "$system" STOP
   printf '%s\t%s\t%s\t%s\t%s\n' "$round" "$label" "$system" \
     "$(noise "$machine_before" "$machine_after" "$((after - before))" "$start")" "$(tr --delete '\n' <<<"$found")" >>"$RUNS"
 }
@@ -311,13 +336,8 @@ noise() {
 }
 
 build_fast_binary
-if [[ -z ${PEERS:-} ]]; then
-  PEERS_TARGET=${CARGO_TARGET_DIR:-$ROOT/target}/peers
-  CARGO_TARGET_DIR=$PEERS_TARGET progress "building the load generator" 120 \
-    cargo build --release --locked --manifest-path "$ROOT/benches/compare/peers/Cargo.toml" >&2
-  PEERS=$PEERS_TARGET/release/peers
-fi
-[[ -z $GRPC ]] || has jq || install_packages jq
+build_peers
+[[ -z $MODE ]] || has jq || install_packages jq
 
 trap clean_up EXIT
 trap 'exit 130' INT TERM
@@ -364,10 +384,30 @@ elif [[ -n $JSON ]]; then
   "$PEERS" table "$RUNS" --json "$(conditions)" >"$JSON"
 fi
 [[ -z $COST_MAX ]] || "$PEERS" check "$RUNS" "$COST_MAX" >&2
-if [[ -n $GRPC ]]; then
-  ratios=$("$PEERS" table "$RUNS" --json | jq --raw-output '.rows[] | select(.system == "etcd") | "\(.quorate_times.rate) \(.workload)"')
-  while read -r ratio workload; do
-    check_row "$workload: times etcd (at least $GRPC_RATE_MIN)" "$(LC_ALL=C printf %.2f "$ratio")" "$ratio >= $GRPC_RATE_MIN"
-  done <<<"$ratios" >&2
-  all_hold
-fi
+
+# figures FILTER: prints a part of the results.
+figures() { "$PEERS" table "$RUNS" --json | jq --raw-output "$1"; }
+
+# check_rates LEAST FILTER: checks the ratios that the filter prints, each followed by its name.
+check_rates() {
+  local ratios ratio name
+  ratios=$(figures "$2")
+  while read -r ratio name; do
+    check_row "$name (at least $1)" "$(LC_ALL=C printf %.2f "$ratio")" "$ratio >= $1"
+  done <<<"$ratios"
+}
+
+case $MODE in
+  grpc) check_rates "$GRPC_RATE_MIN" '.rows[] | select(.system == "etcd") | "\(.quorate_times.rate) \(.workload): times etcd"' ;;
+  holds)
+    check_rates "$HOLDS_RATE_MIN" '.rows[] | select(.quorate_times) | "\(1 / .quorate_times.rate) \(.system): times the plain rate"'
+    errors=$(figures '[.rows[].errors] | add')
+    check_row "errors" "$errors" "$errors == 0"
+    ;;
+  sustained)
+    figures '.runs[] | "  round \(.round): " + (.found |
+      "\(.items_per_s | round) a second, p99 \(.latency_us.p99 / 1000 | round) ms, CPU \(.cpu_us * 10 | round / 10) us")'
+    check_rates "$SUSTAINED_RATE_MIN" '[.runs[].found.items_per_s] | "\(last / first) last round: times the first"'
+    ;;
+esac >&2
+all_hold

@@ -12,6 +12,7 @@
 # The same source and the same binary give the same packages, byte for byte.
 #
 #   QUORATE_BIN        a built binary to package instead of building one
+#   QUORATE_PGO        `no` builds without profile-guided optimization, in half the time
 #   CARGO_TARGET_DIR   the folder to use instead of target/
 #   SOURCE_DATE_EPOCH  the time that all files get (default: the time of the last commit)
 set -euo pipefail

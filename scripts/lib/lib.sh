@@ -3,6 +3,7 @@
 #
 #   CARGO_TARGET_DIR  directory in which cargo builds (default: target/)
 #   QUORATE_BIN       a built binary; with it, nothing is compiled or installed
+#   QUORATE_PGO       `no` builds packages and benchmarks without profile-guided optimization, in half the time
 
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 
@@ -210,6 +211,14 @@ build_fast_binary() {
     return
   fi
   "$ROOT/scripts/setup.sh"
+  if [[ ${QUORATE_PGO:-} != no ]]; then
+    if "$ROOT/scripts/lib/pgo.sh" tool >/dev/null; then
+      "$ROOT/scripts/lib/pgo.sh" build >&2
+      export QUORATE_BIN=${CARGO_TARGET_DIR:-$ROOT/target}/pgo/quorate
+      return
+    fi
+    say "building without profile-guided optimization, which needs: rustup component add llvm-tools" >&2
+  fi
   PROFILE=dist "$ROOT/scripts/lib/cache.sh" crates
   PROFILE=dist "$ROOT/scripts/lib/cache.sh" binary || build_profile dist 700 --profile dist
   export QUORATE_BIN=${CARGO_TARGET_DIR:-$ROOT/target}/dist/quorate
@@ -229,6 +238,15 @@ postgres_folder() {
   server=$(compgen -G "$pattern" | sort --version-sort | tail -1) ||
     die "PostgreSQL is not here and could not be installed (Debian: postgresql)"
   dirname "$server"
+}
+
+# build_peers: builds the load generator of benches/compare/peers, unless PEERS names an existing one. Sets PEERS.
+build_peers() {
+  local folder=${CARGO_TARGET_DIR:-$ROOT/target}/peers
+  [[ -z ${PEERS:-} ]] || return 0
+  cargo_step "building the load generator" 120 build --release --locked --manifest-path benches/compare/peers/Cargo.toml \
+    --target-dir "$folder" >&2
+  PEERS=$folder/release/peers
 }
 
 # build_crowds: builds the clients of benches/compare/etcd. crowds: the path of their program.

@@ -59,6 +59,12 @@ pub(crate) fn add(args: &[String]) -> io::Result<String> {
         .as_f64()
         .filter(|items| *items > 0.0)
         .ok_or_else(|| broken("no request succeeded"))?;
+    // A measurement of a number of requests can be shorter than the window.
+    let measured = report["seconds"].as_f64().unwrap_or(f64::INFINITY);
+    let is_earlier = |(at, _): &(Instant, u64)| at.elapsed().as_secs_f64() >= measured;
+    while readings.len() > 2 && is_earlier(&readings[1]) {
+        readings.pop_front();
+    }
     if let (Some((from, before)), Some((to, after))) = (readings.front(), readings.back()) {
         let used = (after - before) as f64 / TICKS / (*to - *from).as_secs_f64();
         report["cpu_us"] = (used / items * 1e6).into();
