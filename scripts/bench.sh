@@ -9,9 +9,9 @@
 #   --grpc            measure Quorate on its port for clients of etcd, against etcd: kv-put and kv-get-leader, with 10,000 values of
 #                     256 bytes and with 2,000 of 8 KiB. Fails unless each rate is at least 1.5 times that of etcd
 #   --holds           measure batches of holds and of their captures against plain batches, each on a cluster of its own. Fails unless
-#                     both reach 0.4 of the plain rate without an error
+#                     both reach 0.4 of the plain rate without an error. A run has 10 batches for each of --seconds
 #   --sustained       post batches to one cluster without a pause, by default for 10 rounds of 60 s, and print each round. Fails unless
-#                     the last one reaches 0.75 of the rate of the first. Needs about 400 bytes of disk for each transfer
+#                     the last one reaches 0.75 of the rate of the first. Needs tens of gigabytes of disk
 #   --earlier BINARY  also measure another version of Quorate
 #   --cost-max RATIO  fail if a request costs more processor time than with the earlier version, by more than this ratio
 #   --window AGE      keep the journal only for this time, such as 5s, and cut it as often; not in the earlier version
@@ -25,6 +25,7 @@
 #   --dir DIR         directory for the data during the measurement (default: a new directory in TMPDIR or /tmp)
 #
 #   QUORATE_BIN, PEERS  a built binary and a built load generator (benches/compare/peers), to run instead of building them
+#   QUORATE_PGO         `no` builds without profile-guided optimization, in half the time
 #
 # Runs are interleaved: each round measures each workload on each system, one after the other. All other systems are frozen
 # (SIGSTOP) meanwhile. A ratio in the table is the median of the ratios of all rounds. The load generator and the nodes share the
@@ -44,7 +45,7 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 
 CLIENTS=64 SECONDS_EACH='' ROUNDS='' WARMUP=1 TO=leader JSON='' DIR='' AGAINST='' EARLIER='' COST_MAX='' WINDOW=''
-WORKLOADS='' MODE='' GRPC_RATE_MIN=1.5 HOLDS_RATE_MIN=0.4 SUSTAINED_RATE_MIN=0.75 ACCOUNTS=10000 CAPTURE_BATCHES_PER_SECOND=10
+WORKLOADS='' MODE='' GRPC_RATE_MIN=1.5 HOLDS_RATE_MIN=0.4 SUSTAINED_RATE_MIN=0.75 ACCOUNTS=10000 BATCHES_PER_SECOND=10
 # Each as KEYS:VALUE_BYTES.
 DATA_SETS=(10000:256)
 ETCD_CONNECTIONS=${ETCD_CONNECTIONS:-16}
@@ -271,14 +272,16 @@ load() {
   local to=$TO kind=${1%-one}
   [[ $1 != kv-get-follower ]] || to=all
   flags+=(--keys "$KEYS" --accounts "$ACCOUNTS")
-  if [[ $2 == captures ]]; then
-    # The holds are placed before the measurement, so their number must be known.
-    flags+=(--capture --ops "$((SECONDS_EACH * CAPTURE_BATCHES_PER_SECOND))")
+  if [[ $MODE == holds ]]; then
+    # A batch can take a second, so a fixed time would leave out much of the work at its edges. Captures also need their number in
+    # advance, because their holds are placed first.
+    flags+=(--ops "$((SECONDS_EACH * BATCHES_PER_SECOND))")
   else
     flags+=(--seconds "$SECONDS_EACH" --warmup-seconds "$WARMUP")
   fi
   if [[ -n ${PORTS[$2]:-} ]]; then
     [[ $2 != holds ]] || flags+=(--hold)
+    [[ $2 != captures ]] || flags+=(--capture)
     [[ $1 != kv-get-* ]] || flags+=(--consistency "${1#kv-get-}") kind=kv-get
     [[ $to == all ]] || flags+=(--leader-only)
     QUORATE_ENDPOINTS=$(endpoints_of "$2") "$(binary)" bench "$kind" "${flags[@]}" --json
