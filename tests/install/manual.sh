@@ -27,12 +27,17 @@ cleanup() {
 }
 trap cleanup EXIT
 
+# A reader installs the Python client with its dependencies. The copy keeps the files of the build out of the checkout.
+cp --recursive src/client/python "$WORK/client"
+install_python "$WORK/python" "$WORK/client" || die "the Python client cannot be installed"
+PATH=$WORK/python/bin:$PATH
+
 # commands FILE: prints the blocks marked `sh` or `python` as a script. All other lines are empty, so that line numbers
 # match those of the file.
 commands() {
   awk '
     /^```sh$/ { inside = 1; print ""; next }
-    /^```python$/ { python = 1; print "PYTHONPATH=src/client/python python3 -B - <<\"PYTHON\""; next }
+    /^```python$/ { python = 1; print "python3 -B - <<\"PYTHON\""; next }
     python && /^```/ { python = 0; print "PYTHON"; next }
     python { print; next }
     /^```/ { inside = 0 }
