@@ -93,11 +93,22 @@ def cluster(*arguments, flags=""):
     subprocess.run([CLUSTER, *map(str, arguments)], env=environment, check=True, stdout=subprocess.DEVNULL)
 
 
+def is_stopped(pid):
+    with suppress(FileNotFoundError, ProcessLookupError):
+        return all("State:\tT" in status.read_text() for status in Path(f"/proc/{pid}/task").glob("*/status"))
+    return False
+
+
 @contextmanager
 def paused(node):
     pid = int((DIR / f"node{node}.pid").read_text())
     os.kill(pid, signal.SIGSTOP)
     try:
+        # Until one thread gets a processor and takes the signal, the others still answer.
+        deadline = time.monotonic() + PATIENCE
+        while not is_stopped(pid):
+            assert time.monotonic() < deadline, f"node {node} does not stop"
+            time.sleep(0.01)
         yield
     finally:
         os.kill(pid, signal.SIGCONT)

@@ -2,6 +2,7 @@
 
 import os
 import re
+from urllib.parse import parse_qs, urlsplit
 
 import schemathesis
 
@@ -33,6 +34,15 @@ def map_case(context, case):
                 if replacement is not None:
                     parameters[name] = replacement
     return case
+
+
+@schemathesis.hook
+def filter_failure(context, failure, case, response):
+    """A node cannot refuse an unknown parameter that it never gets. One whose value is an empty list leaves no trace in the URL."""
+    if not failure.message.endswith("Invalid component: in query - violates `additionalProperties`"):
+        return True
+    sent = parse_qs(urlsplit(response.request.url).query, keep_blank_values=True)
+    return bool(sent.keys() - {parameter.name for parameter in case.operation.query})
 
 
 @schemathesis.check

@@ -5,7 +5,7 @@
 #   tests/compat/schemathesis.sh          the full test: about 4,000 requests in a few minutes
 #   tests/compat/schemathesis.sh short    a few hundred requests in less than a minute; a part of scripts/test.sh
 #
-#   SEED          seed of the run to repeat; a failed run prints its seed
+#   SEED          seed of the run to repeat (default: 1 for `short`, else random); a failed run prints its seed
 #   QUORATE_PORT  as in cluster.sh (default here 7600)
 #   QUORATE_BIN   a built binary to run instead of building one
 #
@@ -18,7 +18,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
 
 case ${1:-full} in
   full) examples=120 ;;
-  short) examples=4 ;;
+  short) examples=4 SEED=${SEED:-1} ;;
   *)
     usage >&2
     exit 2
