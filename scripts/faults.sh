@@ -31,8 +31,7 @@
 #                                          a node does, and looks for damage that goes unnoticed
 #   scripts/faults.sh lint                 lints the code that only the fault tests and the fuzzer build
 #   scripts/faults.sh mutants [NAME...]    builds the program with one known bug at a time; each must be found: an hour for all. Some
-#                                          bugs need up to three runs, and ack-before-sync can stay hidden for longer. With
-#                                          --side-by-side 3, three runs take place at once
+#                                          bugs need up to three runs. With --side-by-side 3, three runs take place at once
 #   scripts/faults.sh list                 lists workloads, faults, scenarios, promises, and the test that finds each known bug. A bug
 #                                          that breaks the promise `crash` is often found by a check inside the node, which then ends
 #   scripts/faults.sh clean                ends nodes that a harness left behind, and removes the data of finished runs

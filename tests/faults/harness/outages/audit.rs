@@ -89,7 +89,11 @@ pub(super) fn of_nodes(nodes: &mut Nodes, binary: &Path) -> anyhow::Result<Vec<F
                 .map(|fact| Finding::new("crash", fact.what)),
         );
     }
-    stopped?;
+    // A crashed node is the usual cause of this error, so the findings must not be lost.
+    if let Err(error) = stopped {
+        findings.push(Finding::new("failure", format!("{error:#}")));
+        return Ok(findings);
+    }
     let different = finish::different_periods(nodes)?.into_iter();
     findings.extend(different.map(|what| Finding::new("books", what)));
     match finish::digests(nodes, binary) {
