@@ -39,7 +39,7 @@ fn a_follower_proves_the_age_of_its_data() {
         assert_eq!(recent.header("quorate-served-by"), follower.to_string());
         assert!(age(&recent).is_some_and(|age| age <= 10_000), "{recent:?}");
         for (round, target) in [
-            "/v1/kv/a?max_staleness=0ms",
+            "/v1/kv/a?max_staleness=0ms&on_stale=wait",
             "/v1/kv/a?consistency=leader&route=local",
         ]
         .iter()
