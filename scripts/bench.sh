@@ -12,6 +12,8 @@
 #                     both reach 0.4 of the plain rate without an error. A run has 10 batches for each of --seconds
 #   --sustained       post batches to one cluster without a pause, by default for 10 rounds of 60 s, and print each round. Fails unless
 #                     the last one reaches 0.75 of the rate of the first. Needs tens of gigabytes of disk
+#   --backups         measure puts and batches with continuous backups to a directory, against a cluster without. Fails unless both
+#                     keep 0.95 of their rate
 #   --earlier BINARY  also measure another version of Quorate
 #   --cost-max RATIO  fail if a request costs more processor time than with the earlier version, by more than this ratio
 #   --window AGE      keep the journal only for this time, such as 5s, and cut it as often; not in the earlier version
@@ -45,7 +47,7 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 
 CLIENTS=64 SECONDS_EACH='' ROUNDS='' WARMUP=1 TO=leader JSON='' DIR='' AGAINST='' EARLIER='' COST_MAX='' WINDOW=''
-WORKLOADS='' MODE='' GRPC_RATE_MIN=1.5 HOLDS_RATE_MIN=0.4 SUSTAINED_RATE_MIN=0.75 ACCOUNTS=10000 BATCHES_PER_SECOND=10
+WORKLOADS='' MODE='' GRPC_RATE_MIN=1.5 HOLDS_RATE_MIN=0.4 SUSTAINED_RATE_MIN=0.75 BACKUPS_RATE_MIN=0.95 ACCOUNTS=10000 BATCHES_PER_SECOND=10
 # Each as KEYS:VALUE_BYTES.
 DATA_SETS=(10000:256)
 ETCD_CONNECTIONS=${ETCD_CONNECTIONS:-16}
@@ -56,7 +58,7 @@ while (($# > 0)); do
       usage
       exit
       ;;
-    --grpc | --holds | --sustained)
+    --grpc | --holds | --sustained | --backups)
       [[ -z $MODE || $MODE == "${1#--}" ]] || die "--$MODE excludes $1"
       MODE=${1#--}
       shift
@@ -85,6 +87,7 @@ done
 [[ -z $MODE || -z $AGAINST$EARLIER$COST_MAX$WORKLOADS ]] || die "--$MODE excludes --against, --earlier, --cost-max and --workloads"
 case $MODE in
   grpc) AGAINST=etcd WORKLOADS=kv-put,kv-get-leader DATA_SETS+=(2000:8192) ;;
+  backups) WORKLOADS=kv-put,transfer-batch ;;
   holds) WORKLOADS=transfer-batch ;;
   sustained) WORKLOADS=transfer-batch WARMUP=0 ROUNDS=${ROUNDS:-10} SECONDS_EACH=${SECONDS_EACH:-60} ;;
 esac
@@ -107,6 +110,7 @@ if [[ -n $EARLIER ]]; then
   peers+=(earlier)
 fi
 [[ $MODE != holds ]] || peers+=(holds captures)
+[[ $MODE != backups ]] || peers+=(backups)
 
 # shellcheck source=benches/compare/peers.sh
 source "$ROOT/benches/compare/peers.sh"
@@ -121,7 +125,8 @@ fi
 RUNS=$DIR/runs
 QUORATE_PORT=${QUORATE_PORT:-$PEER_PORT}
 # The clusters of Quorate, each with the port before those of its nodes.
-declare -A PORTS=([quorate]=$QUORATE_PORT [earlier]=$((QUORATE_PORT + 200)) [holds]=$((QUORATE_PORT + 400)) [captures]=$((QUORATE_PORT + 600)))
+declare -A PORTS=([quorate]=$QUORATE_PORT [earlier]=$((QUORATE_PORT + 200)) [holds]=$((QUORATE_PORT + 400)) [captures]=$((QUORATE_PORT + 600))
+  [backups]=$((QUORATE_PORT + 800)))
 endpoints_of() { printf 'http://127.0.0.1:%d\n' $((PORTS[$1] + 1)) $((PORTS[$1] + 2)) $((PORTS[$1] + 3)) | paste --serial --delimiters ,; }
 [[ $MODE != grpc ]] || export QUORATE_ETCD_PORT=$((QUORATE_PORT + 80))
 
@@ -207,6 +212,13 @@ start_captures() { start_cluster captures; }
 leader_captures() { QUORATE_PORT=${PORTS[captures]} leader_quorate; }
 fill_captures() { :; }
 
+# --- Continuous backups to the same disk.
+
+install_backups() { VERSIONS[backups]="the same with backups"; }
+start_backups() { mkdir "$DIR/target" && QUORATE_BACKUP_TARGET=$DIR/target start_cluster backups; }
+leader_backups() { QUORATE_PORT=${PORTS[backups]} leader_quorate; }
+fill_backups() { :; }
+
 # --- A server that only answers: the least that a request over HTTP can cost on this machine.
 
 install_bare() { VERSIONS[bare]="a bare HTTP server"; }
@@ -253,7 +265,7 @@ applies() {
   case $2:$1 in
     disk:kv-put-one) return 0 ;;
     disk:* | bare:kv-put*) return 1 ;;
-    quorate:* | earlier:* | holds:* | captures:* | *:kv-put* | *:kv-get-leader | *:kv-get-follower | postgres:transfer*) return 0 ;;
+    quorate:* | earlier:* | holds:* | captures:* | backups:* | *:kv-put* | *:kv-get-leader | *:kv-get-follower | postgres:transfer*) return 0 ;;
     *) return 1 ;;
   esac
 }
@@ -407,6 +419,7 @@ case $MODE in
     errors=$(figures '[.rows[].errors] | add')
     check_row "errors" "$errors" "$errors == 0"
     ;;
+  backups) check_rates "$BACKUPS_RATE_MIN" '.rows[] | select(.quorate_times) | "\(1 / .quorate_times.rate) \(.workload): times the plain rate"' ;;
   sustained)
     figures '.runs[] | "  round \(.round): " + (.found |
       "\(.items_per_s | round) a second, p99 \(.latency_us.p99 / 1000 | round) ms, CPU \(.cpu_us * 10 | round / 10) us")'

@@ -89,6 +89,8 @@ collect() {
   "$(binary)" completions bash | put 644 usr/share/bash-completion/completions/quorate
   "$(binary)" completions zsh | put 644 usr/share/zsh/vendor-completions/_quorate
   "$(binary)" completions fish | put 644 usr/share/fish/vendor_completions.d/quorate.fish
+  "$(binary)" alerts | put 644 usr/share/quorate/alerts.yml
+  "$(binary)" dashboard | put 644 usr/share/quorate/dashboard.json
   settings | put 644 etc/quorate/quorate.toml
   put 644 etc/needrestart/conf.d/quorate.conf <"$PARTS/needrestart.conf"
   put 644 usr/lib/systemd/system/quorate.service <"$PARTS/quorate.service"

@@ -83,6 +83,8 @@ exclusive_step limits 45 'build test-tools' "some of the most expensive requests
   "tests/limits/limits.sh /v3/kv/txn /v3/auth 'kv/range: largest' 'kv-txn: above' Watch/Watch"
 step postgres 30 'build test-tools' "the copy of the ledger in PostgreSQL" \
   'tests/postgres/postgres.sh'
+step backups 150 'build test-tools' "continuous backups under faults, in a directory and in S3; dashboard and alerts in Prometheus" \
+  'tests/backups/backups.sh'
 step playground 70 build "the tour of replication in the terminal" \
   'scripts/playground.sh'
 step simulation 180 build "a simulated cluster, from fixed seeds and from those that once failed; a known bug must be found there" \

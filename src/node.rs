@@ -7,7 +7,7 @@
 //! 2. If the node leads, it transfers leadership to another node.
 //! 3. It accepts no new connections, and each answer asks the client to close its connection.
 //! 4. It closes idle connections and answers the requests that are still in progress.
-//! 5. It stops consensus and writes the state in memory to the database.
+//! 5. It backs up its last entries, stops consensus, and writes the state in memory to the database.
 //! 6. It closes the peer listener.
 //!
 //! A second signal ends the process at once. No acknowledged write is lost, because every such write is on the disks of
@@ -23,6 +23,7 @@ use anyhow::{Context, bail};
 use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
 use quorate_net::tls::node::Side;
+use quorate_raft::BackupSource;
 use quorate_server::listener::{self, Encryption, Phase};
 use quorate_server::{App, ClientService, Starting, answer_etcd, peer};
 use quorate_storage::identity::DataDir;
@@ -45,6 +46,7 @@ mod join;
 mod offline;
 mod process;
 
+pub(crate) use offline::finish_restore;
 pub use offline::{Remains, Restored, relocate, remains, restore};
 pub use process::{listen_for_signals, on_signals, tune_allocator};
 
@@ -200,6 +202,7 @@ pub struct Node {
     peer_phase: watch::Sender<Phase>,
     client_task: JoinHandle<()>,
     peer_task: JoinHandle<()>,
+    backups: Option<quorate_backup::Service>,
     /// Loads new certificates.
     _following: Option<AbortOnDropHandle<()>>,
     /// Forms or joins a cluster.
@@ -226,7 +229,8 @@ impl Node {
         config.check()?;
         let tls = config.load_tls()?;
         let access = config.access_rules();
-        let config = config.base;
+        config.backup.check_environment()?;
+        let (backup, config) = (config.backup, config.base);
         // The addresses are bound before storage is opened, because an address in use is the most frequent mistake and
         // recovery may take long.
         let client_listener = bind(config.listen, "--listen").await?;
@@ -279,6 +283,7 @@ impl Node {
             &stage,
         )
         .await?;
+        let backups = quorate_backup::Service::start(BackupSource::new(raft.clone()), backup)?;
 
         let refused = Arc::new(SetOnce::new());
         let begun = hosts.as_ref();
@@ -354,6 +359,7 @@ impl Node {
             peer_phase,
             client_task,
             peer_task,
+            backups,
             _following: following,
             _joining: joining,
             refused,
@@ -409,6 +415,9 @@ impl Node {
                 );
                 self.client_task.abort();
             }
+        }
+        if let Some(backups) = self.backups.take() {
+            backups.stop().await;
         }
         let stopped = self
             .raft

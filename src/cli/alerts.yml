@@ -131,6 +131,32 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot make snapshots: its log grows."
           action: "Read the log of the node."
+      - alert: QuorateBackupsFail
+        expr: quorate_backup_failing == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its backup target."
+          action: "Run `quorate status`, which names the reason."
+      - alert: QuorateBackupOld
+        expr: quorate_backup_age_seconds > 300
+        labels: { severity: critical }
+        annotations:
+          summary: "A restore would lose the writes of {{ $value | humanizeDuration }}, as {{ $labels.instance }} sees it."
+          action: "Run `quorate status` and `quorate backup list`. Meanwhile, `quorate backup save` makes a backup elsewhere."
+      - alert: QuorateBackupMissing
+        expr: quorate_backup_failing unless quorate_backup_age_seconds
+        for: 1h
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} finds no complete backup in its target."
+          action: "Run `quorate status`, and check that all nodes reach the same target."
+      - alert: QuorateBackupGap
+        expr: increase(quorate_backup_gaps_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has purged log entries before their upload, so some moments cannot be restored."
+          action: "A full backup follows by itself. If this repeats, use a faster target, or raise backup_backlog_bytes_max."
       - alert: QuorateScrubLate
         expr: increase(quorate_scrub_rounds_total[7d]) == 0 and quorate_scrub_rounds_total offset 7d >= 0
         labels: { severity: warning }

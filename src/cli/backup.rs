@@ -1,5 +1,8 @@
 //! The commands `quorate backup` and `quorate restore`.
 
+mod continuous;
+mod report;
+
 use std::fs::File;
 use std::io::{self, BufReader, IsTerminal as _, Read, Write as _};
 use std::os::fd::AsFd as _;
@@ -21,18 +24,19 @@ use tempfile::{NamedTempFile, TempPath};
 use tokio::sync::mpsc;
 
 use super::arguments::{PIPE, new_path, temporary_dir};
-use super::audit::{OfflineChange, audited};
 use super::cluster::MemberParser;
 use super::format::{Format, show, tell, text_of};
 use super::global::asking;
 use super::output::{Exit, Failure, Progress, Result, at, note};
 use super::{Global, arguments};
 use crate::node::{Restored, restore};
+use continuous::{RestoreOptions, is_target};
+use report::{RestoreReport, give_verdict};
 
 /// Size of the buffer for reading a backup, in bytes.
 const READ_LEN: usize = 256 << 10;
 
-/// Save, inspect and verify backups.
+/// Save, list, inspect and verify backups.
 #[derive(Debug, Subcommand)]
 pub enum Backup {
     /// Save a backup of a running node in a file.
@@ -60,6 +64,19 @@ backup goes to standard output. It is then complete only if the command ends wit
         #[arg(long)]
         live: bool,
     },
+    /// List the moments that a backup target can restore.
+    #[command(after_help = "Examples:
+  quorate backup list /mnt/backups
+  quorate backup list s3://backups/quorate
+
+Each row is a span without a gap. Reads only the names of the objects; `quorate backup verify` checks
+their contents. A bucket needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_REGION or
+AWS_ENDPOINT_URL.")]
+    List {
+        /// The setting backup_target of the nodes: a directory, or s3://BUCKET/FOLDER.
+        #[arg(value_name = "TARGET")]
+        target: PathBuf,
+    },
     /// Show the cluster and the log index of a backup, and the sums of its ledgers.
     #[command(after_help = "Example:
   quorate backup inspect monday.tar
@@ -74,15 +91,21 @@ Reads only the beginning of the file. `quorate backup verify` checks all of it."
     #[command(after_help = "Example:
   quorate backup verify monday.tar
   gunzip <monday.tar.gz | quorate backup verify -
+  quorate backup verify s3://backups/quorate --scratch /var/tmp
 
 Checks the hashes, the digest of the journal, all data that is derived from it, the counts and sums,
 and that debits equal credits in every ledger. Needs no cluster, but temporary space for the state
 beside FILE or in --scratch. After a killed command, the directory .quorate-verify-SOMETHING can be
-deleted there. Ends with 0 if the backup is good, and with 1 if not.")]
+deleted there. Ends with 0 if the backup is good, and with 1 if not.
+
+For a backup target, it reads every object, and rehearses the restore of the newest moment. With --at,
+--at-index, --full or --live, it reads only the objects of that restore.")]
     Verify {
-        /// The backup, or - for standard input.
-        #[arg(value_name = "FILE")]
+        /// The backup, - for standard input, or a backup target.
+        #[arg(value_name = "FILE|TARGET")]
         file: PathBuf,
+        #[command(flatten)]
+        options: RestoreOptions,
         /// Directory for temporary files [default: the directory of FILE, or the current one].
         #[arg(long, value_name = "DIR")]
         scratch: Option<PathBuf>,
@@ -98,16 +121,22 @@ deleted there. Ends with 0 if the backup is good, and with 1 if not.")]
   quorate node add 2=127.0.0.1:7102,http://127.0.0.1:7002
   quorate node promote 2
 
-The command verifies the backup first, like `quorate backup verify`. The new cluster has a new id and
+From a backup target, to the newest moment or to an earlier one (`quorate backup list` shows them):
+  quorate restore s3://backups/quorate --at 2026-03-02T14:03:00Z \\
+    --data-dir data/node1 --member 1=127.0.0.1:7101,http://127.0.0.1:7001
+
+The command checks every byte, and compares the digest with the original. The new cluster has a new id and
 the next epoch, and this node is its only member. Add other nodes with empty directories; their ids
 begin anew. The cluster has all data of the backup, including idempotency keys, and continues its
 log indexes. Stop the nodes of the old cluster, because clients could still write to them.
 DIR must be absent or empty. If the command is interrupted, no node starts with the directory: run
 the command again.")]
 pub struct Restore {
-    /// The backup, or - for standard input.
-    #[arg(value_name = "FILE")]
+    /// The backup, - for standard input, or a backup target.
+    #[arg(value_name = "FILE|TARGET")]
     file: PathBuf,
+    #[command(flatten)]
+    options: RestoreOptions,
     /// The new data directory.
     #[arg(long, value_name = "DIR", value_parser = new_path())]
     data_dir: PathBuf,
@@ -124,47 +153,56 @@ impl Backup {
                 let ask = backup_ask(global.level()).param("periods", live.then_some("none"));
                 asking(save(global, &ask, &file, force))
             }
+            Backup::List { target } => continuous::list(global, &target),
+            Backup::Inspect { file } if is_target(&file) => Err(Failure::refused(
+                "this is not a file: `quorate backup list` shows a backup target",
+            )),
             Backup::Inspect { file } => inspect(global, &file),
-            Backup::Verify { file, scratch } => verify(global, &file, scratch.as_deref()),
+            Backup::Verify {
+                file,
+                options,
+                scratch,
+            } => {
+                if is_target(&file) {
+                    let scratch = scratch.unwrap_or_else(|| ".".into());
+                    return continuous::verify(global, &file, &options, &scratch);
+                }
+                options.refuse_for(&file)?;
+                verify(global, &file, scratch.as_deref())
+            }
         }
     }
 }
 
 impl Restore {
     /// Runs the command.
-    pub async fn run(self, global: &Global) -> Result {
-        let input = arguments::open(&self.file).map_err(at(&self.file))?;
-        keep_private(&self.data_dir);
-        let restored = restore(input, &self.data_dir, &self.member).await?;
+    pub fn run(self, global: &Global) -> Result {
+        let Restore {
+            file,
+            options,
+            data_dir,
+            member,
+        } = &self;
+        if is_target(file) {
+            return continuous::restore(global, file, options, data_dir, member);
+        }
+        options.refuse_for(file)?;
+        let input = arguments::open(file).map_err(at(file))?;
+        keep_private(data_dir);
         let Restored {
             cluster_id,
             epoch,
             node,
             manifest,
             summary,
-        } = &restored;
-        let change = OfflineChange::Restore {
-            cluster: cluster_id,
-            epoch: *epoch,
-            backup_of: &manifest.cluster,
-            last_index: Text(manifest.index()),
-        };
-        audited(&self.data_dir, *node, change);
-        let text = format!(
-            "node {node} is the only member of the new cluster {cluster_id}, epoch {epoch}, with the data of cluster {} as of log index {}\n",
-            manifest.cluster,
-            manifest.index()
-        );
+        } = asking(async { Ok(restore(input, data_dir, member).await?) })?;
         let report = RestoreReport {
-            node: *node,
-            cluster_id,
-            epoch: *epoch,
-            backup: BackupReport::new(manifest, summary),
+            node,
+            cluster_id: &cluster_id,
+            epoch,
+            backup: BackupReport::new(&manifest, &summary),
         };
-        tell(global.output, &text, &json!(report));
-        if global.output == Format::Table {
-            note("start the node, then add others with `quorate node add`");
-        }
+        report.announce(global, data_dir, &manifest.cluster, manifest.index(), "");
         Ok(())
     }
 }
@@ -185,16 +223,7 @@ fn verify(global: &Global, path: &Path, scratch: Option<&Path>) -> Result {
     let (manifest, summary) = backup::unpack(input, &root).map_err(at(path))?;
     let problems = backup::check(&root, &manifest, &summary)
         .map_err(|error| Failure::refused(error.to_string()))?;
-    let report = VerifiedBackup {
-        backup: BackupReport::new(&manifest, &summary),
-        ok: problems.is_empty(),
-        problems: &problems,
-    };
-    show(global.output, &json!(report));
-    match problems.is_empty() {
-        true => Ok(()),
-        false => Err(Failure::refused(problems.join("\n  "))),
-    }
+    give_verdict(global, BackupReport::new(&manifest, &summary), &problems)
 }
 
 fn open(path: &Path) -> Result<BufReader<File>> {
@@ -234,24 +263,6 @@ impl<'a> BackupReport<'a> {
             summary,
         }
     }
-}
-
-/// The output of `quorate backup verify`.
-#[derive(Serialize)]
-struct VerifiedBackup<'a> {
-    #[serde(flatten)]
-    backup: BackupReport<'a>,
-    ok: bool,
-    problems: &'a [String],
-}
-
-/// The output of `quorate restore`.
-#[derive(Serialize)]
-struct RestoreReport<'a> {
-    node: u64,
-    cluster_id: &'a str,
-    epoch: u64,
-    backup: BackupReport<'a>,
 }
 
 /// Default time limit until a node begins to send the backup, and for each pause during the download. The limit is

@@ -123,7 +123,17 @@ fn refuse_csv(global: &Global) -> Result {
 fn line(global: &Global, event: &Event) {
     let Event { id, name, data, .. } = event;
     match global.output {
-        Format::Table => print(&format!("{id}  {name}  {}\n", summary(data))),
+        Format::Table => {
+            let mut cells = vec![id.clone(), name.clone(), summary(data)];
+            cells.extend(event.time.clone());
+            cells.extend(
+                event
+                    .author
+                    .as_ref()
+                    .map(|author| format!("by {}", json!(author))),
+            );
+            print(&format!("{}\n", cells.join("  ")));
+        }
         format => show(format, &json!(event)),
     }
 }

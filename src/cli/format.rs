@@ -244,7 +244,13 @@ fn flat(value: &Value) -> Cells {
 /// Returns the fields of `value` without those that are newer than its released CSV. Columns are
 /// sorted by name and programs may read them by position, so a new one would shift the others.
 fn csv_cells(value: &Value) -> Cells {
-    let newer = ["refunded", "refundable", "credit_limit", "spendable"];
+    let newer = [
+        "refunded",
+        "refundable",
+        "credit_limit",
+        "spendable",
+        "author",
+    ];
     let mut cells = flat(value);
     cells.retain(|(name, _)| !newer.contains(&name.as_str()));
     cells

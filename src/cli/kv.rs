@@ -101,7 +101,7 @@ Ends with 4 if a condition does not hold. The operations in "failure" are then e
         #[command(flatten)]
         once: Once,
     },
-    /// List the last changes of a key, the newest first.
+    /// List the last changes of a key with their times and tokens, the newest first.
     #[command(after_help = "Example:\n  quorate kv log greeting")]
     Log {
         /// The key.
@@ -208,7 +208,8 @@ impl Kv {
             Kv::Txn { json, once } => txn(global, &json, once).await,
             Kv::Log { key, limit } => {
                 let path = history_path(&key)?;
-                feed::key_log(global, &global.read(&path).param("limit", limit.as_deref())).await
+                let ask = global.read(&path).with_details();
+                feed::key_log(global, &ask.param("limit", limit.as_deref())).await
             }
             Kv::Watch {
                 prefix,

@@ -60,6 +60,8 @@ struct Cli {
 
 /// Alerting rules for the metrics of this version.
 const ALERTS: &str = include_str!("alerts.yml");
+/// A dashboard for the same metrics.
+const DASHBOARD: &str = include_str!("dashboard.json");
 
 #[derive(Debug, Subcommand)]
 enum Command {
@@ -113,6 +115,10 @@ enum Command {
     #[command(after_help = "Example:
   quorate alerts >/etc/prometheus/rules/quorate.yml")]
     Alerts,
+    /// Print a dashboard for Grafana.
+    #[command(after_help = "Example:
+  quorate dashboard >/var/lib/grafana/dashboards/quorate.json")]
+    Dashboard,
     /// Create and show ledgers.
     #[command(subcommand)]
     Ledger(ledger::Ledger),
@@ -229,11 +235,15 @@ fn run_command(command: Command, global: &Global) -> Result {
         Command::Verify(verify) => verify.run(global),
         Command::Recover(recover) => asking(recover.run(global)),
         Command::Backup(backup) => backup.run(global),
-        Command::Restore(restore) => asking(restore.run(global)),
+        Command::Restore(restore) => restore.run(global),
         Command::Etcd(etcd) => asking(etcd.run(global)),
         Command::Log(log) => log.run(global),
         Command::History(history) => asking(history.run(global)),
         Command::Period(period) => asking(period.run(global)),
+        Command::Dashboard => {
+            print(DASHBOARD);
+            Ok(())
+        }
         Command::Alerts => {
             print(ALERTS);
             Ok(())

@@ -16,7 +16,7 @@ use quorate_machine::units;
 use serde::{Deserialize as _, Serialize};
 use serde_json::{Value, json};
 
-use super::format::{Column, Csv, Format, decode, optional, show, table, tabulate};
+use super::format::{Column, Csv, Format, decode, optional, seconds, show, table, tabulate};
 use super::output::{Exit, Failure, Result, note, print};
 use super::{Global, output};
 
@@ -542,12 +542,22 @@ impl View {
             .iter()
             .map(|member| self.row(member))
             .collect();
-        out + &table(
+        out += &table(
             &[
                 "NODE", "ROLE", "STATE", "MATCHED", "LAG", "AGE", "LAST ACK", "URL",
             ],
             &rows,
-        )
+        );
+        if let Some(backup) = &view.backup
+            && let (Some(time), Some(age_ms)) = (&backup.restorable_at, backup.age_ms)
+        {
+            let (target, time, age) = (&backup.target, seconds(time), age_ms / 1000);
+            let _ = writeln!(
+                out,
+                "backups in {target}: restorable up to {time}, {age} s ago"
+            );
+        }
+        out
     }
 
     fn row(&self, member: &Member) -> Vec<String> {

@@ -31,6 +31,12 @@ pub struct Event {
     pub name: String,
     /// The object that has changed.
     pub data: Value,
+    /// Log time of the change, as RFC 3339. Only the history of a key has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub time: Option<String>,
+    /// Name of the token that has made the change. Only the history of a key has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub author: Option<String>,
 }
 
 impl From<EventBody> for Event {
@@ -39,6 +45,8 @@ impl From<EventBody> for Event {
             id: body.id,
             name: body.event.into_owned(),
             data: serde_json::from_str(body.data.get()).unwrap_or_default(),
+            time: body.time,
+            author: body.author,
         }
     }
 }
@@ -76,7 +84,13 @@ impl Parser {
                 (self.id.take(), self.name.take(), self.data.take())
             {
                 let data = serde_json::from_str(&data).map_err(|_| unreadable())?;
-                return Ok(Some(Event { id, name, data }));
+                return Ok(Some(Event {
+                    id,
+                    name,
+                    data,
+                    time: None,
+                    author: None,
+                }));
             }
         }
         Ok(None)

@@ -303,7 +303,7 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn key_history(&self, key: &str, limit: u32) -> Result<Read<KeyHistory>, Error> {
-        let ask = Ask::read(history_path(key)?, self.options().level);
+        let ask = Ask::read(history_path(key)?, self.options().level).with_details();
         self.read(&ask.param("limit", Some(&limit.to_string())))
             .await
     }

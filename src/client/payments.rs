@@ -337,6 +337,8 @@ pub struct TransferState {
     pub created_at: SystemTime,
     /// Index of the log entry that contains the transfer.
     pub created_index: u64,
+    /// Name of the token that has posted it. Only a read of one transfer or transaction has it.
+    pub author: Option<String>,
     /// Log time at which a hold ends by itself.
     pub expires_at: Option<SystemTime>,
 }
@@ -357,6 +359,7 @@ impl TryFrom<TransferBody> for TransferState {
             minor_units: body.amount,
             refunded: body.refunded,
             refundable: body.refundable,
+            author: body.author,
             remaining: body.remaining,
             code: body.code,
             metadata: body.metadata.unwrap_or_default(),
@@ -476,7 +479,7 @@ impl Client {
     /// See [`Error`].
     pub async fn payment(&self, id: &str) -> Result<Option<Read<Payment>>, Error> {
         let ask = Ask::read(path("transactions", id, ""), self.options().level);
-        self.find(&ask.with_refunds(), "transfer_not_found").await
+        self.find(&ask.with_details(), "transfer_not_found").await
     }
 
     /// Lists the hold, captures, void, refunds and fees that belong together, the oldest first.
@@ -496,6 +499,6 @@ impl Client {
             .param("status", query.is_held.then_some("held"))
             .param("steps", query.has_steps.then_some("true"))
             .param("by", query.is_by_date.then_some("date"));
-        self.rows(query.filter.of(ask).with_refunds())
+        self.rows(query.filter.of(ask).with_details())
     }
 }

@@ -145,10 +145,10 @@ impl Ask {
         self
     }
 
-    /// Asks for the refunded and the refundable amount of each transfer in the response.
+    /// Asks for the fields that a response has only on request: refunds and authors.
     #[must_use]
-    pub fn with_refunds(self) -> Ask {
-        self.header("prefer", "refunds")
+    pub fn with_details(self) -> Ask {
+        self.header("prefer", "refunds, authors")
     }
 
     /// Adds a query parameter if `value` is present.

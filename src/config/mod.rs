@@ -12,10 +12,11 @@ pub mod sources;
 mod tests;
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{PathBuf, absolute};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use quorate_backup::{BackupOptions, Location};
 use quorate_client::{authority, refuse_password};
 use quorate_net::tls::{NodeTls, TlsFiles};
 use quorate_server::{AccessRules, listener};
@@ -32,6 +33,8 @@ pub struct NodeConfig {
     /// Separate files for the listener for clients of etcd. A client certificate of this authority
     /// names its user by the common name. If the paths are empty, the listener uses [`Config::tls`].
     pub etcd_tls: TlsFiles,
+    /// Continuous backups.
+    pub backup: BackupOptions,
 }
 
 impl From<Config> for NodeConfig {
@@ -39,6 +42,7 @@ impl From<Config> for NodeConfig {
         NodeConfig {
             base,
             etcd_tls: TlsFiles::default(),
+            backup: BackupOptions::default(),
         }
     }
 }
@@ -50,6 +54,12 @@ impl NodeConfig {
     /// If the settings are unsafe or contradict each other.
     pub fn check(&self) -> anyhow::Result<()> {
         self.check_etcd_tls()?;
+        if let Some(Location::Directory(target)) = &self.backup.target
+            && let (Ok(target), Ok(data)) = (absolute(target), absolute(&self.base.data_dir))
+            && target.starts_with(data)
+        {
+            bail!("--backup-target must be outside --data-dir, or both are lost together");
+        }
         self.base.check()
     }
 

@@ -12,6 +12,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 use std::{io, vec};
 
+use quorate_backup::Location;
 use quorate_client::refuse_password;
 use quorate_machine::entry::ENTRY_LEN_MAX;
 use quorate_machine::units::{self, DURATIONS, SIZES, Units, millis};
@@ -145,6 +146,7 @@ const CONSENSUS: &str = "Consensus";
 const WRITES: &str = "Writes";
 const STORAGE: &str = "Storage";
 const SNAPSHOTS: &str = "Snapshots";
+const BACKUPS: &str = "Backups";
 const CLIENTS: &str = "Client connections";
 const REQUESTS: &str = "Requests";
 const PEERS: &str = "Peer connections";
@@ -285,6 +287,17 @@ settings! {
     SNAPSHOTS: snapshot_stall, Time(100, 3600 * SEC), base.raft.snapshots.stall;
         "Maximum time without progress of a snapshot transfer; it is then cancelled, and the next transfer resumes it"
 
+    BACKUPS: backup_target, Text("DIR|s3://BUCKET/FOLDER"), backup.target, unset "no continuous backups";
+        "Existing directory or bucket for continuous backups, the same for all nodes; a bucket needs the variables AWS_*"
+    BACKUPS: backup_log_every, Time(100, 60 * SEC), backup.log_every;
+        "Interval between uploads of the log; if all nodes are lost, the writes of about this time are lost too"
+    BACKUPS: backup_full_every, Time(SEC, 365 * 24 * 3600 * SEC), backup.full_every;
+        "Interval between full backups; a restore applies the log of at most this time"
+    BACKUPS: backup_keep, Time(SEC, 36_500 * 24 * 3600 * SEC), backup.keep;
+        "Time for which every moment can be restored; older backups are removed, except the two newest full ones"
+    BACKUPS: backup_backlog_bytes_max, Bytes(0, 1024 * GIB), backup.backlog_bytes_max;
+        "Maximum log that is kept while the target fails; beyond it, the backups get a gap"
+
     CLIENTS: connections_max, Count("connections", 1, 1_000_000), base.clients.connections_max;
         "Maximum number of client connections; more are refused"
     CLIENTS: connections_per_address_max, Count("connections", 1, 1_000_000), base.clients.per_address_max;
@@ -394,6 +407,7 @@ fn sample(name: &str) -> &'static str {
         "etcd_listen" => "\"127.0.0.1:2379\"",
         "advertise_client_url" => "\"https://127.0.0.1:7001\"",
         "history_dirs" => "\"/mnt/archive/quorate\"",
+        "backup_target" => "\"s3://backups/quorate\"",
         "quorum_loss_probe" => "\"4s\"",
         "tls_cert" => "\"/etc/quorate/node-1.pem\"",
         "tls_key" => "\"/etc/quorate/node-1.key\"",
@@ -621,6 +635,16 @@ impl Field for Option<SocketAddr> {
 
     fn read(kind: &Kind, text: &str) -> Result<Option<SocketAddr>, String> {
         SocketAddr::read(kind, text).map(Some)
+    }
+}
+
+impl Field for Option<Location> {
+    fn show(&self, _: &Kind) -> Option<String> {
+        self.as_ref().map(Location::to_string)
+    }
+
+    fn read(_: &Kind, text: &str) -> Result<Option<Location>, String> {
+        text.parse().map(Some)
     }
 }
 

@@ -277,7 +277,9 @@ pub fn write<'c>(
         let refused = ApiError::new(Code::Forbidden, detail);
         return Either::Left(ready(Err(refused)));
     }
-    let pending = app.raft.write(&terms.once(command), terms.deadline);
+    let pending = app
+        .raft
+        .write_as(call.caller.name(), &terms.once(command), terms.deadline);
     let waiting = terms
         .waits_for_all
         .then(|| (app.raft.clone(), terms.deadline));

@@ -65,6 +65,11 @@ impl Quota {
         })
     }
 
+    /// Returns the number on this node.
+    pub fn count(&self) -> usize {
+        self.open.lock().get(&Holder::Node).copied().unwrap_or(0)
+    }
+
     /// Counts one more for each of the `holders`.
     ///
     /// # Errors

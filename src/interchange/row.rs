@@ -231,6 +231,7 @@ impl Row for Transfer {
         "index",
         "refunded",
         "refundable",
+        "author",
         "remaining",
         "expires_at",
         "balances_after",

@@ -1,6 +1,8 @@
 //! Applies a log entry to the state.
 
+use crate::authors::{AuthorList, AuthorsRecord};
 use crate::commands::{Command, ModIndex, Reviser, Touched, cluster_version, timers};
+use crate::record::Record;
 use crate::reply::{Rejection, Reply};
 use crate::store::{Fault, Store};
 use crate::{entry, idempotency};
@@ -56,12 +58,14 @@ pub fn apply_in_term<S: Store>(
     let mut replies =
         Vec::with_capacity(usize::try_from(entry.count).map_err(|err| wrong(err.to_string()))?);
     let mut touched = Touched::default();
-    for (command, position) in entry.commands().zip(0..) {
+    let mut authors = AuthorList::default();
+    for (command, position) in entry.authored().zip(0..) {
         let at = ModIndex {
             index,
             command: position,
         };
-        let command = command.map_err(wrong)?;
+        let (author, command) = command.map_err(wrong)?;
+        let first_record = store.record_count();
         let reply = if let Command::Keyed(once) = &command {
             match idempotency::known(store, once)? {
                 Some(reply) => reply,
@@ -79,12 +83,18 @@ pub fn apply_in_term<S: Store>(
         } else {
             command.execute(store, at, time_ns, &mut touched, &mut reviser)?
         };
+        if let Some(author) = author {
+            authors.add(first_record..store.record_count(), author);
+        }
         replies.push(reply);
     }
     if time_ns == entry.stamp_ns {
         timers::follow_clock(store, term)?;
     }
     reviser.end(store)?;
+    if let Some(list) = authors.encode() {
+        store.append(&Record::Authors(AuthorsRecord(&list)))?;
+    }
     touched.assert_balanced(store);
     Ok(Outcome {
         time_ns,
@@ -97,7 +107,7 @@ pub fn apply_in_term<S: Store>(
 /// than the log time of the previous entry, the result is one nanosecond later than the previous log time. Log time
 /// therefore always advances, even if the clock of a new leader is behind that of an earlier one.
 #[inline]
-fn log_time(last_time_ns: u64, stamp_ns: u64) -> Result<u64, String> {
+pub fn log_time(last_time_ns: u64, stamp_ns: u64) -> Result<u64, String> {
     let earliest = last_time_ns
         .checked_add(1)
         .ok_or("log time has reached its maximum of 64 bits")?;

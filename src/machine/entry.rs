@@ -15,7 +15,7 @@ mod tests;
 
 use super::bytes::{DecodeError, Reader};
 use super::commands::{Command, revision_of_time};
-use super::since;
+use super::{authors, since};
 
 /// Version of the layout of an entry.
 pub const FORMAT: u8 = 1;
@@ -43,8 +43,17 @@ const SAVES_SPACE: u16 = 1;
 /// If an id, a length or a count in the command is not valid. The caller must check these values first.
 #[inline]
 pub fn encode_command(command: &Command<'_>, out: &mut Vec<u8>) {
+    encode_authored(None, command, out);
+}
+
+/// Does the same as [`encode_command`]. An `author` needs the cluster version [`since::AUTHORS`].
+#[inline]
+pub fn encode_authored(author: Option<&str>, command: &Command<'_>, out: &mut Vec<u8>) {
     let start = out.len();
     out.extend_from_slice(&[0; 4]);
+    if let Some(author) = author {
+        authors::encode(author, out);
+    }
     command.encode(out);
     let len = u32::try_from(out.len() - start - 4).expect("the largest command is far below 4 GiB");
     out[start..start + 4].copy_from_slice(&len.to_le_bytes());
@@ -168,6 +177,12 @@ impl<'a> Entry<'a> {
     /// Decodes the commands in order. If the entry is not valid, the last item is an `Err` that describes the problem.
     #[inline]
     pub fn commands(&self) -> impl Iterator<Item = Result<Command<'a>, String>> + use<'a> {
+        self.authored().map(|item| item.map(|(_, command)| command))
+    }
+
+    /// Does the same as [`Entry::commands`], and adds the authors.
+    #[inline]
+    pub(crate) fn authored(&self) -> impl Iterator<Item = Result<Authored<'a>, String>> + use<'a> {
         let commands = Commands {
             reader: Reader::new(self.body),
             left: self.count,
@@ -178,6 +193,9 @@ impl<'a> Entry<'a> {
     }
 }
 
+/// A command after its author.
+type Authored<'a> = (Option<&'a str>, Command<'a>);
+
 /// The iterator behind [`Entry::commands`].
 struct Commands<'a> {
     reader: Reader<'a>,
@@ -187,7 +205,7 @@ struct Commands<'a> {
 }
 
 impl<'a> Iterator for Commands<'a> {
-    type Item = Result<Command<'a>, DecodeError>;
+    type Item = Result<Authored<'a>, DecodeError>;
 
     #[inline]
     fn next(&mut self) -> Option<Self::Item> {
@@ -207,11 +225,12 @@ impl<'a> Iterator for Commands<'a> {
     }
 }
 
-fn next_command<'a>(reader: &mut Reader<'a>) -> Result<Command<'a>, DecodeError> {
+fn next_command<'a>(reader: &mut Reader<'a>) -> Result<Authored<'a>, DecodeError> {
     let len = reader.u32("length")?;
     let bytes = reader.take(
         usize::try_from(len).map_err(|_| DecodeError::new("length is out of range"))?,
         "command",
     )?;
-    Command::decode(&mut Reader::new(bytes))
+    let (author, bytes) = authors::split(bytes)?;
+    Ok((author, Command::decode(&mut Reader::new(bytes))?))
 }

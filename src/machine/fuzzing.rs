@@ -35,9 +35,14 @@ fn entry(bytes: &[u8]) {
     let Ok(entry) = Entry::parse(bytes) else {
         return;
     };
-    let commands: Result<Vec<_>, _> = entry.commands().collect();
+    let commands: Result<Vec<_>, _> = entry.authored().collect();
     if let (Ok(commands), RULES) = (commands, entry.level) {
-        assert_eq!(assemble(&commands, entry.stamp_ns), bytes);
+        let mut again = vec![0; HEADER_LEN];
+        for (author, command) in &commands {
+            crate::entry::encode_authored(*author, command, &mut again);
+        }
+        write_header(&mut again, entry.count, entry.stamp_ns);
+        assert_eq!(again, bytes);
     }
 }
 

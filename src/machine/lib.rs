@@ -20,6 +20,7 @@
 )]
 
 mod apply;
+pub mod authors;
 mod bytes;
 pub mod calendar;
 pub mod commands;
@@ -46,7 +47,7 @@ pub mod testing;
 pub mod text;
 pub mod units;
 
-pub use apply::{Outcome, apply, apply_in_term};
+pub use apply::{Outcome, apply, apply_in_term, log_time};
 pub use commands::*;
 pub use idempotency::{ForgottenRecord, KeyedCommand, ReplyRecord};
 pub use memory::Memory;

@@ -22,6 +22,7 @@
 //! | 18 retention | age u64, entries u64, bytes u64 |
 //! | 19 truncation | last truncated log index u64 |
 //! | 20 credit limit | 1 if the account is new u8, account u64, credit limit u128 |
+//! | 21 authors | see `authors.rs` |
 //!
 //! A modification index has 12 bytes: entry u64, command u32.
 //!
@@ -31,6 +32,7 @@
 #[cfg(test)]
 mod tests;
 
+use super::authors::AuthorsRecord;
 use super::bytes::{DecodeError, Reader, push, utf8};
 use super::commands::{
     AccountRecord, ChangeRecord, CreditLimitRecord, EndedRecord, KvPutRecord, LedgerRecord,
@@ -90,6 +92,8 @@ pub enum Record<'a> {
     },
     /// An account got a new credit limit.
     CreditLimit(CreditLimitRecord),
+    /// The authors of the earlier records. It is the last record of its entry.
+    Authors(AuthorsRecord<'a>),
 }
 
 const PUT: u8 = 1;
@@ -111,6 +115,7 @@ const ROW_REMOVED: u8 = 16;
 const RETENTION: u8 = 18;
 const TRUNCATION: u8 = 19;
 const CREDIT_LIMIT: u8 = 20;
+const AUTHORS: u8 = 21;
 
 impl<'a> Record<'a> {
     /// Appends the encoded record to `out`.
@@ -148,6 +153,7 @@ impl<'a> Record<'a> {
             Record::Ended(ended) => ended.encode(push(ENDED, out)),
             Record::Changed(change) => change.encode(push(CHANGED, out)),
             Record::CreditLimit(limit) => limit.encode(push(CREDIT_LIMIT, out)),
+            Record::Authors(authors) => push(AUTHORS, out).extend_from_slice(authors.0),
             Record::Answered(stored) => stored.encode(push(STORED_REPLY, out)),
             Record::AnswerForgotten(stored) => stored.encode(push(FORGOTTEN, out)),
             Record::StoodStill { total_ns } => {
@@ -218,6 +224,7 @@ impl<'a> Record<'a> {
             | Record::KvWas(_)
             | Record::LedgerCreated(_)
             | Record::AccountCreated(_)
+            | Record::Authors(_)
             | Record::Answered(_)
             | Record::AnswerForgotten(_) => Vec::new(),
             Record::Row(key, value) => vec![RowWrite::copied(key, *value)],
@@ -241,6 +248,7 @@ impl<'a> Record<'a> {
             ENDED => Record::Ended(EndedRecord::decode(&mut reader)?),
             CHANGED => Record::Changed(ChangeRecord::decode(&mut reader)?),
             CREDIT_LIMIT => Record::CreditLimit(CreditLimitRecord::decode(&mut reader)?),
+            AUTHORS => Record::Authors(AuthorsRecord::decode(reader.remainder())?),
             PUT => Record::KvPut(KvPutRecord::decode(&mut reader)?),
             DELETED => Record::KvDeleted {
                 key: utf8(reader.remainder(), "key")?,

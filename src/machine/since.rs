@@ -30,6 +30,8 @@ pub const TRANSACTION_CHANGES: u8 = 4;
 pub const CREDIT_LIMITS: u8 = 4;
 /// Transfers and holds of all that is available.
 pub const SWEEPS: u8 = 4;
+/// Commands and records have [authors](crate::authors).
+pub const AUTHORS: u8 = 4;
 /// Transactions of keys have a budget of work.
 pub(crate) const WORK_BUDGET: u8 = 4;
 /// The end of a lease has a budget of work, and a revocation reports whether keys are left.

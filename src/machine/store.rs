@@ -323,6 +323,10 @@ pub trait Store {
     }
     /// Returns the number of records that this entry has journaled so far, as a mark for [`Store::undo_to`].
     fn mark(&self) -> u32;
+    /// Returns the same number as [`Store::mark`] to a caller that undoes nothing.
+    fn record_count(&self) -> u32 {
+        self.mark()
+    }
     /// Removes the records of this entry from number `mark` on, the newest first, and undoes their
     /// changes. These records contain only transfers and changes of auxiliary rows, because only
     /// linked chains of transfers are undone.

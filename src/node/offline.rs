@@ -6,8 +6,8 @@ use std::path::Path;
 use quorate_client::cluster::NewMember;
 use quorate_raft::Member;
 pub use quorate_raft::{Remains, Restored};
-use quorate_storage::identity::DataDir;
-use quorate_storage::{log, state};
+use quorate_storage::identity::{DataDir, Restoring};
+use quorate_storage::{Applied, log, state};
 
 /// Opens the data directory at `path`. The function reads the id of the node from the directory.
 ///
@@ -45,6 +45,16 @@ pub async fn relocate(path: &Path, places: &[NewMember]) -> anyhow::Result<u64> 
 /// If the backup is invalid, the directory is not empty, or the disk fails.
 pub async fn restore(input: File, dir: &Path, me: &NewMember) -> anyhow::Result<Restored> {
     quorate_raft::restore(input, dir, me.id, member(me)).await
+}
+
+/// Does the same as [`quorate_raft::finish_restore`] for the node `me`.
+pub(crate) async fn finish_restore(
+    restoring: Restoring,
+    from: &str,
+    applied: &Applied,
+    me: &NewMember,
+) -> anyhow::Result<(String, u64)> {
+    quorate_raft::finish_restore(restoring, from, applied, me.id, member(me)).await
 }
 
 fn member(new: &NewMember) -> Member {

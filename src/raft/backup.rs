@@ -66,6 +66,15 @@ impl Backup {
     }
 }
 
+/// Fails if the disk is nearly full.
+pub(crate) fn check_space(space: &Space) -> io::Result<()> {
+    if space.room() != DiskLevel::Enough {
+        let what = "the disk is low on space, and a backup prevents the deletion of old files";
+        return Err(io::Error::new(io::ErrorKind::StorageFull, what));
+    }
+    Ok(())
+}
+
 /// Writer that fails as soon as the disk is nearly full.
 struct Watching<'a, W> {
     out: W,
@@ -74,10 +83,7 @@ struct Watching<'a, W> {
 
 impl<W: Write> Write for Watching<'_, W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.space.room() != DiskLevel::Enough {
-            let what = "the disk is low on space, and a backup prevents the deletion of old files";
-            return Err(io::Error::new(io::ErrorKind::StorageFull, what));
-        }
+        check_space(self.space)?;
         self.out.write(bytes)
     }
 
@@ -108,7 +114,7 @@ impl RaftHandle {
         let (snapshots, state) = (node.snapshots.clone(), node.state.clone());
         // A single task does all the work and owns the results, so they are cleaned up even if the caller stops waiting.
         let making = move || {
-            let checkpoint = snapshots.make_apart(&state, files)?;
+            let checkpoint = snapshots.make_apart("backup", &state, files)?;
             let membership = meta_of(&checkpoint.manifest.applied)?.last_membership;
             let (path, held) = (&checkpoint.path, &checkpoint.manifest);
             let backup = backup::Backup::of(path, held, cluster, epoch(&membership))?;
@@ -125,7 +131,7 @@ impl RaftHandle {
     }
 
     /// Checks that this node's state can be backed up now, and returns the id of the cluster.
-    fn check_backup(&self) -> Result<String, BackupError> {
+    pub(crate) fn check_backup(&self) -> Result<String, BackupError> {
         let node = &self.node;
         node.check_runs().map_err(BackupError::NotReady)?;
         if let Some(fault) = &*node.state.fault().borrow() {

@@ -9,7 +9,7 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
-use quorate_machine::{AccountRef, Command, Fault, NewTransfer, entry};
+use quorate_machine::{AccountRef, Command, Fault, NewTransfer, entry, since};
 use quorate_storage::identity::DataDir;
 use quorate_storage::log::Log;
 use quorate_storage::state::State;
@@ -17,9 +17,10 @@ use quorate_storage::{export, now, state, watch};
 use tokio::time::timeout_at;
 
 use crate::core::{
-    Changed, Consistency, Faults, Initialized, Lineage, Member, MemberChange, MemberError,
-    MemberStatus, Permit, RaftMetrics, ReadError, ReadLevel, ReadTerms, Role, Standing, Status,
-    Transferred, Types, WriteError, Written, blocking, epoch, next_id,
+    BackupStatus, Changed, Consistency, Faults, Initialized, Lineage, Member, MemberChange,
+    MemberError, MemberStatus, Permit, RaftMetrics, ReadError, ReadLevel, ReadTerms, Role,
+    SharedBackupStatus, Standing, Status, Transferred, Types, WriteError, Written, blocking, epoch,
+    next_id,
 };
 use crate::health::{LastContact, PeerHealth, contact, leader, quorum_ack_age, role};
 use crate::maintenance::consistency_check::Compared;
@@ -80,6 +81,7 @@ pub struct Node<S> {
     pub compared: Compared,
     /// Held during a backup, so that only one runs at a time.
     pub backups: Arc<tokio::sync::Mutex<()>>,
+    pub backup_status: SharedBackupStatus,
 }
 
 impl<S: StateStore + Clone> RaftHandle<S> {
@@ -92,13 +94,28 @@ impl<S: StateStore + Clone> RaftHandle<S> {
         command: &Command<'_>,
         deadline: Instant,
     ) -> impl Future<Output = Result<Written, WriteError>> + Send + use<S> {
+        self.write_as(None, command, deadline)
+    }
+
+    /// Does the same as [`RaftHandle::write`], and records the `author` of the command once all
+    /// nodes know authors.
+    pub fn write_as(
+        &self,
+        author: Option<&str>,
+        command: &Command<'_>,
+        deadline: Instant,
+    ) -> impl Future<Output = Result<Written, WriteError>> + Send + use<S> {
+        let author = match author {
+            Some(_) if self.level() < since::AUTHORS => None,
+            author => author,
+        };
         let ticket = self
             .node
             .check_cluster_version(command)
             .and_then(|()| self.node.check_may_write())
             .and_then(|()| self.node.check_agrees())
             .and_then(|()| self.node.check_space(Some(command)))
-            .and_then(|()| self.node.encode(command))
+            .and_then(|()| self.node.encode(author, command))
             .and_then(|bytes| self.node.queue.submit(bytes, deadline));
         let node = self.node.clone();
         async move {
@@ -220,6 +237,11 @@ impl<S: StateStore + Clone> RaftHandle<S> {
     /// Returns the result of the last comparison between this node's state and the states of the other nodes.
     pub fn consistency(&self) -> Consistency {
         self.node.compared.lock().clone()
+    }
+
+    /// Returns the state of the continuous backups, if this node has a target.
+    pub fn backup_status(&self) -> Option<BackupStatus> {
+        self.node.backup_status.lock().clone()
     }
 
     /// Returns this node's view of itself and of the cluster.
@@ -558,7 +580,7 @@ impl<S: StateStore + Clone> Node<S> {
 
     /// Encodes a command, and leaves space before it for the header of the log entry. Replaces account ids with account numbers
     /// if this node knows them.
-    fn encode(&self, command: &Command<'_>) -> Result<Vec<u8>, WriteError> {
+    fn encode(&self, author: Option<&str>, command: &Command<'_>) -> Result<Vec<u8>, WriteError> {
         let resolved = command.resolved(|transfers| {
             resolve(&self.state, transfers).map_err(|fault| {
                 self.faults.report(&fault.what);
@@ -566,7 +588,7 @@ impl<S: StateStore + Clone> Node<S> {
             })
         })?;
         let mut bytes = vec![0; entry::HEADER_LEN];
-        entry::encode_command(resolved.as_ref().unwrap_or(command), &mut bytes);
+        entry::encode_authored(author, resolved.as_ref().unwrap_or(command), &mut bytes);
         Ok(bytes)
     }
 }

@@ -16,6 +16,7 @@
 //! | `sim` | whole clusters with simulated time, disks and network (feature `simulation`) |
 
 mod backup;
+mod backup_source;
 mod core;
 #[cfg(any(test, feature = "testing"))]
 #[allow(clippy::unwrap_used, missing_docs, reason = "only tests use it")]
@@ -39,6 +40,7 @@ mod write;
 #[cfg(feature = "simulation")]
 pub mod sim;
 
+pub use core::BackupStatus;
 pub use core::api::{
     Agreement, Changed, Consistency, DiskLevel, DiskSpace, Dispute, Initialized, Lineage, Member,
     MemberChange, MemberError, MemberStatus, NodeDigest, Progress, Role, Standing, Status,
@@ -57,8 +59,9 @@ pub use wire::{
 };
 
 pub use backup::{Backup, BackupError};
+pub use backup_source::{BackupSnapshot, BackupSource};
 pub use handle::RaftHandle;
-pub use recovery::recover::{Remains, Restored, restore};
+pub use recovery::recover::{Remains, Restored, finish_restore, restore};
 pub use start::start;
 
 #[cfg(any(test, feature = "testing"))]

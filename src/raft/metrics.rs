@@ -41,6 +41,9 @@ impl RaftHandle {
         self.of_log(&mut page);
         of_apply(&mut page, &self.node.state.stats());
         of_snapshots(&mut page, &self.node.snapshots);
+        if let Some(backups) = self.backup_status() {
+            backups.show(&mut page);
+        }
         let unbalanced = self.of_state(&mut page)?;
         let alarms = Alarms {
             no_leader: status.leader_missing(silence_max).is_some(),
@@ -115,7 +118,14 @@ impl RaftHandle {
             "Number of accounts.",
             state.account_count()?,
         );
-        let retention = state.view().history()?;
+        let view = state.view();
+        page.value("quorate_keys", "Number of keys.", view.key_count()?);
+        page.value(
+            "quorate_leases",
+            "Leases that clients were granted and that have not ended, without those of an earlier release.",
+            view.lease_count()?,
+        );
+        let retention = view.history()?;
         page.value(
             "quorate_history_closed_index",
             "Log index of the last entry that has left the journal.",

@@ -292,7 +292,9 @@ where
     faults.supervise("disk space", space);
 
     // These tasks shorten the log, check the files, and compare the state with the states of the other nodes.
+    let backup_status = Arc::default();
     let compactor = LogCompactor {
+        backup_status: Arc::clone(&backup_status),
         raft: raft.clone(),
         log: log.clone(),
         state: state.clone(),
@@ -358,6 +360,7 @@ where
         scrubbed,
         compared,
         backups: Arc::default(),
+        backup_status,
         raft,
     };
     node.raft.run();

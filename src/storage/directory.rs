@@ -10,6 +10,8 @@ use rustix::process::umask;
 
 /// Name of the log directory in a data directory.
 pub(super) const LOG: &str = "log";
+/// Name of the folder for period files in a data directory.
+pub(super) const PERIODS: &str = "periods";
 /// Permissions of the group and of all other users.
 const OTHERS: u32 = 0o077;
 /// Permissions of all users outside the group.

@@ -170,13 +170,13 @@ pub fn make(
     let (names, mut files) = (names(&at)?, Vec::new());
     // Period files are not read here. They can be many and on slow storage, and a damaged one must not get a hash that fits.
     let periods = match names.iter().any(|name| name.ends_with(PERIOD)) {
-        true => State::period_hashes(&at).map_err(|fault| io::Error::other(fault.what))?,
+        true => State::period_files(&at).map_err(|fault| io::Error::other(fault.what))?,
         false => Default::default(),
     };
     for name in names {
         let path = at.join(&name);
         let metadata = path.metadata()?;
-        let recorded = periods.get(&name).copied();
+        let recorded = periods.get(&name).map(|file| file.hash);
         let hash = match recorded.or_else(|| known_hash(&metadata, &name, known)) {
             Some(hash) => hash,
             None => hash_of(&path)?,

@@ -273,7 +273,14 @@ fn all_nodes_show_the_same_past_and_refuse_the_same() {
         let log = quorate(&url, &["kv", "log", "a", "--limit", "2"]).await.out;
         let events: Vec<_> = log
             .lines()
-            .map(|line| line.split_once("  ").unwrap().1)
+            .map(|line| {
+                let (change, time) = line.rsplit_once("  ").unwrap();
+                assert!(
+                    quorate_machine::calendar::parse_time(time).is_some(),
+                    "{line}"
+                );
+                change.split_once("  ").unwrap().1
+            })
             .collect();
         assert_eq!(events, ["delete  \"a\"", "put  \"a\"  \"two\""]);
         let page = nodes

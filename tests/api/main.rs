@@ -7,6 +7,7 @@
 
 mod amounts;
 mod audit;
+mod authors;
 mod backup;
 mod books;
 mod budget;

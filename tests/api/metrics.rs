@@ -71,11 +71,26 @@ fn selectors(rules: &str) -> Vec<Selector> {
     found
 }
 
+/// Starts three nodes with certificates and backups in `dir`, and waits for the first backup.
+async fn with_all_metrics(dir: &std::path::Path) -> Nodes {
+    let nodes = Nodes::formed_with_all(3, |config| {
+        certify(&mut config.base, dir, 99);
+        config.backup.target = Some(quorate_backup::Location::Directory(dir.into()));
+        config.backup.log_every = Duration::from_millis(100);
+    })
+    .await;
+    let leader = nodes.leader().await;
+    let has_backup =
+        || async { nodes.get(leader, "/v1/cluster").await.json()["backup"]["age_ms"].is_u64() };
+    nodes.wait_for(has_backup).await;
+    nodes
+}
+
 #[test]
 fn the_rules_ask_for_nothing_that_a_leader_does_not_show() {
     run(async {
-        let certs = tempfile::tempdir().unwrap();
-        let nodes = Nodes::formed_with(3, |config| certify(config, certs.path(), 99)).await;
+        let dir = tempfile::tempdir().unwrap();
+        let nodes = with_all_metrics(dir.path()).await;
         let leader = nodes.leader().await;
         let rules = include_str!("../../src/cli/alerts.yml");
         let asked = selectors(rules);
@@ -286,8 +301,8 @@ fn shape(page: &str) -> BTreeSet<String> {
 #[test]
 fn metrics_keep_their_names_types_and_labels() {
     run(async {
-        let certs = tempfile::tempdir().unwrap();
-        let nodes = Nodes::formed_with(3, |config| certify(config, certs.path(), 99)).await;
+        let dir = tempfile::tempdir().unwrap();
+        let nodes = with_all_metrics(dir.path()).await;
         let leader = nodes.leader().await;
         let reviewed = include_str!("metrics.txt").lines().map(str::to_owned);
         let reviewed: BTreeSet<String> = reviewed.collect();

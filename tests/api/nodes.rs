@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::{HeaderMap, Request, Response};
-use quorate::config::Config;
+use quorate::config::{Config, NodeConfig};
 use quorate::node::Node;
 use quorate_client::{Pool, SendError};
 use quorate_net::tls::TlsFiles;
@@ -115,6 +115,10 @@ impl Nodes {
 
     /// The same with other settings.
     pub(crate) async fn start_with(count: u64, change: impl Fn(&mut Config)) -> Nodes {
+        Nodes::start_with_all(count, |config| change(&mut config.base)).await
+    }
+
+    async fn start_with_all(count: u64, change: impl Fn(&mut NodeConfig)) -> Nodes {
         let dir = tempfile::tempdir().unwrap();
         let (mut nodes, mut addresses, mut peers) = (Vec::new(), Vec::new(), Vec::new());
         for id in 1..=count {
@@ -139,7 +143,12 @@ impl Nodes {
 
     /// The same with other settings.
     pub(crate) async fn formed_with(count: u64, change: impl Fn(&mut Config)) -> Nodes {
-        let nodes = Nodes::start_with(count, change).await;
+        Nodes::formed_with_all(count, |config| change(&mut config.base)).await
+    }
+
+    /// The same with any of the settings.
+    pub(crate) async fn formed_with_all(count: u64, change: impl Fn(&mut NodeConfig)) -> Nodes {
+        let nodes = Nodes::start_with_all(count, change).await;
         let formed = nodes.post(1, "/v1/cluster/init", &nodes.members()).await;
         assert_eq!(formed.status, 201, "{formed:?}");
         nodes.wait_ready().await;
@@ -199,9 +208,9 @@ impl Nodes {
         .await;
         let dir = self.dir.as_ref().expect("not ended").path();
         let started = start_node(id, dir, |config| {
-            config.listen = self.addresses[place].parse().unwrap();
-            config.peer_listen = self.peers[place].parse().unwrap();
-            change(config);
+            config.base.listen = self.addresses[place].parse().unwrap();
+            config.base.peer_listen = self.peers[place].parse().unwrap();
+            change(&mut config.base);
         });
         self.nodes[place] = Some(started.await);
         self.wait_ready().await;
@@ -361,7 +370,7 @@ pub(crate) fn certify(config: &mut Config, dir: &Path, days: u32) {
 }
 
 /// A node with timings that suit a test: the code is the same.
-async fn start_node(id: u64, dir: &Path, change: impl Fn(&mut Config)) -> Node {
+async fn start_node(id: u64, dir: &Path, change: impl Fn(&mut NodeConfig)) -> Node {
     let any = "127.0.0.1:0".parse().unwrap();
     let mut config = Config::new(id, dir.join(format!("n{id}")), any, any);
     config.raft.heartbeat = Duration::from_millis(50);
@@ -369,8 +378,9 @@ async fn start_node(id: u64, dir: &Path, change: impl Fn(&mut Config)) -> Node {
     config.raft.election_max = Duration::from_millis(600);
     config.raft.quorum_loss_probe = Duration::from_millis(1200);
     config.log.segment_bytes = 8 << 20;
+    let mut config = config.into();
     change(&mut config);
-    Node::start(config, &Handle::current())
+    Box::pin(Node::start_with(config, &Handle::current()))
         .await
         .expect("a node starts")
 }

@@ -50,7 +50,7 @@ fn amounts(transfer: &Value) -> Value {
     json!([transfer["refunded"], transfer["refundable"]])
 }
 
-async fn with_refunds(nodes: &Nodes, target: &str) -> Value {
+async fn with_details(nodes: &Nodes, target: &str) -> Value {
     let prefer = [("prefer", "wait=5, refunds")];
     nodes.ask(1, "GET", target, &prefer, "").await.json()
 }
@@ -142,7 +142,7 @@ fn every_read_shows_the_refunds_up_to_its_log_index() {
                 amounts(plain.pointer(pointer).unwrap()),
                 json!([null, null])
             );
-            let body = with_refunds(&nodes, &target).await;
+            let body = with_details(&nodes, &target).await;
             assert_eq!(&amounts(body.pointer(pointer).unwrap()), wanted, "{target}");
         }
         let first = nodes.get(1, "/v1/transfers/h/steps?limit=1").await.json();
@@ -157,7 +157,7 @@ fn every_read_shows_the_refunds_up_to_its_log_index() {
             .json();
         assert_eq!(rest["data"].as_array().unwrap().len(), ORDER.len() - 1);
         assert_eq!(amounts(&rest["data"][0]), partly);
-        let now = with_refunds(&nodes, "/v1/transfers/c").await;
+        let now = with_details(&nodes, "/v1/transfers/c").await;
         assert_eq!(amounts(&now), json!(["6000", "0"]));
         nodes.end().await;
     });

@@ -198,6 +198,7 @@ def test_live_keys(browser):
     expect(page.locator("#editor")).to_contain_text("Version 2, 6 bytes, ")
     page.get_by_role("button", name="Show history").click()
     expect(page.locator("#history .value-cell")).to_have_text(["second", "first"])
+    expect(page.locator("#history time")).to_have_count(2)
     tab.shoot("live-keys")
     tab.end()
 

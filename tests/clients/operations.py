@@ -158,6 +158,7 @@ class Operations:
         past = [self.q.get(key, at_index=index), *self.q.entries(key, at_index=index), *listing["entries"]]
         self.assertEqual((fields(past, "value"), listing["index"]), ([("61",)] * 3, index))
         self.assertEqual([row["entry"] and row["entry"]["value"] for row in self.q.key_history(key, limit=2)["changes"]], [None, "62"])
+        self.assertRegex(self.q.key_history(key)["changes"][0]["time"], r"^\d{4}-.*Z$")
         self.assertGreater(self.q.raise_revision(1), 3)
 
     def test_a_transaction_on_keys_takes_one_branch(self):

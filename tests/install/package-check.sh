@@ -205,6 +205,7 @@ check_package() {
     root=$(echo "$WORK"/quorate-*)
   fi
   PROGRAM=$root/usr/bin/quorate
+  cmp "$root/usr/share/quorate/dashboard.json" "$ROOT/src/cli/dashboard.json"
   progress "checking the manual pages" 10 check_pages "$root/usr/share/man/man1"
   try_dev
   try_node "$root/etc/quorate/quorate.toml"

@@ -454,7 +454,11 @@ fn show_record(record: &Record<'_>) -> String {
             format!("forgot {key}, answered at {at}")
         }
         Record::StoodStill { total_ns } => format!("stood still for {total_ns} ns"),
-        Record::Window(_) | Record::Cut { .. } | Record::KvWas(_) | Record::Row(..) => {
+        Record::Window(_)
+        | Record::Cut { .. }
+        | Record::KvWas(_)
+        | Record::Row(..)
+        | Record::Authors(_) => {
             format!("{record:?}")
         }
     }

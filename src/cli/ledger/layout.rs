@@ -231,6 +231,7 @@ pub fn transfer(shown: &ShownTransfer) -> String {
         ("code", nonzero(body.code)),
         ("metadata", optional(body.metadata.as_ref().map(pairs))),
         ("created", seconds(&body.created_at)),
+        ("author", optional(body.author.as_ref())),
         ("index", body.created_index.to_string()),
     ])
 }
@@ -257,6 +258,14 @@ pub fn transaction(body: &TransactionBody) -> String {
         ("status", body.status.to_string()),
         ("metadata", optional(body.metadata.as_ref().map(pairs))),
         ("created", seconds(&body.created_at)),
+        (
+            "author",
+            optional(
+                body.postings
+                    .first()
+                    .and_then(|first| first.author.as_ref()),
+            ),
+        ),
     ])
 }
 

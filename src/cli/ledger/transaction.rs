@@ -78,7 +78,7 @@ impl Transaction {
                     .ask(
                         &global
                             .read(&format!("/v1/transactions/{id}"))
-                            .with_refunds(),
+                            .with_details(),
                     )
                     .await?;
                 print_transaction(global, units, &answer).await;

@@ -81,7 +81,7 @@ impl Transfer {
             }
             Transfer::Show { id } => {
                 let answer = global
-                    .ask(&global.read(&path("transfers", &id, "")).with_refunds())
+                    .ask(&global.read(&path("transfers", &id, "")).with_details())
                     .await?;
                 print_transfer(global, units, &answer, layout::transfer).await;
                 if global.output == Format::Table {
@@ -172,7 +172,7 @@ impl Search {
             to: self.to,
         };
         let ask = filter
-            .of(global.read("/v1/transfers").with_refunds())
+            .of(global.read("/v1/transfers").with_details())
             .param("sort", Some(order.name()))
             .param("status", self.held.then_some("held"))
             .param("steps", self.steps.then_some("true"))

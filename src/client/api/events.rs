@@ -22,6 +22,14 @@ pub struct EventBody {
     /// The object that has changed.
     #[schema(value_type = Object)]
     pub data: Box<RawValue>,
+    /// The log time. Only in the history of a key with `Prefer: authors`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub time: Option<String>,
+    /// Beside `time`: the name of the token that has made the change, if there was one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub author: Option<String>,
 }
 
 /// The next changes.

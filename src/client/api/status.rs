@@ -71,10 +71,34 @@ pub struct ClusterBody<R = Member> {
     #[serde(default)]
     #[schema(required = true)]
     pub warnings: Vec<String>,
+    /// The continuous backups. Absent if this node has no `backup_target`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub backup: Option<BackupBody>,
     /// The applied index of this node.
     #[schema(schema_with = schema::digits, required = true)]
     #[serde(default, with = "text")]
     pub index: u64,
+}
+
+/// The continuous backups, as this node last saw them in the target.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Backups)]
+pub struct BackupBody {
+    /// The directory or the bucket.
+    pub target: String,
+    /// A restore has every write that was acknowledged before this time. Null if none is possible.
+    pub restorable_at: Option<String>,
+    /// The log index of that state.
+    #[schema(schema_with = schema::maybe_digits)]
+    #[serde(default, with = "text::option")]
+    pub restorable_index: Option<u64>,
+    /// Milliseconds since `restorable_at`.
+    pub age_ms: Option<u64>,
+    /// The time of the newest full backup.
+    pub full_at: Option<String>,
+    /// Null unless the backups fail, are late, or do not exist yet.
+    pub warning: Option<String>,
 }
 
 /// Nodes of the first release do not report `silence_max_ms`. It is twice their default

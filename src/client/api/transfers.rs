@@ -67,6 +67,11 @@ pub struct TransferBody {
     #[serde(with = "text")]
     #[schema(schema_with = schema::digits)]
     pub created_index: u64,
+    /// The name of the token that has posted the transfer. Only in the read of one transfer or
+    /// transaction with `Prefer: authors`, until the transfer is archived.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub author: Option<String>,
     /// The position of the transfer among the records of its log entry, from 0.
     #[schema(schema_with = schema::small)]
     pub seq: u32,

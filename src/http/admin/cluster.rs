@@ -6,14 +6,17 @@ use std::time::{Duration, Instant};
 use axum::http::StatusCode;
 use quorate_client::api::cluster::{Formed, Leader};
 use quorate_client::api::status::{
-    ClusterBody, Effect, FormationBody, IncomingSnapshot, MembersChangedBody, MovedBody, NodeRole,
+    BackupBody, ClusterBody, Effect, FormationBody, IncomingSnapshot, MembersChangedBody,
+    MovedBody, NodeRole,
 };
 use quorate_client::api::{cluster, schema};
 use quorate_client::{authority, refuse_password};
+use quorate_machine::calendar::rfc3339;
 use quorate_machine::units::millis;
 use quorate_net::tls::NodeTls;
 use quorate_raft::{
-    Changed, Initialized, Member, MemberChange, MemberStatus, Progress, Role, Status, Transferred,
+    BackupStatus, Changed, Initialized, Member, MemberChange, MemberStatus, Progress, Role, Status,
+    Transferred,
 };
 use serde::Serialize;
 use serde_json::json;
@@ -192,10 +195,22 @@ fn cluster_body(status: Status, index: u64, silence_max: Duration) -> ClusterBod
         }),
         writes_refused: status.writes_refused,
         joining: None,
+        backup: None,
         removed: status.removed,
         fault: status.fault,
         warnings: status.upgrade.into_iter().collect(),
         index,
+    }
+}
+
+fn backup_body(status: BackupStatus) -> BackupBody {
+    BackupBody {
+        restorable_at: status.restorable_ns.map(rfc3339),
+        restorable_index: status.restorable_index,
+        age_ms: status.age().map(millis),
+        full_at: status.full_ns.map(rfc3339),
+        warning: status.warning(),
+        target: status.target,
     }
 }
 
@@ -206,10 +221,15 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let index = app.raft.view().index();
     let mut cluster = ClusterBody {
         joining: app.joining(),
+        backup: app.raft.backup_status().map(backup_body),
         ..cluster_body(app.raft.status(), index, app.silence_max)
     };
     let expiring = app.tls.iter().filter_map(NodeTls::warning);
-    cluster.warnings.extend(expiring);
+    let of_backups = cluster
+        .backup
+        .as_ref()
+        .and_then(|backup| backup.warning.clone());
+    cluster.warnings.extend(expiring.chain(of_backups));
     Ok(Response::json(&cluster).index(index))
 }
 

@@ -299,6 +299,11 @@ pub fn metrics_page(app: &Served) -> Result<String, Fault> {
         "Time until the certificate of this node, or that of its authority, expires.",
         certificate_left.map(|left| left.as_secs()),
     );
+    page.value(
+        "quorate_watches",
+        "Open watches and feeds on this node, in all protocols.",
+        app.watches.count(),
+    );
     app.meter.show(&mut page);
     Ok(page.text())
 }

@@ -329,6 +329,15 @@ impl ClientRequest {
         }
         text
     }
+
+    /// Returns whether the header `Prefer` has this preference.
+    pub fn prefers(&self, wanted: &str) -> bool {
+        let values = self.headers.get_all("prefer").iter();
+        let mut preferences = values
+            .filter_map(|value| value.to_str().ok())
+            .flat_map(|text| text.split(','));
+        preferences.any(|name| name.trim().eq_ignore_ascii_case(wanted))
+    }
 }
 
 /// Returns the values of the header `name`. Most requests have only a few headers, so comparing their names is faster than hashing

@@ -29,7 +29,7 @@ use crate::ledger::draft::{Draft, place_in_request, resolve_amounts, show_as_mad
 use crate::ledger::metadata::read_metadata;
 use crate::ledger::references::{find_earlier_transfers, postings};
 use crate::ledger::refusals::refused;
-use crate::ledger::transfer_row::{Refunds, check_seen, show_refunds, transfer_body};
+use crate::ledger::transfer_row::{Refunds, author, check_seen, show_refunds, transfer_body};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -285,7 +285,11 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         );
         return Err(absent().explained(detail));
     }
+    let author = author(app.raft.view(), call, first).await?;
     let mut transaction = transaction_body(value, index);
+    for posting in &mut transaction.postings {
+        posting.author.clone_from(&author);
+    }
     show_refunds(&mut transaction.postings, &refunded);
     Ok(Response::json(&transaction).read(index, &permit))
 }

@@ -9,6 +9,7 @@ use quorate_machine::{Ending, Fault, refusal};
 use quorate_storage::state::{TransferRow, View};
 
 use crate::access::{Access, Caller, Scope};
+use crate::app::blocking;
 use crate::core::{ApiError, ClientRequest, Code, Result};
 use crate::ledger::metadata::metadata_pairs;
 use crate::openapi::Operation;
@@ -24,11 +25,7 @@ pub enum Refunds {
 impl Refunds {
     /// Reads the header `Prefer`. Older nodes ignore it, whereas they would refuse a parameter.
     pub fn preferred_by(call: &ClientRequest) -> Refunds {
-        let values = call.headers.get_all("prefer").iter();
-        let mut preferences = values
-            .filter_map(|value| value.to_str().ok())
-            .flat_map(|text| text.split(','));
-        if preferences.any(|name| name.trim().eq_ignore_ascii_case("refunds")) {
+        if call.prefers("refunds") {
             Refunds::Shown
         } else {
             Refunds::Omitted
@@ -37,8 +34,8 @@ impl Refunds {
 
     /// Adds the header to the description of a read.
     pub fn describe(operation: Operation) -> Operation {
-        let about =
-            "With `refunds`, each transfer that moved money has `refunded` and `refundable`.";
+        let about = "With `refunds`, each transfer that moved money has `refunded` and `refundable`. With \
+             `authors`, the read of a single transfer or transaction has `author`.";
         operation.reads_header("Prefer", about, schema::text())
     }
 
@@ -79,6 +76,16 @@ pub fn show_refunds(bodies: &mut [TransferBody], refunded: &[Option<u128>]) {
     }
 }
 
+/// Returns the author of the transfer `row`, if the client asks for it as it does for [`Refunds`].
+pub async fn author(view: View, call: &ClientRequest, row: &TransferRow) -> Result<Option<String>> {
+    if !call.prefers("authors") {
+        return Ok(None);
+    }
+    let at = row.position;
+    let found = blocking(move || view.provenance(at)).await?;
+    Ok(found.and_then(|found| found.author))
+}
+
 /// Returns a transfer without its refunds, as events and the answers to writes show it.
 pub fn transfer_body(row: TransferRow) -> TransferBody {
     let step = row.step.as_ref();
@@ -97,6 +104,7 @@ pub fn transfer_body(row: TransferRow) -> TransferBody {
         kind: step.and_then(|step| step.step.name()).map(Cow::from),
         refunded: None,
         refundable: None,
+        author: None,
         remaining: left.map(|left| left.amount),
         expires_at: expires.map(|step| rfc3339(step.ends_ns)),
         of: row.step.and_then(|step| step.of),

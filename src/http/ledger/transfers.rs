@@ -24,7 +24,7 @@ use crate::ledger::draft::{Draft, resolve_amounts, show_as_made};
 use crate::ledger::references::{read_earlier, several_postings};
 use crate::ledger::refusals::refused;
 use crate::ledger::transactions::{self, link};
-use crate::ledger::transfer_row::{Refunds, check_seen, show_refunds, transfer_body};
+use crate::ledger::transfer_row::{Refunds, author, check_seen, show_refunds, transfer_body};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -187,7 +187,9 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         .value
         .ok_or_else(|| ApiError::absent(Code::TransferNotFound, &id, row.index, &permit))?;
     check_seen(call, &found)?;
+    let author = author(app.raft.view(), call, &found).await?;
     let mut transfer = transfer_body(found);
+    transfer.author = author;
     show_refunds(slice::from_mut(&mut transfer), &refunded);
     transfer.index = Some(row.index);
     Ok(Response::json(&transfer).read(row.index, &permit))

@@ -15,7 +15,7 @@ use futures_util::{Stream, StreamExt, stream};
 use quorate_client::api::events::{EventBody, EventPage, KeyLog, KeyState, WithPrevious};
 use quorate_client::api::kv::Record;
 use quorate_client::api::schema;
-use quorate_machine::calendar::parse_time;
+use quorate_machine::calendar::{parse_time, rfc3339};
 use quorate_machine::position::{end_of, parse_event_id};
 use quorate_machine::{KeyRange, KvRow, Position};
 use quorate_raft::ReadLevel;
@@ -83,6 +83,11 @@ pub fn routes() -> Routes {
                 "limit",
                 "The maximum number of changes. The default is 100.",
                 schema::integer(1, LOG_MAX),
+            )
+            .reads_header(
+                "Prefer",
+                "With `authors`, each change has its `time` and its `author`.",
+                schema::text(),
             )
             .answers::<KeyLog>(200, "The changes."),
         )
@@ -300,7 +305,10 @@ async fn next_piece(subscriber: &mut Subscriber) -> Result<Bytes> {
 /// Returns `events` as text. The event `progress` follows, which tells the client that it has all changes up to the log `index`.
 fn event_text(events: &[EventBody], index: u64) -> Bytes {
     let mut text = String::new();
-    for EventBody { id, event, data } in events {
+    for EventBody {
+        id, event, data, ..
+    } in events
+    {
         let _ = write!(text, "id: {id}\nevent: {event}\ndata: {data}\n\n");
     }
     let _ = write!(
@@ -320,6 +328,8 @@ fn event_body(event: &Event, previous: Option<KvRow>) -> EventBody {
         id: event.at.to_string(),
         event: event.name.into(),
         data,
+        time: None,
+        author: None,
     }
 }
 
@@ -349,13 +359,22 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
     let permit = app.permit(terms).await?;
     app.take_turn(call).await?;
     let (view, bytes_max) = (app.raft.view(), app.limits.page_bytes_max);
-    let found =
-        blocking(move || view.kv_log(&key, limit.unwrap_or(LOG_MAX / 10), bytes_max)).await?;
-    let (changes, since) = found.value;
-    let event = |(at, change)| event_body(&event_of(at, StateChange::Key(change), None), None);
-    let log = KeyLog {
-        events: changes.into_iter().map(event).collect(),
-        since: since.to_string(),
-    };
-    Ok(Response::json(&log).read(found.index, &permit))
+    let wants_authors = call.prefers("authors");
+    let (log, index) = blocking(move || {
+        let found = view.kv_log(&key, limit.unwrap_or(LOG_MAX / 10), bytes_max)?;
+        let (changes, since) = found.value;
+        let mut events = Vec::with_capacity(changes.len());
+        for (at, change) in changes {
+            let mut event = event_body(&event_of(at, StateChange::Key(change), None), None);
+            if wants_authors && let Some(provenance) = view.provenance(at)? {
+                event.time = Some(rfc3339(provenance.time_ns));
+                event.author = provenance.author;
+            }
+            events.push(event);
+        }
+        let since = since.to_string();
+        Ok((KeyLog { events, since }, found.index))
+    })
+    .await?;
+    Ok(Response::json(&log).read(index, &permit))
 }

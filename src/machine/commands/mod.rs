@@ -21,6 +21,7 @@
 //! | the same with its sender and its effort | 11, then see `commands/txn.rs` |
 //! | skip revisions | 12, revision u64 |
 //! | create an account with a credit limit | 13, credit limit u128, then as after kind 4 |
+//! | any command with its author | 14, then see [`crate::authors`] |
 //! | change with a credit limit | as a change of an account, with 8 added to the object, and the credit limit u128 after the id |
 //!
 //! A command borrows its strings: from the request body when it is encoded, and from the bytes of the log entry when it

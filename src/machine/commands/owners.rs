@@ -14,6 +14,8 @@ use crate::{Fault, Store};
 
 /// Maximum number of leases of one owner. Keys with a time to live of their own do not count.
 pub const LEASES_MAX: u64 = 1_000_000;
+/// The range of the keys of the auxiliary rows with the numbers of leases.
+pub const LEASE_COUNT_ROWS: [&[u8]; 2] = [b"N", b"O"];
 
 /// The client that has created a lease. This is a hash of its name, so that all leases have the same small size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -27,7 +29,7 @@ impl Owner {
     }
 
     pub(super) fn count_key(self) -> Vec<u8> {
-        [&b"N"[..], &self.0].concat()
+        [LEASE_COUNT_ROWS[0], &self.0].concat()
     }
 }
 

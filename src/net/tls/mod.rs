@@ -33,6 +33,13 @@ pub use node::NodeTls;
 /// A connection that may be encrypted. The encrypted one is much larger, so it is stored elsewhere.
 pub type MaybeTls = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
+/// Gives libraries that make their own connections the same cryptography, unless the program has
+/// already chosen one.
+#[doc(hidden)]
+pub fn install_provider() {
+    let _ = Arc::unwrap_or_clone(provider()).install_default();
+}
+
 /// Returns the functions that encrypt and sign.
 #[expect(
     deprecated,

@@ -1,6 +1,7 @@
 //! Settings, public types and small helpers that all other parts of the consensus layer use.
 
 pub mod api;
+mod backup_status;
 pub mod blocking;
 pub mod convert;
 pub mod faults;
@@ -16,6 +17,7 @@ pub use api::{
     MemberChange, MemberError, MemberStatus, NodeDigest, Progress, Role, Standing, Status,
     Transferred, WriteError, WriteStages, Written,
 };
+pub use backup_status::{BackupStatus, SharedBackupStatus};
 pub use convert::MEMBERSHIP_FORMAT;
 pub use faults::{FaultAction, Faults, stops_for};
 pub use monitoring::{FlushTimes, Line, ReportedProblems, Traffic};

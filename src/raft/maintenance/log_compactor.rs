@@ -7,6 +7,7 @@
 //! after a snapshot that is being sent, so that the receiver can continue from there. Openraft itself does not purge entries that
 //! it is sending to a follower that keeps answering. Only whole segments of the log are deleted. The size of the log on the disk
 //! is therefore about the sum of three sizes: the growth after which a snapshot is due, the tail, and one or two segments.
+//! While a backup target fails, the entries that it lacks stay too, up to a limit.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -15,7 +16,7 @@ use openraft::async_runtime::WatchReceiver;
 use quorate_storage::log::Log;
 use quorate_storage::{LogId, now};
 
-use crate::core::{DiskLevel, Options, SnapshotOptions, blocking, convert};
+use crate::core::{DiskLevel, Options, SharedBackupStatus, SnapshotOptions, blocking, convert};
 use crate::health::Space;
 use crate::store::{Raft, Snapshots, StateStore};
 
@@ -40,6 +41,7 @@ pub struct LogCompactor {
     pub snapshots: Snapshots,
     pub space: Space,
     pub options: Options,
+    pub backup_status: SharedBackupStatus,
 }
 
 impl LogCompactor {
@@ -109,6 +111,14 @@ impl LogCompactor {
         self.space.room() > DiskLevel::Enough
     }
 
+    /// Returns the log index after which the backup target needs the entries, if this node can
+    /// afford to keep them.
+    fn backups_need_after(&self) -> Option<u64> {
+        let status = self.backup_status.lock().clone()?;
+        let backlog = self.log.bytes_from(status.uploaded_index + 1);
+        (backlog <= status.backlog_bytes_max && !self.is_short()).then_some(status.uploaded_index)
+    }
+
     /// Deletes the files of abandoned transfers, tells openraft about the newest snapshot, and makes openraft purge entries that
     /// are no longer needed. Returns `None` if openraft has stopped. `is_stuck` is set while the files cannot be deleted, so that
     /// this is logged only once.
@@ -136,10 +146,14 @@ impl LogCompactor {
             true => 0,
             false => self.options.snapshots.log_keep_bytes,
         };
+        let needs = [
+            self.snapshots.transfers().needs_after(),
+            self.backups_need_after(),
+        ];
         let upto = upto(
             known,
             self.log.purgeable(keep),
-            self.snapshots.transfers().needs_after(),
+            needs.into_iter().flatten().min(),
         );
         if let Some(upto) = upto.filter(|upto| Some(*upto) > purged.map(|id| id.index)) {
             self.raft.trigger().purge_log(upto).await.ok()?;
@@ -150,7 +164,7 @@ impl LogCompactor {
 
 /// Returns the log index up to which the log may be purged. `known` is the last entry in the snapshot that the core knows,
 /// `purgeable` is the last index that can be purged without shortening the tail, and `needs_after` is the index after which
-/// transfers need the log.
+/// transfers and backups need the log.
 fn upto(known: Option<LogId>, purgeable: Option<u64>, needs_after: Option<u64>) -> Option<u64> {
     let upto = known?.index.min(purgeable?);
     Some(upto.min(needs_after.unwrap_or(u64::MAX)))

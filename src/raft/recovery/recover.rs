@@ -35,7 +35,7 @@ use quorate_storage::backup::{BackupManifest, Summary};
 use quorate_storage::identity::{DataDir, Identity, Moved, Restoring};
 use quorate_storage::log::Log;
 use quorate_storage::state::State;
-use quorate_storage::{Kind, LogEntry, LogId, backup, log, now_ns, state};
+use quorate_storage::{Applied, Kind, LogEntry, LogId, backup, log, now_ns, state};
 
 use crate::core::{
     Member, Options, RaftMembership, RaftStoredMembership, blocking, convert, epoch,
@@ -340,9 +340,37 @@ pub async fn restore(input: File, dir: &Path, node: u64, me: Member) -> anyhow::
     let root = restoring.state_dir();
     let unpacked = blocking::run(move || unpacked(input, &root)).await?;
     let (manifest, summary) = unpacked.context("the backup cannot be restored")?;
-    let before = manifest.applied.log_id.context("the backup is empty")?;
-    let stored = meta_of(&manifest.applied)?.last_membership;
-    let epoch = epoch(&stored).max(manifest.epoch) + 1;
+    let me = Member {
+        epoch: manifest.epoch,
+        ..me
+    };
+    let (cluster_id, epoch) =
+        finish_restore(restoring, &manifest.cluster, &manifest.applied, node, me).await?;
+    Ok(Restored {
+        cluster_id,
+        epoch,
+        node,
+        manifest,
+        summary,
+    })
+}
+
+/// Makes `restoring` the data directory of node `node`, the only member of a new cluster. The
+/// directory must have the verified state `applied` of the cluster `from`. Returns the id of the new
+/// cluster and its epoch, which is above those of the state and of `me`.
+///
+/// # Errors
+/// If the disk fails. No restored data is left then.
+pub async fn finish_restore(
+    restoring: Restoring,
+    from: &str,
+    applied: &Applied,
+    node: u64,
+    me: Member,
+) -> anyhow::Result<(String, u64)> {
+    let before = applied.log_id.context("the backup is empty")?;
+    let stored = meta_of(applied)?.last_membership;
+    let epoch = epoch(&stored).max(me.epoch) + 1;
     let me = Member {
         uuid: restoring.node_uuid().to_owned(),
         ids_upto: 0,
@@ -355,16 +383,9 @@ pub async fn restore(input: File, dir: &Path, node: u64, me: Member) -> anyhow::
         index: before.index + 1,
     };
     let entry = alone(at, me)?;
-    apply(&restoring, entry.clone(), manifest.applied.digest).await?;
+    apply(&restoring, entry.clone(), applied.digest).await?;
     write_log(&restoring, before, entry).await?;
-    let cluster_id = restoring.finish(&manifest.cluster, at)?;
-    Ok(Restored {
-        cluster_id,
-        epoch,
-        node,
-        manifest,
-        summary,
-    })
+    Ok((restoring.finish(from, at)?, epoch))
 }
 
 /// Unpacks the state in the backup into the directory `root`, and verifies it.

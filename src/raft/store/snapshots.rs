@@ -31,9 +31,6 @@ use crate::store::StateStore;
 
 /// Name of the directory for the staged files of an incoming snapshot.
 const INCOMING: &str = "incoming";
-/// Name of the directory for a snapshot that is made for a backup. The start of a node deletes this directory, because its name
-/// is not a number.
-const APART: &str = "backup";
 
 /// The snapshots of one node; clones share them.
 #[derive(Clone)]
@@ -253,13 +250,19 @@ impl Snapshots {
     }
 
     /// Makes a snapshot of the current content of `state` for a backup, with these period `files`. It does not replace the current
-    /// snapshot, and is deleted when its handle is dropped. Only one such snapshot may exist at a time. Blocking.
+    /// snapshot, and is deleted when its handle is dropped. Only one snapshot with the directory `name`
+    /// may exist at a time. The name must not be a number, so that a start deletes it. Blocking.
     ///
     /// # Errors
     /// If the disk fails.
-    pub fn make_apart(&self, state: &State, files: PeriodFiles) -> io::Result<SnapshotData> {
+    pub fn make_apart(
+        &self,
+        name: &str,
+        state: &State,
+        files: PeriodFiles,
+    ) -> io::Result<SnapshotData> {
         let _one = self.inner.making.lock();
-        let path = self.inner.dir.join(APART);
+        let path = self.inner.dir.join(name);
         directory::remove(&path)?;
         let manifest = self.make_at(|at| state.checkpoint_with(at, files), &path, true)?;
         Ok(self.hold(path, manifest, false)?.snapshot)

@@ -12,6 +12,7 @@ use super::{
     IDENTITY, IDENTITY_NEW, Identity, LOCK, LOG, LOST_AND_FOUND, OpenError, SNAPSHOTS, STATE,
     create_log, lock, new_uuid, write,
 };
+use crate::directory::PERIODS;
 use crate::log::disk::{Disk, RealDisk};
 use crate::{LogId, directory, io_error};
 
@@ -83,6 +84,11 @@ impl Restoring {
         self.path.join(STATE)
     }
 
+    /// Returns the path of a directory that the restore may create for temporary files.
+    pub fn scratch_dir(&self) -> PathBuf {
+        self.path.join(SNAPSHOTS)
+    }
+
     /// Completes the data directory durably. The node becomes the only member of a new cluster, which has the data of cluster
     /// `from` and begins with log entry `at`. The log and the state must be durable before this call. Returns the id of the new
     /// cluster.
@@ -111,7 +117,7 @@ impl Restoring {
 
     /// Deletes all content of the directory except the lock file and the file `restoring`.
     fn clear(&self) -> io::Result<()> {
-        for name in [STATE, LOG, SNAPSHOTS] {
+        for name in [STATE, LOG, SNAPSHOTS, PERIODS] {
             directory::remove(&self.path.join(name))?;
         }
         RealDisk::new(&self.path).remove(IDENTITY_NEW)
@@ -147,7 +153,7 @@ fn check(path: &Path, disk: &RealDisk) -> Result<(), OpenError> {
     let has = |wanted: &str| names.iter().any(|name| name == wanted);
     let is_ours = |name: &str| match name {
         LOCK | LOST_AND_FOUND | RESTORING => true,
-        STATE | LOG | IDENTITY_NEW => has(RESTORING),
+        STATE | LOG | SNAPSHOTS | PERIODS | IDENTITY_NEW => has(RESTORING),
         _ => false,
     };
     match names.iter().find(|name| !is_ours(name)) {
@@ -232,10 +238,14 @@ mod tests {
         for name in [STATE, LOG, IDENTITY_NEW, RESTORING] {
             fs::rename(path.join(name), left.join(name)).unwrap();
         }
+        for name in [SNAPSHOTS, PERIODS] {
+            fs::create_dir(left.join(name)).unwrap();
+        }
         let refused = DataDir::open(&left, 7).unwrap_err().0;
         assert!(refused.contains("was interrupted"), "{refused}");
         let restoring = Restoring::begin(&left, 8).unwrap();
         assert!(!restoring.state_dir().exists());
+        assert!(!restoring.scratch_dir().exists() && !left.join(PERIODS).exists());
         restoring.finish(FROM, at()).unwrap();
         assert_eq!(DataDir::open(&left, 8).unwrap().identity().node_id, 8);
     }

@@ -18,6 +18,7 @@ use super::engine::Engine;
 use super::load::Stamps;
 use super::options::{StateOptions, Tuning};
 use super::stats::Stats;
+use crate::checksummed::FileEntry;
 use crate::{Applied, LogId, OpenError, watch};
 
 /// Handle to the state of a node: its ledgers, accounts, transfers and keys. All clones refer to the same state.
@@ -224,6 +225,7 @@ impl State {
     /// entry again at its next start. Returns the id of the last log entry whose results are durable in the database. This call
     /// blocks the thread.
     pub fn close(&self) -> Result<Option<LogId>, Fault> {
+        self.engine().archiver.wait_briefly();
         self.engine().flusher.join()?;
         self.flush()
     }
@@ -313,12 +315,18 @@ impl State {
         Ok(Stamps::read(&Db::read_only(dir)?)?.applied())
     }
 
-    /// Returns the hashes that the checkpoint in `dir` has recorded for period files, by the names that the files have there.
-    pub(crate) fn period_hashes(dir: &Path) -> Result<BTreeMap<String, [u8; 32]>, Fault> {
-        let periods = Period::all(&Db::read_only(dir)?)?.into_iter();
-        Ok(periods
-            .map(|period| (period.file_name(), period.hash))
-            .collect())
+    /// Returns the period files that the checkpoint in `dir` has recorded, by the names that they
+    /// have there. The files need not exist.
+    #[doc(hidden)]
+    pub fn period_files(dir: &Path) -> Result<BTreeMap<String, FileEntry>, Fault> {
+        let files = Period::all(&Db::read_only(dir)?)?
+            .into_iter()
+            .map(|period| FileEntry {
+                name: period.file_name(),
+                size: period.bytes,
+                hash: period.hash,
+            });
+        Ok(files.map(|file| (file.name.clone(), file)).collect())
     }
 
     /// Checks that the tables of the checkpoint in `dir` hold exactly the rows that were written, by comparing the rows with the

@@ -60,6 +60,7 @@ pub use read::key_history::KeyLog;
 pub use read::key_ranges::{CountedKeys, KvPage, When};
 pub use read::keys::LeaseRow;
 pub use read::links::{KeyChange, Recalled};
+pub use read::provenance::Provenance;
 pub use read::search::{Part, Query};
 pub use read::steps::PaymentSteps;
 pub use read::{AccountRow, AccountWithCredit, At, Order, ReplyRow, StepRow, TransferRow, View};

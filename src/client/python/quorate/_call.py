@@ -191,7 +191,7 @@ class Caller:
         target = f"{path}?{parameters}" if parameters else path
         sent = {"accept": "application/json", **self._headers, **headers}
         if is_read and not is_raw:
-            sent["prefer"] = "refunds"
+            sent["prefer"] = "refunds, authors"
         if isinstance(body, dict):
             body, sent["content-type"] = json.dumps(body).encode(), "application/json"
 

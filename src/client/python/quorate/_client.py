@@ -256,7 +256,8 @@ class AsyncClient:
     async def key_history(self, key: str, *, limit: int | None = None) -> KeyHistory:
         """Reads the last changes of a key, by default 100."""
         data = await self._read(f"/v1/kv-history/{segment(key)}", {"limit": limit})
-        return KeyHistory([to_change(row["id"], row["event"], row["data"]) for row in data["events"]], data["since"])
+        changes = [to_change(row["id"], row["event"], row["data"], row.get("time"), row.get("author")) for row in data["events"]]
+        return KeyHistory(changes, data["since"])
 
     async def key_transaction(
         self, *, compare: Iterable[Comparison] = (), success: Iterable[Operation] = (), failure: Iterable[Operation] = (),

@@ -152,6 +152,8 @@ class Transfer:
     refunded: Decimal | None = field(default=None, compare=False)
     refundable: Decimal | None = field(default=None, compare=False)
     expires_at: str | None = field(default=None, compare=False)
+    #: The name of the token that has posted it. Only a read of one transfer or transaction has it.
+    author: str | None = field(default=None, compare=False)
 
 
 class Transaction(list[Transfer]):
@@ -233,6 +235,9 @@ class Change:
     id: str
     key: str
     entry: Entry | None
+    #: The log time, and the name of the token. Only the history of a key has them.
+    time: str | None = field(default=None, compare=False)
+    author: str | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)
@@ -311,6 +316,7 @@ def to_transfer(row: Json, scale: int, created: bool) -> Transfer:
     return Transfer(
         row["id"], row.get("kind", "transfer"), row["status"], row["debit_account"], row["credit_account"], to_decimal(row["amount"], scale),
         remaining, row.get("of"), row["code"], row["metadata"] or {}, row["created_at"], created, refunded, refundable, row.get("expires_at"),
+        row.get("author"),
     )
 
 
@@ -329,8 +335,8 @@ def to_entry(row: Json) -> Entry:
     return Entry(row["key"], value, row["mod_index"], int(row["version"]), row.get("lease"))
 
 
-def to_change(id: str, kind: str, data: Json) -> Change:
-    return Change(id, data["key"], to_entry(data) if kind == "put" else None)
+def to_change(id: str, kind: str, data: Json, time: str | None = None, author: str | None = None) -> Change:
+    return Change(id, data["key"], to_entry(data) if kind == "put" else None, time, author)
 
 
 def to_lease(row: Json) -> Lease:

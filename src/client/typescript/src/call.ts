@@ -268,7 +268,7 @@ export class Caller {
     const parameters = new URLSearchParams(pairs.map(([name, value]) => [name, String(value)])).toString();
     const target = parameters ? `${path}?${parameters}` : path;
     const sent: Record<string, string> = { accept: "application/json", ...this.#headers, ...headers };
-    if (isRead && !isRaw) sent.prefer = "refunds";
+    if (isRead && !isRaw) sent.prefer = "refunds, authors";
     const isJson = body !== undefined && !(body instanceof Uint8Array);
     const bytes = isJson ? new TextEncoder().encode(JSON.stringify(body)) : body;
     if (isJson) sent["content-type"] = "application/json";

@@ -308,7 +308,8 @@ export class Client {
   async keyHistory(key: string, { limit, ...rest }: Limited = {}): Promise<KeyHistory> {
     only(rest);
     const { events, since } = await this.#read(`/v1/kv-history/${segment(key)}`, { limit });
-    return { changes: events.map((row: Json) => toChange(row.id, row.event, row.data)), since };
+    const change = ({ id, event, data, time = null, author = null }: Json): Change => ({ ...toChange(id, event, data), time, author });
+    return { changes: events.map(change), since };
   }
 
   /** Executes `success` if all conditions hold, and `failure` otherwise, in one step. */

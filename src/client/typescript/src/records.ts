@@ -129,6 +129,8 @@ export interface Transfer {
   /** The amount that remains after `refunded`. */
   refundable?: Amount | null;
   expiresAt?: string | null;
+  /** The name of the token that has posted it. Only a read of one transfer or transaction has it. */
+  author?: string | null;
 }
 
 /** An array of postings, with `id` and `created` as a single transfer has them. */
@@ -186,6 +188,9 @@ export interface Change {
   id: string;
   key: string;
   entry: Entry | null;
+  /** The log time, and the name of the token. Only the history of a key has them. */
+  time?: string | null;
+  author?: string | null;
 }
 
 /** All changes of a key after the log index `since`, the newest first. */
@@ -271,6 +276,7 @@ export function toTransfer(row: Json, scale: number, created: boolean): Transfer
     refunded: toOptionalDecimal(row.refunded, scale),
     refundable: toOptionalDecimal(row.refundable, scale),
     expiresAt: row.expires_at ?? null,
+    author: row.author ?? null,
   };
 }
 

@@ -46,7 +46,7 @@ export const token = {
  */
 export async function ask(url, method, path, { headers = {}, body, patience = PATIENCE_MS, mayMiss = false } = {}) {
   const sent = { ...headers };
-  if (method === 'GET' && /\/(transfers|transactions)\b/.test(path)) sent.Prefer = 'refunds';
+  if (method === 'GET' && /\/(transfers|transactions|kv-history)\b/.test(path)) sent.Prefer = 'refunds, authors';
   if (token.get()) sent.Authorization = `Bearer ${token.get()}`;
   const began = performance.now();
   let response, bytes;

@@ -21,8 +21,9 @@ const breakable = (key) => key.split(/(?<=[/:._])/).map((part) => html`${part}<w
 
 const Changes = ({ id, events }) => html`<div class="scroll"><table id=${id}>
   <thead><tr><th class="number">Log index</th><th>Key</th><th>Value</th></tr></thead>
-  <tbody>${events.map(({ id, event, data }) => html`<tr key=${id}>
-    <td class="number">${id.split('.')[0]}</td><th scope="row">${breakable(data.key)}</th>
+  <tbody>${events.map(({ id, event, data, time, author }) => html`<tr key=${id}>
+    <td class="number">${id.split('.')[0]}</td><th scope="row">${breakable(data.key)}${time && html`<br />
+      <small class="quiet"><time>${time.slice(0, 19).replace('T', ' ')} UTC</time>${author && ` by ${author}`}</small>`}</th>
     <td class="value-cell">${event === 'put' ? preview(data) : html`<i>removed</i>`}</td>
   </tr>`)}</tbody>
 </table></div>`;

@@ -58,6 +58,7 @@ function tolerance() {
 function Summary() {
   const leader = leaderOf();
   const [left, color, text] = tolerance();
+  const { backup } = seen.cluster;
   const answering = members().filter((member) => !isDown(member.id)).length;
   return html`<div class="tiles">
     <div class="tile"><b id="leader">${leader ? `Node ${leader}` : 'None'}</b>leader, term ${seen.cluster.term}</div>
@@ -65,6 +66,8 @@ function Summary() {
     ${seen.replication ? html`<div class="tile"><b>${answering} of ${members().length}</b>nodes answer the leader</div>`
       : html`<div class="tile"><b>${members().length}</b>members</div>`}
     <div class="tile"><b>${seen.points.transfers.at(-1)?.toFixed(0) ?? '–'}</b>transfers per second</div>
+    ${backup && html`<div class=${`tile ${backup.warning ? 'bad' : 'good'}`}>
+      <b id="backup">${duration(backup.age_ms)}</b>age of the newest backup</div>`}
   </div>`;
 }
 
@@ -76,6 +79,7 @@ function alarms() {
     else if (seen.reports[id]?.failure?.status === 0) list.push(`Node ${id} does not answer this browser.`);
     for (const kind of seen.reports[id]?.kinds ?? []) list.push(`Node ${id} ${ALARMS[kind] ?? kind}.`);
   }
+  if (seen.cluster.backup?.warning) list.push(`Node ${seen.cluster.node}: ${seen.cluster.backup.warning}`);
   if (seen.cluster.writes_refused) list.push(`Writes are refused: ${seen.cluster.writes_refused}`);
   return list;
 }

@@ -20,7 +20,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use quorate_machine::mutants::{self, Mutant};
@@ -148,6 +148,12 @@ impl Archiver {
         // each start.
         self.sweep(&mut swept)?;
         Ok(is_archived)
+    }
+
+    /// Gives a running step a moment to end, so that the files of a closed state stay as they are.
+    /// A longer step can safely be cut off.
+    pub fn wait_briefly(&self) {
+        drop(self.swept.try_lock_for(Duration::from_secs(2)));
     }
 
     /// Lets the next sweep rewrite the journal, however recent the last rewrite is.

@@ -153,7 +153,7 @@ impl Folders {
     /// Returns the folders for the state directory `root`.
     pub fn beside(root: &Path, others: Vec<PathBuf>) -> Folders {
         Folders {
-            local: directory::holder(root).join("periods"),
+            local: directory::holder(root).join(directory::PERIODS),
             others: Mutex::new(others),
         }
     }

@@ -62,6 +62,11 @@ pub struct TableChecksum {
 }
 
 impl TableChecksum {
+    /// Returns the number of rows.
+    pub fn rows(self) -> u64 {
+        self.rows
+    }
+
     /// Adds a row with this hash.
     #[inline]
     pub fn add(&mut self, hash: u64) {

@@ -1,9 +1,11 @@
 //! Reads of single keys and of leases, as they are now.
 
 use std::ops::{Bound, Deref};
+use std::time::Duration;
 
 use quorate_machine::{
-    ACCESS_KEY, Counter, Fault, KvRow, Lease, ModIndex, lease_key, lease_keys, timers,
+    ACCESS_KEY, Counter, Fault, KvRow, LEASE_COUNT_ROWS, Lease, ModIndex, lease_key, lease_keys,
+    timers,
 };
 
 use super::{At, View};
@@ -72,6 +74,33 @@ impl View {
     #[inline]
     pub fn access(&self) -> Result<Option<ModIndex>, Fault> {
         Ok(self.core.read()?.access)
+    }
+
+    /// Returns the number of keys without reading them, or `None` while a long entry is applied.
+    #[doc(hidden)]
+    pub fn key_count(&self) -> Result<Option<u64>, Fault> {
+        let Some(writer) = self.core.writer.try_lock_for(Duration::from_millis(200)) else {
+            return Ok(None);
+        };
+        let live = self.core.read()?;
+        // The checksum of the overlay subtracts the replaced rows, but lacks the new ones.
+        let mut unchanged = writer.tallies.keys;
+        unchanged.merge(live.overlay.tallies.keys);
+        let written = live.overlay.kv.values().flatten().count() as u64;
+        Ok(Some(
+            (unchanged.rows() + written).saturating_sub(live.access.is_some().into()),
+        ))
+    }
+
+    /// Returns the number of leases that have an owner.
+    #[doc(hidden)]
+    pub fn lease_count(&self) -> Result<u64, Fault> {
+        let mut count = 0;
+        self.scan_auxiliary_rows(self.core.read()?, LEASE_COUNT_ROWS, |_, row| {
+            count += row.first_chunk().copied().map_or(0, u64::from_le_bytes);
+            Ok(true)
+        })?;
+        Ok(count)
     }
 
     /// Returns the counter of revisions, or `None` if they have not begun. It is in memory.

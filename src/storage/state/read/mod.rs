@@ -29,6 +29,7 @@ pub mod key_ranges;
 mod key_snapshot;
 pub mod keys;
 pub mod links;
+pub mod provenance;
 pub mod retention;
 pub mod search;
 pub mod steps;

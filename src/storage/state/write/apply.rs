@@ -720,6 +720,10 @@ impl Store for Applier<'_> {
         Ok(at)
     }
 
+    fn record_count(&self) -> u32 {
+        self.rows.len()
+    }
+
     fn mark(&self) -> u32 {
         self.may_undo.set(true);
         self.rows.len()

@@ -61,6 +61,7 @@ function Facts({ row }) {
     ['To', accountLink(row.ledger, row.credit_account)],
     [`${STEPS[row.kind]} of`, row.of && transferLink(row.ledger, row.of)],
     ['Created', time(row.created_at)],
+    ['Author', row.author],
     ['Expires', row.status === 'held' && time(row.expires_at)],
     ['Code', row.code],
   ];

@@ -1,0 +1,81 @@
+//! Reads every object of a cluster. A restore reads only those that its moment needs.
+
+use std::collections::BTreeSet;
+
+use crate::catalog::{Catalog, fulls};
+use crate::error::{Error, Result};
+use crate::repository::Repository;
+
+/// Returns the objects in `catalog` that are missing or wrong. `progress` gets the bytes so far and
+/// their total.
+///
+/// # Errors
+/// If the target fails.
+pub fn check_objects(
+    repository: &Repository<'_>,
+    catalog: &Catalog,
+    progress: &mut dyn FnMut(u64, u64),
+) -> Result<Vec<Error>> {
+    let mut findings = Findings::default();
+    let (mut files, mut paths) = (Vec::new(), BTreeSet::new());
+    // A shared file counts for the newest full backup, which stays the longest.
+    for &full in catalog.fulls.iter().rev() {
+        if let Some(manifest) = findings.note(full.index, repository.manifest(full))? {
+            let new = manifest
+                .files
+                .into_iter()
+                .filter(|file| paths.insert(full.file_path(file)));
+            files.extend(new.map(|file| (full, file)));
+        }
+    }
+    let sizes = files
+        .iter()
+        .map(|(_, file)| &file.size)
+        .chain(catalog.segments.values());
+    let (mut done, total) = (0, sizes.sum());
+    let mut advance = |bytes: u64| {
+        done += bytes;
+        progress(done, total);
+    };
+    for (full, file) in &files {
+        let read = repository.download(*full, file, &mut |part| {
+            advance(part.len() as u64);
+            Ok(())
+        });
+        findings.note(full.index, read)?;
+    }
+    for (name, size) in &catalog.segments {
+        findings.note(name.last, repository.segment(*name))?;
+        advance(*size);
+    }
+    for gap in &catalog.gaps {
+        findings.note(gap.end.index, repository.read::<()>(&gap.path()))?;
+    }
+    // The leader may have removed old backups meanwhile.
+    let begin = fulls(repository)?.first().map_or(0, |full| full.index);
+    findings
+        .0
+        .retain(|(index, error)| *index >= begin || !matches!(error, Error::Missing(_)));
+    let mut problems = catalog.interruptions();
+    // A recorded gap is no fault of an object.
+    problems.retain(|error| !matches!(error, Error::NotCovered(_)));
+    problems.extend(findings.0.into_iter().map(|(_, error)| error));
+    Ok(problems)
+}
+
+/// Faults of objects, each with the last log index that needs the object.
+#[derive(Default)]
+struct Findings(Vec<(u64, Error)>);
+
+impl Findings {
+    fn note<T>(&mut self, index: u64, read: Result<T>) -> Result<Option<T>> {
+        match read {
+            Ok(content) => Ok(Some(content)),
+            Err(error @ Error::Target(_)) => Err(error),
+            Err(error) => {
+                self.0.push((index, error));
+                Ok(None)
+            }
+        }
+    }
+}

@@ -1,0 +1,47 @@
+//! Continuous backups, and restores from them. No other crate uses `object_store`.
+//!
+//! The leader uploads *full backups* on a schedule, and the committed log in between. The state
+//! machine is deterministic, so a full backup and the log after it give every later state, and the
+//! digests in the uploaded log prove the result.
+//!
+//! The target has no lock, and a deposed leader may still write to it. That is harmless: committed
+//! entries are the same on all nodes, so segments may overlap, and a clean-up removes only objects
+//! before a complete full backup.
+//!
+//! All functions block their thread. Each module uses only those above it in this table.
+//!
+//! | module | content |
+//! |---|---|
+//! | `error`, `location` | the reasons for a failure; the address of a target |
+//! | `s3`, `target` | requests to a bucket or a directory |
+//! | `objects`, `repository` | names and contents of the objects of one cluster |
+//! | `catalog` | the moments that these objects can restore |
+//! | `log_upload`, `full_upload`, `cleanup` | the steps that change a target |
+//! | `service` | the threads of a node that take these steps |
+//! | `restore`, `check` | building a state; reading all objects |
+
+mod catalog;
+mod check;
+mod cleanup;
+mod error;
+mod full_upload;
+mod location;
+mod log_upload;
+mod objects;
+mod repository;
+mod restore;
+mod s3;
+mod service;
+mod target;
+#[cfg(test)]
+mod tests;
+
+pub use catalog::{Catalog, Moment, Span};
+pub use check::check_objects;
+pub use error::Error;
+pub use location::Location;
+pub use objects::Point;
+pub use repository::Repository;
+pub use restore::{Rebuilt, Request, rebuild};
+pub use service::{BackupOptions, Service};
+pub use target::Target;

@@ -1,0 +1,423 @@
+//! The two threads that make the backups of a node: one for the log, and one for full backups, which
+//! can take hours. No other part of the node ever waits for them.
+//!
+//! A follower only reads the head. It thus knows the age of the backups, and which entries it must
+//! keep in case it becomes the leader.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use quorate_raft::{BackupSource, BackupStatus};
+use quorate_storage::nanos;
+use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::task::TaskTracker;
+
+use crate::cleanup::clean_up;
+use crate::error::{Error, Result};
+use crate::full_upload::{Coverage, upload_full};
+use crate::location::Location;
+use crate::log_upload::{Present, Round, SEGMENT_BYTES, Uploaded, usable_head};
+use crate::objects::{HEAD, Head, Point};
+use crate::repository::Repository;
+use crate::s3::Environment;
+use crate::target::Target;
+
+/// Interval at which the threads look for work.
+const POLL: Duration = Duration::from_millis(100);
+/// Interval at which the leader checks that no object of the newest restore has disappeared.
+const SURVEY_EVERY: Duration = Duration::from_secs(600);
+/// Interval of clean-ups while the target refuses the log.
+const RESCUE_EVERY: Duration = Duration::from_secs(30);
+/// The pause after a failed full backup doubles from the first of these times to the second.
+const PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(300)];
+/// Time that a stopping node gives to its last upload.
+const STOP_MAX: Duration = Duration::from_secs(5);
+
+/// The settings of continuous backups.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct BackupOptions {
+    /// Without a target, the node makes no backups by itself.
+    pub target: Option<Location>,
+    /// Time between two uploads of the log.
+    pub log_every: Duration,
+    /// Time between two full backups.
+    pub full_every: Duration,
+    /// Time for which each moment can be restored.
+    pub keep: Duration,
+    /// Maximum size of the log that a node keeps because the target lacks it.
+    pub backlog_bytes_max: u64,
+}
+
+impl Default for BackupOptions {
+    fn default() -> BackupOptions {
+        BackupOptions {
+            target: None,
+            log_every: Duration::from_secs(3),
+            full_every: Duration::from_hours(24),
+            keep: Duration::from_hours(7 * 24),
+            backlog_bytes_max: 4 << 30,
+        }
+    }
+}
+
+impl BackupOptions {
+    /// Checks the variables that a bucket needs. It sends no request, because a node must start
+    /// while its target is absent.
+    ///
+    /// # Errors
+    /// If credentials are missing, or a value is invalid.
+    pub fn check_environment(&self) -> Result {
+        if let Some(Location::Bucket { name, .. }) = &self.target {
+            Environment::of_process().client(name)?;
+        }
+        Ok(())
+    }
+}
+
+/// The running threads. They end soon after this value is dropped.
+pub struct Service {
+    stop: DropGuard,
+    threads: TaskTracker,
+}
+
+impl Service {
+    /// Starts the backups of the node `source`, if `options` name a target.
+    ///
+    /// # Errors
+    /// If a thread cannot be started.
+    pub fn start(source: BackupSource, options: BackupOptions) -> Result<Option<Service>> {
+        let Some(location) = options.target.clone() else {
+            return Ok(None);
+        };
+        let stopping = CancellationToken::new();
+        let service = Service {
+            stop: stopping.clone().drop_guard(),
+            threads: TaskTracker::new(),
+        };
+        source.enable(BackupStatus {
+            target: location.to_string(),
+            backlog_bytes_max: options.backlog_bytes_max,
+            ..BackupStatus::default()
+        });
+        let worker = Arc::new(Worker {
+            source,
+            options,
+            stopping,
+            leading: Mutex::default(),
+            is_refused: AtomicBool::new(false),
+            due_from: Mutex::new(Instant::now()),
+        });
+        for job in [Job::Log, Job::Full] {
+            let (worker, location) = (worker.clone(), location.clone());
+            let running = service.threads.token();
+            thread::Builder::new()
+                .name("backup".to_owned())
+                .spawn(move || {
+                    worker.run(job, &location);
+                    // The worker holds the data directory, which must be free after a stop.
+                    drop(worker);
+                    drop(running);
+                })?;
+        }
+        service.threads.close();
+        Ok(Some(service))
+    }
+
+    /// Uploads the last applied entries, and ends the threads.
+    pub async fn stop(self) {
+        drop(self.stop);
+        if tokio::time::timeout(STOP_MAX, self.threads.wait())
+            .await
+            .is_err()
+        {
+            tracing::warn!("the backup target is too slow for a last upload");
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+enum Job {
+    Log,
+    Full,
+}
+
+/// What the threads tell each other while this node leads and its rounds succeed.
+#[derive(Clone)]
+struct Leading {
+    /// The head that this node wrote last.
+    head: Head,
+    /// The result of the last survey since `head.start`.
+    coverage: Option<Coverage>,
+}
+
+struct Worker {
+    source: BackupSource,
+    options: BackupOptions,
+    stopping: CancellationToken,
+    leading: Mutex<Option<Leading>>,
+    /// Set while the target refuses the log. It may be full, and only a clean-up would help then.
+    is_refused: AtomicBool,
+    /// When this node last made a full backup, or was last a follower.
+    due_from: Mutex<Instant>,
+}
+
+impl Worker {
+    fn run(&self, job: Job, location: &Location) {
+        let target = match Target::open(location) {
+            Ok(target) => target,
+            Err(error) => return self.report(job, &Err(error)),
+        };
+        self.wait_until(|| self.source.cluster().is_some());
+        let Some(cluster) = self.source.cluster() else {
+            return;
+        };
+        let repository = Repository {
+            target: &target,
+            cluster,
+        };
+        match job {
+            Job::Log => self.follow_log(&repository),
+            Job::Full => self.make_fulls(&repository),
+        }
+    }
+
+    /// Waits until `is_due` holds. Returns false if the node stops first.
+    fn wait_until(&self, is_due: impl Fn() -> bool) -> bool {
+        while !self.stopping.is_cancelled() {
+            if is_due() {
+                return true;
+            }
+            thread::sleep(POLL);
+        }
+        false
+    }
+
+    /// Shows the result of a step in the status. Only a change between success and failure is
+    /// logged.
+    fn report(&self, job: Job, result: &Result) {
+        let failure = result.as_ref().err().map(ToString::to_string);
+        let mut before = None;
+        self.source.update(|status| {
+            let shown = match job {
+                Job::Log => &mut status.log_failure,
+                Job::Full => &mut status.full_failure,
+            };
+            before = std::mem::replace(shown, failure.clone());
+        });
+        match (before, failure) {
+            (None, Some(why)) => tracing::warn!("backups fail: {why}"),
+            (Some(_), None) => tracing::info!("backups work again"),
+            _ => {}
+        }
+    }
+
+    fn show(&self, head: Option<&Head>) {
+        self.source.update(|status| {
+            let restorable = head.and_then(|head| head.restorable);
+            status.uploaded_index = head.map_or(0, |head| head.end.index);
+            status.restorable_index = restorable.map(|point| point.index);
+            status.restorable_ns = restorable.map(|point| point.time_ns);
+            status.full_ns = head.and_then(|head| Some(head.full?.time_ns));
+        });
+    }
+
+    fn own_head(&self) -> Option<Head> {
+        Some(self.leading.lock().as_ref()?.head.clone())
+    }
+
+    fn follow_log(&self, repository: &Repository<'_>) {
+        loop {
+            let (began, leads) = (Instant::now(), self.source.leads());
+            // A deposed leader makes one more round, because it may have no successor.
+            let result = if leads || self.own_head().is_some() {
+                self.upload_log(repository)
+            } else {
+                self.source.update(|status| status.full_failure = None);
+                *self.due_from.lock() = began;
+                usable_head(repository).map(|head| self.show(head.as_ref()))
+            };
+            if result.is_err() {
+                *self.leading.lock() = None;
+            }
+            self.is_refused
+                .store(matches!(result, Err(Error::Target(_))), Relaxed);
+            self.report(Job::Log, &result);
+            // A full segment goes at once, while its entries are still in memory.
+            let uploaded = self.own_head().map(|head| head.end.index);
+            let is_due = || {
+                began.elapsed() >= self.options.log_every
+                    || self.source.leads() != leads
+                    || uploaded.is_some_and(|index| self.source.bytes_after(index) >= SEGMENT_BYTES)
+            };
+            if !self.wait_until(is_due) {
+                return self.report(Job::Log, &self.upload_log(repository));
+            }
+        }
+    }
+
+    fn upload_log(&self, repository: &Repository<'_>) -> Result {
+        let uploaded = Uploaded::find(repository, self.own_head().as_ref())?;
+        let confirmed_ns = self.source.confirm_leadership();
+        let present = Present {
+            epoch: self.source.epoch(),
+            applied: self.source.applied(),
+            confirmed_ns,
+        };
+        let log = |range: Range<u64>, bytes_max| {
+            // The round reads in order, so the earlier entries no longer count as backlog.
+            let done = range.start.saturating_sub(1);
+            self.source
+                .update(|status| status.uploaded_index = status.uploaded_index.max(done));
+            self.source.entries(range, bytes_max)
+        };
+        let Some(Round { mut head, gap }) = uploaded.extend(repository, &present, &log)? else {
+            *self.leading.lock() = None;
+            return Ok(());
+        };
+        if let Some(gap) = gap {
+            tracing::warn!(
+                "the backups have a gap after log index {}, so a full backup follows",
+                gap.after
+            );
+            self.source.update(|status| status.gaps += 1);
+        }
+        let start = head.start;
+        let coverage_of = |leading: &Option<Leading>| {
+            leading
+                .as_ref()
+                .filter(|leading| leading.head.start == start)?
+                .coverage
+        };
+        if let Some(coverage) = coverage_of(&self.leading.lock()) {
+            coverage.record_in(&mut head);
+        }
+        repository.write(HEAD, &head)?;
+        self.show(Some(&head));
+        // A survey may have ended during the write.
+        let mut leading = self.leading.lock();
+        let coverage = coverage_of(&leading);
+        *leading = confirmed_ns.is_some().then_some(Leading { head, coverage });
+        Ok(())
+    }
+
+    fn make_fulls(&self, repository: &Repository<'_>) {
+        let (mut last, mut pause) = (Instant::now(), PAUSES[0]);
+        while self.wait_until(|| self.has_work(last)) {
+            last = Instant::now();
+            if self.is_refused.load(Relaxed) {
+                // The status already shows that the target fails.
+                let _ = self.clean_up(repository);
+                continue;
+            }
+            let result = self.renew(repository);
+            // The work is left to the next leader, which is no failure.
+            if !self.is_in_charge() {
+                continue;
+            }
+            self.report(Job::Full, &result);
+            if result.is_ok() {
+                pause = PAUSES[0];
+            } else {
+                // Each attempt costs a checkpoint.
+                let until = Instant::now() + pause;
+                pause = PAUSES[1].min(2 * pause);
+                self.wait_until(|| Instant::now() >= until);
+            }
+        }
+    }
+
+    fn is_in_charge(&self) -> bool {
+        self.source.leads() && !self.stopping.is_cancelled()
+    }
+
+    /// Returns whether the thread for full backups has work. It last began some at `last`.
+    fn has_work(&self, last: Instant) -> bool {
+        let leading = self.leading.lock().clone();
+        let is_due = match leading {
+            _ if self.is_refused.load(Relaxed) => last.elapsed() >= RESCUE_EVERY,
+            Some(Leading { coverage, .. }) => {
+                coverage.is_none_or(|coverage| self.needs_full(coverage))
+                    || last.elapsed() >= SURVEY_EVERY
+            }
+            None => false,
+        };
+        is_due && self.is_in_charge()
+    }
+
+    fn needs_full(&self, coverage: Coverage) -> bool {
+        let Coverage::Current { full } = coverage else {
+            return true;
+        };
+        // The time of a backup is never before log time, which a wrong clock can have advanced.
+        // Log time then stands still, and only the second condition keeps the schedule.
+        let now = Point::of(&self.source.applied(), Some(self.source.now_ns()));
+        now.time_ns.abs_diff(full.time_ns) >= nanos(self.options.full_every)
+            || self.due_from.lock().elapsed() >= self.options.full_every
+    }
+
+    /// Checks the newest backup in the target, and tells the other thread.
+    fn survey(&self, repository: &Repository<'_>) -> Result<Option<Coverage>> {
+        let Some(head) = self.own_head() else {
+            return Ok(None);
+        };
+        let coverage = Coverage::find(repository, head.end.index)?;
+        if let Some(leading) = &mut *self.leading.lock()
+            && leading.head.start == head.start
+        {
+            leading.coverage = Some(coverage);
+        }
+        Ok(Some(coverage))
+    }
+
+    /// Makes a full backup if one is due.
+    fn renew(&self, repository: &Repository<'_>) -> Result {
+        if !self
+            .survey(repository)?
+            .is_some_and(|coverage| self.needs_full(coverage))
+        {
+            return Ok(());
+        }
+        // The new backup may need the space. It is also made if the target refuses deletions.
+        let cleaned = self.clean_up(repository);
+        let confirmed_ns = self.source.confirm_leadership().ok_or_else(deposed)?;
+        let snapshot = self.source.snapshot()?;
+        let (dir, manifest) = (snapshot.path(), snapshot.manifest());
+        let full = Point::of(&manifest.applied, Some(confirmed_ns));
+        let may_go_on = || {
+            self.source.check_space()?;
+            self.is_in_charge().then_some(()).ok_or_else(deposed)
+        };
+        upload_full(repository, full, dir, manifest, &may_go_on)?;
+        tracing::info!(bytes = manifest.bytes(), "made a full backup at {full}");
+        *self.due_from.lock() = Instant::now();
+        match self.survey(repository)? {
+            Some(Coverage::Current { .. }) | None => cleaned,
+            Some(Coverage::Interrupted { .. } | Coverage::Nothing) => Err(Error::NotCovered(
+                "the log after the new full backup is incomplete: the target may be too slow"
+                    .into(),
+            )),
+        }
+    }
+
+    fn clean_up(&self, repository: &Repository<'_>) -> Result {
+        let led_at = Point::of(&self.source.applied(), None).index;
+        self.source.confirm_leadership().ok_or_else(deposed)?;
+        // One wrong clock must not make all backups look old.
+        let now_ns = self.source.agreed_ns().unwrap_or(0);
+        clean_up(
+            repository,
+            now_ns.saturating_sub(nanos(self.options.keep)),
+            led_at,
+        )
+    }
+}
+
+fn deposed() -> Error {
+    Error::Local("this node is no longer the leader".to_owned())
+}

@@ -1,0 +1,294 @@
+//! Lists, verifies and restores the continuous backups in a target.
+
+use std::path::Path;
+
+use clap::Args;
+use quorate_backup::{
+    Catalog, Error, Location, Moment, Rebuilt, Repository, Request, Span, Target, check_objects,
+    rebuild,
+};
+use quorate_client::cluster::NewMember;
+use quorate_machine::calendar::{parse_time, rfc3339};
+use quorate_machine::text::Text;
+use quorate_storage::directory::keep_private;
+use quorate_storage::identity::Restoring;
+use quorate_storage::state::{State, Summary};
+use serde::Serialize;
+use serde_json::json;
+
+use super::report::{RestoreReport, give_verdict};
+use crate::cli::Global;
+use crate::cli::arguments::temporary_dir;
+use crate::cli::format::{Column, Csv, Format, cells_of, optional, show, tabulate};
+use crate::cli::global::asking;
+use crate::cli::output::{Failure, Progress, Result, at, note, print};
+use crate::node::finish_restore;
+
+/// Selects a state in a backup target.
+#[derive(Debug, Default, PartialEq, Args)]
+pub struct RestoreOptions {
+    /// The state right before this time, such as 2026-03-02T14:03:00+01:00 [default: the newest].
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    at: Option<u64>,
+    /// The state after the log entry at this index.
+    #[arg(long, value_name = "INDEX", conflicts_with = "at")]
+    at_index: Option<u64>,
+    /// The id of the cluster or its beginning, if the target has several.
+    #[arg(long, value_name = "ID")]
+    cluster: Option<String>,
+    /// Begin with the full backup at this log index, if a later one is damaged.
+    #[arg(long, value_name = "INDEX")]
+    full: Option<u64>,
+    /// Leave out the period files. Balances, limits and ids stay exact without them.
+    #[arg(long)]
+    live: bool,
+}
+
+fn time(text: &str) -> Result<u64, &'static str> {
+    parse_time(text).ok_or("a time needs its day and its zone, such as 2026-03-02T14:03:00Z")
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        Failure::refused(error.to_string())
+    }
+}
+
+/// Returns whether `source` names a target, and not a single backup.
+pub fn is_target(source: &Path) -> bool {
+    source.is_dir() || (!source.exists() && source.to_string_lossy().contains("://"))
+}
+
+fn open(source: &Path) -> Result<Target> {
+    let location: Location = source.to_string_lossy().parse().map_err(Failure::usage)?;
+    Ok(Target::open(&location)?)
+}
+
+/// Returns a function that draws a bar for the bytes so far and their total.
+fn progress_bar(label: &'static str) -> impl FnMut(u64, u64) {
+    let mut bar = None;
+    move |done, total| {
+        bar.get_or_insert_with(|| Progress::new(label, total))
+            .at(done)
+    }
+}
+
+impl RestoreOptions {
+    /// Fails if an option is set, because the backup `file` has only one state.
+    pub fn refuse_for(&self, file: &Path) -> Result {
+        if *self == RestoreOptions::default() {
+            return Ok(());
+        }
+        Err(Failure::usage(format!(
+            "--at, --at-index, --cluster, --full and --live need a backup target, but {} is not a \
+             directory or a bucket",
+            file.display()
+        )))
+    }
+
+    fn repository<'a>(&self, target: &'a Target) -> Result<Repository<'a>> {
+        Ok(Repository::choose(
+            target,
+            self.cluster.as_deref().unwrap_or_default(),
+        )?)
+    }
+
+    fn moment(&self) -> Moment {
+        let moment = self
+            .at
+            .map(Moment::Before)
+            .or(self.at_index.map(Moment::Index));
+        moment.unwrap_or(Moment::Latest)
+    }
+
+    fn rebuild(&self, repository: &Repository<'_>, root: &Path, scratch: &Path) -> Result<Rebuilt> {
+        let request = Request {
+            moment: self.moment(),
+            full: self.full,
+            has_periods: !self.live,
+        };
+        let rebuilt = rebuild(
+            repository,
+            request,
+            root,
+            scratch,
+            &mut progress_bar("restore"),
+        )?;
+        if !self.live && !rebuilt.missing_periods.is_empty() {
+            note(&format!(
+                "warning: these period files had left the leader before a full backup: {}",
+                rebuilt.missing_periods.join(", ")
+            ));
+        }
+        Ok(rebuilt)
+    }
+}
+
+/// The description of a restored state in the output of commands.
+#[derive(Serialize)]
+struct StateReport<'a> {
+    cluster_id: &'a str,
+    index: Text<u64>,
+    complete_until: String,
+    digest: String,
+    digest_compared_at: Text<u64>,
+    full_backup: Text<u64>,
+    missing_periods: &'a [String],
+    summary: &'a Summary,
+}
+
+impl<'a> StateReport<'a> {
+    fn new(cluster_id: &'a str, rebuilt: &'a Rebuilt) -> StateReport<'a> {
+        StateReport {
+            cluster_id,
+            index: Text(rebuilt.point.index),
+            complete_until: rfc3339(rebuilt.point.time_ns),
+            digest: hex::encode(rebuilt.applied.digest),
+            digest_compared_at: Text(rebuilt.proven_at),
+            full_backup: Text(rebuilt.full.index),
+            missing_periods: &rebuilt.missing_periods,
+            summary: &rebuilt.summary,
+        }
+    }
+}
+
+/// Makes `dir` the data directory of `member`, with a state from the target `source`.
+pub fn restore(
+    global: &Global,
+    source: &Path,
+    options: &RestoreOptions,
+    dir: &Path,
+    member: &NewMember,
+) -> Result {
+    let target = open(source)?;
+    let repository = options.repository(&target)?;
+    keep_private(dir);
+    let restoring = Restoring::begin(dir, member.id).map_err(Error::from)?;
+    let rebuilt = options.rebuild(
+        &repository,
+        &restoring.state_dir(),
+        &restoring.scratch_dir(),
+    )?;
+    let finishing = finish_restore(restoring, &repository.cluster, &rebuilt.applied, member);
+    let (cluster_id, epoch) = asking(async { Ok(finishing.await?) })?;
+    let backup = StateReport::new(&repository.cluster, &rebuilt);
+    let proof = format!(
+        "complete up to {}\ndigest {}, which matches the original (compared at log index {})\n",
+        backup.complete_until, backup.digest, rebuilt.proven_at
+    );
+    let report = RestoreReport {
+        node: member.id,
+        cluster_id: &cluster_id,
+        epoch,
+        backup,
+    };
+    report.announce(
+        global,
+        dir,
+        &repository.cluster,
+        rebuilt.point.index,
+        &proof,
+    );
+    Ok(())
+}
+
+/// Rehearses a restore from the target `source` in a temporary directory below `scratch`.
+pub fn verify(global: &Global, source: &Path, options: &RestoreOptions, scratch: &Path) -> Result {
+    let target = open(source)?;
+    let repository = options.repository(&target)?;
+    let scratch = temporary_dir(scratch, ".quorate-verify-").map_err(at(scratch))?;
+    if options.moment() == Moment::Latest && options.full.is_none() && !options.live {
+        let catalog = Catalog::read(&repository)?;
+        for interruption in catalog.interruptions() {
+            if let Error::NotCovered(gap) = interruption {
+                note(&format!("warning: {gap}"));
+            }
+        }
+        let found = check_objects(&repository, &catalog, &mut progress_bar("check"))?;
+        let problems: Vec<String> = found.iter().map(ToString::to_string).collect();
+        if !problems.is_empty() {
+            return Err(Failure::refused(problems.join("\n  ")));
+        }
+    }
+    let root = scratch.path().join("state");
+    let rebuilt = options.rebuild(&repository, &root, &scratch.path().join("checkpoint"))?;
+    let problems = State::verify(&root).map_err(Error::from)?.problems;
+    give_verdict(
+        global,
+        StateReport::new(&repository.cluster, &rebuilt),
+        &problems,
+    )
+}
+
+/// A row of `quorate backup list`.
+#[derive(Serialize)]
+struct SpanRow {
+    cluster_id: String,
+    epoch: Option<u64>,
+    from: String,
+    to: String,
+    from_index: Text<u64>,
+    to_index: Text<u64>,
+    full_backups: Vec<String>,
+}
+
+/// Times are shown whole, because a rounded one may lie outside its span.
+const COLUMNS: &[Column<SpanRow>] = &[
+    ("CLUSTER", |row| row.cluster_id.clone()),
+    ("EPOCH", |row| optional(row.epoch)),
+    ("FROM", |row| row.from.clone()),
+    ("TO", |row| row.to.clone()),
+    ("LOG INDEXES", |row| {
+        format!("{} to {}", row.from_index.0, row.to_index.0)
+    }),
+    ("FULL BACKUPS", |row| row.full_backups.join(" ")),
+];
+
+const CSV_COLUMNS: &[Column<SpanRow>] = &[
+    ("cluster_id", |row| row.cluster_id.clone()),
+    ("epoch", |row| optional(row.epoch)),
+    ("from", |row| row.from.clone()),
+    ("to", |row| row.to.clone()),
+    ("from_index", |row| row.from_index.0.to_string()),
+    ("to_index", |row| row.to_index.0.to_string()),
+    ("full_backups", |row| row.full_backups.join(" ")),
+];
+
+/// Prints the states that the target `source` can restore.
+pub fn list(global: &Global, source: &Path) -> Result {
+    let target = open(source)?;
+    let (mut rows, mut warnings) = (Vec::new(), Vec::new());
+    for repository in Repository::all(&target)? {
+        let catalog = Catalog::read(&repository)?;
+        rows.extend(
+            catalog
+                .spans()
+                .into_iter()
+                .map(|Span { from, to, fulls }| SpanRow {
+                    cluster_id: repository.cluster.clone(),
+                    epoch: catalog.epoch(),
+                    from: rfc3339(from.time_ns),
+                    to: rfc3339(to.time_ns),
+                    from_index: Text(from.index),
+                    to_index: Text(to.index),
+                    full_backups: fulls.iter().map(|full| full.index.to_string()).collect(),
+                }),
+        );
+        let warning = |error| format!("warning: cluster {}: {error}", repository.cluster);
+        warnings.extend(catalog.interruptions().into_iter().map(warning));
+    }
+    rows.sort_by(|one, other| one.from.cmp(&other.from));
+    let values: Vec<_> = rows.iter().map(|row| json!(row)).collect();
+    match global.output {
+        Format::Table => print(&tabulate(COLUMNS, &rows)),
+        Format::Json => show(Format::Json, &json!({ "data": values })),
+        Format::Jsonl => values.iter().for_each(|value| show(Format::Jsonl, value)),
+        Format::Csv | Format::Spreadsheet => {
+            let mut csv = Csv::default();
+            rows.iter()
+                .for_each(|row| print(&csv.row(&cells_of(CSV_COLUMNS, row))));
+        }
+    }
+    warnings.iter().for_each(|warning| note(warning));
+    Ok(())
+}

@@ -1,0 +1,212 @@
+"""Nodes, targets and load for the tests of continuous backups."""
+
+import http.client
+import json
+import os
+import socket
+import subprocess
+import tempfile
+import threading
+import time
+import unittest
+from contextlib import closing, suppress
+from pathlib import Path
+
+BINARY = os.environ["QUORATE_BIN"]
+PORT = int(os.environ["QUORATE_PORT"])
+NODES = (1, 2, 3)
+CLUSTER = Path(__file__).parents[2] / "scripts/cluster.sh"
+S3_PORT, RELAY_PORT, PROMETHEUS_PORT = PORT + 26, PORT + 30, PORT + 31
+KEY_ID, SECRET = "hidden-key-id", "hidden-secret"
+NETWORK_ERRORS = (OSError, http.client.HTTPException)
+
+
+def request(port, method, path, body=None):
+    """Returns the body of a successful response."""
+    with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=20)) as connection:
+        connection.request(method, path, body and json.dumps(body), {"content-type": "application/json"})
+        response = connection.getresponse()
+        if response.status >= 300:
+            raise OSError(f"{path}: {response.status} {response.read()}")
+        return response.read()
+
+
+def get(port, path):
+    return json.loads(request(port, "GET", path))
+
+
+def wait_for(what, condition):
+    deadline, failure = time.monotonic() + 90, None
+    while time.monotonic() < deadline:
+        try:
+            if found := condition():
+                return found
+        except NETWORK_ERRORS as error:
+            failure = error
+        time.sleep(0.1)
+    raise AssertionError(f"waited in vain for {what}: {failure}")
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="quorate-backups.")))
+        # Neither the credentials nor the proxy of the developer may reach a test.
+        self.env = {name: value for name, value in os.environ.items() if not name.startswith("AWS_") and "proxy" not in name.lower()}
+        self.env["QUORATE_DIR"] = str(self.dir / "cluster")
+        self.env["QUORATE_ENDPOINTS"] = ",".join(f"http://127.0.0.1:{PORT + node}" for node in NODES)
+
+    def run_command(self, *command, status=0, **env):
+        done = subprocess.run(list(map(str, command)), env=self.env | env, cwd=self.dir, capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, status, f"{command}: {done.stdout}{done.stderr}")
+        return done
+
+    def quorate(self, *arguments):
+        return json.loads(self.run_command(BINARY, *arguments, "-o", "json").stdout)
+
+    def cluster(self, *arguments):
+        return self.run_command(CLUSTER, *arguments).stdout
+
+    def spawn(self, *command):
+        with (self.dir / f"{Path(command[0]).name}.log").open("a") as log:
+            process = subprocess.Popen(list(map(str, command)), env=self.env, cwd=self.dir, stdout=log, stderr=log)
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        return process
+
+    def start(self, target, flags=""):
+        """Starts three nodes, and waits for their first backup."""
+        self.target = target
+        self.env |= {"QUORATE_BACKUP_TARGET": target.location, "QUORATE_FLAGS": flags}
+        self.addCleanup(self.cluster, "wipe")
+        self.cluster("up")
+        self.wait_backed_up()
+
+    def leader(self):
+        return wait_for("a leader", lambda: next((node for node in NODES if get(PORT + node, "/v1/cluster")["role"] == "leader"), None))
+
+    def status(self):
+        return get(PORT + self.leader(), "/v1/cluster")
+
+    def wait_backed_up(self):
+        index = int(self.status()["applied_index"])
+        wait_for(f"a backup of index {index}", lambda: int(self.status()["backup"]["restorable_index"] or -1) >= index)
+        return index
+
+    def restore(self, *flags, status=0):
+        """Returns the data directory and the result of the command."""
+        folder = Path(tempfile.mkdtemp(dir=self.dir))
+        member = f"1=127.0.0.1:{PORT + 109},http://127.0.0.1:{PORT + 9}"
+        command = [BINARY, "restore", self.target.location, "--data-dir", folder, "--member", member, "-o", "json"]
+        return folder, self.run_command(*command, *flags, status=status)
+
+    def serve(self, folder):
+        """Starts a restored node, and returns its port."""
+        addresses = ["--listen", f"127.0.0.1:{PORT + 9}", "--peer-listen", f"127.0.0.1:{PORT + 109}"]
+        self.spawn(BINARY, "serve", "--node-id", 1, "--data-dir", folder, *addresses)
+        wait_for("the restored node", lambda: request(PORT + 9, "GET", "/readyz"))
+        return PORT + 9
+
+
+class Directory:
+    def __init__(self, case):
+        self.folder, self.link = case.dir / "disk", case.dir / "target"
+        self.location = str(self.link)
+        self.folder.mkdir()
+        self.appear()
+
+    def appear(self):
+        self.link.symlink_to(self.folder)
+
+    def disappear(self):
+        self.link.unlink()
+
+
+class Bucket:
+    """A bucket behind a relay that can drop all connections, or a number of requests."""
+
+    location = "s3://backups/of/quorate"
+
+    def __init__(self, case):
+        identity = {"name": "test", "credentials": [{"accessKey": KEY_ID, "secretKey": SECRET}], "actions": ["Admin"]}
+        (case.dir / "s3.json").write_text(json.dumps({"identities": [identity]}))
+        ports = [f"-{part}.port{kind}" for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")]
+        flags = [f"{name}={PORT + number}" for number, name in enumerate(ports, 20)]
+        flags += ["-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.volumeSizeLimitMB=256", "-volume.max=64"]
+        flags += ["-master.telemetry=false", "-s3.port.iceberg=0"]
+        case.spawn("weed", "server", f"-dir={case.dir}", "-s3", "-s3.config=s3.json", *flags)
+        case.env |= {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET, "AWS_ENDPOINT_URL": f"http://127.0.0.1:{RELAY_PORT}"}
+        self.env = case.env
+        wait_for("the bucket", lambda: self.put("backups"))
+        wait_for("a volume", lambda: self.put("backups/probe", "x"))
+        self.is_present, self.failures_left, self.requests = True, 0, []
+        listener = case.enterContext(socket.create_server(("127.0.0.1", RELAY_PORT)))
+        case.addCleanup(listener.shutdown, socket.SHUT_RDWR)
+        threading.Thread(target=self.accept, args=[listener], daemon=True).start()
+
+    def put(self, pattern, content=""):
+        """Creates a bucket or objects. curl expands ranges such as [1-9]."""
+        signing = ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{KEY_ID}:{SECRET}", "--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]
+        command = ["curl", "--silent", "--fail", "--request", "PUT", "--data", content, *signing, f"http://127.0.0.1:{S3_PORT}/{pattern}"]
+        return subprocess.run(command, env=self.env, capture_output=True, check=False).returncode == 0
+
+    def accept(self, listener):
+        with suppress(OSError):
+            while True:
+                pair = [listener.accept()[0], socket.create_connection(("127.0.0.1", S3_PORT))]
+                for ends in (pair, pair[::-1]):
+                    threading.Thread(target=self.relay, args=ends, daemon=True).start()
+
+    def relay(self, source, sink):
+        with source, suppress(OSError):
+            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while (data := source.recv(1 << 20)) and self.is_present:
+                if data.startswith((b"GET /", b"PUT /", b"POST /")):
+                    self.requests.append(data.split(b"\r\n")[0].decode())
+                    if self.failures_left > 0:
+                        self.failures_left -= 1
+                        source.sendall(b"HTTP/1.1 503 Slow Down\r\nconnection: close\r\ncontent-length: 0\r\n\r\n")
+                        break
+                sink.sendall(data)
+        with suppress(OSError):
+            sink.shutdown(socket.SHUT_RDWR)
+
+    def appear(self):
+        self.is_present = True
+
+    def disappear(self):
+        self.is_present = False
+
+
+class Load:
+    """Posts numbered batches of transfers and writes keys, one after the other, and notes when each batch was acknowledged."""
+
+    BATCH = 10
+
+    def __init__(self, case):
+        request(PORT + 1, "POST", "/v1/ledgers", {"id": "usd", "asset": "USD", "scale": 2})
+        for name in ("bank", "shop"):
+            request(PORT + 1, "POST", "/v1/accounts", {"id": name, "ledger": "usd"})
+        self.times, self.stopping = [], threading.Event()
+        self.thread = threading.Thread(target=self.run)
+        self.thread.start()
+        case.addCleanup(self.stop)
+
+    def run(self):
+        attempt = 0
+        while not self.stopping.wait(0.005):
+            attempt += 1
+            number, port = len(self.times), PORT + NODES[attempt % 3]
+            rows = [{"id": f"t{number}-{n}", "debit_account": "bank", "credit_account": "shop", "amount": "1"} for n in range(self.BATCH)]
+            with suppress(*NETWORK_ERRORS):
+                request(port, "POST", "/v1/transfers/batch", {"transfers": rows})
+                self.times.append(time.time())
+                request(port, "PUT", f"/v1/kv/key{number % 50}", "x" * 500)
+
+    def go_on(self, seconds):
+        """Waits for a write that is acknowledged after this time."""
+        until = time.time() + seconds
+        wait_for("writes", lambda: self.times and self.times[-1] > until)
+
+    def stop(self):
+        self.stopping.set()
+        self.thread.join()

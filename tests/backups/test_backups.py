@@ -1,0 +1,231 @@
+"""Continuous backups as an operator meets them. tests/backups/backups.sh sets the environment."""
+
+import http.client
+import io
+import json
+import math
+import os
+import random
+import shutil
+import signal
+import tarfile
+import unittest
+from contextlib import closing
+from datetime import datetime
+from urllib.parse import urlencode
+
+from harness import BINARY, NODES, PORT, PROMETHEUS_PORT, Bucket, Case, Directory, Load, get, request, wait_for
+
+HAS_S3 = shutil.which("weed") is not None
+# With these settings, only the backups keep a node from purging its log within seconds.
+SHORT_LOG = "--snapshot-log-bytes 1MiB --log-keep-bytes 0B --log-segment-bytes 1MiB"
+
+
+def sample(node):
+    """Returns a log index and the digest there, which come from the node and not from the target."""
+    with tarfile.open(fileobj=io.BytesIO(request(PORT + node, "GET", "/v1/backup?consistency=follower"))) as archive:
+        fields = {line.split()[0]: line.split()[-1] for line in archive.extractfile("manifest").read().decode().splitlines()}
+    return fields["last"], fields["digest"]
+
+
+def metric(node, name):
+    lines = request(PORT + node, "GET", "/metrics").decode().splitlines()
+    return next((float(line.split()[1]) for line in lines if line.startswith(f"{name} ")), None)
+
+
+class Faults(Case):
+    def test_random_moments_survive_killed_leaders_and_a_minute_without_the_target(self):
+        flags = "--backup-full-every 10s --cut-every 5s --snapshot-log-bytes 8MiB --log-keep-bytes 4MiB --log-segment-bytes 1MiB"
+        self.start(Bucket(self) if HAS_S3 else Directory(self), flags)
+        self.quorate("history", "set", "--age", "5s")
+        load, dice, samples = Load(self), random.Random(1), []
+        for step in range(20):
+            # The 12 steps of the outage take more than a minute.
+            load.go_on(dice.uniform(0, 0.5) + (5 if 4 <= step < 16 else 0.5))
+            samples.append(wait_for("a digest", lambda: sample(dice.choice(NODES))))
+            if step == 3:
+                self.target.disappear()
+            if step == 15:
+                backup = self.status()["backup"]
+                self.assertIn("cannot use the backup target", backup["warning"])
+                self.target.appear()
+            if step in (1, 8, 16, 18):
+                leader = self.leader()
+                self.cluster("kill", leader)
+                self.cluster("restart", leader)
+        load.stop()
+        self.wait_backed_up()
+        self.cluster("down")
+        self.assertEqual(len(self.quorate("backup", "list", self.target.location)["data"]), 1)
+        for index, digest in samples:
+            folder, done = self.restore("--at-index", index)
+            self.assertEqual(json.loads(done.stdout)["backup"]["index"], index)
+            self.assertEqual(self.quorate("verify", folder)["state"]["digest"], digest, index)
+            shutil.rmtree(folder)
+        verified = self.quorate("backup", "verify", self.target.location)
+        self.assertGreaterEqual(int(verified["summary"]["transfers"]), len(load.times) * load.BATCH)
+        self.assertNotIn("hidden", "".join(self.cluster("logs", node) for node in NODES))
+
+    def test_the_loss_of_all_disks_costs_at_most_ten_seconds(self):
+        self.start(Directory(self))
+        load = Load(self)
+        load.go_on(14)
+        for node in NODES:
+            os.kill(int((self.dir / f"cluster/node{node}.pid").read_text()), signal.SIGKILL)
+        load.stop()
+        self.cluster("wipe")
+        folder, done = self.restore()
+        old = json.loads(done.stdout)["backup"]
+        complete = datetime.fromisoformat(old["complete_until"]).timestamp()
+        print(f"{load.times[-1] - complete:.1f} s are lost", flush=True)
+        self.assertLess(load.times[-1] - complete, 10)
+        port = self.serve(folder)
+        promised = sum(time < complete for time in load.times)
+        last = get(port, f"/v1/transfers/t{promised - 1}-{load.BATCH - 1}")
+        self.assertEqual(int(last["balances_after"]["credit"]["credits_posted"]), promised * load.BATCH)
+
+        # The new cluster has the same target, which now has two histories.
+        wait_for("a backup of the new cluster", lambda: get(port, "/v1/cluster")["backup"]["restorable_at"])
+        self.assertEqual([row["epoch"] for row in self.quorate("backup", "list", self.target.location)["data"]], [1, 2])
+        self.assertIn("--cluster", self.restore(status=1)[1].stderr)
+        _, done = self.restore("--cluster", old["cluster_id"][:8], "--at", get(port, "/v1/transfers/t7-0")["created_at"])
+        self.assertEqual(int(json.loads(done.stdout)["backup"]["summary"]["transfers"]), 7 * load.BATCH)
+
+    def test_a_long_outage_leaves_a_bounded_log_a_gap_and_a_new_full_backup(self):
+        self.start(Directory(self), f"{SHORT_LOG} --backup-backlog-bytes-max 4MiB --backup-log-every 200ms")
+        self.target.disappear()
+        wait_for("the failure", lambda: all(metric(node, "quorate_backup_failing") == 1 for node in NODES))
+        indexes = [json.loads(request(PORT + 1, "PUT", "/v1/kv/large", "x" * 500_000))["index"] for _ in range(60)]
+        wait_for("short logs", lambda: all(metric(node, "quorate_log_bytes") < 10 << 20 for node in NODES))
+        self.assertIn("backups fail", self.run_command(BINARY, "status").stderr)
+        self.target.appear()
+        self.wait_backed_up()
+        self.assertEqual(sum(metric(node, "quorate_backup_gaps_total") for node in NODES), 1)
+        self.assertIn("restorable up to", self.run_command(BINARY, "status").stdout)
+        self.assertIn("gap", self.run_command(BINARY, "backup", "list", self.target.location).stderr)
+        folder, refusal = self.restore("--at-index", indexes[5], status=1)
+        self.assertIn("gap", refusal.stderr)
+        self.assertEqual(list(folder.iterdir()), [])
+        self.assertEqual(self.quorate("backup", "verify", self.target.location)["summary"]["keys"], "1")
+
+    def test_a_target_that_hangs_stops_neither_writes_nor_a_restart(self):
+        self.start(Directory(self), "--backup-log-every 200ms")
+        head, pipe = next(self.target.folder.glob("*/head")), self.dir / "pipe"
+
+        def hang():
+            # Opening a pipe blocks as a lost network file system does. A running round may replace it once more.
+            os.mkfifo(pipe)
+            pipe.replace(head)
+            return self.status()["backup"]["age_ms"] > 2000
+
+        wait_for("old backups", hang)
+        request(PORT + 1, "PUT", "/v1/kv/key", "value")
+        self.quorate("backup", "save", "elsewhere.tar")
+        leader = self.leader()
+        self.cluster("stop", leader)
+        self.assertRegex(self.cluster("logs", leader), r"(?s)too slow for a last upload.*stopped")
+
+    def test_a_target_that_refuses_the_log_is_still_cleaned_up(self):
+        self.start(Directory(self), "--backup-log-every 200ms")
+        folder = next(self.target.folder.iterdir())
+        (unfinished := folder / f"state/{1:020}-1").mkdir()
+        shutil.rmtree(folder / "log", ignore_errors=True)
+        (folder / "log").touch()
+        request(PORT + 1, "PUT", "/v1/kv/key", "value")
+        wait_for("a clean-up", lambda: not unfinished.exists())
+        self.assertIn("backups fail", self.status()["backup"]["warning"])
+
+    def test_a_clean_stop_loses_nothing(self):
+        self.start(Directory(self))
+        request(PORT + 1, "PUT", "/v1/kv/last", "value")
+        self.cluster("down")
+        self.assertEqual(self.quorate("backup", "verify", self.target.location)["summary"]["keys"], "1")
+
+
+class BadDeployment(Case):
+    def test_the_first_change_of_a_token_is_found_and_undone(self):
+        self.start(Directory(self), "--backup-log-every 200ms")
+        Load(self).stop()
+        self.env["QUORATE_TOKEN"] = self.quorate("token", "create", "operator", "--scope", "admin")["secret"]
+        deploy = self.quorate("token", "create", "deploy", "--scope", "admin")["secret"]
+        self.env["QUORATE_FLAGS"] = "--require-tokens"
+        for node in NODES:
+            self.cluster("restart", node)
+        self.quorate("kv", "put", "fee", "good")
+        for command in ("kv put fee bad", "transfer send --id wrong --debit bank --credit shop --amount 1.00"):
+            self.run_command(BINARY, *command.split(), QUORATE_TOKEN=deploy)
+        self.assertRegex(self.run_command(BINARY, "transfer", "show", "wrong").stdout, "author +deploy")
+        bad, good = (line.split("  ") for line in self.run_command(BINARY, "kv", "log", "fee").stdout.splitlines())
+        self.assertEqual([bad[-1], good[-1]], ['by "deploy"', 'by "operator"'])
+        self.assertIn('"wrong"', self.run_command(BINARY, "log", "export").stdout)
+        self.cluster("down")
+        self.quorate("backup", "verify", self.target.location)
+        port = self.serve(self.restore("--at", bad[-2])[0])
+        self.assertEqual(request(port, "GET", "/v1/kv/fee"), b"good")
+        self.assertRaisesRegex(OSError, "404", get, port, "/v1/transfers/wrong")
+
+
+@unittest.skipUnless(HAS_S3, "weed is missing")
+class S3(Case):
+    def test_parts_pages_retries_removals_and_refusals(self):
+        self.start(Bucket(self), "--backup-log-every 200ms")
+        for number in range(30):
+            request(PORT + 1, "PUT", f"/v1/kv/large{number}", "x" * 500_000)
+        # A list has 1,000 names on a page. These come before all segments.
+        self.assertTrue(self.target.put(f"backups/of/quorate/{self.status()['cluster_id']}/log/{0:020}x[1-1001]"))
+        index = self.wait_backed_up()
+        self.cluster("down")
+        self.target.failures_left = 2
+        self.assertEqual(self.quorate("backup", "verify", self.target.location)["summary"]["keys"], "30")
+        self.assertEqual(self.target.failures_left, 0)
+
+        self.start(self.target, "--backup-log-every 200ms --backup-full-every 2s --backup-keep 1s")
+        wait_for("a clean-up", lambda: any("?delete" in line for line in self.target.requests))
+        wait_for("its result", lambda: int(self.quorate("backup", "list", self.target.location)["data"][0]["from_index"]) >= index)
+        self.cluster("down")
+        self.assertEqual(self.quorate("backup", "verify", self.target.location)["summary"]["keys"], "30")
+        for feature in ("continuation-token=", "partNumber=2"):
+            self.assertTrue(any(feature in line for line in self.target.requests), feature)
+        refusal = self.run_command(BINARY, "backup", "list", self.target.location, "--log", "trace", status=1, AWS_SECRET_ACCESS_KEY="hidden-2")
+        self.assertIn("SignatureDoesNotMatch", refusal.stderr)
+        self.assertNotIn("hidden", refusal.stderr)
+
+
+@unittest.skipUnless(shutil.which("prometheus"), "prometheus is missing")
+class Monitoring(Case):
+    def values(self, query):
+        query = query.replace("$job", "quorate").replace("$__rate_interval", "1m")
+        found = get(PROMETHEUS_PORT, "/api/v1/query?" + urlencode({"query": query}))["data"]["result"]
+        return [value for series in found if not math.isnan(value := float(series["value"][1]))]
+
+    def rules(self):
+        return {rule["name"]: rule for group in get(PROMETHEUS_PORT, "/api/v1/rules")["data"]["groups"] for rule in group["rules"]}
+
+    def test_each_panel_has_data_and_each_alert_evaluates(self):
+        alerts = self.run_command(BINARY, "alerts").stdout
+        (self.dir / "alerts.yml").write_text(alerts)
+        job = {"job_name": "quorate", "static_configs": [{"targets": [f"127.0.0.1:{PORT + node}" for node in NODES]}]}
+        settings = {"global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": ["alerts.yml"], "scrape_configs": [job]}
+        (self.dir / "prometheus.yml").write_text(json.dumps(settings))
+        self.spawn("prometheus", f"--web.listen-address=127.0.0.1:{PROMETHEUS_PORT}")
+        self.start(Directory(self), "--backup-log-every 200ms")
+        Load(self)
+        request(PORT + 1, "POST", "/v1/leases", {"ttl": "1h"})
+        watch = self.enterContext(closing(http.client.HTTPConnection("127.0.0.1", PORT + 1)))
+        watch.request("GET", "/v1/kv-watch?prefix=quiet", headers={"accept": "text/event-stream"})
+
+        panels = json.loads(self.run_command(BINARY, "dashboard").stdout)["panels"]
+        queries = {panel["title"]: target["expr"] for panel in panels for target in panel.get("targets", [])}
+        self.assertEqual(len(queries), sum(panel["type"] != "row" for panel in panels))
+        for title, query in queries.items():
+            wait_for(title, lambda query=query: self.values(query))
+        for title, total in {"Nodes that answer": 3, "Leader": 1, "Keys": 50, "Leases": 1, "Watches": 1}.items():
+            wait_for(title, lambda title=title, total=total: sum(self.values(queries[title])) == total)
+        wait_for("all rules", lambda: [rule["health"] for rule in self.rules().values()] == ["ok"] * alerts.count("- alert:"))
+        wait_for("quiet rules", lambda: all(rule["state"] == "inactive" for name, rule in self.rules().items() if "Backup" in name))
+        self.target.disappear()
+        wait_for("the alert", lambda: self.rules()["QuorateBackupsFail"]["state"] == "pending")
+
+
+if __name__ == "__main__":
+    unittest.main()
