@@ -1,4 +1,4 @@
-//! Removes old backups, and what interrupted uploads have left. Period files always stay.
+//! Removes old backups, and the files of interrupted uploads. Period files always stay.
 
 use std::collections::BTreeSet;
 

@@ -20,7 +20,7 @@ use crate::error::Result;
 use crate::objects::Point;
 use crate::repository::Repository;
 
-/// Smaller than the defaults of a node, because nobody reads this state.
+/// A restore serves no reads, so it needs less memory than a node.
 const STATE_OPTIONS: StateOptions = StateOptions {
     seal_journal_bytes: 128 << 20,
     cache_bytes: 64 << 20,

@@ -147,7 +147,7 @@ enum Job {
     Full,
 }
 
-/// What the threads tell each other while this node leads and its rounds succeed.
+/// The progress that both threads share. It exists while this node leads and its rounds succeed.
 #[derive(Clone)]
 struct Leading {
     /// The head that this node wrote last.

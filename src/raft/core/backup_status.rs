@@ -1,4 +1,4 @@
-//! What a node knows about the continuous backups of its cluster.
+//! The status of continuous backups on one node, with its warning and its metrics.
 
 use std::sync::Arc;
 use std::time::Duration;
