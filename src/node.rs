@@ -59,6 +59,9 @@ const FAULT_CHECK: Duration = Duration::from_millis(500);
 /// forever.
 const REST: Duration = Duration::from_secs(2);
 
+/// Maximum time for which [`Node::stop`] waits until the last tasks release the data directory.
+const RELEASE_MAX: Duration = Duration::from_secs(10);
+
 /// Runs a node until a signal or a fault ends it.
 ///
 /// # Errors
@@ -173,13 +176,13 @@ async fn run(config: NodeConfig, clients: Handle, mut signals: Signals) -> anyho
         () = node.removed() => "removed from the cluster",
         why = node.refused() => {
             let why = why.to_owned();
-            node.stop().await?;
+            node.shut_down().await?;
             bail!(why);
         }
     };
     notify(NotifyState::Stopping);
     tracing::info!("{name}: stopping; another signal ends this process at once");
-    node.stop().await
+    node.shut_down().await
 }
 
 /// Notifies the service manager. Does nothing if no service manager expects notifications from this process.
@@ -197,6 +200,7 @@ pub struct Node {
     pub etcd_addr: Option<SocketAddr>,
     /// Address of the peer listener.
     pub peer_addr: SocketAddr,
+    dir: Arc<DataDir>,
     raft: quorate_raft::RaftHandle,
     client_phase: watch::Sender<Phase>,
     peer_phase: watch::Sender<Phase>,
@@ -291,7 +295,7 @@ impl Node {
             watch::channel(begun.and_then(|hosts| Join::begin(&raft, hosts, &member)));
         let join = hosts.map(|hosts| Join {
             raft: raft.clone(),
-            dir,
+            dir: dir.clone(),
             id: config.node_id,
             hosts,
             me: member.clone(),
@@ -354,6 +358,7 @@ impl Node {
             client_addr,
             etcd_addr,
             peer_addr,
+            dir,
             raft,
             client_phase,
             peer_phase,
@@ -389,12 +394,26 @@ impl Node {
         self.refused.wait().await
     }
 
-    /// Stops the node as described at the top of this file.
+    /// Stops the node as described at the top of this file, and waits until it has closed its
+    /// database and released its data directory. The caller can then copy, remove or reopen the
+    /// directory. If a stalled disk or client delays the release by ten seconds, this function logs
+    /// a warning and returns, and the directory stays locked while it is in use.
     ///
     /// # Errors
     /// If the state in memory could not be written to the database. No acknowledged write is lost, because the log
     /// contains it.
-    pub async fn stop(mut self) -> anyhow::Result<()> {
+    pub async fn stop(self) -> anyhow::Result<()> {
+        let released = self.dir.released();
+        let stopped = self.shut_down().await;
+        if timeout(RELEASE_MAX, released).await.is_err() {
+            tracing::warn!("a task of the stopped node still uses the data directory");
+        }
+        stopped
+    }
+
+    /// Stops the node without waiting for its last tasks. This is enough before the end of the
+    /// runtime, which cancels them.
+    async fn shut_down(mut self) -> anyhow::Result<()> {
         self.client_phase.send_replace(Phase::Draining);
         let until = Instant::now() + self.stop.hand_over;
         if let Err(why) = self.raft.hand_over(until).await {

@@ -1,7 +1,7 @@
 //! The listener for the other nodes of the cluster. It maps each path to a call of [`Peer`], and does not interpret the bytes of
 //! requests and answers.
 
-use std::future::ready;
+use std::future::{pending, ready};
 
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Request, State};
@@ -16,8 +16,9 @@ use quorate_net::tls::names::Owner;
 use quorate_raft::{
     CALL_LEN_MAX, Call, Peer, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, STREAM_PATH, STREAM_PROTOCOL,
 };
+use tokio::sync::watch;
 
-use crate::listener::ConnectionPlace;
+use crate::listener::{ConnectionPlace, Phase};
 
 /// Returns the router for requests from other nodes.
 pub fn router(peer: Peer) -> Router {
@@ -68,11 +69,20 @@ fn upgrade(peer: Peer, mut request: Request, protocol: &'static str) -> Response
     };
     // The upgraded connection counts as an open connection of the listener until it ends.
     let place = request.extensions_mut().remove::<ConnectionPlace>();
-    tokio::spawn(async move {
+    let phase = request.extensions_mut().remove::<watch::Receiver<Phase>>();
+    let serving = async move {
         match upgrade.await {
             // If the connection fails, `Peer` has already logged the reason.
             Ok(io) => drop(peer.serve(protocol, Box::new(TokioIo::new(io))).await),
             Err(error) => tracing::debug!("a peer connection was not upgraded: {error}"),
+        }
+    };
+    tokio::spawn(async move {
+        // A silent peer must not keep the data directory of a stopped node in use.
+        tokio::select! {
+            biased;
+            () = serving => {}
+            () = listener_closed(phase) => {}
         }
         drop(place);
     });
@@ -81,6 +91,14 @@ fn upgrade(peer: Peer, mut request: Request, protocol: &'static str) -> Response
         (UPGRADE, HeaderValue::from_static(protocol)),
     ];
     (StatusCode::SWITCHING_PROTOCOLS, headers).into_response()
+}
+
+/// Waits until the listener is closed. Waits forever for a listener that reports no `phase`.
+async fn listener_closed(phase: Option<watch::Receiver<Phase>>) {
+    match phase {
+        Some(mut phase) => drop(phase.wait_for(|phase| *phase == Phase::Closed).await),
+        None => pending().await,
+    }
 }
 
 #[cfg(test)]

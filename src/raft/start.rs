@@ -84,6 +84,7 @@ pub async fn start(
     };
     stage.send_replace("it opens its state, or waits for a snapshot from a peer");
     let state = opening.open().await?;
+    state.keep_locked(&dir);
     let folders = options.history_dirs.iter().flat_map(|list| list.split(','));
     state.look_in(folders.map(|folder| folder.trim().into()).collect());
     stage.send_replace("it starts consensus");

@@ -12,9 +12,10 @@ mod restoring;
 #[cfg(test)]
 mod tests;
 
-use std::fs::{self, File, TryLockError};
+use std::fs;
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 
@@ -24,6 +25,7 @@ pub use moved::Moved;
 pub use restoring::Restoring;
 
 use super::audit::Audit;
+use super::dir_lock::{DirLock, LOCK};
 use super::directory::{LOG, found};
 use super::log::disk::{Disk, RealDisk};
 use super::{LogId, crash, directory, io_error, log};
@@ -37,7 +39,6 @@ use crate::checksummed::{self, ABSENT, TextFormat, exact, log_id_text};
 /// | 2 | a cluster made of one node records its previous cluster and the first entry of the new one |
 pub const FORMAT: u32 = 2;
 
-const LOCK: &str = "lock";
 const IDENTITY: &str = "identity";
 const IDENTITY_NEW: &str = "identity.new";
 /// Marks a data directory that its cluster has refused because it is a copy. No node may start on this directory again. Each start
@@ -80,7 +81,8 @@ pub struct Recovered {
     pub at: LogId,
 }
 
-/// An open data directory. It stays locked until this value is dropped.
+/// An open data directory. It stays locked until this value is dropped, and until a state that
+/// shares the lock is closed.
 #[derive(Debug)]
 pub struct DataDir {
     path: PathBuf,
@@ -88,7 +90,7 @@ pub struct DataDir {
     audit: Audit,
     boot: Boot,
     moved: moved::Members,
-    _lock: Option<File>,
+    pub(crate) lock: Option<Arc<DirLock>>,
     /// True in a simulation. Changes of the identity, refusals and audit lines are then not written to the disk.
     #[cfg(feature = "simulation")]
     is_simulated: bool,
@@ -107,7 +109,7 @@ impl DataDir {
         // The check comes before the lock file is created, because nothing may be written to a directory that is not a data
         // directory.
         check_kind(path, &disk)?;
-        let lock = lock(path)?;
+        let lock = DirLock::exclusive(path)?;
         if check_kind(path, &disk)? == DirKind::New {
             create(path, &disk, node_id).map_err(here)?;
         }
@@ -139,7 +141,7 @@ impl DataDir {
             audit: Audit::of(path),
             boot,
             moved: moved::Members::load(path)?,
-            _lock: Some(lock),
+            lock: Some(Arc::new(lock)),
             #[cfg(feature = "simulation")]
             is_simulated: false,
         })
@@ -164,12 +166,7 @@ impl DataDir {
                 path.display()
             )));
         }
-        let lock = found(File::open(path.join(LOCK))).map_err(io_error(path))?;
-        if let Some(lock) = &lock {
-            // A shared lock is enough to prevent a node from starting. NFS grants no exclusive lock on a file that is open only
-            // for reading.
-            check_locked(path, lock.try_lock_shared())?;
-        }
+        let lock = DirLock::shared(path)?;
         let identity = Mutex::new(read(path, &disk)?);
         Ok(DataDir {
             path: path.to_owned(),
@@ -177,10 +174,20 @@ impl DataDir {
             audit: Audit::of(path),
             boot: Boot::default(),
             moved: moved::Members::default(),
-            _lock: lock,
+            lock: lock.map(Arc::new),
             #[cfg(feature = "simulation")]
             is_simulated: false,
         })
+    }
+
+    /// Returns a future that ends when all holders of the lock have released it.
+    pub fn released(&self) -> impl Future<Output = ()> + use<> {
+        let released = self.lock.as_deref().map(DirLock::released);
+        async move {
+            if let Some(released) = released {
+                released.await;
+            }
+        }
     }
 
     /// Returns the current identity.
@@ -309,7 +316,7 @@ impl DataDir {
             identity: Mutex::new(identity),
             boot,
             moved: moved::Members::default(),
-            _lock: None,
+            lock: None,
             is_simulated: true,
         }
     }
@@ -368,30 +375,6 @@ impl Identity {
             }
             text.push('+');
         }
-    }
-}
-
-/// Locks the data directory at `path` for this process. Creates the lock file if it does not exist.
-fn lock(path: &Path) -> Result<File, OpenError> {
-    let opened = File::options()
-        .read(true)
-        .write(true)
-        .create(true)
-        .truncate(false)
-        .open(path.join(LOCK));
-    let lock = opened.map_err(io_error(path))?;
-    check_locked(path, lock.try_lock())?;
-    Ok(lock)
-}
-
-fn check_locked(path: &Path, locked: Result<(), TryLockError>) -> Result<(), OpenError> {
-    match locked {
-        Ok(()) => Ok(()),
-        Err(TryLockError::WouldBlock) => Err(OpenError(format!(
-            "data directory {} is in use by another process: stop that process first, or give this node its own directory",
-            path.display()
-        ))),
-        Err(TryLockError::Error(error)) => Err(io_error(path)(error)),
     }
 }
 

@@ -9,6 +9,7 @@ pub mod backup;
 mod checksummed;
 pub mod clock;
 pub mod crash;
+mod dir_lock;
 pub mod directory;
 pub mod export;
 mod file_check;

@@ -40,6 +40,7 @@ mod reasons;
 mod revision;
 mod search;
 mod steps;
+mod stopping;
 mod transactions;
 mod values;
 mod window;

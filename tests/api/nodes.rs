@@ -181,6 +181,14 @@ impl Nodes {
         let place = usize::try_from(id).unwrap() - 1;
         let node = self.nodes[place].take().expect("it runs");
         node.stop().await.expect("it stops");
+        self.assert_released(id);
+    }
+
+    /// Checks that no task of a stopped node can still write to its directory.
+    fn assert_released(&self, id: u64) {
+        let lock = std::fs::File::open(self.data_dir(id).join("lock")).unwrap();
+        lock.try_lock().expect("a stopped node holds no lock");
+        lock.unlock().unwrap();
     }
 
     /// The address of the listener of a node for clients of etcd.
@@ -198,14 +206,6 @@ impl Nodes {
     pub(crate) async fn restart_with(&mut self, id: u64, change: impl Fn(&mut Config)) {
         self.stop(id).await;
         let place = usize::try_from(id).unwrap() - 1;
-        // A program that another test is just starting has a copy of the lock until its `exec`.
-        let lock = std::fs::File::open(self.data_dir(id).join("lock"));
-        self.wait_for(|| async {
-            lock.as_ref()
-                .ok()
-                .is_none_or(|lock| lock.try_lock().is_ok() && lock.unlock().is_ok())
-        })
-        .await;
         let dir = self.dir.as_ref().expect("not ended").path();
         let started = start_node(id, dir, |config| {
             config.base.listen = self.addresses[place].parse().unwrap();
@@ -222,6 +222,9 @@ impl Nodes {
         let stopping = running.into_iter().map(Node::stop);
         for stopped in futures_util::future::join_all(stopping).await {
             stopped.expect("a node stops");
+        }
+        for id in (1..).take(self.nodes.len()) {
+            self.assert_released(id);
         }
         self.dir
             .take()

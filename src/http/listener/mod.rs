@@ -294,10 +294,12 @@ async fn connection<A: Future<Output = Response> + Send>(
     let io = TokioIo::new(Watched::new(stream, activity.clone(), refuse));
     let marks = activity.clone();
     let owner = certified.as_ref().map(|certified| certified.owner.clone());
+    let upgraded_phase = phase.clone();
     let service = service_fn(move |mut request: Request<Incoming>| {
         marks.set(BUSY);
         if request.headers().contains_key(UPGRADE) {
             request.extensions_mut().insert(place.clone());
+            request.extensions_mut().insert(upgraded_phase.clone());
         }
         if let Some(owner) = &owner {
             request.extensions_mut().insert(owner.clone());

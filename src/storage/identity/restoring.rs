@@ -9,9 +9,10 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::{
-    IDENTITY, IDENTITY_NEW, Identity, LOCK, LOG, LOST_AND_FOUND, OpenError, SNAPSHOTS, STATE,
-    create_log, lock, new_uuid, write,
+    IDENTITY, IDENTITY_NEW, Identity, LOG, LOST_AND_FOUND, OpenError, SNAPSHOTS, STATE, create_log,
+    new_uuid, write,
 };
+use crate::dir_lock::{DirLock, LOCK};
 use crate::directory::PERIODS;
 use crate::log::disk::{Disk, RealDisk};
 use crate::{LogId, directory, io_error};
@@ -29,7 +30,7 @@ pub struct Restoring {
     /// True if this restore has created the directory.
     is_new: bool,
     is_done: bool,
-    _lock: File,
+    _lock: DirLock,
 }
 
 impl Restoring {
@@ -45,7 +46,7 @@ impl Restoring {
         directory::make(path).map_err(here)?;
         let disk = RealDisk::new(path);
         check(path, &disk)?;
-        let lock = lock(path)?;
+        let lock = DirLock::exclusive(path)?;
         // The check is repeated, because a node may have used the directory before this process got the lock.
         check(path, &disk)?;
         let restoring = Restoring {

@@ -19,6 +19,7 @@ use super::memory::key_counts::KeyCounts;
 use super::memory::live::Live;
 use super::options::Tuning;
 use super::stats::Counters;
+use crate::dir_lock::DirLock;
 use crate::{Applied, LogId, crash};
 
 /// Effect of a simulated crash on writes that were not flushed.
@@ -84,6 +85,9 @@ pub struct Core {
     retired: AtomicBool,
     pub catalog: Catalog,
     hook: Option<Hook>,
+    /// The lock of the data directory. This field must come after `db`, because fields are dropped
+    /// in order, and RocksDB writes files while it closes.
+    pub dir_lock: Mutex<Option<Arc<DirLock>>>,
 }
 
 impl std::fmt::Debug for Core {
@@ -140,6 +144,7 @@ impl Core {
             retired: AtomicBool::new(false),
             catalog,
             hook,
+            dir_lock: Mutex::default(),
         }
     }
 

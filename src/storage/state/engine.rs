@@ -12,8 +12,9 @@
 //! 4. `Core::live`. A reader must not take it twice: a waiting writer would block the second read.
 //! 5. [`Core::applied`] or [`Core::names`].
 //! 6. Locks under which no other lock of the state is taken: `Root::engine`, [`Core::written`],
-//!    `Core::durable`, [`Core::shown`], [`Core::key_counts`], `Flusher::thread`, those of
-//!    [`Catalog`] and [`Folders`], and `Db::alarm`, which any failed access to the database can take.
+//!    `Core::durable`, [`Core::shown`], [`Core::key_counts`], [`Core::dir_lock`],
+//!    `Flusher::thread`, those of [`Catalog`] and [`Folders`], and `Db::alarm`, which any failed
+//!    access to the database can take.
 //!
 //! There is one exception. An index flush holds lock 3 while [`Core::wait_written`] asks for
 //! lock 2. That wait has a timeout, after which the thread checks whether it still needs the lock.

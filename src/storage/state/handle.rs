@@ -19,6 +19,7 @@ use super::load::Stamps;
 use super::options::{StateOptions, Tuning};
 use super::stats::Stats;
 use crate::checksummed::FileEntry;
+use crate::identity::DataDir;
 use crate::{Applied, LogId, OpenError, watch};
 
 /// Handle to the state of a node: its ledgers, accounts, transfers and keys. All clones refer to the same state.
@@ -137,6 +138,12 @@ impl State {
         let core = self.core();
         core.write_held()?;
         core.flush()
+    }
+
+    /// Keeps `dir` locked until the database is closed. The last handle or view closes it, on
+    /// whichever thread drops that handle or view.
+    pub fn keep_locked(&self, dir: &DataDir) {
+        self.core().dir_lock.lock().clone_from(&dir.lock);
     }
 
     /// Makes the node look for period files in these folders, too.
@@ -382,6 +389,8 @@ impl State {
             old.core.hook(),
             old.core.catalog.folders.clone(),
         )?);
+        let dir_lock = old.core.dir_lock.lock().clone();
+        *new.core.dir_lock.lock() = dir_lock;
         old.core.point("install:opened")?;
         dirs::set_current(&self.root.dir, &next).map_err(failed)?;
         old.core.point("install:current")?;

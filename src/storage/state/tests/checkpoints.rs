@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use super::workload::Workload;
 use super::{memory, open, tuning, upto};
+use crate::identity::DataDir;
 use crate::state::core::{Core, Crash, Hook};
 use crate::state::handle::State;
 
@@ -77,6 +78,28 @@ fn a_view_goes_on_reading_the_state_it_was_taken_from() {
     drop(view);
     assert_eq!(databases(&dir.path().join("state")).len(), 1);
     assert_eq!(state.view().index(), 39);
+}
+
+#[test]
+fn the_data_directory_stays_locked_until_the_last_view_closes_the_database() {
+    for installs in 0..2 {
+        let temp = tempfile::tempdir().unwrap();
+        let (path, checkpoint) = (temp.path().join("node"), temp.path().join("checkpoint"));
+        let dir = DataDir::open(&path, 1).unwrap();
+        let state = open(&dir.state_dir(), tuning(true), None);
+        state.keep_locked(&dir);
+        state.apply(&Workload::new(6).entries(5)).unwrap();
+        state.checkpoint(&checkpoint).unwrap();
+        for _ in 0..installs {
+            state.install(&checkpoint).unwrap();
+        }
+        let view = state.view();
+        drop((state, dir));
+        let refusal = DataDir::inspect(&path).unwrap_err();
+        assert!(refusal.0.contains("is in use"), "{refusal}");
+        drop(view);
+        DataDir::inspect(&path).unwrap();
+    }
 }
 
 #[test]
