@@ -103,7 +103,9 @@ impl LogCompactor {
             return false;
         }
         let stale = blocking::run(move || current.manifest.stale_bytes(&current.path)).await;
-        stale.is_ok_and(|stale| stale >= least)
+        // A truncation frees its files in several steps. A snapshot in between would keep the last
+        // of them, which may be too small for another replacement.
+        stale.is_ok_and(|stale| stale >= least) && !self.state.is_freeing_files()
     }
 
     /// Returns whether the log must be kept as short as possible, because the disk is nearly full.

@@ -54,6 +54,11 @@ pub trait StateStore: Send + Sync + 'static {
     /// If a fault occurs. The node must then stop.
     fn checkpoint(&self, dir: &Path) -> Result<Applied, Fault>;
 
+    /// Returns whether the state is deleting files, some of which a new checkpoint would keep.
+    fn is_freeing_files(&self) -> bool {
+        false
+    }
+
     /// Replaces the state with the copy in `dir`. Blocking.
     ///
     /// # Errors
@@ -122,6 +127,10 @@ impl StateStore for State {
 
     fn checkpoint(&self, dir: &Path) -> Result<Applied, Fault> {
         State::checkpoint(self, dir)
+    }
+
+    fn is_freeing_files(&self) -> bool {
+        State::is_freeing_files(self)
     }
 
     fn install(&self, dir: &Path) -> Result<(), Fault> {

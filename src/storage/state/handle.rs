@@ -228,6 +228,11 @@ impl State {
         self.engine().archiver.archive_next(goes_on)
     }
 
+    /// Returns whether [`State::close_next`] is deleting the table files of archived entries.
+    pub fn is_freeing_files(&self) -> bool {
+        self.engine().archiver.is_sweeping()
+    }
+
     /// Prepares for a clean shutdown: waits for background writes, then flushes the database. The node then need not apply any
     /// entry again at its next start. Returns the id of the last log entry whose results are durable in the database. This call
     /// blocks the thread.

@@ -20,6 +20,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -118,6 +119,8 @@ pub struct Archiver {
     flusher: Arc<Flusher>,
     /// Held during all steps, so that one period is archived at a time.
     swept: Mutex<Swept>,
+    /// Set during step 4.
+    is_sweeping: AtomicBool,
 }
 
 impl Archiver {
@@ -127,6 +130,7 @@ impl Archiver {
             core,
             flusher,
             swept: Mutex::default(),
+            is_sweeping: AtomicBool::new(false),
         }
     }
 
@@ -146,8 +150,15 @@ impl Archiver {
         };
         // A crash or a snapshot can leave archived rows behind, so they are also deleted once after
         // each start.
-        self.sweep(&mut swept)?;
-        Ok(is_archived)
+        self.is_sweeping.store(true, Ordering::SeqCst);
+        let result = self.sweep(&mut swept);
+        self.is_sweeping.store(false, Ordering::SeqCst);
+        result.map(|()| is_archived)
+    }
+
+    /// Returns whether the archiver is deleting archived entries from the journal.
+    pub fn is_sweeping(&self) -> bool {
+        self.is_sweeping.load(Ordering::SeqCst)
     }
 
     /// Gives a running step a moment to end, so that the files of a closed state stay as they are.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use quorate_machine::testing::{delete, put};
@@ -311,6 +311,29 @@ fn a_checkpoint_brings_its_files_and_takes_none_away() {
         assert_eq!(last.is_some(), files == PeriodFiles::Local);
     }
     reads::check(&behind, &memory);
+}
+
+#[test]
+fn a_state_reports_when_it_has_freed_only_some_files_of_a_truncation() {
+    let dir = unsynced_dir();
+    let root = Arc::new(Mutex::new(Weak::new()));
+    let seen = Arc::new(Mutex::new(BTreeMap::new()));
+    let hook: Hook = {
+        let (root, seen) = (Arc::clone(&root), Arc::clone(&seen));
+        Arc::new(move |point| {
+            if point.starts_with("close:") {
+                let root = root.lock().upgrade().unwrap();
+                seen.lock().insert(point, State { root }.is_freeing_files());
+            }
+            None
+        })
+    };
+    let state = open(&dir.path().join("state"), small(true), Some(hook));
+    *root.lock() = Arc::downgrade(&state.root);
+    let is_idle = || assert!(!state.is_freeing_files());
+    run(&state, &with_truncations(5, 45), is_idle);
+    assert!(!seen.lock()["close:rows"], "a long scan delays no snapshot");
+    assert!(seen.lock()["close:dropped"]);
 }
 
 /// Returns the entry at `index` with these commands and this log time.
