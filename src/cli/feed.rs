@@ -3,7 +3,7 @@
 mod sql;
 
 use std::io;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -180,13 +180,14 @@ async fn run_for(
         Some(KeyState::Written(record)) => record.bytes().unwrap_or_default(),
         Some(KeyState::Removed { .. }) | None => Bytes::new(),
     };
-    let mut shell = Command::new("/bin/sh");
-    shell
-        .args(["-c", command])
-        .stdin(Stdio::piped())
-        .env("QUORATE_EVENT", &event.name)
-        .env("QUORATE_KEY", state.as_ref().map_or("", KeyState::key));
-    let input = supervisor.start(&mut shell)?.expect("it is piped");
+    let input = supervisor.start("/bin/sh".as_ref(), |shell| {
+        shell
+            .args(["-c", command])
+            .stdin(Stdio::piped())
+            .env("QUORATE_EVENT", &event.name)
+            .env("QUORATE_KEY", state.as_ref().map_or("", KeyState::key));
+    })?;
+    let input = input.expect("it is piped");
     // The command need not read the value. The task outlives this call, so that a signal does not cut the value short.
     tokio::spawn(async move { ChildStdin::from_std(input)?.write_all(&value).await });
     Ok(supervisor.next().await)

@@ -2,7 +2,6 @@
 
 use std::ffi::OsString;
 use std::os::unix::process::ExitStatusExt as _;
-use std::process::Command;
 use std::time::Duration;
 
 use clap::Args;
@@ -14,7 +13,7 @@ use tokio::time::timeout;
 
 use super::Global;
 use super::output::{Exit, Failure, Result, note, print, print_bytes};
-use super::program::{Occurrence, Supervisor};
+use super::program::{Occurrence, Supervisor, cannot_start};
 
 /// Maximum time for which the processes that a program has left behind may go on, before SIGTERM and again before SIGKILL.
 const LINGER_MAX: Duration = Duration::from_secs(2);
@@ -202,12 +201,11 @@ async fn run(
             () = lock.lost(margin) => Err(lost()),
         };
     };
-    let mut command = Command::new(program);
-    command.args(arguments).env("QUORATE_LOCK_KEY", lock.key());
-    command.env("QUORATE_LOCK_REVISION", lock.revision().to_string());
-    supervisor.start(&mut command).map_err(|error| {
-        Failure::refused(format!("cannot start {}: {error}", program.display()))
-    })?;
+    let started = supervisor.start(program, |command| {
+        command.args(arguments).env("QUORATE_LOCK_KEY", lock.key());
+        command.env("QUORATE_LOCK_REVISION", lock.revision().to_string());
+    });
+    started.map_err(|error| cannot_start(program, &error))?;
     let status = loop {
         tokio::select! {
             occurrence = supervisor.next() => match occurrence {

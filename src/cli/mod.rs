@@ -97,7 +97,7 @@ enum Command {
     Verify(data_dir::Verify),
     /// Make a new cluster from one stopped node after the majority is permanently lost.
     Recover(data_dir::Recover),
-    /// Save, inspect and verify backups.
+    /// Save, list, inspect and verify backups.
     #[command(subcommand)]
     Backup(backup::Backup),
     /// Make the first node of a new cluster from a backup.
@@ -165,6 +165,9 @@ enum Command {
 
 /// Runs the command line and returns its exit code.
 pub fn main() -> ExitCode {
+    if let Some(launcher) = program::Launcher::of_this_process() {
+        return launcher.run().report();
+    }
     let cli = Cli::parse();
     let prepared = match &cli.command {
         Command::Serve(_) => serve::Serve::prepare(),

@@ -3,6 +3,9 @@
 //! This process adopts the orphans of a program, so all processes that the program has started stay its descendants. A process that
 //! begins a session of its own, as a daemon does, is left alone.
 
+mod launcher;
+
+use std::ffi::OsStr;
 use std::fs;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
@@ -17,6 +20,7 @@ use tokio::signal::unix::{self, SignalKind};
 use tokio::time::{Instant, timeout};
 
 use super::output::{Failure, Result, note};
+pub use launcher::{Launcher, cannot_start};
 
 /// The signals that users send to programs, and that would otherwise end this process.
 const PASSED: [Signal; 7] = [
@@ -90,11 +94,22 @@ impl Supervisor {
         self
     }
 
-    /// Starts a program, and returns its input if that is a pipe.
-    pub fn start(&mut self, command: &mut Command) -> io::Result<Option<ChildStdin>> {
+    /// Starts `program`, and returns its input if that is a pipe. `configure` adds its arguments and
+    /// its environment.
+    pub fn start(
+        &mut self,
+        program: &OsStr,
+        configure: impl FnOnce(&mut Command),
+    ) -> io::Result<Option<ChildStdin>> {
         if self.guard.is_none() {
             self.prepare()?;
         }
+        // A launcher reaches the guard through `/proc`.
+        let guard = self.guard.as_ref().filter(|_| Process::own().is_some());
+        let mut command = guard
+            .and_then(|guard| Launcher::command(guard, self.uses_group, program))
+            .unwrap_or_else(|| Command::new(program));
+        configure(&mut command);
         if self.uses_group {
             command.process_group(0);
         }
@@ -274,6 +289,11 @@ struct Process {
 }
 
 impl Process {
+    fn own() -> Option<Process> {
+        // In the `/proc` of another namespace, the ids would name other processes.
+        Process::read("self").filter(|own| own.id == getpid())
+    }
+
     fn read(folder: &str) -> Option<Process> {
         let pid = |text: &str| {
             text.parse()
@@ -296,8 +316,7 @@ impl Process {
 
 /// Returns the descendants of this process in its session, without those in `except` and theirs.
 fn descendants(except: &[Pid]) -> Vec<Process> {
-    // In the `/proc` of another namespace, the ids would name other processes.
-    let Some(own) = Process::read("self").filter(|own| own.id == getpid()) else {
+    let Some(own) = Process::own() else {
         return Vec::new();
     };
     let folders = fs::read_dir("/proc").into_iter().flatten().flatten();

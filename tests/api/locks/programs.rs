@@ -136,6 +136,28 @@ fn the_command_of_a_watch_ends_with_the_watch() {
 }
 
 #[test]
+fn a_program_ends_if_its_lock_is_killed_right_after_the_start() {
+    run(async {
+        let (nodes, urls) = formed(1).await;
+        // On one processor, and with a policy that lets a process finish its time slice, the
+        // program usually runs before `quorate` has learned its id.
+        let allowed = std::fs::read_to_string("/proc/self/status").unwrap();
+        let allowed = allowed.split_once("Cpus_allowed_list:").unwrap().1;
+        let processor = allowed.trim().split(['-', ',', '\n']).next().unwrap();
+        for round in 0..20 {
+            let mut command = Command::new("taskset");
+            command.args(["-c", processor, "chrt", "--batch", "0"]);
+            command.args([QUORATE, "lock", &format!("job{round}")]);
+            command.args(["--", "sh", "-c", "kill -9 $PPID; sleep 5; echo survived"]);
+            let mut job = Running::of(&urls, command.stdin(Stdio::null()));
+            assert_eq!(job.line().await, None);
+            assert_eq!(job.status().await.signal(), Some(Signal::KILL.as_raw()));
+        }
+        nodes.end().await;
+    });
+}
+
+#[test]
 fn a_key_without_a_lease_is_named_and_is_not_elected() {
     run(async {
         let (nodes, urls) = formed(1).await;
