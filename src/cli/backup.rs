@@ -380,7 +380,7 @@ async fn receive(
     let mut download: Download = download.map_err(|error| Failure::of(error, &client))?;
     let (sender, pieces) = mpsc::channel::<Bytes>(PIECES_MAX);
     let written = tokio::task::spawn_blocking(move || write(out, pieces));
-    let mut progress = Progress::new("backup", download.len.unwrap_or(0));
+    let mut progress = Progress::of_bytes("backup", download.len.unwrap_or(0));
     let mut done = 0;
     let broken = loop {
         match download.next().await {

@@ -344,10 +344,27 @@ const WIDTH: u64 = 30;
 /// Minimum time between two updates of the bar.
 const PACE: Duration = Duration::from_millis(100);
 
+/// The thing that a progress bar counts.
+#[derive(Clone, Copy, Debug)]
+enum Counted {
+    Steps,
+    Bytes,
+}
+
+impl Counted {
+    fn text(self, count: f64) -> String {
+        match self {
+            Counted::Steps => format!("{count:.0}"),
+            Counted::Bytes => format!("{:.1} MB", count / 1e6),
+        }
+    }
+}
+
 /// A progress bar.
 #[derive(Debug)]
 pub struct Progress {
     label: &'static str,
+    counted: Counted,
     total: u64,
     begun: Instant,
     drawn: Option<Instant>,
@@ -359,11 +376,19 @@ impl Progress {
     pub fn new(label: &'static str, total: u64) -> Progress {
         Progress {
             label,
+            counted: Counted::Steps,
             total,
             begun: Instant::now(),
             drawn: None,
             shown: io::stderr().is_terminal(),
         }
+    }
+
+    /// Creates a bar for `total` bytes.
+    pub fn of_bytes(label: &'static str, total: u64) -> Progress {
+        let mut bar = Progress::new(label, total);
+        bar.counted = Counted::Bytes;
+        bar
     }
 
     /// Returns true if the bar is visible.
@@ -378,7 +403,13 @@ impl Progress {
             self.drawn = Some(Instant::now());
             draw(&format!(
                 "\r{}",
-                line(self.label, done, self.total, self.begun.elapsed())
+                line(
+                    self.label,
+                    self.counted,
+                    done,
+                    self.total,
+                    self.begun.elapsed()
+                )
             ));
         }
     }
@@ -399,14 +430,15 @@ fn draw(text: &str) {
     let _ = out.write_all(text.as_bytes()).and_then(|()| out.flush());
 }
 
-fn line(label: &str, done: u64, total: u64, elapsed: Duration) -> String {
+fn line(label: &str, counted: Counted, done: u64, total: u64, elapsed: Duration) -> String {
     let part = |of: u64| (done.min(total) * of).checked_div(total).unwrap_or(of);
     let bar: String = (0..WIDTH)
         .map(|cell| if cell < part(WIDTH) { '#' } else { '.' })
         .collect();
     let rate = done as f64 / elapsed.as_secs_f64().max(0.001);
+    let [done, total, rate] = [done as f64, total as f64, rate].map(|count| counted.text(count));
     format!(
-        "{label} [{bar}] {:3} %  {done} of {total}, {rate:.0}/s ",
+        "{label} [{bar}] {:3} %  {done} of {total}, {rate}/s ",
         part(100)
     )
 }

@@ -68,7 +68,7 @@ fn open(source: &Path) -> Result<Target> {
 fn progress_bar(label: &'static str) -> impl FnMut(u64, u64) {
     let mut bar = None;
     move |done, total| {
-        bar.get_or_insert_with(|| Progress::new(label, total))
+        bar.get_or_insert_with(|| Progress::of_bytes(label, total))
             .at(done)
     }
 }

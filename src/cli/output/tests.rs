@@ -93,3 +93,10 @@ fn after_a_part_nothing_is_certainly_not_applied() {
     }
     assert_eq!(after(Exit::Unknown), Exit::Unknown);
 }
+
+#[test]
+fn a_bar_of_bytes_names_its_unit() {
+    let bar = |counted| line("a", counted, 3_000_000, 12_000_000, Duration::from_secs(2));
+    assert!(bar(Counted::Bytes).ends_with(" 25 %  3.0 MB of 12.0 MB, 1.5 MB/s "));
+    assert!(bar(Counted::Steps).ends_with(" 25 %  3000000 of 12000000, 1500000/s "));
+}
