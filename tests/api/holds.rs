@@ -40,6 +40,7 @@ pub(crate) async fn send(nodes: &Nodes, body: &Value) -> Answer {
 /// Balance, held money and available money of an account.
 pub(crate) async fn funds(nodes: &Nodes, account: &str) -> [String; 3] {
     let account = nodes.get(1, &format!("/v1/accounts/{account}")).await;
+    assert_eq!(account.status, 200, "{account:?}");
     let account = account.json();
     let fields = ["/balance/balance", "/debits_pending", "/available"];
     fields.map(|field| account.pointer(field).unwrap().as_str().unwrap().to_owned())

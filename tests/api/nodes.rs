@@ -377,9 +377,11 @@ async fn start_node(id: u64, dir: &Path, change: impl Fn(&mut NodeConfig)) -> No
     let any = "127.0.0.1:0".parse().unwrap();
     let mut config = Config::new(id, dir.join(format!("n{id}")), any, any);
     config.raft.heartbeat = Duration::from_millis(50);
-    config.raft.election_min = Duration::from_millis(300);
-    config.raft.election_max = Duration::from_millis(600);
-    config.raft.quorum_loss_probe = Duration::from_millis(1200);
+    // The nodes of all tests share two threads. The load of one test must not cause an election in
+    // another.
+    config.raft.election_min = Duration::from_millis(900);
+    config.raft.election_max = Duration::from_millis(1200);
+    config.raft.quorum_loss_probe = Duration::from_millis(2400);
     config.log.segment_bytes = 8 << 20;
     let mut config = config.into();
     change(&mut config);
