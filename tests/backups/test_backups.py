@@ -33,6 +33,10 @@ def metric(node, name):
     return next((float(line.split()[1]) for line in lines if line.startswith(f"{name} ")), None)
 
 
+def closed_index(node):
+    return int(get(PORT + node, "/v1/history?consistency=follower")["closed_index"] or 0)
+
+
 class Faults(Case):
     def test_random_moments_survive_killed_leaders_and_a_minute_without_the_target(self):
         flags = "--backup-full-every 10s --cut-every 5s --snapshot-log-bytes 8MiB --log-keep-bytes 4MiB --log-segment-bytes 1MiB"
@@ -163,6 +167,70 @@ class BadDeployment(Case):
         port = self.serve(self.restore("--at", bad[-2])[0])
         self.assertEqual(request(port, "GET", "/v1/kv/fee"), b"good")
         self.assertRaisesRegex(OSError, "404", get, port, "/v1/transfers/wrong")
+
+
+class AfterRestore(Case):
+    """The promises of docs/backups.md about a restored cluster."""
+
+    def setUp(self):
+        super().setUp()
+        self.start(Directory(self), "--backup-log-every 200ms --backup-full-every 10s --cut-every 1s")
+        self.quorate("upgrade", "finish")
+        Load(self).stop()
+
+    def send(self, id, amount, status=0):
+        self.run_command(BINARY, *f"transfer send --id {id} --debit bank --credit shop --amount {amount}".split(), status=status)
+
+    def lock(self, key):
+        """Returns the id of a new lease, and the fencing token of its key."""
+        lease = json.loads(request(self.port, "POST", "/v1/leases", {"ttl": "1h"}))["id"]
+        request(self.port, "PUT", f"/v1/kv/{key}?lease={lease}", "held")
+        return lease, int(get(self.port, f"/v1/kv?prefix={key}")["data"][0]["create_revision"])
+
+    def switch_to(self, folder):
+        self.port = self.serve(folder)
+        self.env["QUORATE_ENDPOINTS"] = f"http://127.0.0.1:{self.port}"
+
+    def test_clients_meet_the_state_of_the_moment(self):
+        self.port = PORT + 1
+        deploy = self.quorate("token", "create", "deploy", "--scope", "admin")["secret"]
+        self.send("early", "1.00")
+        first_reply = self.quorate("kv", "put", "key", "1", "--idempotency-key", "early")
+        early_lease, _ = self.lock("early")
+        hold = self.quorate(*"transfer hold --id hold --debit bank --credit shop --amount 1.00 --expires-in 1s".split())
+        self.run_command(BINARY, "token", "revoke", "deploy", QUORATE_TOKEN=deploy)
+        self.send("late", "1.00")
+        self.quorate("kv", "put", "key", "2", "--idempotency-key", "late", "--session", "session")
+        late_lease, late_fence = self.lock("late")
+        self.wait_backed_up()
+        self.cluster("down")
+        self.switch_to(self.restore("--at-index", hold["created_index"])[0])
+
+        self.send("early", "2.00", status=4)
+        self.send("late", "2.00")
+        self.assertEqual(self.quorate("kv", "put", "key", "1", "--idempotency-key", "early"), first_reply)
+        self.quorate("kv", "put", "key", "3", "--idempotency-key", "late")
+        self.assertIn("history_changed", self.run_command(BINARY, "kv", "get", "key", "--session", "session", status=1).stderr)
+        self.assertEqual(get(self.port, f"/v1/leases/{early_lease}")["keys"], ["early"])
+        self.assertRaisesRegex(OSError, "404", get, self.port, f"/v1/leases/{late_lease}")
+        self.assertGreater(self.lock("late")[1], late_fence)
+        wait_for("the end of the hold", lambda: get(self.port, "/v1/transfers/hold")["status"] == "expired")
+        self.assertIn("deploy", self.run_command(BINARY, "token", "list", QUORATE_TOKEN=deploy).stdout)
+
+    def test_balances_and_ids_survive_the_loss_of_the_period_files(self):
+        self.send("old", "7.00")
+        balance = self.quorate("account", "show", "shop")["balance"]
+        self.quorate("history", "set", "--age", "1s")
+        created = int(self.quorate("transfer", "show", "old")["created_index"])
+        wait_for("a period file", lambda: all(closed_index(node) >= created for node in NODES))
+        index = int(self.quorate("kv", "put", "key", "1")["index"])
+        wait_for("a full backup with it", lambda: any(int(done.name.split("-")[0]) >= index for done in self.target.folder.glob("*/done/*")))
+        self.cluster("down")
+        shutil.rmtree(next(self.target.folder.glob("*/periods")))
+        self.assertIn("periods", self.restore(status=1)[1].stderr)
+        self.switch_to(self.restore("--live")[0])
+        self.send("old", "8.00", status=4)
+        self.assertEqual(self.quorate("account", "show", "shop")["balance"], balance)
 
 
 @unittest.skipUnless(HAS_S3, "weed is missing")

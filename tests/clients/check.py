@@ -290,6 +290,9 @@ class Retries:
         token.write_text(run(*admin, "token", "create", "shop", "--scope", "ledger:write:shop:"))
         self.assertEqual(self.connect(url, ca=ca, token_file=str(token)).transfer("t", *accounts[:2], "1")["amount"], "1.00")
         self.assertEqual(fields(self.connect(url, ca=ca, token_file=str(token)).transfers(accounts[0]), "amount"), [("2.00",), ("1.00",)])
+        self.assertEqual(client.get_transfer("t")["author"], "shop")
+        self.connect(url, ca=ca, token=run(*admin, "token", "create", "deploy", "--scope", "keys:write")).put("k", "v")
+        self.assertEqual(fields(client.key_history("k")["changes"], "author"), [("deploy",)])
         with self.fails("Refused", "token"):
             self.connect(url, ca=ca).get("k")
         with self.fails("Unavailable", "certificate"):
