@@ -396,8 +396,8 @@ impl Node {
 
     /// Stops the node as described at the top of this file, and waits until it has closed its
     /// database and released its data directory. The caller can then copy, remove or reopen the
-    /// directory. If a stalled disk or client delays the release by ten seconds, this function logs
-    /// a warning and returns, and the directory stays locked while it is in use.
+    /// directory. If a stalled disk, client or peer delays the release by ten seconds, this function
+    /// logs a warning and returns, and the directory stays locked while it is in use.
     ///
     /// # Errors
     /// If the state in memory could not be written to the database. No acknowledged write is lost, because the log
