@@ -7,11 +7,10 @@
 
 use std::env;
 use std::ffi::{OsStr, OsString};
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::fd::{AsRawFd as _, RawFd};
 use std::os::unix::process::{CommandExt as _, parent_id};
-use std::path::PathBuf;
 use std::process::{self, ChildStdin, Command};
 
 use crate::cli::output::Failure;
@@ -32,9 +31,13 @@ pub struct Launcher {
 }
 
 impl Launcher {
-    /// Returns a command that launches `program`, or `None` if an upgrade has replaced this binary.
+    /// Returns a command that launches `program`. Returns `None` unless the running file is called
+    /// `quorate`, because a dynamic loader, a program that embeds this crate, or a file that an
+    /// upgrade has deleted cannot serve as a launcher.
     pub fn command(guard: &ChildStdin, leads_group: bool, program: &OsStr) -> Option<Command> {
-        let binary = env::current_exe().ok().filter(|path| path.exists())?;
+        let binary = env::current_exe()
+            .ok()
+            .filter(|path| path.ends_with("quorate"))?;
         let (supervisor, guard) = (process::id().to_string(), guard.as_raw_fd().to_string());
         let mut command = Command::new(binary);
         command
@@ -69,23 +72,26 @@ impl Launcher {
     /// Makes this process the target of the guard, together with its group if it leads one. Returns
     /// false if the supervisor has ended, because the guard may then have missed the line.
     fn register(&self) -> bool {
-        let is_orphan = || parent_id() != self.supervisor;
         // Another process can get the id of a supervisor that has ended.
-        if is_orphan() {
+        if self.is_orphan() {
             return false;
         }
-        let pipe = PathBuf::from(format!("/proc/{}/fd/{}", self.supervisor, self.guard));
-        let mut guard = match File::options().write(true).open(&pipe) {
-            Ok(guard) => guard,
-            // A process that ends closes its descriptors before it gives up its children.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return false,
+        let pipe = format!("/proc/{}/fd/{}", self.supervisor, self.guard);
+        let Ok(mut guard) = File::options().write(true).open(pipe) else {
             // A sandbox can deny access. The guard then relies on the line of the supervisor.
-            Err(_) => return !is_orphan(),
+            return !self.is_orphan();
         };
         let sign = if self.leads_group { "-" } else { "" };
         // A write fails only if the guard has ended.
         let _ = guard.write_all(format!("{sign}{}\n", process::id()).as_bytes());
-        pipe.exists()
+        !self.is_orphan()
+    }
+
+    /// Returns whether the supervisor has begun to end. A process first loses its command line, then
+    /// its descriptors, and then its children.
+    fn is_orphan(&self) -> bool {
+        let command_line = fs::read(format!("/proc/{}/cmdline", self.supervisor));
+        command_line.is_ok_and(|line| line.is_empty()) || parent_id() != self.supervisor
     }
 }
 
