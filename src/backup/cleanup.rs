@@ -1,10 +1,13 @@
 //! Removes old backups, and the files of interrupted uploads. Period files always stay.
+//!
+//! A list only proposes what to remove. That it lacks an object proves nothing, because the list of
+//! a directory silently leaves out each file whose `stat` fails.
 
 use std::collections::BTreeSet;
 
 use crate::catalog::Catalog;
 use crate::error::Result;
-use crate::full_upload::is_complete;
+use crate::full_upload::{is_complete, is_unfinished};
 use crate::objects::{DONE, FULL, GAPS, LOG, PERIODS, Point, STATE};
 use crate::repository::Repository;
 
@@ -18,21 +21,22 @@ const FULLS_MIN: usize = 2;
 pub fn clean_up(repository: &Repository<'_>, oldest_ns: u64, led_at: u64) -> Result {
     let (target, catalog) = (repository.target, Catalog::read(repository)?);
     let first = first_needed(repository, &catalog.fulls, oldest_ns)?;
-    let (old, kept) = catalog.fulls.split_at(first);
     let folders = target.folders(&repository.name(STATE))?;
-    let begun = folders.iter().filter_map(|name| Point::parse(name));
-    let begun = begun.chain(catalog.finished.iter().copied());
-    let unusable = begun.filter(|full| full.index <= led_at && !catalog.fulls.contains(full));
-    for full in unusable
-        .chain(old.iter().copied())
-        .collect::<BTreeSet<Point>>()
-    {
-        // In this order, an interrupted clean-up leaves no backup that seems whole.
-        target.delete(vec![repository.name(&full.marker_path())])?;
-        target.delete(vec![repository.name(&full.manifest_path())])?;
-        target.delete_folder(&repository.name(&full.state_folder()))?;
+    let mut begun: BTreeSet<Point> = folders
+        .iter()
+        .filter_map(|name| Point::parse(name))
+        .collect();
+    begun.extend(catalog.finished.iter().chain(&catalog.fulls));
+    for full in begun.into_iter().filter(|full| full.index <= led_at) {
+        let is_replaced = first.is_some_and(|first| full < first);
+        if is_replaced || (!catalog.fulls.contains(&full) && is_unfinished(repository, full)?) {
+            // In this order, an interrupted clean-up leaves no backup that seems whole.
+            target.delete(vec![repository.name(&full.marker_path())])?;
+            target.delete(vec![repository.name(&full.manifest_path())])?;
+            target.delete_folder(&repository.name(&full.state_folder()))?;
+        }
     }
-    let begin = kept.first().map_or(0, |full| full.index);
+    let begin = first.map_or(0, |full| full.index);
     let segments = catalog.segments.keys().filter(|name| name.last < begin);
     let gaps = catalog.gaps.iter().filter(|gap| gap.end.index < begin);
     let paths = segments
@@ -45,17 +49,22 @@ pub fn clean_up(repository: &Repository<'_>, oldest_ns: u64, led_at: u64) -> Res
     Ok(())
 }
 
-/// Returns the position of the oldest of `fulls` that must stay.
-fn first_needed(repository: &Repository<'_>, fulls: &[Point], oldest_ns: u64) -> Result<usize> {
+/// Returns the newest of `fulls` that is proven to replace all earlier objects: it is complete, it
+/// is not after `oldest_ns`, and enough complete backups stay with it.
+fn first_needed(
+    repository: &Repository<'_>,
+    fulls: &[Point],
+    oldest_ns: u64,
+) -> Result<Option<Point>> {
     let mut complete = 0;
-    for (position, &full) in fulls.iter().enumerate().rev() {
+    for &full in fulls.iter().rev() {
         let is_old = full.time_ns <= oldest_ns;
         if (is_old || complete < FULLS_MIN) && is_complete(repository, full)? {
             complete += 1;
             if is_old && complete >= FULLS_MIN {
-                return Ok(position);
+                return Ok(Some(full));
             }
         }
     }
-    Ok(0)
+    Ok(None)
 }

@@ -30,10 +30,13 @@ pub fn upload_full(
     let uploaded = uploads.try_for_each(|file| repository.upload(full, file, &dir, may_go_on));
     if uploaded.is_err() {
         // These files may have filled the target, and the log needs the space. If they stay, the
-        // next clean-up removes them.
-        let _ = repository
-            .target
-            .delete_folder(&repository.name(&full.state_folder()));
+        // next clean-up removes them. While log time is ahead of the clock, an idle cluster repeats
+        // its point, so the folder can be that of a finished backup.
+        if is_unfinished(repository, full) == Ok(true) {
+            let _ = repository
+                .target
+                .delete_folder(&repository.name(&full.state_folder()));
+        }
         return uploaded;
     }
     files.extend(shared.into_values());
@@ -48,6 +51,18 @@ pub fn upload_full(
     repository
         .target
         .put(&repository.name(&full.marker_path()), Vec::new())
+}
+
+/// Returns whether the target itself says that the full backup `full` has neither a manifest nor a
+/// marker. Its upload or its removal was interrupted then.
+pub fn is_unfinished(repository: &Repository<'_>, full: Point) -> Result<bool> {
+    for path in [full.manifest_path(), full.marker_path()] {
+        match repository.target.size(&repository.name(&path)) {
+            Err(Error::Missing(_)) => {}
+            found => return found.map(|_| false),
+        }
+    }
+    Ok(true)
 }
 
 /// Returns whether all files of the full backup `full` exist with the right size.

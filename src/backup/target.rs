@@ -34,6 +34,9 @@ pub struct Target {
     /// All changes after this number fail, as if the process had been killed.
     #[cfg(test)]
     pub(crate) changes_left: std::cell::Cell<usize>,
+    /// Lists leave out the objects whose names contain one of these texts, as if `stat` had failed.
+    #[cfg(test)]
+    pub(crate) unlisted: Vec<String>,
 }
 
 enum Store {
@@ -62,6 +65,8 @@ impl Target {
             runtime: Builder::new_current_thread().enable_all().build()?,
             #[cfg(test)]
             changes_left: usize::MAX.into(),
+            #[cfg(test)]
+            unlisted: Vec::new(),
         })
     }
 
@@ -176,6 +181,11 @@ impl Target {
             Some(after) => store.list_with_offset(Some(&path), &format!("{folder}/{after}").into()),
             None => store.list(Some(&path)),
         };
+        #[cfg(test)]
+        let objects = objects.try_filter(|object| {
+            let name = object.location.as_ref();
+            std::future::ready(!self.unlisted.iter().any(|text| name.contains(text)))
+        });
         let sizes = objects.map_ok(|object| (last_name(&object.location), object.size));
         self.wait(sizes.try_collect())
             .map_err(|error| self.failure(&error))

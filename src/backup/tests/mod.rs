@@ -1,6 +1,7 @@
 //! Backups of a real state in a directory. `tests/backups` has real nodes and a real bucket.
 
 mod damage;
+mod removals;
 mod secrets;
 mod uploads;
 
