@@ -7,9 +7,10 @@
 //!
 //! - *leader*: a quorum confirms this leader after the request has arrived (ReadIndex).
 //! - *lease*: a quorum has acknowledged a message that this leader sent less than
-//!   [`LEASE_READ_FRACTION`](times::LEASE_READ_FRACTION) of the lease ago. No other node can lead yet, so the request is released
-//!   without any message to other nodes. If the acknowledgement is older, the request becomes a *leader* request. The result of a
-//!   check is never reused, because the core refuses lease reads as soon as it begins to transfer leadership.
+//!   [`LEASE_READ_FRACTION`](times::LEASE_READ_FRACTION) of the lease ago, and of the [promise](crate::health::promise) in each
+//!   acknowledgement. No other node can lead yet, so the request is released without any message to other nodes. If the
+//!   acknowledgement is older, the request becomes a *leader* request. The result of a check is never reused, because the core
+//!   refuses lease reads as soon as it begins to transfer leadership.
 //! - *follower*: the request is released immediately, or as soon as the state of this node is proven to be recent enough (see
 //!   [`freshness`]). A linearizable read can be served in the same way by any node.
 //!
@@ -37,7 +38,7 @@ use crate::core::{
     Member, Permit, Proofs, ReadError, ReadLevel, ReadQueue, ReadTerms, Request, Types, Waiter,
     blocking, reads, times,
 };
-use crate::health::{PeerContext, QuorumAcks, contact};
+use crate::health::{Ack, PeerContext, QuorumAcks, contact};
 use crate::network::unary::UnaryCall;
 use crate::read::freshness::{Freshness, Prober};
 use crate::store::Raft;
@@ -67,6 +68,7 @@ pub struct Checker {
     confirmed: QuorumAcks,
     applied: watch::Receiver<Option<LogId>>,
     proofs: Proofs,
+    /// Age up to which an acknowledgement counts, by the settings of this node.
     lease_age_max: Duration,
 }
 
@@ -94,10 +96,7 @@ pub fn new(
     assert!(set.is_ok(), "a node has one queue of reads");
     let options = &context.options;
     let patience = times::lease(options);
-    let lease_age_max = match mutants::on(Mutant::LeaseWithoutMargin) {
-        true => times::lease(options),
-        false => times::lease_reads(options),
-    };
+    let lease_age_max = usable(times::lease(options));
     let confirmed = context.health.confirmed.clone();
     let server = raft.server_metrics();
     let prober = Prober::new(context, server, call, leader.clone(), applied.clone());
@@ -265,8 +264,8 @@ impl Checker {
             // After a suspension of this machine, a lease seems younger than it is, so messages sent before the suspension do not
             // count.
             let woke = wakes.last();
-            let counts = |sent| {
-                asked.saturating_duration_since(sent) < self.lease_age_max
+            let counts = |Ack { sent, promise }| {
+                asked.saturating_duration_since(sent) < self.lease_age_max.min(usable(promise))
                     && woke.is_none_or(|woke| sent > woke)
             };
             match self.check(option, counts).await {
@@ -321,7 +320,7 @@ impl Checker {
         loop {
             let left = last.saturating_duration_since(now());
             let option = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(left);
-            match self.check(option, |sent| sent >= began).await {
+            match self.check(option, |ack| ack.sent >= began).await {
                 // The core has counted an answer to an older request, so it must be asked again.
                 Err(Refusal::Stale) if now() < last => {}
                 checked => return checked,
@@ -329,12 +328,12 @@ impl Checker {
         }
     }
 
-    /// Asks the core to confirm this leader. Also checks that the confirmed requests were sent at times that satisfy `counts`.
+    /// Asks the core to confirm this leader. Also checks that the confirmations satisfy `counts`.
     /// Returns the log index that must be applied before a view may be used.
     async fn check(
         &self,
         option: LinearizerOption,
-        counts: impl Fn(Instant) -> bool,
+        counts: impl Fn(Ack) -> bool,
     ) -> Result<u64, Refusal> {
         match self.raft.get_read_linearizer(option).await {
             Ok(_) if !self.is_confirmed(counts) => Err(Refusal::Stale),
@@ -351,7 +350,7 @@ impl Checker {
         }
     }
 
-    fn is_confirmed(&self, counts: impl Fn(Instant) -> bool) -> bool {
+    fn is_confirmed(&self, counts: impl Fn(Ack) -> bool) -> bool {
         let server = self.raft.server_metrics();
         let seen = server.borrow_watched();
         let configs = seen.membership_config.get_joint_config();
@@ -402,6 +401,14 @@ impl Checker {
             answer(views, result);
         });
     }
+}
+
+/// Returns the part of a lease or a promise during which a leader serves lease reads.
+fn usable(lease: Duration) -> Duration {
+    if mutants::on(Mutant::LeaseWithoutMargin) {
+        return lease;
+    }
+    lease.mul_f64(times::LEASE_READ_FRACTION)
 }
 
 /// Waits for requests, and returns all that have arrived. Returns `None` once all senders are gone. Requests that have already arrived

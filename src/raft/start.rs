@@ -7,6 +7,7 @@
 
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use anyhow::Context;
 use openraft::metrics::WaitError;
@@ -24,6 +25,7 @@ use tokio::time::Instant;
 use crate::core::{FaultAction, Faults, Member, Options, RaftMetrics, Types, faults, times};
 use crate::handle::{Node, RaftHandle};
 use crate::health::disk_space::wait_for_start;
+use crate::health::promise::Promises;
 use crate::health::{
     BootHistory, Clocks, Gate, LastContact, LogClock, PeerContext, PeerHealth, Space, contact,
     vote_gate,
@@ -179,7 +181,12 @@ where
     let snapshots = open_snapshots(&parts)?;
     let marks = Marks::default();
     let machine = machine(&parts, snapshots.clone(), marks.clone());
-    let gate = gate(&parts, log_store.clone(), machine.clone()).await?;
+    let promises = Promises::begin(&parts.dir, times::lease(&parts.options));
+    let gate = gate(&parts, promises.earlier, log_store.clone(), machine.clone()).await?;
+    parts.health.promise.get_or_init(|| promises.own);
+    if promises.earlier > promises.own {
+        tokio::spawn(promises.forget_earlier(Arc::downgrade(&parts.dir), gate));
+    }
     let context = Arc::new(PeerContext {
         dir: parts.dir.clone(),
         me: parts.me.clone(),
@@ -418,8 +425,10 @@ fn pristine(log: &Log) -> Box<dyn Fn() -> bool + Send + Sync> {
 }
 
 /// Returns the vote gate. It is closed after a restart, unless this node has never saved a vote or is the only voter.
+/// `promised` is the longest promise of an earlier process.
 async fn gate<S>(
     parts: &Parts<S>,
+    promised: Duration,
     mut log_store: LogStore,
     mut machine: StateMachine,
 ) -> anyhow::Result<Gate> {
@@ -435,7 +444,7 @@ async fn gate<S>(
     if membership.effective().voter_ids().eq([me]) {
         return Ok(Gate::open());
     }
-    let wait = times::vote_gate(&parts.options);
+    let wait = times::vote_gate(&parts.options).max(promised.mul_f64(times::VOTE_GATE_FACTOR));
     Ok(Gate::closed_for(parts.started, wait))
 }
 

@@ -8,6 +8,7 @@ mod boot;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod moved;
+mod promise;
 mod restoring;
 #[cfg(test)]
 mod tests;

@@ -26,6 +26,7 @@ macro_rules! hold {
 
 hold! {
     an_append_is_flushed
+    each_confirmation_has_the_promise_of_the_follower
     answers_come_in_the_order_of_the_requests
     a_heartbeat_passes_an_append_that_is_stuck
     a_hung_stream_is_given_up_and_the_next_one_works

@@ -7,7 +7,7 @@
 //! | time | length | use |
 //! |---|---|---|
 //! | [`lease`] | `election_max` | wait for a leader or a majority before an answer |
-//! | [`lease_reads`] | 0.6 leases | reads at level `lease` |
+//! | [`LEASE_READ_FRACTION`] | 0.6 leases, or of a voter's shorter promise | reads at level `lease` |
 //! | [`vote_promise`] | 1 lease, or that of the first release | refusal of votes after a message of a leader of that release |
 //! | [`vote_gate`] | 1.3 leases, or lease reads of the first release | refusal of votes after a restart |
 //! | [`silence_max`] | 2 leases | a node counts as unreachable |
@@ -38,11 +38,6 @@ const FORMING_ELECTIONS: u32 = 10;
 /// node.
 pub fn lease(options: &Options) -> Duration {
     options.election_max
-}
-
-/// Returns how long a leader answers lease reads after the last acknowledgement by a majority.
-pub fn lease_reads(options: &Options) -> Duration {
-    lease(options).mul_f64(LEASE_READ_FRACTION)
 }
 
 /// Returns how long a voter votes for no other node after the last message from a leader that may run the first release. For

@@ -146,32 +146,40 @@ pub fn role(metrics: &RaftMetrics) -> Role {
     }
 }
 
-/// For each voter: the latest term in which it confirmed this leader, and the time when the latest confirmed request of that
-/// term was sent. Clones share the record.
+/// Confirmation of a leader by one peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Ack {
+    /// Time when the leader sent the confirmed request.
+    pub sent: Instant,
+    /// The promise in the response: see [`crate::health::promise`].
+    pub promise: Duration,
+}
+
+/// For each voter: the latest term in which it confirmed this leader, and its confirmation of the latest request of that term.
+/// Clones share the record.
 #[derive(Clone, Debug, Default)]
-pub struct QuorumAcks(Arc<Mutex<BTreeMap<u64, (u64, Instant)>>>);
+pub struct QuorumAcks(Arc<Mutex<BTreeMap<u64, (u64, Ack)>>>);
 
 impl QuorumAcks {
-    /// Records that `peer` has confirmed this node as the leader of `term`. The confirmed request was sent at `sent`.
-    pub fn note(&self, peer: u64, term: u64, sent: Instant) {
+    /// Records that `peer` has confirmed this node as the leader of `term`.
+    pub fn note(&self, peer: u64, term: u64, ack: Ack) {
         let mut known = self.0.lock();
-        let newest = known.entry(peer).or_insert((term, sent));
-        *newest = (*newest).max((term, sent));
+        let newest = known.entry(peer).or_insert((term, ack));
+        *newest = (*newest).max((term, ack));
     }
 
     /// Returns whether a majority of each voter set in `configs` has confirmed node `me` as the leader of `term`. A confirmation
-    /// counts only if `counts` accepts the time when the confirmed request was sent. If the leader is a voter itself, its own
-    /// confirmation always counts.
+    /// counts only if `counts` accepts it. If the leader is a voter itself, its own confirmation always counts.
     pub fn by_majority(
         &self,
         (me, term): (u64, u64),
         configs: &[BTreeSet<u64>],
-        counts: impl Fn(Instant) -> bool,
+        counts: impl Fn(Ack) -> bool,
     ) -> bool {
         let known = self.0.lock();
         is_quorum(configs, |voter| {
-            let asked = known.get(&voter).filter(|(of, _)| *of == term);
-            voter == me || asked.is_some_and(|(_, asked)| counts(*asked))
+            let latest = known.get(&voter).filter(|(of, _)| *of == term);
+            voter == me || latest.is_some_and(|(_, ack)| counts(*ack))
         })
     }
 }
@@ -307,10 +315,13 @@ mod tests {
     #[test]
     fn a_majority_of_every_set_of_voters_must_have_been_asked_late_enough_in_this_term() {
         let (confirmed, start) = (QuorumAcks::default(), Instant::now());
-        let at = |seconds| start + Duration::from_secs(seconds);
+        let at = |seconds| Ack {
+            sent: start + Duration::from_secs(seconds),
+            promise: Duration::ZERO,
+        };
         let three = [BTreeSet::from([1, 2, 3])];
         let since = |seconds, configs: &[BTreeSet<u64>]| {
-            confirmed.by_majority((1, 7), configs, |asked| asked >= at(seconds))
+            confirmed.by_majority((1, 7), configs, |ack| ack.sent >= at(seconds).sent)
         };
         assert!(!since(0, &three));
         confirmed.note(2, 7, at(5));

@@ -83,6 +83,8 @@ pub struct PeerHealth {
     pub heard: BootHistory,
     /// Latest confirmations by the other voters that this node is the leader.
     pub confirmed: QuorumAcks,
+    /// The promise in the responses of this node: see [`crate::health::promise`]. It is set at the start.
+    pub promise: Arc<OnceLock<Duration>>,
     /// Set while this node must not send log entries or heartbeats, because it has lost its majority.
     pub silence: Silence,
     /// Latest report of each other node about its progress.
@@ -99,6 +101,7 @@ impl PeerHealth {
             space,
             heard,
             confirmed: QuorumAcks::default(),
+            promise: Arc::default(),
             silence: Silence::default(),
             reports: Arc::default(),
             counters: Arc::default(),
@@ -116,6 +119,7 @@ impl PeerHealth {
         ResponseMeta {
             wall_ns: self.clocks.wall_ns(),
             room: self.space.room(),
+            promise: self.promise.get().copied().unwrap_or_default(),
         }
     }
 

@@ -6,7 +6,8 @@
 //! second leader could acknowledge a write while the first one still answered lease reads from the old state. As long as its gate
 //! is closed, a node therefore refuses votes, pre-votes and leadership transfers, and does not stand for election. The gate opens
 //! once the process has run for [`VOTE_GATE_FACTOR`](crate::core::times::VOTE_GATE_FACTOR) times the duration of the
-//! promise. In the meantime, the node accepts appends and follows an existing leader.
+//! promise, or of a longer one that it has [saved](crate::health::promise) before. In the meantime, the node accepts appends and
+//! follows an existing leader.
 //!
 //! # Leaders of the first release
 //!
@@ -59,6 +60,12 @@ impl Gate {
             "this node restarted and does not vote for another {} ms",
             left.as_millis()
         ))
+    }
+
+    /// Returns the time when the gate opens, unless it was never closed.
+    #[cfg(test)]
+    pub fn opens_at(&self) -> Option<Instant> {
+        self.opens_at
     }
 
     /// Waits until the gate is open.

@@ -18,15 +18,17 @@ use quorate_storage::{Vote, now};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::core::{Member, RaftVote, Types, convert};
+use crate::health::Ack;
 use crate::network::connect::{Connect, Lane};
 use crate::network::stream::{Session, StreamLink};
 use crate::network::unary::{CallError, Unary};
 use crate::network::window::check_held;
 use crate::network::{Shared, snapshot, stream};
 use crate::store::{RaftSnapshot, SnapshotData, SnapshotDir};
+use crate::wire::append::ReceivedResponse;
 use crate::wire::{
-    Call, Header, PeerResponse, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, Segments, check_response, rare,
-    translate,
+    ASKS_FOR_PROMISE, Call, Header, PeerResponse, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, Segments,
+    check_response, rare, translate,
 };
 
 pub type BoxFuture<'s, T> = futures_util::future::BoxFuture<'s, T>;
@@ -67,7 +69,7 @@ impl<C: Connect> Link<C> {
             addr,
             lane,
             unary: Unary::default(),
-            unary_seq: 0,
+            unary_seq: ASKS_FOR_PROMISE,
             kept: None,
             is_away: false,
             is_replica: member.replica,
@@ -104,7 +106,7 @@ impl<C: Connect> Link<C> {
         vote: Vote,
         body: impl FnOnce(&Header, &mut Segments),
         limit: Duration,
-    ) -> Result<PeerResponse, RpcError> {
+    ) -> Result<ReceivedResponse, RpcError> {
         let answered = self.exchange(call, vote, body, limit).await;
         self.log_outcome(Lane::Unary, answered.as_ref().err());
         answered.map_err(|error| self.rpc_error(call, error))
@@ -116,7 +118,7 @@ impl<C: Connect> Link<C> {
         vote: Vote,
         body: impl FnOnce(&Header, &mut Segments),
         limit: Duration,
-    ) -> Result<PeerResponse, CallError> {
+    ) -> Result<ReceivedResponse, CallError> {
         self.look_up();
         let header = self.shared.header(call, self.target, vote);
         let mut header = header.map_err(CallError::Connect)?;
@@ -140,7 +142,7 @@ impl<C: Connect> Link<C> {
             )));
         }
         shared.health.hear(self.target, sent, received.signs);
-        Ok(received.response)
+        Ok(received)
     }
 
     /// Sends a snapshot on a connection of its own. Returns the peer's vote once the transfer is over.
@@ -222,12 +224,15 @@ impl<C: Connect> Link<C> {
         let (prev, last) = (append.prev, append.last());
         let put = |header: &_, out: &mut Segments| append.encode(header, out);
         let sent = now();
-        let response = self.call(Call::Append, vote, put, limit).await?;
+        let received = self.call(Call::Append, vote, put, limit).await?;
+        let (response, promise) = (received.response, received.signs.promise);
         check_response(&response, prev, last).map_err(nonsense)?;
         let health = &self.shared.health;
         let line = health.counters.peers.with(self.target);
         line.answered(now() - sent);
-        if let Err(refused) = check_held(health, self.target, (vote, sent), &response) {
+        if let Err(refused) =
+            check_held(health, self.target, vote, Ack { sent, promise }, &response)
+        {
             self.log_outcome(Lane::Unary, Some(&refused));
             return Err(unreachable(refused));
         }
@@ -271,7 +276,11 @@ impl<C: Connect> Link<C> {
             header.encode(out);
             out.put(&body);
         };
-        match self.call(call, vote, put, option.soft_ttl()).await? {
+        match self
+            .call(call, vote, put, option.soft_ttl())
+            .await?
+            .response
+        {
             PeerResponse::Rare(given) => rare::decode(&given).map_err(nonsense),
             other => Err(nonsense(format!(
                 "unexpected answer to {call:?}: {other:?}"

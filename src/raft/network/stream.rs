@@ -35,7 +35,8 @@ use crate::network::unary::{CallError, Connection, in_time, read_body, refusal};
 use crate::network::window::{InFlight, Window};
 use crate::wire;
 use crate::wire::{
-    Call, Header, RESPONSE_LEN_MAX, STREAM_PATH, STREAM_PROTOCOL, Segments, translate,
+    ASKS_FOR_PROMISE, Call, Header, RESPONSE_LEN_MAX, STREAM_PATH, STREAM_PROTOCOL, Segments,
+    translate,
 };
 
 type Item = Result<StreamAppendResult<Types>, RpcError>;
@@ -224,7 +225,8 @@ impl<Io: AsyncRead + AsyncWrite + Unpin + Send + 'static> StreamLink<Io> {
         let header = link
             .shared
             .header(Call::Append, link.target, Vote::default());
-        let header = header.map_err(CallError::Connect)?;
+        let mut header = header.map_err(CallError::Connect)?;
+        header.seq = ASKS_FOR_PROMISE;
         let to = (STREAM_PATH, STREAM_PROTOCOL);
         let upgraded = upgraded(&link.connect, &link.addr, Lane::Stream, to, step_max);
         let (frames, write) = upgraded.await?;

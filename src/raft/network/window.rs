@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::core::{Line, Types, convert};
-use crate::health::PeerHealth;
+use crate::health::{Ack, PeerHealth};
 use crate::network::unary::CallError;
 use crate::wire::{PeerResponse, check_response};
 
@@ -140,7 +140,11 @@ impl Window {
         let asked = asked.ok_or_else(|| lost(format!("unexpected answer {}", received.seq)))?;
         self.health.hear(self.peer, asked.sent, received.signs);
         check_response(&response, asked.prev, asked.last).map_err(lost)?;
-        check_held(&self.health, self.peer, (asked.vote, asked.sent), &response)?;
+        let ack = Ack {
+            sent: asked.sent,
+            promise: received.signs.promise,
+        };
+        check_held(&self.health, self.peer, asked.vote, ack, &response)?;
         match response {
             PeerResponse::Matched(matched) => Ok(Ok(matched.map(convert::raft_log_id))),
             PeerResponse::Conflict(Some(at)) => {
@@ -154,13 +158,14 @@ impl Window {
     }
 }
 
-/// Checks the response of `peer` to an append that was sent at `sent` under `vote`. Fails if the peer has lost entries that it had
+/// Checks the response of `peer` to an append that was sent under `vote`. Fails if the peer has lost entries that it had
 /// acknowledged before, because the core cannot handle such a follower. If the peer accepts this node as the leader, records
-/// that.
+/// `ack`.
 pub fn check_held(
     health: &PeerHealth,
     peer: u64,
-    (vote, sent): (Vote, std::time::Instant),
+    vote: Vote,
+    ack: Ack,
     response: &PeerResponse,
 ) -> Result<(), CallError> {
     match response {
@@ -172,7 +177,7 @@ pub fn check_held(
         }
         _ => return Ok(()),
     }
-    health.confirmed.note(peer, vote.term, sent);
+    health.confirmed.note(peer, vote.term, ack);
     Ok(())
 }
 
@@ -276,7 +281,7 @@ mod tests {
         let confirmed_since = |since: std::time::Instant| {
             let voters = [std::collections::BTreeSet::from([1, 2])];
             let confirmed = &window.health.confirmed;
-            confirmed.by_majority((1, 0), &voters, |asked| asked >= since)
+            confirmed.by_majority((1, 0), &voters, |ack| ack.sent >= since)
         };
         window.enter(frame(5, 1)).now_or_never().unwrap();
         let between = now();

@@ -10,6 +10,7 @@ mod forming;
 pub(crate) mod install;
 mod members;
 mod net;
+mod promises;
 mod reads;
 mod recover;
 mod repair;

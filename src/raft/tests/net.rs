@@ -21,7 +21,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio_util::codec::FramedRead;
 
 use crate::core::{Member, RaftVote, Types, convert, is_removed};
-use crate::health::PeerContext;
+use crate::health::{Ack, PeerContext};
 use crate::network::snapshot::send as send_snapshot;
 use crate::network::unary::{CallError, UnaryCall};
 use crate::peer::Peer;
@@ -363,13 +363,19 @@ impl RaftNetworkV2<Types> for Connection {
         if here.health.silence.is_on() {
             return Err(lost("this leader has lost its majority"));
         }
-        let (raft, _) = self.there()?;
+        let (raft, there) = self.there()?;
         let sent = Instant::now();
         let term = request.vote.leader_id.term;
         let answer = self.back(sent, raft.append_entries(request).await)?;
         let me = self.net.reach(self.to, self.from).map_err(lost)?;
         if !matches!(answer, AppendEntriesResponse::HigherVote(_)) && !self.net.forgets() {
-            me.health.confirmed.note(self.to, term, sent);
+            let mut promise = there.health.signs().promise;
+            if self.net.is_old(&there.me.peer_addr) {
+                promise = std::time::Duration::ZERO;
+            }
+            me.health
+                .confirmed
+                .note(self.to, term, Ack { sent, promise });
         }
         Ok(answer)
     }

@@ -8,8 +8,12 @@
 //! # Responses
 //!
 //! Each response starts with 24 bytes: protocol version (u32), status (u8), disk level of the answering node
-//! (u8), 2 reserved bytes, sequence number (u64), and wall clock of the answering node (u64, nanoseconds since 1970). The data
+//! (u8), promise (u16), sequence number (u64), and wall clock of the answering node (u64, nanoseconds since 1970). The data
 //! that follows depends on the status.
+//!
+//! The promise counts in [`PROMISE_UNIT`]. It is zero unless the request has [`ASKS_FOR_PROMISE`].
+
+use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_storage::{Kind, LogEntry, LogId, Vote};
@@ -24,6 +28,12 @@ const ROW_LEN: usize = 32;
 /// Target size of a frame, in bytes. It is well below the limit, so that a node that catches up on a long log answers often and
 /// shows progress. An entry that is larger than this gets a frame of its own.
 const FRAME_LEN_TARGET: usize = 1 << 20;
+
+/// Bit of a sequence number that asks for [`ResponseMeta::promise`]. Older releases refuse a response
+/// with a promise, and a request with any new field. But they accept any first sequence number.
+pub const ASKS_FOR_PROMISE: u64 = 1 << 63;
+/// A response rounds the promise down to a multiple of this time.
+const PROMISE_UNIT: Duration = Duration::from_millis(10);
 
 /// Content of an append request after its header. The header contains the leader's vote.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -229,7 +239,11 @@ impl PeerResponse {
         };
         out.put_u8(status);
         out.put_u8(signs.room as u8);
-        out.put(&[0; 2]);
+        let units = match seq & ASKS_FOR_PROMISE {
+            0 => 0,
+            _ => signs.promise.as_millis() / PROMISE_UNIT.as_millis(),
+        };
+        out.put(&u16::try_from(units).unwrap_or(u16::MAX).to_le_bytes());
         out.put_u64(seq);
         out.put_u64(signs.wall_ns);
         match self {
@@ -260,8 +274,11 @@ impl PeerResponse {
         let room = cursor.u8()?;
         let room = DiskLevel::ALL.get(usize::from(room)).copied();
         let room = room.ok_or_else(|| WireError::malformed("unknown disk level".to_owned()))?;
-        cursor.zeros(2)?;
+        let promise = PROMISE_UNIT * u32::from(u16::from_le_bytes(cursor.array()?));
         let seq = cursor.u64()?;
+        if seq & ASKS_FOR_PROMISE == 0 && !promise.is_zero() {
+            return Err(WireError::malformed("a promise that was not asked for"));
+        }
         let wall_ns = cursor.u64()?;
         let response = match status {
             0 => PeerResponse::Matched(decode_place(&mut cursor)?),
@@ -278,7 +295,11 @@ impl PeerResponse {
         cursor.end()?;
         Ok(ReceivedResponse {
             seq,
-            signs: ResponseMeta { wall_ns, room },
+            signs: ResponseMeta {
+                wall_ns,
+                room,
+                promise,
+            },
             response,
         })
     }
@@ -305,6 +326,9 @@ pub struct ResponseMeta {
     pub wall_ns: u64,
     /// Level of free space on the answering node's disk.
     pub room: DiskLevel,
+    /// Time after an accepted append during which the answering node votes for no other node, even
+    /// if it restarts. Zero if the node does not say it: see [`crate::health::promise`].
+    pub promise: Duration,
 }
 
 /// Checks the response to an append request against that request, because the core relies on the response to commit entries. `prev`
@@ -328,6 +352,27 @@ pub fn check_response(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_response_has_the_promise_only_on_request_and_never_a_longer_one() {
+        let ms = Duration::from_millis;
+        for (seq, promise, received) in [
+            (7, ms(700), Duration::ZERO),
+            (ASKS_FOR_PROMISE + 7, ms(700), ms(700)),
+            (ASKS_FOR_PROMISE, ms(709), ms(700)),
+            (ASKS_FOR_PROMISE, ms(700_000), ms(655_350)),
+        ] {
+            let signs = ResponseMeta {
+                promise,
+                ..ResponseMeta::default()
+            };
+            let mut out = Segments::default();
+            PeerResponse::Matched(None).encode(seq, signs, &mut out);
+            let bytes = out.into_bytes();
+            assert_eq!(bytes[6..8] == [0, 0], received.is_zero());
+            assert_eq!(PeerResponse::decode(bytes).unwrap().signs.promise, received);
+        }
+    }
 
     #[test]
     fn a_response_that_claims_more_than_was_asked_is_not_believed() {

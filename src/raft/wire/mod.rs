@@ -14,7 +14,7 @@ pub mod append;
 pub mod rare;
 pub mod translate;
 
-pub use append::{Append, PeerResponse, ResponseMeta, check_response};
+pub use append::{ASKS_FOR_PROMISE, Append, PeerResponse, ResponseMeta, check_response};
 pub use rare::{
     AboutYou, AdoptRequest, AdoptResponse, CHUNK_LEN_MAX, FetchReply, FetchRequest, HelloRequest,
     HelloResponse, PROTOCOL, ReadIndexAsked, ReadIndexGiven, Readiness, SnapshotMessage,
@@ -77,6 +77,7 @@ pub struct Header {
     /// request, it is the vote that the candidate asks for.
     pub vote: Vote,
     /// Sequence number of the request on its connection. The response repeats this number.
+    /// Its highest bit is [`ASKS_FOR_PROMISE`].
     pub seq: u64,
 }
 

@@ -36,7 +36,11 @@ async fn answer_calls(listener: &TcpListener, responses: Vec<(u64, PeerResponse)
             io.read_buf(&mut request).await.unwrap();
         }
         let mut body = Segments::default();
-        response.encode(seq, crate::wire::append::ResponseMeta::default(), &mut body);
+        response.encode(
+            ASKS_FOR_PROMISE + seq,
+            crate::wire::append::ResponseMeta::default(),
+            &mut body,
+        );
         let head = format!(
             "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",
             body.len()
@@ -78,7 +82,8 @@ async fn a_response_to_another_call_or_to_more_than_was_asked_is_an_error() {
     ];
     let answering = tokio::spawn(async move { answer_calls(&listener, responses).await });
     assert!(beat(&mut link).await.is_ok());
-    for says in ["the answer to request 1", "received the wrong match"] {
+    let earlier = format!("the answer to request {}", ASKS_FOR_PROMISE + 1);
+    for says in [&earlier, "received the wrong match"] {
         match beat(&mut link).await {
             Err(RPCError::Network(error)) => {
                 assert!(error.to_string().contains(says), "{error}");

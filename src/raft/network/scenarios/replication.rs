@@ -24,6 +24,27 @@ pub async fn an_append_is_flushed(serve: Serve) {
     assert_eq!(node.last_index(), Some(0));
 }
 
+pub async fn each_confirmation_has_the_promise_of_the_follower(serve: Serve) {
+    let node = follower(2, serve).await;
+    let promise = *node
+        .context
+        .health
+        .promise
+        .get_or_init(|| Duration::from_millis(1230));
+    let leader = Stranger::new(1, CLUSTER);
+    for (index, lane) in [(0, Lane::Stream), (1, Lane::Unary)] {
+        let mut link = node.patient_link_from(&leader, lane, Tcp::default());
+        let confirmed = link.shared.health.confirmed.clone();
+        let began = std::time::Instant::now();
+        let _open = open_stream(&mut link, append(index, 1, 8)).await;
+        let counts = |ack: crate::health::Ack| ack.sent >= began && ack.promise == promise;
+        assert!(
+            confirmed.by_majority((1, 1), &[[1, 2].into()], counts),
+            "{lane:?}"
+        );
+    }
+}
+
 pub async fn answers_come_in_the_order_of_the_requests(serve: Serve) {
     let node = follower(2, serve).await;
     let mut link = node.link_from(&Stranger::new(1, CLUSTER), Lane::Stream, Tcp::default());
