@@ -16,7 +16,7 @@ use super::arguments::PIPE;
 use super::format::{table, tell};
 use super::output::{Failure, Result, print};
 use crate::config::settings::{Kind, Place, SETTINGS, example, find, spelling};
-use crate::config::sources::{FILE_ENV, Given, Origin};
+use crate::config::sources::{Derivation, FILE_ENV, Given, Origin};
 use crate::config::{BESIDE_BYTES, LogFormat};
 use crate::node;
 
@@ -63,7 +63,12 @@ impl Serve {
         if let Some(parent) = self.parent {
             follow(parent)?;
         }
-        let mut config = self.flags.given().finish_all().map_err(Failure::usage)?;
+        let given = self.flags.given();
+        let derivations = given.derivations();
+        let mut config = given.finish_all().map_err(Failure::usage)?;
+        for derivation in derivations {
+            tracing::info!("{derivation}");
+        }
         keep_private(&config.base.data_dir);
         let node = config.base.node_id;
         let laboratory = |address| Laboratory { address, node };
@@ -158,7 +163,14 @@ impl Config {
     }
 }
 
+/// Returns why the setting at `place` does not have its usual value, although it is not set.
+fn reason(derivations: &[Derivation], place: Place) -> Option<String> {
+    let found = derivations.iter().find(|derived| derived.place == place);
+    found.map(|derived| derived.reason.clone())
+}
+
 fn rows(given: &Given) -> String {
+    let derivations = given.derivations();
     let cells = given.rows().into_iter().map(|(place, value, origin)| {
         let setting = &SETTINGS[place];
         let value = match (value, setting.unset) {
@@ -166,7 +178,11 @@ fn rows(given: &Given) -> String {
             (None, unset) => format!("({})", unset.unwrap_or("not set")),
         };
         let value = value.trim_end().to_owned();
-        vec![setting.name.to_owned(), value, origin.to_string()]
+        let from = match reason(&derivations, place) {
+            Some(reason) => format!("derived, because {reason}"),
+            None => origin.to_string(),
+        };
+        vec![setting.name.to_owned(), value, from]
     });
     let table = table(&["SETTING", "VALUE", "FROM"], &cells.collect::<Vec<_>>());
     let mib = given.memory_budget_bytes() >> 20;
@@ -189,11 +205,15 @@ struct SettingRow {
     value: Option<String>,
     unit: &'static str,
     from: String,
+    /// Why the value follows from another setting.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<String>,
     default: Option<String>,
     bounds: Option<String>,
 }
 
 fn report(given: &Given) -> ConfigReport {
+    let derivations = given.derivations();
     let row = |(place, value, origin): (Place, Option<String>, &Origin)| {
         let setting = &SETTINGS[place];
         SettingRow {
@@ -201,6 +221,7 @@ fn report(given: &Given) -> ConfigReport {
             value,
             unit: setting.kind.unit(),
             from: origin.to_string(),
+            reason: reason(&derivations, place),
             default: setting.default(),
             bounds: setting.kind.bounds(),
         }
@@ -364,7 +385,14 @@ mod tests {
             line.split_whitespace().collect::<Vec<_>>().join(" ")
         };
         assert_eq!(line("election_max"), "election_max 3s --election-max");
-        assert_eq!(line("quorum_loss_probe"), "quorum_loss_probe 6s default");
+        assert_eq!(
+            line("quorum_loss_probe"),
+            "quorum_loss_probe 6s derived, because it is twice election_max"
+        );
+        assert_eq!(
+            line("heartbeat"),
+            "heartbeat 200ms derived, because election_max differs from its default"
+        );
         assert_eq!(line("node_id"), "node_id (must be set) default");
         assert_eq!(line("queue_bytes_max"), "queue_bytes_max 64MiB default");
         assert_eq!(shown.lines().count(), SETTINGS.len() + 2);

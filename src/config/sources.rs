@@ -3,7 +3,6 @@
 
 use std::fmt;
 use std::path::Path;
-use std::time::Duration;
 
 use strsim::levenshtein;
 use toml::de::{DeTable, DeValue};
@@ -41,6 +40,32 @@ pub const FILE_ENV: &str = "QUORATE_CONFIG";
 /// An unknown environment variable counts as a misspelt setting if its name differs from that of a setting by at most
 /// this number of letters, or a third of the letters in a short name.
 const TYPO_MAX: usize = 2;
+
+/// The times that must fit together, each with the value that it gets if it is not set and another
+/// one differs from its default. These are the defaults of the first release, for which a file that
+/// sets only some of them may have been written.
+const ELECTION_TIMES: [(&str, &str); 3] = [
+    ("heartbeat", "200ms"),
+    ("election_min", "1s"),
+    ("election_max", "2s"),
+];
+
+/// A value that a setting has because of another setting.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Derivation {
+    pub(crate) place: Place,
+    value: String,
+    /// The cause, as a clause.
+    pub(crate) reason: String,
+}
+
+impl fmt::Display for Derivation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Derivation { value, reason, .. } = self;
+        let name = SETTINGS[self.place].name;
+        write!(f, "{name} is not set, and is {value} because {reason}")
+    }
+}
 
 /// The settings that were read so far. Required settings may still be missing.
 #[derive(Debug)]
@@ -226,7 +251,7 @@ impl Given {
     /// # Errors
     /// If a setting is wrong or contradicts another one. The message lists all problems, one per line.
     pub fn check_all(self) -> Result<NodeConfig, String> {
-        let mut config = self.derived();
+        let (mut config, derivations) = self.derive();
         let mut problems = self.problems;
         if config.base.node_id == 0 && config.base.join.is_none() {
             config.base.node_id = 1;
@@ -234,7 +259,14 @@ impl Given {
         if problems.is_empty()
             && let Err(error) = config.check()
         {
-            problems.push(format!("{error:#}"));
+            let error = format!("{error:#}");
+            // The error can name a value that the user has never written.
+            let named = derivations
+                .iter()
+                .filter(|derived| error.contains(&format!("--{} ", spelling(derived.place).flag)));
+            let notes: Vec<String> = named.map(Derivation::to_string).collect();
+            problems.push(error);
+            problems.extend(notes);
         }
         match problems.is_empty() {
             true => Ok(config),
@@ -272,36 +304,49 @@ impl Given {
         self
     }
 
-    /// Returns the settings. If a setting is unset and its default depends on other settings, computes the default.
-    fn derived(&self) -> NodeConfig {
-        let mut config = self.config.clone();
-        // The heartbeat interval and the election timeouts must fit together. A file that sets only some of them may
-        // have been written for the first release, so the others get the defaults of that release.
-        self.complete_election_times(&mut config.base.raft);
-        let probe = find("quorum_loss_probe").expect("it is in the table");
-        if self.origins[probe] == Origin::Default {
-            config.base.raft.quorum_loss_probe = config.base.raft.election_max * 2;
-        }
-        config
+    /// Returns the settings that are not set, but differ from their usual values.
+    pub(crate) fn derivations(&self) -> Vec<Derivation> {
+        self.derive().1
     }
 
-    /// If the heartbeat interval or one of the election timeouts is set, sets the others to the defaults of the first
-    /// release.
-    fn complete_election_times(&self, raft: &mut quorate_raft::Options) {
-        let times = [
-            ("heartbeat", &mut raft.heartbeat, 200),
-            ("election_min", &mut raft.election_min, 1000),
-            ("election_max", &mut raft.election_max, 2000),
-        ];
-        let is_set =
-            |name| self.origins[find(name).expect("it is in the table")] != Origin::Default;
-        if times.iter().any(|(name, ..)| is_set(name)) {
-            for (name, time, millis) in times {
-                if !is_set(name) {
-                    *time = Duration::from_millis(millis);
+    /// Returns the settings, with the values that follow from other settings.
+    fn derived(&self) -> NodeConfig {
+        self.derive().0
+    }
+
+    fn derive(&self) -> (NodeConfig, Vec<Derivation>) {
+        let place_of = |name| find(name).expect("it is in the table");
+        let is_unset = |place: Place| self.origins[place] == Origin::Default;
+        let (mut config, mut derivations) = (self.config.clone(), Vec::new());
+        let changed = ELECTION_TIMES.iter().find(|(name, _)| {
+            let setting = &SETTINGS[place_of(name)];
+            setting.value(&self.config) != setting.default()
+        });
+        if let Some((cause, _)) = changed {
+            for (name, value) in ELECTION_TIMES {
+                let place = place_of(name);
+                if is_unset(place) {
+                    let assigned = SETTINGS[place].assign(&mut config, value);
+                    assigned.expect("it is within its bounds");
+                    derivations.push(Derivation {
+                        place,
+                        value: value.to_owned(),
+                        reason: format!("{cause} differs from its default"),
+                    });
                 }
             }
         }
+        let place = place_of("quorum_loss_probe");
+        let probe = config.base.raft.election_max * 2;
+        if is_unset(place) && config.base.raft.quorum_loss_probe != probe {
+            config.base.raft.quorum_loss_probe = probe;
+            derivations.push(Derivation {
+                place,
+                value: SETTINGS[place].value(&config).unwrap_or_default(),
+                reason: "it is twice election_max".to_owned(),
+            });
+        }
+        (config, derivations)
     }
 }
 

@@ -210,3 +210,37 @@ fn certificates_for_etcd_require_tokens_and_encrypted_nodes() {
         assert!(refused.contains(says), "{refused}");
     }
 }
+
+#[test]
+fn a_setting_at_its_default_changes_no_other_one() {
+    let values = |given: &Given| Vec::from_iter(given.rows().into_iter().map(|row| row.1));
+    for setting in SETTINGS {
+        let Some(default) = setting.default() else {
+            continue;
+        };
+        let mut given = Given::default();
+        flag(&mut given, setting.name, &default);
+        assert_eq!(
+            values(&given),
+            values(&Given::default()),
+            "{}",
+            setting.name
+        );
+        assert_eq!(given.derivations(), []);
+    }
+}
+
+#[test]
+fn a_derived_value_has_its_reason_also_in_a_refusal() {
+    let derivations = file("heartbeat = \"200ms\"\nelection_min = \"500ms\"").derivations();
+    assert_eq!(
+        Vec::from_iter(derivations.iter().map(Derivation::to_string)),
+        [
+            "election_max is not set, and is 2s because heartbeat differs from its default",
+            "quorum_loss_probe is not set, and is 4s because it is twice election_max"
+        ]
+    );
+    let refused = file("election_max = \"900ms\"").check().unwrap_err();
+    let note = "\nelection_min is not set, and is 1s because election_max differs from its default";
+    assert!(refused.ends_with(note), "{refused}");
+}
