@@ -48,7 +48,7 @@ pub use whole::{each, list as whole_list};
 
 A CSV file has a heading with the columns id, debit_account, credit_account and amount, and optionally code, linked and
 metadata.NAME. Each line of a JSONL file is a transfer as the API takes it. Files from `transfer list -o csv` and `-o jsonl` can be
-posted too, unless they contain transactions.
+posted too, unless they contain transactions, holds, captures, voids or refunds.
 
 An amount with a decimal point, such as 12.50, is in the unit of the asset. Whole numbers are read as minor units, with a warning,
 unless --decimal or --minor-units names their unit.

@@ -55,17 +55,28 @@ pub async fn list<T: DeserializeOwned>(
     length: Length,
 ) -> Result {
     let unchanged = async |row| Some(row);
-    list_with(global, ask, columns, WithJson::cells, length, unchanged).await?;
+    list_with(
+        global,
+        ask,
+        columns,
+        WithJson::cells,
+        &[],
+        length,
+        unchanged,
+    )
+    .await?;
     Ok(())
 }
 
 /// Prints a list as [`list`] does, but replaces each row by the rows that `change` returns, and
-/// prints their `cells` as CSV. Returns the log index of the last page.
+/// prints their `cells` as CSV. `rare` names cells that only some rows have, and that must not be
+/// lost. Returns the log index of the last page.
 pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R>>>(
     global: &Global,
     ask: &Ask,
     columns: &[Column<R>],
     cells: fn(&WithJson<R>) -> Cells,
+    rare: &[&str],
     length: Length,
     mut change: impl AsyncFnMut(WithJson<T>) -> I,
 ) -> Result<u64> {
@@ -106,7 +117,9 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
         print(&match global.output {
             Format::Jsonl => rows.iter().map(|row| format!("{}\n", row.json)).collect(),
             Format::Csv | Format::Spreadsheet => {
-                rows.iter().map(|row| csv.row(&cells(row))).collect()
+                let mut page: Vec<Cells> = rows.iter().map(cells).collect();
+                add_rare_cells(&mut page, rare, cursor.is_some() && left > 0);
+                page.iter().map(|cells| csv.row(cells)).collect()
             }
             Format::Json => {
                 let mut text = String::new();
@@ -144,6 +157,20 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
         }
         footer(&answer);
         return Ok(index);
+    }
+}
+
+/// Appends each of the `rare` cells to the first row of `page`, unless it is certain that no row of
+/// the list has it. The first row of a list decides its columns.
+fn add_rare_cells(page: &mut [Cells], rare: &[&str], has_more: bool) {
+    for name in rare {
+        let has_it = |cells: &Cells| cells.iter().any(|(known, _)| known == name);
+        if (has_more || page.iter().any(has_it))
+            && let Some(first) = page.first_mut()
+            && !has_it(first)
+        {
+            first.push(((*name).to_owned(), String::new()));
+        }
     }
 }
 

@@ -64,7 +64,7 @@ impl Statement {
                 is_imported |= short_id(id, &line.value.asset) != id;
                 Some(line)
             };
-            list_with(global, &ask, &COLUMNS, cells, self.length, look).await?;
+            list_with(global, &ask, &COLUMNS, cells, &[], self.length, look).await?;
             if is_imported && (self.from.is_some() || self.to.is_some()) {
                 note(
                     "the period selects transfers by their time of posting: --by date uses the dates of an imported journal",
@@ -97,7 +97,7 @@ impl Statement {
                 .flatten()
                 .map(WithJson::<StatementLine>::from)
         };
-        list_with(global, &ask, &columns, cells, Length::ALL, add).await?;
+        list_with(global, &ask, &columns, cells, &[], Length::ALL, add).await?;
         match fits {
             true => Ok(()),
             false => Err(Failure::refused(

@@ -83,7 +83,7 @@ impl TrialBalance {
         };
         let ask = self.past.of(accounts(global, Some(&self.ledger), None));
         let cells = |row: &WithJson<PastRow>| cells_of(PAST_COLUMNS, &row.value);
-        let index = list_with(global, &ask, PAST_COLUMNS, cells, Length::ALL, add).await?;
+        let index = list_with(global, &ask, PAST_COLUMNS, cells, &[], Length::ALL, add).await?;
         // A reader that closes the output early, such as `head`, does not get all accounts.
         if is_lost() {
             return Ok(true);

@@ -95,6 +95,8 @@ pub struct Draft<'a, R> {
     index: Option<u64>,
     /// Position of the exported transfer in its log entry.
     seq: Option<u32>,
+    /// Set once the row was refused as a hold or a step, which two of its fields can show.
+    is_step: bool,
     line: usize,
     /// The fields that have a value.
     found: Vec<&'static str>,
@@ -110,6 +112,7 @@ impl<'a, R: Row> Draft<'a, R> {
             major_units,
             index: None,
             seq: None,
+            is_step: false,
             line,
             found: Vec::with_capacity(R::FIELDS.len()),
             is_good: true,
@@ -157,7 +160,7 @@ impl<'a, R: Row> Draft<'a, R> {
     fn id(&mut self, name: &str, text: &str) -> String {
         if name == "id" && id::is_posting(text) && id::is_transfer(text) {
             self.refuse(format!(
-                "{} is a posting of a transaction, which a file of transfers cannot contain: use `quorate journal export`",
+                "{} is a posting of a transaction, which a file of transfers cannot contain: send the whole transaction with `quorate transaction post`",
                 shown(text)
             ));
         } else if !id::is_valid(text) {
@@ -203,7 +206,10 @@ pub fn shown(text: &str) -> String {
     }
 }
 
-const ONLY_TRANSFERS: &str = "a file contains ordinary transfers: send holds and steps as JSON";
+/// A row cannot become a step, because an export lacks a part of the request, such as whether a
+/// capture keeps the rest. As an ordinary transfer, it would leave the money to be taken again.
+const ONLY_TRANSFERS: &str = "a file contains only ordinary transfers, so send holds and steps as JSON, \
+    or with `quorate transfer hold|capture|void|refund`";
 
 impl Row for Transfer {
     const VALID: &'static str =
@@ -292,7 +298,13 @@ impl Row for Transfer {
                     shown(text)
                 ));
             }
-            "kind" if !matches!(text, "" | "capture" | "refund") => draft.refuse(ONLY_TRANSFERS),
+            "kind" | "of" if !draft.is_step => {
+                draft.is_step = true;
+                draft.refuse(format!(
+                    "the row has {name} {}: {ONLY_TRANSFERS}",
+                    shown(text)
+                ));
+            }
             "created_index" => draft.index = draft.number(name, text),
             "seq" => draft.seq = draft.number(name, text),
             _ => {}
@@ -321,11 +333,6 @@ impl Row for Transfer {
 
     fn check(draft: &mut Draft<'_, Transfer>) {
         draft.row.position = draft.index.zip(draft.seq);
-        // An exported capture or refund is a movement of money like any other. A new one must not be mistaken for one.
-        let has = |name| draft.found.contains(&name);
-        if (has("kind") || has("of")) && !has("created_index") {
-            draft.refuse(ONLY_TRANSFERS);
-        }
         let metadata = &draft.row.metadata;
         for (have, max, what) in [
             (metadata.len(), METADATA_PAIRS_MAX, "metadata entries"),

@@ -233,21 +233,20 @@ fn an_export_is_read_in_its_original_order() {
 }
 
 #[test]
-fn an_exported_capture_is_read_but_no_hold_and_no_new_step() {
-    let file = |kind: &str, index: &str| {
+fn a_hold_or_a_step_is_refused_even_if_it_was_exported() {
+    let file = |kind: &str, of: &str, index: &str| {
         rows(&format!(
-            "id,debit_account,credit_account,amount,kind,created_index,seq\nt1,a,b,5,{kind},{index},0\n"
+            "id,debit_account,credit_account,amount,kind,of,created_index,seq\nt1,a,b,5,{kind},{of},{index},0\n"
         ))
     };
-    for kind in ["", "capture", "refund"] {
-        assert_eq!(file(kind, "7").unwrap().len(), 1, "{kind}");
-    }
-    for (kind, index) in [("hold", "7"), ("void", "7"), ("hold", ""), ("refund", "")] {
-        let refused = file(kind, index).unwrap_err();
-        assert!(
-            refused.contains("send holds and steps as JSON"),
-            "{refused}"
-        );
+    assert_eq!(file("", "", "7").unwrap().len(), 1);
+    let steps = ["capture", "refund", "void", ""].map(|kind| (kind, "t0"));
+    for (kind, of) in steps.into_iter().chain([("hold", ""), ("capture", "")]) {
+        for index in ["7", ""] {
+            let refused = file(kind, of, index).unwrap_err();
+            let count = refused.matches("send holds and steps as JSON").count();
+            assert_eq!(count, 1, "{refused}");
+        }
     }
 }
 

@@ -37,6 +37,7 @@ mod permissions;
 mod postings;
 mod problems;
 mod reasons;
+mod reposting;
 mod revision;
 mod search;
 mod steps;

@@ -213,6 +213,17 @@ async fn list_transfers(
         let value = ShownTransfer { body, unit };
         Some(WithJson { value, json })
     };
-    list_with(global, ask, columns, WithJson::cells, length, with_unit).await?;
+    // Without these, a capture or a refund could be posted again as an ordinary transfer.
+    let rare = ["kind", "of"];
+    list_with(
+        global,
+        ask,
+        columns,
+        WithJson::cells,
+        &rare,
+        length,
+        with_unit,
+    )
+    .await?;
     Ok(())
 }

@@ -320,10 +320,14 @@ impl<F> Asked<F> {
 
     /// Answers with the transfers of `scan` in the requested format.
     async fn answer(&self, scan: Scan, call: &ClientRequest, permit: Permitted) -> Result {
-        let layout = match self.media {
+        let (scan, layout) = match self.media {
             JSON => return answer_page(scan, &self.range, self.refunds, call, &permit).await,
-            _ if self.is_spreadsheet => Layout::of_spreadsheet(survey(scan.clone()).await?),
-            media => Layout::of_list(media, self.refunds),
+            CSV if self.is_spreadsheet => {
+                let columns = survey(scan.clone()).await?;
+                (scan, Layout::of_spreadsheet(columns))
+            }
+            CSV => Layout::of_csv(scan).await?,
+            _ => (scan, Layout::of_json_lines(self.refunds)),
         };
         answer_stream(scan, layout, call.needs_length, permit).await
     }

@@ -43,6 +43,9 @@ const COLUMNS: [&str; 16] = [
     "status",
 ];
 
+/// Columns that follow [`COLUMNS`] if a list may have a capture or a refund.
+const STEP_COLUMNS: [&str; 2] = ["kind", "of"];
+
 /// Returns the text of some transfers that a scan has found. It may wait for the disk.
 type Lines = dyn Fn(&Scan, Vec<TransferRow>) -> Result<String, Fault> + Send + Sync;
 
@@ -58,24 +61,35 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// Returns the layout for programs in the format `media`.
-    pub fn of_list(media: &'static str, refunds: Refunds) -> Layout {
-        let (beginning, lines): (_, Box<Lines>) = match media {
-            CSV => (
-                record(COLUMNS),
-                Box::new(|_, rows| Ok(rows.into_iter().map(csv_line).collect())),
-            ),
-            _ => (
-                String::new(),
-                Box::new(move |scan, rows| json_lines(scan, rows, refunds)),
-            ),
-        };
+    /// Returns the layout for programs as NDJSON.
+    pub fn of_json_lines(refunds: Refunds) -> Layout {
         Layout {
-            media,
-            beginning,
-            lines,
+            media: NDJSON,
+            beginning: String::new(),
+            lines: Box::new(move |scan, rows| json_lines(scan, rows, refunds)),
             end: String::new(),
         }
+    }
+
+    /// Returns the layout for programs as CSV, and the scan that fits it. A list that is short enough
+    /// to be checked and has no steps lacks [`STEP_COLUMNS`], which some released programs refuse.
+    pub async fn of_csv(scan: Scan) -> Result<(Scan, Layout)> {
+        let (ahead, found) = step(scan.clone(), ROWS).await?;
+        let found = found.unwrap_or_default();
+        let has_steps = found.more.is_some() || found.rows.iter().any(|row| kind(row).is_some());
+        let more = if has_steps { &STEP_COLUMNS[..] } else { &[] };
+        let layout = Layout {
+            media: CSV,
+            beginning: record(COLUMNS.iter().chain(more).copied()),
+            lines: Box::new(move |_, rows| {
+                Ok(rows
+                    .into_iter()
+                    .map(|row| csv_line(row, has_steps))
+                    .collect())
+            }),
+            end: String::new(),
+        };
+        Ok((scan.pinned(ahead.pin()), layout))
     }
 
     /// Returns the layout for people.
@@ -220,7 +234,17 @@ fn json_lines(scan: &Scan, rows: Vec<TransferRow>, refunds: Refunds) -> Result<S
     Ok(bodies.iter().map(line).collect())
 }
 
-fn csv_line(row: TransferRow) -> String {
+/// Returns the kind of a transfer that is not an ordinary one.
+fn kind(row: &TransferRow) -> Option<&'static str> {
+    row.step.as_ref()?.step.name()
+}
+
+fn csv_line(row: TransferRow, has_step_columns: bool) -> String {
+    let kind = kind(&row);
+    let of = row.step.and_then(|step| step.of).unwrap_or_default();
+    // A change of metadata can add a step to a search after its header was chosen. Its row is then
+    // too long to be posted, instead of passing for an ordinary transfer.
+    let step_cells = (has_step_columns || kind.is_some()).then(|| [kind.unwrap_or_default(), &of]);
     let cells = [
         row.id,
         row.ledger.unwrap_or_default(),
@@ -240,7 +264,8 @@ fn csv_line(row: TransferRow) -> String {
         // A list never contains refused transfers.
         "posted".to_owned(),
     ];
-    record(cells.iter().map(String::as_str))
+    let cells = cells.iter().map(String::as_str);
+    record(cells.chain(step_cells.into_iter().flatten()))
 }
 
 /// Adds the header with the time from which on the list is complete, if it does not have all older transfers.

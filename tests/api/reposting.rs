@@ -1,0 +1,111 @@
+//! An exported transfer that is posted again keeps its meaning, or is refused.
+
+use serde_json::json;
+
+use crate::cli::{Ran, file, prepared, quorate};
+use crate::nodes::{Nodes, run};
+
+const PAY: &str = "--debit bank --credit users:alice --amount 1.00";
+const REFUSAL: &str = "a file contains only ordinary transfers";
+const MEDIA: [(&str, &str); 2] = [("csv", "text/csv"), ("jsonl", "application/x-ndjson")];
+
+async fn expect(url: &str, code: i32, line: &str) -> Ran {
+    let ran = quorate(url, &Vec::from_iter(line.split_whitespace())).await;
+    assert_eq!(ran.code, code, "{line}: {ran:?}");
+    ran
+}
+
+async fn download(nodes: &Nodes, target: &str, media: &str) -> String {
+    let response = nodes.ask(1, "GET", target, &[("accept", media)], "").await;
+    assert_eq!(response.status, 200, "{response:?}");
+    String::from_utf8(response.body.to_vec()).unwrap()
+}
+
+/// Checks that the command line and the API refuse `text` with a message that has `cause`.
+async fn assert_refused((nodes, url): &(Nodes, String), text: &str, media: &str, cause: &str) {
+    let (_dir, path) = file("export.txt", text);
+    let ran = expect(url, 2, &format!("transfer batch {path}")).await;
+    assert!(ran.err.contains(cause), "{text}\n{ran:?}");
+    let headers = [("content-type", media)];
+    let response = nodes
+        .ask(1, "POST", "/v1/transfers/batch", &headers, text.to_owned())
+        .await;
+    assert_eq!(response.status, 400, "{text}\n{response:?}");
+    assert!(response.json().to_string().contains(cause), "{response:?}");
+}
+
+#[test]
+fn no_export_of_a_hold_or_a_step_is_posted_as_an_ordinary_transfer() {
+    run(async {
+        let (old, url) = prepared().await;
+        let new = prepared().await;
+        // Each list begins with an ordinary transfer, which has no kind.
+        for line in [
+            format!("send --id sent {PAY}"),
+            format!("hold --id open {PAY}"),
+            format!("hold --id taken {PAY}"),
+            format!("hold --id freed {PAY}"),
+            "capture taken --id capture".to_owned(),
+            "void freed --id void".to_owned(),
+            "refund sent --id refund".to_owned(),
+        ] {
+            expect(&url, 0, &format!("transfer {line}")).await;
+        }
+        for (format, media) in MEDIA {
+            for command in [
+                "list --ledger usd",
+                "list --ledger usd --limit 2",
+                "list --account bank --newest-first",
+                "list --account bank --held",
+                "steps sent",
+                "steps freed",
+                "show capture",
+                "show void",
+            ] {
+                let text = expect(&url, 0, &format!("transfer {command} -o {format}")).await;
+                assert_refused(&new, &text.out, media, REFUSAL).await;
+            }
+            for target in ["/v1/transfers?ledger=usd", "/v1/accounts/bank/transfers"] {
+                let text = download(&old, target, media).await;
+                for cause in ["capture", "refund", REFUSAL] {
+                    assert_refused(&new, &text, media, cause).await;
+                }
+            }
+        }
+        let sheet = expect(&url, 0, "transfer list --ledger usd -o spreadsheet").await;
+        assert_refused(&new, &sheet.out, "text/csv", "unknown columns").await;
+        assert_eq!(new.0.get(1, "/v1/transfers/sent").await.status, 404);
+        old.end().await;
+        new.0.end().await;
+    });
+}
+
+#[test]
+fn a_step_after_the_first_page_keeps_its_kind_in_csv() {
+    run(async {
+        let cluster = prepared().await;
+        let (nodes, url) = &cluster;
+        let transfer = |number| json!({ "id": format!("t{number}"), "debit_account": "bank", "credit_account": "users:alice", "amount": "1" });
+        let batch = json!({ "transfers": Vec::from_iter((0..1001).map(transfer)) });
+        assert_eq!(
+            nodes.post(1, "/v1/transfers/batch", &batch).await.status,
+            200
+        );
+        expect(url, 0, "transfer refund t0 --id back").await;
+        for text in [
+            expect(url, 0, "transfer list --ledger usd -o csv")
+                .await
+                .out,
+            download(nodes, "/v1/transfers?ledger=usd", "text/csv").await,
+        ] {
+            let mut lines: Vec<&str> = text.lines().collect();
+            assert!(lines[0].ends_with(",seq,status,kind,of"), "{}", lines[0]);
+            assert!(lines.pop().unwrap().ends_with(",posted,refund,t0"));
+            assert_refused(&cluster, &text, "text/csv", REFUSAL).await;
+            let (_dir, path) = file("ordinary.csv", lines.join("\n"));
+            let ran = expect(url, 0, &format!("transfer batch {path} -o json")).await;
+            assert_eq!(ran.json()["summary"]["exists"], 1001);
+        }
+        cluster.0.end().await;
+    });
+}
