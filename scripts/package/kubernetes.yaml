@@ -76,7 +76,7 @@ spec:
                 matchLabels: {app: quorate}
       containers:
         - name: quorate
-          image: quorate:0.1.0
+          image: quorate:0.1.5
           args: [serve]
           env:
             - name: POD_NAME
