@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use clap::Args;
 use quorate_client::api::events::{FeedObject, KeyLog, KeyState};
-use quorate_client::events::{Event, Events};
+use quorate_client::events::{Event, EventKind, Events};
 use quorate_client::{Ask, Error};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -175,17 +175,17 @@ async fn run_for(
     command: &str,
     supervisor: &mut Supervisor,
 ) -> io::Result<Occurrence> {
-    let state = KeyState::deserialize(&event.data).ok();
-    let value = match &state {
-        Some(KeyState::Written(record)) => record.bytes().unwrap_or_default(),
-        Some(KeyState::Removed { .. }) | None => Bytes::new(),
+    let (value, key) = match event.kind() {
+        Ok(EventKind::Put(record)) => (record.bytes().unwrap_or_default(), record.key),
+        Ok(EventKind::Delete { key, .. }) => (Bytes::new(), key),
+        _ => (Bytes::new(), String::new()),
     };
     let input = supervisor.start("/bin/sh".as_ref(), |shell| {
         shell
             .args(["-c", command])
             .stdin(Stdio::piped())
             .env("QUORATE_EVENT", &event.name)
-            .env("QUORATE_KEY", state.as_ref().map_or("", KeyState::key));
+            .env("QUORATE_KEY", &key);
     })?;
     let input = input.expect("it is piped");
     // The command need not read the value. The task outlives this call, so that a signal does not cut the value short.

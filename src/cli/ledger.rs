@@ -10,8 +10,8 @@ mod transfer;
 
 use clap::Subcommand;
 use quorate_client::accounts::AccountTerms;
-use quorate_client::ledgers::{Change, Limits, Moment, NewLedger, path};
-use quorate_client::{Amount, Answer, Ask, Key, Repeat};
+use quorate_client::ledgers::{Change, Limits, NewLedger, path};
+use quorate_client::{Amount, Answer, AsOf, Ask, Key, Repeat};
 use serde::Serialize;
 
 use super::Global;
@@ -181,7 +181,7 @@ pub enum Account {
         id: String,
         /// Show the balance right before this time or date.
         #[arg(long, value_name = "TIME")]
-        at: Option<Moment>,
+        at: Option<String>,
     },
     /// Print the statement of an account: its balance at first, each transfer, and its balance at last.
     #[command(after_help = "Examples:
@@ -251,10 +251,8 @@ impl Account {
                 list(global, &past.of(ask), layout::ACCOUNTS, amount).await
             }
             Account::Show { id, at } => {
-                let mut ask = global.read(&format!("/v1/accounts/{id}"));
-                if let Some(moment) = at {
-                    ask = moment.of(ask);
-                }
+                let as_of = at.map_or(AsOf::Now, |time| AsOf::Before(time.as_str().into()));
+                let ask = as_of.of(global.read(&format!("/v1/accounts/{id}")));
                 let answer = global.ask(&ask).await?;
                 print_record(global.output, &answer, layout::account);
                 footer(&answer);

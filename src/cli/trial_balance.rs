@@ -1,7 +1,8 @@
 //! The command `quorate trial-balance`.
 
 use clap::Args;
-use quorate_client::ledgers::{self, PastAccount};
+use quorate_client::accounts::AccountState;
+use quorate_client::ledgers;
 use quorate_interchange::journal::short_id;
 use serde::Serialize;
 
@@ -65,10 +66,10 @@ impl TrialBalance {
         let unit = Unit::of_ledger(&ledger);
         let (mut count, mut debits, mut credits) = (0, 0_u128, 0_u128);
         let (mut is_final, mut is_imported) = (true, false);
-        let add = async |row: WithJson<PastAccount>| {
+        let add = async |row: WithJson<AccountState>| {
             let ledgers::Account { id, balance, .. } = row.value.account;
             count += 1;
-            is_final &= row.value.is_final;
+            is_final &= row.value.is_final == Some(true);
             is_imported |= short_id(&id, &balance.asset) != id;
             // Each sum of a ledger is below 2^128.
             debits = debits.saturating_add(balance.sums.debits_posted);

@@ -1,6 +1,7 @@
-//! Opens accounts, sets their credit limits, and reads their balances and sums.
+//! Opens and changes accounts, and reads their balances and sums.
 
 use std::collections::BTreeMap;
+use std::ops::Deref;
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -8,12 +9,14 @@ use serde_json::json;
 use super::Client;
 use super::amount::Amount;
 use super::answer::{Created, Error, Read, Written};
-use super::ledgers::{Account, Ledger, Limits, StatementLine, TrialBalance, path};
+use super::change::Change;
 use super::pages::Rows;
+use super::paths::path;
 use super::request::{Ask, Key, Repeat};
 use super::time::{AsOf, Time};
-use crate::api::ledgers::AccountBody;
+use crate::api::ledgers::{Account, AccountBody, Ledger, Limits, TrialBalance};
 pub use crate::api::sums::{Group, PrefixSums};
+use crate::api::transfers::StatementLine;
 
 /// An account to be opened.
 #[derive(Clone, Debug, Serialize)]
@@ -73,7 +76,8 @@ impl AccountTerms {
 }
 
 /// An account with all its fields. Amounts are in minor units, and are text if they can be negative.
-/// A read of the past has none of the fields that depend on holds.
+/// A read of the past has none of the fields that depend on holds. It dereferences to
+/// [`Account`], which has the id and the balance.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(from = "AccountBody")]
 #[non_exhaustive]
@@ -98,6 +102,14 @@ pub struct AccountState {
     pub is_final: Option<bool>,
 }
 
+impl Deref for AccountState {
+    type Target = Account;
+
+    fn deref(&self) -> &Account {
+        &self.account
+    }
+}
+
 impl From<AccountBody> for AccountState {
     fn from(body: AccountBody) -> AccountState {
         AccountState {
@@ -114,7 +126,7 @@ impl From<AccountBody> for AccountState {
     }
 }
 
-/// A trial balance at a past moment.
+/// A trial balance at a past moment. It dereferences to [`TrialBalance`].
 #[derive(Clone, Debug, Deserialize)]
 #[non_exhaustive]
 pub struct PastTrialBalance {
@@ -124,6 +136,14 @@ pub struct PastTrialBalance {
     /// False if a later transfer could still count.
     #[serde(rename = "final", default)]
     pub is_final: bool,
+}
+
+impl Deref for PastTrialBalance {
+    type Target = TrialBalance;
+
+    fn deref(&self) -> &TrialBalance {
+        &self.trial
+    }
 }
 
 /// A search for accounts. The default finds all of them.
@@ -181,6 +201,18 @@ impl Client {
         self.write(&terms.ask()).await
     }
 
+    /// Changes the metadata of an account, closes it, or opens it again.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn update_account(
+        &self,
+        id: &str,
+        change: &Change,
+    ) -> Result<Written<AccountState>, Error> {
+        self.write(&change.ask("accounts", id)).await
+    }
+
     /// Changes the credit limit of an account that has exactly one of the two balance limits.
     ///
     /// # Errors
@@ -200,8 +232,20 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn account_state(&self, id: &str) -> Result<Option<Read<AccountState>>, Error> {
+        self.account_state_at(id, &AsOf::Now).await
+    }
+
+    /// Reads an account with its balance at a past moment. Returns `None` if it did not exist then.
+    ///
+    /// # Errors
+    /// See [`Error`]. Only [`Client::find_accounts`] accepts [`AsOf::DatedBefore`].
+    pub async fn account_state_at(
+        &self,
+        id: &str,
+        as_of: &AsOf,
+    ) -> Result<Option<Read<AccountState>>, Error> {
         let ask = Ask::read(path("accounts", id, ""), self.options().level);
-        self.find(&ask, "account_not_found").await
+        self.find(&as_of.of(ask), "account_not_found").await
     }
 
     /// Lists the accounts that match `query`.

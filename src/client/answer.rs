@@ -1,6 +1,7 @@
 //! Responses of nodes to client requests, and the errors that the methods of a client return.
 
 use std::fmt;
+use std::ops::Deref;
 use std::str::FromStr;
 
 use bytes::Bytes;
@@ -98,7 +99,8 @@ impl Answer {
     }
 }
 
-/// A value that was read, with the log index and the age of the state that it came from.
+/// A value that was read, with the log index and the age of the state that it came from. It
+/// dereferences to the value.
 #[derive(Clone, Debug)]
 pub struct Read<T> {
     /// The value that was read.
@@ -115,7 +117,15 @@ pub struct Read<T> {
     pub served_by: Option<u64>,
 }
 
-/// The result of a write.
+impl<T> Deref for Read<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.value
+    }
+}
+
+/// The result of a write. It dereferences to its value.
 #[derive(Clone, Debug)]
 pub struct Written<T> {
     /// The written value, or the results of a batch.
@@ -126,6 +136,21 @@ pub struct Written<T> {
     pub replayed: bool,
     /// Number of attempts that the write needed.
     pub attempts: u32,
+}
+
+impl<T> Deref for Written<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.value
+    }
+}
+
+impl<T> Written<Created<T>> {
+    /// Returns true if this call created the object.
+    pub fn is_new(&self) -> bool {
+        self.value.existence == Existence::Created
+    }
 }
 
 /// The reason why a call failed. The variant of the error tells whether the change may have been applied.

@@ -5,31 +5,38 @@ use std::time::Duration;
 use bytes::{Buf as _, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::timeout;
 
 use super::Client;
+use super::accounts::AccountState;
 use super::answer::{Error, parsed};
 use super::pool::Content;
 use super::request::{Ask, LEVEL};
 use super::session::{SESSION_HEADER, Session};
+use super::transactions::TransferState;
 use crate::api::events::EventBody;
+use crate::api::kv::Record;
+use crate::api::ledgers::Ledger;
+use crate::api::text;
 
 /// A node sends an event at least every five seconds. After this time without data, the client asks another one.
 const SILENCE_MAX: Duration = Duration::from_secs(12);
 
-/// A change, or the news that the client has all changes up to a log index.
+/// A change, or the news that the client has all changes up to a log index. [`Event::kind`] tells
+/// which. An event is serialized as the JSON of the API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Event {
     /// Position in the log. A later watch can begin after it, on any node.
     pub id: String,
-    /// Kind of the event, such as `put` or `transfer`. `progress` follows the changes of whole log entries, and is repeated while nothing
-    /// changes.
+    /// The name of the kind, as the node sent it.
     #[serde(rename = "event")]
+    #[doc(hidden)]
     pub name: String,
-    /// The object that has changed.
+    /// The object that has changed, as the node sent it.
+    #[doc(hidden)]
     pub data: Value,
     /// Log time of the change, as RFC 3339. Only the history of a key has it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -51,7 +58,93 @@ impl From<EventBody> for Event {
     }
 }
 
+/// The kind of an event, with its object. The feed shows each object as it is when the node reads
+/// the event.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum EventKind {
+    /// A key was written.
+    Put(Record),
+    /// A key was deleted.
+    #[non_exhaustive]
+    Delete {
+        /// The key.
+        key: String,
+    },
+    /// A ledger was created.
+    Ledger(Ledger),
+    /// An account was opened.
+    Account(AccountState),
+    /// An account was changed.
+    AccountChanged(AccountState),
+    /// An ordinary transfer was posted.
+    Transfer(TransferState),
+    /// Money was reserved.
+    Hold(TransferState),
+    /// Held money was moved.
+    Capture(TransferState),
+    /// Held money was released.
+    Void(TransferState),
+    /// Money was moved back.
+    Refund(TransferState),
+    /// A hold has ended by itself.
+    Expired(TransferState),
+    /// The metadata of a transfer was changed.
+    TransferChanged(TransferState),
+    /// No change. It follows the changes of whole log entries, and is repeated while nothing changes.
+    #[non_exhaustive]
+    Progress {
+        /// The subscriber has all changes up to this log index.
+        index: u64,
+    },
+    /// A kind that only a newer node knows.
+    Other,
+}
+
+#[derive(Deserialize)]
+struct DeletedKey {
+    key: String,
+}
+
+#[derive(Deserialize)]
+struct Progress {
+    #[serde(with = "text")]
+    index: u64,
+}
+
 impl Event {
+    /// Decodes the kind of the event and its object.
+    ///
+    /// # Errors
+    /// [`Error::Protocol`] if the object does not have the format of its kind.
+    pub fn kind(&self) -> Result<EventKind, Error> {
+        Ok(match self.name.as_str() {
+            "put" => EventKind::Put(self.object()?),
+            "delete" => EventKind::Delete {
+                key: self.object::<DeletedKey>()?.key,
+            },
+            "ledger" => EventKind::Ledger(self.object()?),
+            "account" => EventKind::Account(self.object()?),
+            "account_changed" => EventKind::AccountChanged(self.object()?),
+            "transfer" => EventKind::Transfer(self.object()?),
+            "hold" => EventKind::Hold(self.object()?),
+            "capture" => EventKind::Capture(self.object()?),
+            "void" => EventKind::Void(self.object()?),
+            "refund" => EventKind::Refund(self.object()?),
+            "expired" => EventKind::Expired(self.object()?),
+            "transfer_changed" => EventKind::TransferChanged(self.object()?),
+            "progress" => EventKind::Progress {
+                index: self.object::<Progress>()?.index,
+            },
+            _ => EventKind::Other,
+        })
+    }
+
+    fn object<'a, T: Deserialize<'a>>(&'a self) -> Result<T, Error> {
+        T::deserialize(&self.data)
+            .map_err(|why| Error::Protocol(format!("the event {}: {why}", self.id)))
+    }
+
     /// Returns true if the event is not a change.
     pub fn is_progress(&self) -> bool {
         self.name == "progress"
@@ -213,5 +306,29 @@ impl Events {
             Content::Stream(body) => Ok((address, body)),
             Content::Whole(_) => Err(Error::Protocol("it has no events".to_owned())),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn event(name: &str, data: &str) -> Event {
+        let text = format!("id: 7.0\nevent: {name}\ndata: {data}\n\n");
+        let mut parser = Parser {
+            unread: text.as_bytes().into(),
+            ..Parser::default()
+        };
+        parser.event().unwrap().unwrap()
+    }
+
+    #[test]
+    fn a_newer_kind_or_field_is_no_error_but_a_wrong_object_is() {
+        let newer = event("dispute", "[]").kind();
+        assert!(matches!(newer, Ok(EventKind::Other)), "{newer:?}");
+        let deleted = event("delete", r#"{"key": "a", "newer": 1}"#).kind();
+        assert!(matches!(deleted, Ok(EventKind::Delete { key }) if key == "a"));
+        let wrong = event("refund", r#"{"key": "a"}"#).kind();
+        assert!(matches!(wrong, Err(Error::Protocol(_))), "{wrong:?}");
     }
 }

@@ -6,9 +6,8 @@ use bytes::Bytes;
 use serde::Deserialize;
 
 use super::Client;
-use super::answer::{Answer, Error, Page, Read, Written};
+use super::answer::{Answer, Error, Read, Written};
 use super::events::Event;
-use super::ledgers::Range;
 use super::pages::Rows;
 use super::request::{Ask, Key, Repeat, escaped};
 use super::time::duration_text;
@@ -280,20 +279,12 @@ impl Client {
         self.write(&delete.ask()?).await
     }
 
-    /// Lists keys that start with `prefix`, with their values, in byte order.
-    ///
-    /// # Errors
-    /// See [`Error`].
-    pub async fn keys(&self, prefix: &str, range: &Range) -> Result<Read<Page<Record>>, Error> {
-        self.read(&range.of(self.keys_ask(prefix))).await
-    }
-
-    /// Lists keys as [`Client::keys`] does, on all pages.
+    /// Lists the keys that start with `prefix`, with their values, in byte order.
     pub fn all_keys(&self, prefix: &str) -> Rows<Record> {
         self.rows(self.keys_ask(prefix))
     }
 
-    fn keys_ask(&self, prefix: &str) -> Ask {
+    pub(super) fn keys_ask(&self, prefix: &str) -> Ask {
         let prefix = (!prefix.is_empty()).then_some(prefix);
         Ask::read("/v1/kv", self.options().level).param("prefix", prefix)
     }

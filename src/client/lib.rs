@@ -21,12 +21,15 @@
 //!
 //! | module | content |
 //! |---|---|
-//! | [`payments`] | transfers, holds, captures, refunds and fees, and the search for them |
+//! | [`transactions`] | transfers, holds, captures, refunds and fees, and the search for them |
 //! | [`accounts`] | accounts, credit limits, statements and sums |
-//! | [`ledgers`] | ledgers, changes of metadata, batches with chains, and single pages of lists |
+//! | [`ledgers`] | ledgers, changes of metadata, and batches with chains |
 //! | [`kv`], [`txn`], [`leases`], [`lock`] | keys; their transactions; leases; locks |
 //! | [`events`] | watches of keys, and the feed of the ledger |
 //! | [`cluster`], [`save`] | members and leadership; backups |
+//!
+//! A result dereferences to its object, so `client.open_account(&terms).await?.id` is the id of the
+//! account. Its field `value` takes the object out.
 //!
 //! [`Client::ask`] sends any other request of the API, and [`Client::rows`] reads any list.
 //!
@@ -52,14 +55,14 @@
 //! before it sends the request.
 //!
 //! # The path of a call
-//! Each method for a resource ([`ledgers`], [`transfers`], [`kv`], [`cluster`], [`members`]) builds an [`Ask`] and
+//! Each method for a resource ([`ledgers`], [`transactions`], [`kv`], [`cluster`]) builds an [`Ask`] and
 //! decodes the [`Answer`]. In between, `call` makes the attempts. In each attempt, `balancer` chooses the node, [`Pool`] sends the
 //! request, and `attempt` classifies the result. It also combines the results of all attempts.
 //!
 //! The client shares with the server the types in [`api`], the limits and parsers of
 //! `quorate-machine`, and the connections of `quorate-net`. Nodes use [`Pool`] to forward requests
 //! to the leader. Items that are hidden from this documentation serve the node and the command
-//! line, and can change with each version.
+//! line, and can change with each version. Deprecated items are hidden too, but stay as they are.
 
 pub mod accounts;
 mod amount;
@@ -67,7 +70,9 @@ pub mod answer;
 pub mod api;
 mod attempt;
 mod balancer;
+mod batch;
 mod call;
+mod change;
 pub mod cluster;
 pub mod events;
 pub mod kv;
@@ -75,12 +80,16 @@ pub mod leases;
 pub mod ledgers;
 pub mod lock;
 mod pages;
+mod paths;
+#[doc(hidden)]
 pub mod payments;
 mod pool;
+mod released;
 pub mod request;
 pub mod save;
 pub mod session;
 mod time;
+pub mod transactions;
 pub mod txn;
 
 #[cfg(test)]
@@ -99,12 +108,13 @@ pub use pages::Rows;
 #[doc(hidden)]
 pub use pool::open;
 pub use pool::{Content, Pool, SendError, authority, refuse_password, url};
-/// The name of [`request`] in the first release. Programs may still use it.
-pub use request as ask;
 pub use request::{Ask, Key, Repeat};
 pub use session::Session;
 pub use time::{AsOf, Time};
-pub use {answer as error, cluster as members, ledgers as transfers};
+
+// The released names of modules.
+#[doc(hidden)]
+pub use {answer as error, cluster as members, ledgers as transfers, request as ask};
 
 use balancer::Balancer;
 #[doc(hidden)]

@@ -6,17 +6,16 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde::Deserialize as _;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::answer::{Error, Page, Read};
+use super::events::EventKind;
 use super::kv::{Condition, Put, Record, Tag, path};
-use super::ledgers::Range;
+use super::pages::Range;
 use super::request::Ask;
 use super::{Client, Level};
-use crate::api::events::KeyState;
 
 /// Pause before a failed request is sent again.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -227,9 +226,8 @@ impl Lock {
             if self.valid.has_changed().is_err() {
                 return Err(gone(&key));
             }
-            if event.name == "delete"
-                && let Ok(deleted) = KeyState::deserialize(&event.data)
-                && (deleted.key() == ahead || deleted.key() == key)
+            if let Ok(EventKind::Delete { key: deleted }) = event.kind()
+                && (deleted == *ahead || deleted == key)
             {
                 return Ok(false);
             }

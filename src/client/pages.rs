@@ -6,11 +6,29 @@ use futures_util::{Stream, stream};
 use serde::de::DeserializeOwned;
 
 use super::Client;
-use super::answer::{Error, SearchPage};
+use super::answer::{Error, Page, Read, SearchPage};
 use super::request::Ask;
 
 /// Maximum number of rows in a page of the API.
 const PAGE_LEN_MAX: usize = 1000;
+
+/// Selects one page of a list.
+#[derive(Clone, Debug, Default)]
+pub struct Range {
+    /// Maximum number of rows. It can be at most 1000, and the default is 100.
+    pub limit: Option<u32>,
+    /// The `next_cursor` of the previous page. Absent for the first page.
+    pub cursor: Option<String>,
+}
+
+impl Range {
+    /// Adds the parameters of this range to the request `ask`.
+    pub(super) fn of(&self, ask: Ask) -> Ask {
+        let limit = self.limit.map(|limit| limit.to_string());
+        ask.param("limit", limit.as_deref())
+            .param("cursor", self.cursor.as_deref())
+    }
+}
 
 /// The rows of a list. A page is requested only when its first row is needed.
 #[derive(Debug)]
@@ -58,17 +76,29 @@ impl<T: DeserializeOwned> Rows<T> {
         }
         // A page can be empty although more follow.
         while self.unread.is_empty() && self.has_more {
-            let limit = self.left.min(PAGE_LEN_MAX).to_string();
-            let ask = self.ask.clone().param("limit", Some(&limit));
-            let ask = ask.param("cursor", self.cursor.as_deref());
-            let found: SearchPage<T> = self.client.read(&ask).await?.value;
-            self.unread = found.page.data.into();
-            self.cursor = found.page.next_cursor;
+            let range = Range {
+                limit: u32::try_from(self.left.min(PAGE_LEN_MAX)).ok(),
+                cursor: self.cursor.clone(),
+            };
+            let page = self.page(&range).await?.value;
+            self.unread = page.data.into();
+            self.cursor = page.next_cursor;
             self.has_more = self.cursor.is_some();
-            self.complete_from = self.complete_from.take().max(found.complete_from);
         }
         self.left -= 1;
         Ok(self.unread.pop_front())
+    }
+
+    /// Reads one page of the list, with its log index and the cursor of the next page. This does
+    /// not change the row that [`Rows::next`] returns.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn page(&mut self, range: &Range) -> Result<Read<Page<T>>, Error> {
+        let response = self.client.ask(&range.of(self.ask.clone())).await?;
+        let found: SearchPage<T> = response.decode().map_err(Error::Protocol)?;
+        self.complete_from = self.complete_from.take().max(found.complete_from);
+        Ok(response.read_as(found.page))
     }
 
     /// Reads all remaining rows.

@@ -351,7 +351,7 @@ async fn an_absent_account_is_an_answer_to_a_read() {
     );
     let node = Node::start(vec![absent, answer(200, "[]")]).await;
     let client = client(&[&node.url]);
-    assert!(client.account("a").await.unwrap().is_none());
-    let told = client.account("a").await;
+    assert!(client.account_state("a").await.unwrap().is_none());
+    let told = client.account_state("a").await;
     assert!(matches!(told, Err(Error::Protocol(_))), "{told:?}");
 }

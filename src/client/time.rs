@@ -1,5 +1,6 @@
 //! Converts the times and durations of the standard library to those of the API, and back.
 
+use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use quorate_machine::calendar::{parse_time, rfc3339};
@@ -22,6 +23,13 @@ impl From<SystemTime> for Time {
 impl From<&str> for Time {
     fn from(text: &str) -> Time {
         Time(text.to_owned())
+    }
+}
+
+/// Shows a [`SystemTime`] as the API does, in the format of RFC 3339.
+impl fmt::Display for Time {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
     }
 }
 

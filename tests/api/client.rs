@@ -2,6 +2,9 @@
 //! also accept the answers of older and newer nodes. The last tests call the methods that no command
 //! uses.
 
+#![expect(deprecated, reason = "these tests keep the released methods working")]
+
+#[deny(deprecated)]
 mod operations;
 
 use std::collections::BTreeMap;
@@ -345,6 +348,25 @@ fn accounts_are_read_as_they_were_at_a_past_moment() {
 }
 
 #[test]
+fn a_payment_is_posted_and_read_under_the_released_names() {
+    use quorate_client::payments::{Movement, NewPayment, Payment};
+    run(async {
+        let archive = tempfile::tempdir().unwrap();
+        let nodes = window::cluster(1, &archive).await;
+        window::set_age(&nodes, "forever").await;
+        let client = client_of(&nodes);
+        let cents = Movement::transfer("a", "b", quorate_client::Amount::minor_units(5));
+        let paid = client.pay(&NewPayment::new("p1", cents.clone())).await;
+        assert_eq!(paid.unwrap().value.row.postings[0].minor_units, 5);
+        let all = client.pay_all(&[NewPayment::new("p2", cents)]).await;
+        assert_eq!(all.unwrap().value.summary.created, 1);
+        let Payment { postings, .. } = client.payment("p2").await.unwrap().unwrap().value;
+        assert_eq!(postings[0].status, "posted");
+        nodes.end().await;
+    });
+}
+
+#[test]
 fn only_a_posted_transfer_without_its_period_file_counts_as_archived() {
     run(async {
         let archive = tempfile::tempdir().unwrap();
@@ -365,6 +387,8 @@ fn only_a_posted_transfer_without_its_period_file_counts_as_archived() {
             .await;
         let stub = read("old").await;
         assert_eq!((stub.amount, stub.metadata.len()), (5, 0));
+        let stub = client.transfer_state("old").await.unwrap().unwrap();
+        assert!(stub.missing_file.is_some() && stub.balances_after.is_none());
 
         // A refused transfer has no sums either.
         let mut refused = window::transfer("refused");

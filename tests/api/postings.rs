@@ -76,7 +76,7 @@ fn the_id_of_a_transaction_changes_the_metadata_of_all_postings() {
             closed: None,
         };
         let client = Client::new(&[url], Options::default()).unwrap();
-        client.change_transaction("o7", &change).await.unwrap();
+        client.update_transaction("o7", &change).await.unwrap();
         assert!(values(&nodes, "order").await.iter().all(Value::is_null));
         nodes.end().await;
     });

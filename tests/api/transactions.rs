@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use quorate_client::ledgers::{NewStep, NewTransaction, Posting, StepKind, Taken};
 use quorate_client::{Client, Options};
 use serde_json::{Value, json};
 
@@ -749,7 +748,9 @@ fn a_token_must_permit_writes_to_every_account() {
 }
 
 #[test]
+#[expect(deprecated, reason = "it keeps the released methods working")]
 fn the_command_line_and_the_client_post_transactions() {
+    use quorate_client::ledgers::{NewStep, NewTransaction, Posting, StepKind, Taken};
     run(async {
         let nodes = shop(1).await;
         let url = format!("http://{}", nodes.addresses[0]);

@@ -5,9 +5,10 @@
 use std::time::Duration;
 
 use quorate_client::accounts::AccountTerms;
+use quorate_client::events::EventKind;
 use quorate_client::kv::{Condition, Put};
 use quorate_client::ledgers::{Limits, NewLedger, Range};
-use quorate_client::payments::{Fee, Movement, NewPayment};
+use quorate_client::transactions::{Fee, NewPosting, TransactionTerms};
 use quorate_client::{Amount, Client, Error, Options};
 
 #[tokio::main]
@@ -27,42 +28,43 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
             ..Limits::default()
         };
         let terms = AccountTerms::new(id, "usd").limits(limits);
-        println!("{}", q.open_account(&terms).await?.value.row.account.id);
+        println!("{}", q.open_account(&terms).await?.id);
     }
 
     let amount: Amount = "100.00".parse()?;
-    let deposit = NewPayment::new("deposit-1", Movement::transfer("bank", "alice", amount));
+    let deposit = TransactionTerms::new("deposit-1", NewPosting::transfer("bank", "alice", amount));
     for _ in 0..2 {
-        let is_new = q.pay(&deposit).await?.is_new();
+        let is_new = q.post(&deposit).await?.is_new();
         println!("{}", if is_new { "created" } else { "exists" });
     }
 
-    let order = Movement::transfer("alice", "shop", "250.00".parse::<Amount>()?);
-    match q.pay(&NewPayment::new("order-1", order)).await {
+    let order = NewPosting::transfer("alice", "shop", "250.00".parse::<Amount>()?);
+    match q.post(&TransactionTerms::new("order-1", order)).await {
         Ok(_) => println!("paid"),
         Err(Error::Rejection(refusal)) => println!("{}", refusal.problem.code),
         Err(Error::Unknown(_)) => println!("send the same transfer again"),
         Err(error) => println!("not paid: {error}"),
     }
 
-    let hold = Movement::hold("alice", "shop", "60.00".parse::<Amount>()?);
+    let hold = NewPosting::hold("alice", "shop", "60.00".parse::<Amount>()?);
     let hold = hold.expires_in(Duration::from_secs(3600));
-    q.pay(&NewPayment::new("order-2", hold)).await?;
-    let capture = Movement::capture("order-2").amount("47.50".parse()?);
-    q.pay(&NewPayment::new("order-2-paid", capture)).await?;
-    let held = q.transfer_by_id("order-2").await?.ok_or("no hold")?;
-    println!("{}", held.value.status);
+    q.post(&TransactionTerms::new("order-2", hold)).await?;
+    let capture = NewPosting::capture("order-2").amount("47.50".parse()?);
+    q.post(&TransactionTerms::new("order-2-paid", capture))
+        .await?;
+    let held = q.transfer_state("order-2").await?.ok_or("no hold")?;
+    println!("{}", held.status());
 
-    let payment = Movement::transfer("alice", "shop", "20.00".parse::<Amount>()?);
-    let order = NewPayment::new("order-3", payment.fee(Fee::to("fees").share("3%")));
-    for posted in q.pay(&order).await?.value.row.postings {
+    let posting = NewPosting::transfer("alice", "shop", "20.00".parse::<Amount>()?);
+    let order = TransactionTerms::new("order-3", posting.fee(Fee::to("fees").share("3%")));
+    for posted in &q.post(&order).await?.postings {
         println!("{}", posted.id);
     }
 
-    let refund = Movement::refund("order-2-paid").amount("5.00".parse()?);
-    q.pay(&NewPayment::new("return-2", refund)).await?;
-    let alice = q.account("alice").await?.ok_or("no account")?;
-    println!("{}", alice.value.balance.display);
+    let refund = NewPosting::refund("order-2-paid").amount("5.00".parse()?);
+    q.post(&TransactionTerms::new("return-2", refund)).await?;
+    let alice = q.account_state("alice").await?.ok_or("no account")?;
+    println!("{}", alice.balance.display);
 
     let mut lines = q.statement_lines("alice", Some("2020-01-01".into()), None);
     while let Some(line) = lines.next().await? {
@@ -71,23 +73,22 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     let mut feed = q.feed(Some("usd"), Some("0"));
     loop {
-        let event = feed.next().await?;
-        if event.name == "refund" {
-            println!("{}", event.data["id"].as_str().ok_or("no id")?);
+        if let EventKind::Refund(refund) = feed.next().await?.kind()? {
+            println!("{}", refund.id);
             break;
         }
     }
 
     let first = Put::new("config/mode", "slow").only_if(Condition::Absent);
     let tag = q.put(&first).await?.value.tag;
-    let index = q.keys("config/", &Range::default()).await?.index;
+    let index = q.all_keys("config/").page(&Range::default()).await?.index;
     let second = Put::new("config/mode", "fast").only_if(Condition::At(tag));
     q.put(&second).await?;
     let mut watch = q.watch("config/", Some(&index.to_string()));
     loop {
-        let event = watch.next().await?;
-        if event.name == "put" {
-            println!("{}", event.data["value"].as_str().ok_or("no value")?);
+        if let EventKind::Put(record) = watch.next().await?.kind()? {
+            let value = record.bytes().ok_or("no value")?;
+            println!("{}", String::from_utf8_lossy(&value));
             break;
         }
     }

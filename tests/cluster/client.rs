@@ -9,10 +9,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use quorate_client::answer::Created;
 use quorate_client::kv::{Condition, Put, Stored};
-use quorate_client::transfers::{NewTransfer, Transfer};
-use quorate_client::{Client, Error, Options, Written};
+use quorate_client::transactions::{NewPosting, TransactionTerms};
+use quorate_client::{Amount, Client, Error, Options, Written};
 use quorate_test_support::cluster::{Cluster, PATIENCE};
 use quorate_test_support::endpoint::{Endpoint, member};
 use quorate_test_support::http::Connection;
@@ -150,15 +149,16 @@ impl Worker {
         let poor = sequence.is_multiple_of(20);
         let id = format!("t-{}-{sequence}", self.number);
         let from = if poor { "poor" } else { "debit" };
-        let new = new_transfer(id.clone(), from, 1 + sequence % 7);
-        let told: Result<Written<Created<Transfer>>, Error> = self
-            .settled(async |client: &Client| client.transfer(&new).await)
+        let amount = u128::from(1 + sequence % 7);
+        let new = new_transfer(&id, from, amount);
+        let told = self
+            .settled(async |client: &Client| client.post(&new).await)
             .await;
         match told {
             Ok(written) => {
                 assert!(!poor, "{id} was posted from nothing");
-                assert_eq!(written.value.row.amount, new.amount);
-                self.tally.posted.insert(id, new.amount);
+                assert_eq!(written.postings[0].minor_units, amount);
+                self.tally.posted.insert(id, amount);
             }
             Err(Error::Rejection(why)) => {
                 assert!(poor, "{id}: {why}");
@@ -190,16 +190,9 @@ impl Worker {
 }
 
 /// A transfer to the account that everything is credited to.
-fn new_transfer(id: String, from: &str, amount: u64) -> NewTransfer {
-    NewTransfer {
-        id,
-        debit_account: from.to_owned(),
-        credit_account: "credit".to_owned(),
-        amount: amount.into(),
-        code: 1,
-        linked: false,
-        metadata: BTreeMap::new(),
-    }
+fn new_transfer(id: &str, from: &str, amount: u128) -> TransactionTerms {
+    let posting = NewPosting::transfer(from, "credit", Amount::minor_units(amount));
+    TransactionTerms::new(id, posting.code(1))
 }
 
 /// How often a leader is killed or frozen.
@@ -343,7 +336,7 @@ fn ask_without_a_majority(lossy: &mut Lossy) {
     runtime.block_on(async {
         for sequence in 1..20 {
             let id = format!("alone-{sequence}");
-            let told = client.transfer(&new_transfer(id, "debit", 1)).await;
+            let told = client.post(&new_transfer(&id, "debit", 1)).await;
             assert!(matches!(told, Err(Error::Unavailable(_))), "{told:?}");
         }
     });

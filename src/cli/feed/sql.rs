@@ -90,7 +90,8 @@ impl Source {
         since: Option<&str>,
     ) -> Result<Source, Error> {
         let ledgers = client
-            .ledgers(&Range {
+            .all_ledgers()
+            .page(&Range {
                 limit: Some(1000),
                 cursor: None,
             })

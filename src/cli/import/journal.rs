@@ -8,12 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 
 use clap::{Args, ValueEnum};
+use quorate_client::accounts::{AccountState, AccountTerms};
 use quorate_client::api::ledgers::AccountBody;
-use quorate_client::ledgers::{
-    Account, Balance, DescribedAccount, Ledger, Limits, NewAccount, NewDescribedAccount, NewLedger,
-    NewTransaction, NewTransfer, Posting, Sums,
-};
-use quorate_client::{Ask, Client};
+use quorate_client::ledgers::{Account, Balance, Ledger, Limits, NewLedger, NewTransfer, Sums};
+use quorate_client::transactions::{NewPosting, TransactionTerms};
+use quorate_client::{Amount, Ask, Client, Repeat};
 use quorate_interchange::Transfer;
 use quorate_interchange::journal::{
     self, CONVERSION, DATE, DESCRIPTION, ID, Journal, NAME, OPENING, Unit, changes, field,
@@ -209,7 +208,7 @@ impl ImportJournal {
         let mut created = Results::default();
         let asks = new
             .iter()
-            .map(|new| (new.account.id.clone(), create_account(new)));
+            .map(|(id, terms)| (id.clone(), create_account(terms)));
         created
             .collect(&client, "accounts", post::AT_ONCE, asks, |_, _| ())
             .await;
@@ -252,8 +251,8 @@ impl ImportJournal {
             .any(|chain| !field(chain, ID).is_empty());
         let (mut existing, mut sources, mut used) =
             (Existing::new(), Sources::default(), BTreeSet::new());
-        let look = |described: DescribedAccount| {
-            let account = &described.account;
+        let look = |state: AccountState| {
+            let account = &state.account;
             let (asset, sums) = (&account.balance.asset, account.balance.sums);
             let short = short_id(&account.id, asset);
             // An edit can change all accounts of a transaction, so those of the file are not enough.
@@ -265,7 +264,7 @@ impl ImportJournal {
                 used.insert(in_journal);
             }
             if names.contains_key(&account.id) {
-                existing.insert(account.id.clone(), described);
+                existing.insert(account.id.clone(), state);
             }
         };
         let index = each(global, client, "/v1/accounts", look).await?;
@@ -327,7 +326,7 @@ impl ImportJournal {
 }
 
 /// Accounts of the cluster, by their ids.
-type Existing = BTreeMap<String, DescribedAccount>;
+type Existing = BTreeMap<String, AccountState>;
 
 /// Removes the opening balances of an export from `new` if the cluster has the earlier transfers that they sum up. `used` contains the
 /// accounts of the journal that have transfers.
@@ -356,12 +355,12 @@ fn without_known_openings(
 
 /// Fails if an existing account has another full name than in the journal. Its id then belongs to two accounts.
 fn check_names(known: &Existing, names: &BTreeMap<String, String>) -> Result {
-    for described in known.values() {
-        let account = &described.account;
-        let old = full_name(&account.id, &account.balance.asset, &described.metadata);
+    for state in known.values() {
+        let account = &state.account;
+        let old = full_name(&account.id, &account.balance.asset, &state.metadata);
         if let (Some(old), Some(new)) = (old, names.get(&account.id))
             && old != new
-            && name_of(described) != *new
+            && name_of(state) != *new
         {
             let id = &account.id;
             return Err(unusable(&format!(
@@ -373,8 +372,8 @@ fn check_names(known: &Existing, names: &BTreeMap<String, String>) -> Result {
 }
 
 /// Returns the name of an account in a journal, in a form that hledger and ledger read as nothing but a name.
-pub fn name_of(described: &DescribedAccount) -> String {
-    let (id, asset) = (&described.account.id, &described.account.balance.asset);
+pub fn name_of(state: &AccountState) -> String {
+    let (id, asset) = (&state.id, &state.balance.asset);
     let is_plain = |name: &&str| {
         let is_virtual = name.starts_with(['(', '[', '<']) && name.ends_with([')', ']', '>']);
         let is_word = |word: &str| {
@@ -382,7 +381,7 @@ pub fn name_of(described: &DescribedAccount) -> String {
         };
         !is_virtual && !name.starts_with(['*', '!', ';', ':']) && name.split(' ').all(is_word)
     };
-    let name = full_name(id, asset, &described.metadata).filter(is_plain);
+    let name = full_name(id, asset, &state.metadata).filter(is_plain);
     let mut name = name.unwrap_or_else(|| short_id(id, asset)).to_owned();
     // ledger drops empty parts of a name, and reads these first words as directives.
     while name.contains("::") {
@@ -446,20 +445,20 @@ fn is_export(
     new.len() == old.len() && old.iter().all(is_in_new)
 }
 
-/// Returns the accounts of `rows`, and those of them that must be created. `known` contains the existing accounts.
+/// Returns the accounts of `rows`, and the terms of those that must be created, by id. `known` contains the existing accounts.
 fn with_missing(
     mut known: Existing,
     rows: &[Transfer],
     units: &BTreeMap<String, Unit>,
     names: &BTreeMap<String, String>,
-) -> (Accounts, Vec<NewDescribedAccount>) {
+) -> (Accounts, Vec<(String, AccountTerms)>) {
     let (mut accounts, mut new) = (Accounts(BTreeMap::new()), Vec::new());
     for transfer in rows {
         for id in [&transfer.debit_account, &transfer.credit_account] {
             if accounts.0.contains_key(id) {
                 continue;
             }
-            let account = known.remove(id).map(|described| described.account);
+            let account = known.remove(id).map(|state| state.account);
             let account = account.unwrap_or_else(|| {
                 let ledger = transfer.ledger.clone().unwrap_or_default();
                 let unit = units.values().find(|unit| unit.ledger == ledger);
@@ -480,17 +479,11 @@ fn with_missing(
                     created_at: String::new(),
                     created_index: 0,
                 };
-                let name = names.get(id).map(|name| (NAME.to_owned(), name.clone()));
-                let id = id.clone();
-                new.push(NewDescribedAccount {
-                    account: NewAccount {
-                        id,
-                        ledger,
-                        code: 0,
-                        limits,
-                    },
-                    metadata: name.into_iter().collect(),
-                });
+                let mut terms = AccountTerms::new(id, &ledger);
+                if let Some(name) = names.get(id) {
+                    terms = terms.metadata(NAME, name);
+                }
+                new.push((id.clone(), terms));
                 empty
             });
             let body = AccountBody {
@@ -512,18 +505,24 @@ fn with_missing(
 
 /// Builds the request to post a chain as a transaction. Returns it with the id of the transaction.
 fn ask_for(chain: &[Transfer]) -> (String, Ask) {
-    let posting = |transfer: &Transfer| Posting::Transfer {
-        debit_account: transfer.debit_account.clone(),
-        credit_account: transfer.credit_account.clone(),
-        amount: transfer.amount.minor(0).unwrap_or_default(),
-        code: transfer.code,
+    let posting = |transfer: &Transfer| {
+        let amount = Amount::minor_units(transfer.amount.minor(0).unwrap_or_default());
+        NewPosting::transfer(&transfer.debit_account, &transfer.credit_account, amount)
+            .code(transfer.code)
     };
-    let transaction = NewTransaction {
-        id: chain[0].id.clone(),
-        metadata: chain[0].metadata.clone(),
-        postings: chain.iter().map(posting).collect(),
-    };
-    (transaction.id.clone(), transaction.ask())
+    let first = &chain[0];
+    let mut terms = TransactionTerms::new(&first.id, posting(first));
+    for transfer in &chain[1..] {
+        terms = terms.and(posting(transfer));
+    }
+    for (name, value) in &first.metadata {
+        terms = terms.metadata(name, value);
+    }
+    // All results must have one form, also that of a single posting.
+    (
+        first.id.clone(),
+        Ask::post("/v1/transactions", &terms, Repeat::ById),
+    )
 }
 
 /// Returns the transaction that reverses `chain`, whose new version is on `line`.

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use quorate_client::{Client, ledgers};
+use quorate_client::Client;
+use quorate_client::transactions::TransferState;
 use quorate_interchange::Transfer;
 use quorate_interchange::journal::{self, ID, PREFIX, field};
 use quorate_machine::id;
@@ -86,7 +87,7 @@ impl Known {
         named: &HashSet<&str>,
     ) -> Result {
         let posted_of = async |ids: Vec<String>| -> Result<Vec<String>> {
-            let mut found: BTreeMap<String, ledgers::Transfer> =
+            let mut found: BTreeMap<String, TransferState> =
                 find(global, client, "transfers", ids.iter().map(String::as_str)).await?;
             found.retain(|_, transfer| transfer.refusal.is_none());
             Ok(found.into_keys().collect())

@@ -3,11 +3,13 @@
 
 use std::collections::BTreeMap;
 
+use quorate_client::Time;
 use quorate_client::api::batch::{BatchFate, BatchRow};
 use quorate_client::api::ledgers::AccountBody;
 use quorate_client::api::text;
-use quorate_client::ledgers::{Account, NewTransfer, Transfer};
+use quorate_client::ledgers::{Account, NewTransfer};
 use quorate_client::request::new_key;
+use quorate_client::transactions::TransferState;
 use quorate_interchange::metadata_json;
 use quorate_machine::id::{self, AccountNumber};
 use quorate_machine::{
@@ -32,7 +34,7 @@ pub fn run(
     transfers: &[NewTransfer],
     ends: &[usize],
     accounts: &Accounts,
-    known: &BTreeMap<String, Transfer>,
+    known: &BTreeMap<String, TransferState>,
     exist: usize,
     format: Format,
 ) -> Result {
@@ -228,12 +230,13 @@ fn ledgers(accounts: &Accounts, moved: &BTreeMap<&str, (u64, u128)>) -> Vec<Ledg
 fn detail(
     transfer: &NewTransfer,
     rejection: &Rejection,
-    known: Option<&Transfer>,
+    known: Option<&TransferState>,
     accounts: &Accounts,
 ) -> String {
     let earlier = known.filter(|known| known.refusal.as_deref() == Some(rejection.code()));
     if let Some(known) = earlier {
-        return format!("refused on {}, and the id stays refused", known.created_at);
+        let time = Time::from(known.created_at);
+        return format!("refused on {time}, and the id stays refused");
     }
     let (debit, credit) = (&transfer.debit_account, &transfer.credit_account);
     let unit = accounts.unit(debit);
@@ -265,7 +268,7 @@ impl Books {
     /// Creates the copy from `accounts` and `known`, the accounts and transfers that were read from the cluster.
     fn new<'a>(
         accounts: &Accounts,
-        known: impl Iterator<Item = &'a Transfer>,
+        known: impl Iterator<Item = &'a TransferState>,
     ) -> Result<Books, Fault> {
         let mut books = Books(Memory::new());
         books.0.begin(1);
@@ -414,13 +417,13 @@ impl Books {
     }
 
     /// Adds a transfer that already exists in the cluster, whether it was posted or refused.
-    fn know(&mut self, known: &Transfer) -> Result<(), Fault> {
+    fn know(&mut self, known: &TransferState) -> Result<(), Fault> {
         let (debit, credit) = (&*known.debit_account, &*known.credit_account);
         let mut record = TransferRecord {
             code: known.code,
             linked: known.linked,
             metadata: &metadata_json(&known.metadata),
-            ..record(&known.id, 0, 0, known.amount)
+            ..record(&known.id, 0, 0, known.minor_units)
         };
         if let (Some(ledger), None) = (&known.ledger, &known.refusal) {
             record.debit = self.account(debit, ledger, Limits::default())?;

@@ -6,8 +6,9 @@
 use std::collections::{BTreeMap, BinaryHeap, HashMap, VecDeque};
 use std::fmt;
 
-use quorate_client::ledgers::{Account, Transfer, path};
-use quorate_client::{Ask, Client, Error, Level, Page};
+use quorate_client::ledgers::{Account, path};
+use quorate_client::transactions::TransferState;
+use quorate_client::{Ask, Client, Error, Level, Page, Time};
 use quorate_interchange::Amount;
 use quorate_interchange::journal::{DATE, PREFIX, add_pair, date};
 use serde::Deserialize;
@@ -90,7 +91,7 @@ impl fmt::Display for Gap {
 /// A posted transaction. A single transfer is a transaction too.
 pub struct Posted {
     /// The transfers that the lists contain, in the order of the log. There is at least one.
-    pub transfers: Vec<Transfer>,
+    pub transfers: Vec<TransferState>,
     /// Set for the old version of an edited transaction, and for its reversal.
     pub is_cancelled: bool,
 }
@@ -116,7 +117,7 @@ impl Posted {
     /// Gives the transaction a valid date: that of its metadata, unless it is before `earliest`, or else the day of posting. Returns false
     /// if the metadata has another value, which then gets another name.
     pub fn settle_date(&mut self, earliest: &str) -> bool {
-        let Transfer {
+        let TransferState {
             metadata,
             created_at,
             ..
@@ -124,9 +125,10 @@ impl Posted {
         let valid = metadata.get(DATE).and_then(|text| date(text));
         if let Some(date) = valid.filter(|date| date.as_str() >= earliest) {
             metadata.insert(DATE.to_owned(), date);
-        } else if let Some(other) =
-            metadata.insert(DATE.to_owned(), created_at.chars().take(10).collect())
-        {
+            return true;
+        }
+        let time = Time::from(*created_at).to_string();
+        if let Some(other) = metadata.insert(DATE.to_owned(), time.chars().take(10).collect()) {
             add_pair(metadata, DATE, other);
             return false;
         }
@@ -137,12 +139,12 @@ impl Posted {
     pub fn chain(mut self) -> Vec<quorate_interchange::Transfer> {
         self.settle_date("");
         self.transfers[0].id = self.id().to_owned();
-        let row = |transfer: Transfer| quorate_interchange::Transfer {
+        let row = |transfer: TransferState| quorate_interchange::Transfer {
             line: 0,
             id: transfer.id,
             debit_account: transfer.debit_account,
             credit_account: transfer.credit_account,
-            amount: Amount::Minor(transfer.amount),
+            amount: Amount::Minor(transfer.minor_units),
             code: transfer.code,
             linked: transfer.linked,
             metadata: transfer.metadata,
@@ -166,7 +168,7 @@ struct List {
     /// The log time before which the list continues after a missing file.
     before: Option<String>,
     cursor: Option<String>,
-    page: VecDeque<Transfer>,
+    page: VecDeque<TransferState>,
     is_last_page: bool,
 }
 
@@ -210,7 +212,7 @@ impl<'a> Transactions<'a> {
 
     /// Returns the next older transaction.
     pub async fn next(&mut self) -> Result<Option<Posted>> {
-        let mut transfers: Vec<Transfer> = Vec::new();
+        let mut transfers: Vec<TransferState> = Vec::new();
         while let Some(&(_, number)) = self.heads.peek() {
             let page = &mut self.lists[number].page;
             let id = transaction_of(&page[0].id);
@@ -232,7 +234,7 @@ impl<'a> Transactions<'a> {
             transfers,
             is_cancelled: true,
         };
-        let amounts = posted.transfers.iter().map(|transfer| transfer.amount);
+        let amounts = posted.transfers.iter().map(|transfer| transfer.minor_units);
         let amount = amounts.fold(0, u128::saturating_add);
         if let Some(id) = posted.reverses() {
             self.reversed.insert(id.to_owned(), amount);
@@ -263,7 +265,7 @@ impl<'a> Transactions<'a> {
                 Ok(answer) => {
                     let wrong =
                         |error| Failure::refused(format!("the list {}: {error}", list.target));
-                    let page: Page<Transfer> =
+                    let page: Page<TransferState> =
                         serde_json::from_slice(&answer.body).map_err(wrong)?;
                     list.is_last_page = page.next_cursor.is_none();
                     (list.page, list.cursor) = (page.data.into(), page.next_cursor);

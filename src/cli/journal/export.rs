@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use quorate_client::ledgers::{DescribedAccount, Ledger, Sums};
+use quorate_client::accounts::AccountState;
+use quorate_client::ledgers::{Ledger, Sums};
 use quorate_interchange::journal::{DATE, changes};
 
 use super::spool::Spool;
@@ -51,8 +52,8 @@ impl Export {
         }
         let mut writer = Writer::new(self.form);
         let (mut sources, mut openings) = (Sources::default(), Openings::default());
-        let add = |described: DescribedAccount| {
-            let account = &described.account;
+        let add = |state: AccountState| {
+            let account = &state.account;
             if !selection.has_ledger(&account.ledger) {
                 return;
             }
@@ -60,7 +61,7 @@ impl Export {
             let scale = scales.get(&*account.ledger).copied();
             // The ledger can be newer than the list of ledgers.
             let scale = scale.unwrap_or_else(|| Unit::of_account(account).scale);
-            writer.add(&described, scale);
+            writer.add(&state, scale);
             let sums = account.balance.sums;
             if sums != Sums::default() {
                 let of_ledger = openings.0.entry(account.ledger.clone()).or_default();
@@ -158,16 +159,17 @@ impl Openings {
             let Some(accounts) = transfer.ledger.as_ref().and_then(|id| self.0.get_mut(id)) else {
                 continue;
             };
-            let after = &transfer.balances_after;
+            // An archived transfer has no sums, and is older than the list.
+            let after = transfer.balances_after.as_ref();
             if let Some(Opening { listed, rest }) = accounts.get_mut(&transfer.debit_account)
-                && after.debit.debits_posted <= listed.debits_posted
+                && after.is_none_or(|after| after.debit.debits_posted <= listed.debits_posted)
             {
-                rest.debits_posted = rest.debits_posted.saturating_sub(transfer.amount);
+                rest.debits_posted = rest.debits_posted.saturating_sub(transfer.minor_units);
             }
             if let Some(Opening { listed, rest }) = accounts.get_mut(&transfer.credit_account)
-                && after.credit.credits_posted <= listed.credits_posted
+                && after.is_none_or(|after| after.credit.credits_posted <= listed.credits_posted)
             {
-                rest.credits_posted = rest.credits_posted.saturating_sub(transfer.amount);
+                rest.credits_posted = rest.credits_posted.saturating_sub(transfer.minor_units);
             }
         }
     }

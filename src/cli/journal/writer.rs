@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use clap::Args;
-use quorate_client::ledgers::DescribedAccount;
+use quorate_client::accounts::AccountState;
 use quorate_interchange::journal::{
     CODE, COMMENT, DATE, DESCRIPTION, Head, ID, OPENING, PREFIX, account_id, add_pair, short_id,
     tags,
@@ -63,14 +63,14 @@ impl Writer {
     }
 
     /// Adds an account. [`Writer::name_accounts`] must follow the last one.
-    pub fn add(&mut self, described: &DescribedAccount, scale: u8) {
-        let (id, balance) = (&described.account.id, &described.account.balance);
+    pub fn add(&mut self, account: &AccountState, scale: u8) {
+        let (id, balance) = (&account.id, &account.balance);
         let account = Account {
-            name: name_of(described),
+            name: name_of(account),
             commodity: balance.asset.clone(),
             scale,
             keeps_id: false,
-            has_debit_balance: described.account.normal_side == "debit",
+            has_debit_balance: account.normal_side == "debit",
         };
         self.accounts.insert(id.clone(), account);
     }

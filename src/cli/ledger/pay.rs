@@ -6,8 +6,8 @@ use std::time::Duration;
 use clap::{Args, Subcommand, ValueEnum};
 use quorate_client::api::transfers::{PostedBody, TransferBody};
 use quorate_client::ledgers::path;
-use quorate_client::payments::{Fee, Movement, NewPayment, Remainder, postings_of};
 use quorate_client::request::new_key;
+use quorate_client::transactions::{Fee, NewPosting, Remainder, TransactionTerms, postings_of};
 use quorate_client::{Amount, Answer, Ask, Level, Quantity};
 use quorate_machine::decimal;
 use serde::de::DeserializeOwned;
@@ -203,14 +203,14 @@ impl Pay {
             units: UnitCache::default(),
             numbers: Vec::new(),
         };
-        let (movement, labels) = match self {
+        let (posting, labels) = match self {
             Pay::Send {
                 between,
                 fee,
                 labels,
             } => {
                 let quantity = cashier.quantity(&between).await?;
-                let transfer = Movement::transfer(&between.debit, &between.credit, quantity);
+                let transfer = NewPosting::transfer(&between.debit, &between.credit, quantity);
                 (cashier.with_fee(transfer, fee)?, labels)
             }
             Pay::Hold {
@@ -219,7 +219,7 @@ impl Pay {
                 labels,
             } => {
                 let quantity = cashier.quantity(&between).await?;
-                let mut hold = Movement::hold(&between.debit, &between.credit, quantity);
+                let mut hold = NewPosting::hold(&between.debit, &between.credit, quantity);
                 if let Some(time) = expires_in {
                     hold = hold.expires_in(time);
                 }
@@ -231,19 +231,19 @@ impl Pay {
                 fee,
                 labels,
             } => {
-                let mut capture = cashier.part(Movement::capture(&part.of), part).await?;
+                let mut capture = cashier.part(NewPosting::capture(&part.of), part).await?;
                 if keep {
                     capture = capture.keep();
                 }
                 (cashier.with_fee(capture, fee)?, labels)
             }
-            Pay::Void { of, labels } => (Movement::void(&of), labels),
+            Pay::Void { of, labels } => (NewPosting::void(&of), labels),
             Pay::Refund { part, labels } => (
-                cashier.part(Movement::refund(&part.of), part).await?,
+                cashier.part(NewPosting::refund(&part.of), part).await?,
                 labels,
             ),
         };
-        cashier.post(movement, labels).await
+        cashier.post(posting, labels).await
     }
 }
 
@@ -273,7 +273,7 @@ impl Cashier<'_> {
         Ok(Amount::minor_units(minor).into())
     }
 
-    async fn part(&mut self, whole: Movement, part: Part) -> Result<Movement> {
+    async fn part(&mut self, whole: NewPosting, part: Part) -> Result<NewPosting> {
         let minor = match (part.amount, part.minor_units) {
             (Some(number), _) => {
                 self.numbers.push(("--amount", number.clone()));
@@ -285,9 +285,9 @@ impl Cashier<'_> {
         Ok(whole.amount(Amount::minor_units(minor)))
     }
 
-    fn with_fee(&mut self, movement: Movement, options: FeeOptions) -> Result<Movement> {
+    fn with_fee(&mut self, posting: NewPosting, options: FeeOptions) -> Result<NewPosting> {
         let (Some(price), Some(account)) = (options.fee, options.fee_account) else {
-            return Ok(movement);
+            return Ok(posting);
         };
         let mut fee = Fee::to(&account);
         if let Some(share) = price.share {
@@ -300,7 +300,7 @@ impl Cashier<'_> {
             fee = fee.amount(number.to_amount()?);
             self.numbers.push(("--fee", number));
         }
-        Ok(movement.fee(fee))
+        Ok(posting.fee(fee))
     }
 
     async fn transfer_unit(&mut self, id: &str) -> Result<Unit> {
@@ -319,15 +319,15 @@ impl Cashier<'_> {
         decode(&answer.map_err(|why| why.within("nothing was posted"))?)
     }
 
-    async fn post(mut self, movement: Movement, labels: Labels) -> Result {
+    async fn post(mut self, posting: NewPosting, labels: Labels) -> Result {
         check_once("metadata", labels.metadata.iter().map(|(name, _)| name))?;
         let id = labels.id.unwrap_or_else(new_key);
-        let mut payment = NewPayment::new(&id, movement.code(labels.code));
+        let mut terms = TransactionTerms::new(&id, posting.code(labels.code));
         for (name, value) in &labels.metadata {
-            payment = payment.metadata(name, value);
+            terms = terms.metadata(name, value);
         }
-        let fields = payment.transfer_fields();
-        let answer = create(self.global, ("transfer", &id), &fields, &payment.ask()).await;
+        let fields = terms.transfer_fields();
+        let answer = create(self.global, ("transfer", &id), &fields, &terms.ask()).await;
         self.warn(answer.as_ref().ok()).await;
         let answer = answer?;
         if let Ok(PostedBody::Transaction(_)) = decode(&answer) {

@@ -4,7 +4,8 @@ use clap::{Args, Subcommand};
 use quorate_client::Ask;
 use quorate_client::answer::SearchPage;
 use quorate_client::api::transfers::TransferBody;
-use quorate_client::ledgers::{Order, TransferFilter, path};
+use quorate_client::ledgers::path;
+use quorate_client::transactions::TransferQuery;
 
 use super::layout::{self, ShownTransfer};
 use super::pay::Pay;
@@ -157,26 +158,41 @@ pub struct Search {
 }
 
 impl Search {
+    fn query(&self) -> TransferQuery {
+        let mut query = TransferQuery::default();
+        if let Some(id) = &self.account {
+            query = query.account(id);
+        }
+        if let Some(id) = &self.ledger {
+            query = query.ledger(id);
+        }
+        for (name, value) in &self.metadata {
+            query = query.metadata(name, value);
+        }
+        if let Some(time) = &self.from {
+            query = query.from(time.as_str());
+        }
+        if let Some(time) = &self.to {
+            query = query.to(time.as_str());
+        }
+        if let Some(By::Date) = self.by {
+            query = query.by_date();
+        }
+        if self.newest_first {
+            query = query.newest_first();
+        }
+        if self.held {
+            query = query.held();
+        }
+        if self.steps {
+            query = query.steps();
+        }
+        query
+    }
+
     async fn run(self, global: &Global) -> Result {
         check_once("metadata", self.metadata.iter().map(|(name, _)| name))?;
-        let order = if self.newest_first {
-            Order::Descending
-        } else {
-            Order::Ascending
-        };
-        let filter = TransferFilter {
-            account: self.account,
-            ledger: self.ledger,
-            metadata: self.metadata.into_iter().collect(),
-            from: self.from,
-            to: self.to,
-        };
-        let ask = filter
-            .of(global.read("/v1/transfers").with_details())
-            .param("sort", Some(order.name()))
-            .param("status", self.held.then_some("held"))
-            .param("steps", self.steps.then_some("true"))
-            .param("by", self.by.map(|By::Date| "date"));
+        let ask = self.query().ask(global.level());
         let mut columns = if self.held {
             layout::HOLDS.to_vec()
         } else if self.steps {
@@ -187,7 +203,7 @@ impl Search {
         columns.extend(self.by.map(|By::Date| layout::DATE_COLUMN));
         list_transfers(global, &ask, &columns, self.length).await?;
         let is_for_people = matches!(global.output, Format::Table | Format::Spreadsheet);
-        if is_for_people && !filter.metadata.is_empty() && !self.steps && !self.held {
+        if is_for_people && !self.metadata.is_empty() && !self.steps && !self.held {
             note(
                 "holds are not listed, nor captures and refunds without this metadata: --steps finds them too",
             );

@@ -1,6 +1,7 @@
 //! Types that many API responses share.
 
 use std::borrow::Cow;
+use std::ops::Deref;
 
 use serde::{Deserialize, Serialize};
 use utoipa::openapi::schema::{AllOfBuilder, Object, ObjectBuilder, Schema};
@@ -20,7 +21,7 @@ pub enum Existence {
     Existed,
 }
 
-/// The result of creating an object.
+/// The result of creating an object. It dereferences to the object.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Created<T> {
     /// Tells whether this request created the object.
@@ -29,6 +30,14 @@ pub struct Created<T> {
     /// The created or existing object.
     #[serde(flatten)]
     pub row: T,
+}
+
+impl<T> Deref for Created<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.row
+    }
 }
 
 /// One page of a list.

@@ -240,7 +240,31 @@ pub struct StatementLine {
     pub is_final: Option<bool>,
 }
 
+/// The kind of a line of a statement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LineKind {
+    /// The balance at the beginning.
+    Opening,
+    /// A transfer.
+    Transfer,
+    /// The balance at the end.
+    Closing,
+    /// A kind that only a newer node knows.
+    Other,
+}
+
 impl StatementLine {
+    /// Returns the kind that the field `kind` names.
+    pub fn kind(&self) -> LineKind {
+        match self.kind.as_str() {
+            "opening" => LineKind::Opening,
+            "transfer" => LineKind::Transfer,
+            "closing" => LineKind::Closing,
+            _ => LineKind::Other,
+        }
+    }
+
     /// Names of the fields, in the order of the columns in a CSV file. New columns can be added only at the end, because programs may
     /// read columns by their position.
     pub const NAMES: [&str; 11] = [

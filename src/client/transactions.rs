@@ -1,0 +1,694 @@
+//! Posts transfers, holds, captures, voids and refunds, alone or as a transaction, and finds them.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::{Duration, SystemTime};
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::amount::{Amount, Quantity};
+use super::answer::{Created, Error, Read, Written};
+use super::batch::BatchResults;
+use super::change::Change;
+use super::pages::Rows;
+use super::paths::path;
+use super::request::{Ask, Key, Repeat};
+use super::time::{Time, duration_text, system_time};
+use super::{Client, Level};
+use crate::api::transfers::{BalancesAfter, PostedBody, TransferBody};
+
+/// The kind of a transfer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum TransferKind {
+    /// Reserves money.
+    Hold,
+    /// Moves held money.
+    Capture,
+    /// Releases held money.
+    Void,
+    /// Moves money back.
+    Refund,
+    /// A kind that only a newer node knows.
+    #[serde(other)]
+    Other,
+}
+
+impl TransferKind {
+    fn from_name(name: &str) -> TransferKind {
+        match name {
+            "hold" => TransferKind::Hold,
+            "capture" => TransferKind::Capture,
+            "void" => TransferKind::Void,
+            "refund" => TransferKind::Refund,
+            _ => TransferKind::Other,
+        }
+    }
+}
+
+/// The status of a transfer. It is displayed as its name in the API.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum TransferStatus {
+    /// The transfer is posted. A hold has one of the statuses of its own instead.
+    Posted,
+    /// The transfer was refused, and its id stays refused.
+    Refused,
+    /// The hold is open.
+    Held,
+    /// A capture has ended the hold.
+    Captured,
+    /// A void has ended the hold.
+    Voided,
+    /// The hold has ended by itself.
+    Expired,
+    /// A status that only a newer node knows.
+    Other,
+}
+
+impl TransferStatus {
+    fn from_name(name: &str) -> TransferStatus {
+        match name {
+            "posted" => TransferStatus::Posted,
+            "refused" => TransferStatus::Refused,
+            "held" => TransferStatus::Held,
+            "captured" => TransferStatus::Captured,
+            "voided" => TransferStatus::Voided,
+            "expired" => TransferStatus::Expired,
+            _ => TransferStatus::Other,
+        }
+    }
+}
+
+impl fmt::Display for TransferStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            TransferStatus::Posted => "posted",
+            TransferStatus::Refused => "refused",
+            TransferStatus::Held => "held",
+            TransferStatus::Captured => "captured",
+            TransferStatus::Voided => "voided",
+            TransferStatus::Expired => "expired",
+            TransferStatus::Other => "other",
+        })
+    }
+}
+
+/// One posting of [`TransactionTerms`]. A node refuses an option that does not fit the kind.
+#[derive(Clone, Debug, Serialize)]
+#[must_use]
+pub struct NewPosting {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kind: Option<TransferKind>,
+    #[serde(flatten)]
+    parties: Parties,
+    #[serde(flatten)]
+    quantity: Option<Quantity>,
+    code: u32,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    keep: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expires_in: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fee: Option<Fee>,
+}
+
+/// The accounts of a posting.
+#[derive(Clone, Debug, Serialize)]
+#[serde(untagged)]
+enum Parties {
+    Named {
+        debit_account: String,
+        credit_account: String,
+    },
+    OfEarlier {
+        of: String,
+    },
+}
+
+impl NewPosting {
+    fn new(kind: Option<TransferKind>, parties: Parties) -> NewPosting {
+        NewPosting {
+            kind,
+            parties,
+            quantity: None,
+            code: 0,
+            keep: false,
+            expires_in: None,
+            fee: None,
+        }
+    }
+
+    fn of_earlier(kind: TransferKind, of: &str) -> NewPosting {
+        NewPosting::new(Some(kind), Parties::OfEarlier { of: of.to_owned() })
+    }
+
+    /// Moves money from the account `debit` to the account `credit`.
+    pub fn transfer(debit: &str, credit: &str, quantity: impl Into<Quantity>) -> NewPosting {
+        let parties = Parties::Named {
+            debit_account: debit.to_owned(),
+            credit_account: credit.to_owned(),
+        };
+        NewPosting {
+            quantity: Some(quantity.into()),
+            ..NewPosting::new(None, parties)
+        }
+    }
+
+    /// Reserves money of the account `debit` for the account `credit`.
+    pub fn hold(debit: &str, credit: &str, quantity: impl Into<Quantity>) -> NewPosting {
+        NewPosting {
+            kind: Some(TransferKind::Hold),
+            ..NewPosting::transfer(debit, credit, quantity)
+        }
+    }
+
+    /// Moves all money that the hold `of` still reserves.
+    pub fn capture(of: &str) -> NewPosting {
+        NewPosting::of_earlier(TransferKind::Capture, of)
+    }
+
+    /// Releases the hold `of`.
+    pub fn void(of: &str) -> NewPosting {
+        NewPosting::of_earlier(TransferKind::Void, of)
+    }
+
+    /// Moves all that is left of the transfer or the transaction `of` back.
+    pub fn refund(of: &str) -> NewPosting {
+        NewPosting::of_earlier(TransferKind::Refund, of)
+    }
+
+    /// Captures or refunds only this amount. `of` must then name one posting, such as `o77/1`.
+    pub fn amount(mut self, amount: Amount) -> NewPosting {
+        self.quantity = Some(amount.into());
+        self
+    }
+
+    /// Lets a capture keep the rest of the hold, instead of releasing it.
+    pub fn keep(mut self) -> NewPosting {
+        self.keep = true;
+        self
+    }
+
+    /// Lets a hold end by itself after `time`.
+    pub fn expires_in(mut self, time: Duration) -> NewPosting {
+        self.expires_in = Some(duration_text(time));
+        self
+    }
+
+    /// Lets the payee of a transfer or a capture pay `fee` in the same transaction.
+    pub fn fee(mut self, fee: Fee) -> NewPosting {
+        self.fee = Some(fee);
+        self
+    }
+
+    /// Sets a number that the caller chooses.
+    pub fn code(mut self, code: u32) -> NewPosting {
+        self.code = code;
+        self
+    }
+}
+
+/// A fee: a fixed amount, a share of its posting, or the sum of both.
+#[derive(Clone, Debug, Serialize)]
+#[must_use]
+pub struct Fee {
+    account: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    amount: Option<Amount>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    share: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    remainder: Option<Remainder>,
+}
+
+/// The side that gets the minor unit which a share cannot divide.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Remainder {
+    /// The fee is rounded down. This is the default.
+    Payee,
+    /// The fee is rounded up.
+    Fee,
+}
+
+impl Fee {
+    /// Creates a fee that `account` receives. It still needs an amount or a share.
+    pub fn to(account: &str) -> Fee {
+        Fee {
+            account: account.to_owned(),
+            amount: None,
+            share: None,
+            remainder: None,
+        }
+    }
+
+    /// Sets the fixed part.
+    pub fn amount(mut self, amount: Amount) -> Fee {
+        self.amount = Some(amount);
+        self
+    }
+
+    /// Sets the share of the posting, such as `"2.9%"`.
+    pub fn share(mut self, share: &str) -> Fee {
+        self.share = Some(share.to_owned());
+        self
+    }
+
+    /// Chooses how the share is rounded.
+    pub fn remainder(mut self, side: Remainder) -> Fee {
+        self.remainder = Some(side);
+        self
+    }
+}
+
+/// A transaction to be posted: one or more postings under one id, which are posted together or
+/// not at all.
+#[derive(Clone, Debug, Serialize)]
+#[must_use]
+pub struct TransactionTerms {
+    id: String,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    metadata: BTreeMap<String, String>,
+    postings: Vec<NewPosting>,
+}
+
+/// The request for a transaction that is one transfer.
+#[derive(Serialize)]
+struct Single<'a> {
+    id: &'a str,
+    #[serde(flatten)]
+    posting: &'a NewPosting,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    metadata: &'a BTreeMap<String, String>,
+}
+
+impl TransactionTerms {
+    /// Begins a transaction. Because of `id`, which the caller chooses, it can be repeated safely.
+    pub fn new(id: &str, posting: NewPosting) -> TransactionTerms {
+        TransactionTerms {
+            id: id.to_owned(),
+            metadata: BTreeMap::new(),
+            postings: vec![posting],
+        }
+    }
+
+    /// Adds a posting.
+    pub fn and(mut self, posting: NewPosting) -> TransactionTerms {
+        self.postings.push(posting);
+        self
+    }
+
+    /// Adds a name and a value to the metadata.
+    pub fn metadata(mut self, name: &str, value: &str) -> TransactionTerms {
+        self.metadata.insert(name.to_owned(), value.to_owned());
+        self
+    }
+
+    /// Builds the request to post this transaction.
+    pub fn ask(&self) -> Ask {
+        match self.single() {
+            Some(single) => Ask::post("/v1/transfers", &single, Repeat::ById),
+            None => Ask::post("/v1/transactions", self, Repeat::ById),
+        }
+    }
+
+    /// Returns the fields of the request, or null if it posts more than one transfer.
+    #[doc(hidden)]
+    pub fn transfer_fields(&self) -> Value {
+        json!(self.single())
+    }
+
+    /// Only a single transfer can refer to all postings of an earlier transaction.
+    fn single(&self) -> Option<Single<'_>> {
+        match self.postings.as_slice() {
+            [posting] if posting.fee.is_none() => Some(Single {
+                id: &self.id,
+                posting,
+                metadata: &self.metadata,
+            }),
+            _ => None,
+        }
+    }
+}
+
+/// A transaction, as it is now. A single transfer is a transaction with one posting.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(try_from = "PostedBody")]
+#[non_exhaustive]
+pub struct TransactionState {
+    /// Id of the transaction.
+    pub id: String,
+    /// The postings, at least one. The first one has the id of the transaction, such as `o77`, and
+    /// the next ones `o77/2`, `o77/3` and so on. A refused transaction has only its first posting
+    /// and the one that caused the refusal.
+    pub postings: Vec<TransferState>,
+}
+
+impl TryFrom<PostedBody> for TransactionState {
+    type Error = String;
+
+    fn try_from(body: PostedBody) -> Result<TransactionState, String> {
+        let id = match &body {
+            PostedBody::Transfer(transfer) => transfer.id.clone(),
+            PostedBody::Transaction(transaction) => transaction.id.clone(),
+        };
+        let postings = postings_of(body).into_iter().map(TransferState::try_from);
+        Ok(TransactionState {
+            id,
+            postings: postings.collect::<Result<_, _>>()?,
+        })
+    }
+}
+
+/// Returns the transfers in the response to a transaction.
+#[doc(hidden)]
+pub fn postings_of(body: PostedBody) -> Vec<TransferBody> {
+    match body {
+        PostedBody::Transfer(transfer) => vec![*transfer],
+        PostedBody::Transaction(transaction) => transaction.postings,
+    }
+}
+
+/// A transfer of any kind, as it is now. All amounts are in minor units.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(try_from = "TransferBody")]
+#[non_exhaustive]
+pub struct TransferState {
+    /// Id of the transfer.
+    pub id: String,
+    /// Absent for an ordinary transfer.
+    pub kind: Option<TransferKind>,
+    /// The earlier transfer that was captured, voided or refunded.
+    pub of: Option<String>,
+    /// The name of the status.
+    #[deprecated(since = "0.1.5", note = "use the method `status`")]
+    #[doc(hidden)]
+    pub status: String,
+    /// The code of the refusal, if the transfer was refused.
+    pub refusal: Option<String>,
+    /// Id of the ledger. Absent if the transfer was refused because an account did not exist.
+    pub ledger: Option<String>,
+    /// Id of the debited account.
+    pub debit_account: String,
+    /// Id of the credited account.
+    pub credit_account: String,
+    /// The amount.
+    pub minor_units: u128,
+    /// The sum of the refunds. Only a read of a transfer that moved money has it.
+    pub refunded: Option<u128>,
+    /// The amount that remains after `refunded`.
+    pub refundable: Option<u128>,
+    /// The amount that a hold still reserves.
+    pub remaining: Option<u128>,
+    /// The number that the sender chose.
+    pub code: u32,
+    /// Empty if the metadata is only in a period file that the node cannot reach.
+    pub metadata: BTreeMap<String, String>,
+    /// Log time of the transfer.
+    pub created_at: SystemTime,
+    /// Index of the log entry that contains the transfer.
+    pub created_index: u64,
+    /// Name of the token that has posted it. Only a read of one transfer or transaction has it.
+    pub author: Option<String>,
+    /// Log time at which a hold ends by itself.
+    pub expires_at: Option<SystemTime>,
+    /// Position of the transfer among the records of its log entry.
+    pub seq: u32,
+    /// Set if the transfer is in a chain with the next one.
+    pub linked: bool,
+    /// Sums of both accounts right after the transfer.
+    pub balances_after: Option<BalancesAfter>,
+    /// The period file with the whole transfer, if the node cannot reach it. `balances_after` is
+    /// then absent.
+    pub missing_file: Option<String>,
+}
+
+impl TransferState {
+    /// Returns the status. That of a hold changes when the hold ends.
+    #[expect(deprecated, reason = "the released field has the name")]
+    pub fn status(&self) -> TransferStatus {
+        TransferStatus::from_name(&self.status)
+    }
+}
+
+impl TryFrom<TransferBody> for TransferState {
+    type Error = String;
+
+    #[expect(deprecated, reason = "it fills the released field")]
+    fn try_from(body: TransferBody) -> Result<TransferState, String> {
+        Ok(TransferState {
+            id: body.id,
+            kind: body.kind.as_deref().map(TransferKind::from_name),
+            of: body.of,
+            status: body.status.into_owned(),
+            refusal: body.refusal.map(Cow::into_owned),
+            ledger: body.ledger,
+            debit_account: body.debit_account,
+            credit_account: body.credit_account,
+            minor_units: body.amount,
+            refunded: body.refunded,
+            refundable: body.refundable,
+            author: body.author,
+            remaining: body.remaining,
+            code: body.code,
+            metadata: body.metadata.unwrap_or_default(),
+            created_at: system_time(&body.created_at)?,
+            created_index: body.created_index,
+            expires_at: body.expires_at.as_deref().map(system_time).transpose()?,
+            seq: body.seq,
+            linked: body.linked,
+            balances_after: body.balances_after,
+            missing_file: body.archived.map(|period| period.file),
+        })
+    }
+}
+
+/// A search for transfers. It needs at least an account, a ledger or metadata.
+#[derive(Clone, Debug, Default)]
+#[must_use]
+pub struct TransferQuery {
+    account: Option<String>,
+    ledger: Option<String>,
+    metadata: BTreeMap<String, String>,
+    from: Option<Time>,
+    to: Option<Time>,
+    code: Option<u32>,
+    is_newest_first: bool,
+    is_held: bool,
+    has_steps: bool,
+    is_by_date: bool,
+}
+
+impl TransferQuery {
+    /// Only transfers that debit or credit this account.
+    pub fn account(mut self, id: &str) -> TransferQuery {
+        self.account = Some(id.to_owned());
+        self
+    }
+
+    /// Only transfers of this ledger.
+    pub fn ledger(mut self, id: &str) -> TransferQuery {
+        self.ledger = Some(id.to_owned());
+        self
+    }
+
+    /// Only transfers with this metadata. Several pairs narrow the result.
+    pub fn metadata(mut self, name: &str, value: &str) -> TransferQuery {
+        self.metadata.insert(name.to_owned(), value.to_owned());
+        self
+    }
+
+    /// Only transfers with this code.
+    pub fn code(mut self, code: u32) -> TransferQuery {
+        self.code = Some(code);
+        self
+    }
+
+    /// Only transfers from this time on.
+    pub fn from(mut self, time: impl Into<Time>) -> TransferQuery {
+        self.from = Some(time.into());
+        self
+    }
+
+    /// Only transfers before this time.
+    pub fn to(mut self, time: impl Into<Time>) -> TransferQuery {
+        self.to = Some(time.into());
+        self
+    }
+
+    /// Compares `from` and `to`, which must be days, with the date of each transfer.
+    pub fn by_date(mut self) -> TransferQuery {
+        self.is_by_date = true;
+        self
+    }
+
+    /// Lists the newest transfers first.
+    pub fn newest_first(mut self) -> TransferQuery {
+        self.is_newest_first = true;
+        self
+    }
+
+    /// Lists the open holds of the account instead.
+    pub fn held(mut self) -> TransferQuery {
+        self.is_held = true;
+        self
+    }
+
+    /// Lets a search by metadata find holds too, and all steps of each match.
+    pub fn steps(mut self) -> TransferQuery {
+        self.has_steps = true;
+        self
+    }
+
+    /// Builds the request for the first page of this search.
+    pub fn ask(&self, level: Level) -> Ask {
+        let order = if self.is_newest_first {
+            "-created_at"
+        } else {
+            "created_at"
+        };
+        Ask::read("/v1/transfers", level)
+            .with_details()
+            .param("account", self.account.as_deref())
+            .param("ledger", self.ledger.as_deref())
+            .param("from", self.from.as_ref().map(|time| time.0.as_str()))
+            .param("to", self.to.as_ref().map(|time| time.0.as_str()))
+            .metadata(&self.metadata)
+            .param("sort", Some(order))
+            .param("code", self.code.map(|code| code.to_string()).as_deref())
+            .param("status", self.is_held.then_some("held"))
+            .param("steps", self.has_steps.then_some("true"))
+            .param("by", self.is_by_date.then_some("date"))
+    }
+}
+
+impl Client {
+    /// Posts a transaction, or finds the existing one with the same fields.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn post(
+        &self,
+        terms: &TransactionTerms,
+    ) -> Result<Written<Created<TransactionState>>, Error> {
+        self.write(&terms.ask()).await
+    }
+
+    /// Posts transactions with up to 8,190 postings in all, in order and in one request. The
+    /// refusal of a transaction is a result, not an error.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn post_all(
+        &self,
+        transactions: &[TransactionTerms],
+    ) -> Result<Written<BatchResults>, Error> {
+        #[derive(Serialize)]
+        struct Body<'a> {
+            transactions: &'a [TransactionTerms],
+        }
+        let (body, repeat) = (Body { transactions }, Repeat::ByKey(Key::make()));
+        self.write(&Ask::post("/v1/transactions/batch", &body, repeat))
+            .await
+    }
+
+    /// Reads a posted or refused transaction. Returns `None` if no transaction has this id.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn transaction_state(
+        &self,
+        id: &str,
+    ) -> Result<Option<Read<TransactionState>>, Error> {
+        let ask = Ask::read(path("transactions", id, ""), self.options().level);
+        self.find(&ask.with_details(), "transfer_not_found").await
+    }
+
+    /// Reads a posted or refused transfer, which can be one posting such as `o77/2`. Returns `None`
+    /// if no transfer has this id.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn transfer_state(&self, id: &str) -> Result<Option<Read<TransferState>>, Error> {
+        let ask = Ask::read(path("transfers", id, ""), self.options().level);
+        self.find(&ask.with_details(), "transfer_not_found").await
+    }
+
+    /// Changes the metadata of all postings of a transaction, or of none.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn update_transaction(
+        &self,
+        id: &str,
+        change: &Change,
+    ) -> Result<Written<TransactionState>, Error> {
+        self.write(&change.ask("transactions", id)).await
+    }
+
+    /// Changes the metadata of a transfer. The id of a transaction stands for all of its postings,
+    /// and `o77/1` only for the first one.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn update_transfer(
+        &self,
+        id: &str,
+        change: &Change,
+    ) -> Result<Written<TransferState>, Error> {
+        self.write(&change.ask("transfers", id)).await
+    }
+
+    /// Lists the steps of a payment, the oldest first: the hold, captures, void, refunds and fees
+    /// that belong together. `id` can name any of them.
+    pub fn steps(&self, id: &str) -> Rows<TransferState> {
+        self.rows(Ask::read(
+            path("transfers", id, "/steps"),
+            self.options().level,
+        ))
+    }
+
+    /// Lists the transfers that match `query`.
+    pub fn find_transfers(&self, query: &TransferQuery) -> Rows<TransferState> {
+        self.rows(query.ask(self.options().level))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::transfers::KINDS;
+
+    /// Reads a transfer that has only the fields which every release sends, and `kind`.
+    fn read(status: &str, kind: Option<&str>) -> TransferState {
+        let body = json!({
+            "id": "t", "status": status, "kind": kind, "ledger": "usd", "debit_account": "a",
+            "credit_account": "b", "amount": "5", "code": 0, "linked": false, "seq": 0,
+            "created_at": "2026-01-31T09:08:07Z", "created_index": "7",
+        });
+        serde_json::from_value(body).unwrap()
+    }
+
+    #[test]
+    fn each_status_and_each_kind_keeps_its_name() {
+        for name in ["posted", "refused", "held", "captured", "voided", "expired"] {
+            assert_eq!(read(name, None).status().to_string(), name);
+        }
+        assert_eq!(read("posted", None).kind, None);
+        for name in KINDS {
+            assert_eq!(json!(read("posted", Some(name)).kind), json!(name));
+        }
+    }
+
+    #[test]
+    fn a_transfer_of_a_newer_node_is_read() {
+        let transfer = read("disputed", Some("chargeback"));
+        assert_eq!(transfer.status(), TransferStatus::Other);
+        assert_eq!(transfer.kind, Some(TransferKind::Other));
+        assert_eq!(transfer.minor_units, 5);
+    }
+}
