@@ -26,7 +26,7 @@ use crate::kv::keys::{etag, read_condition, write_condition};
 use crate::kv::txn;
 use crate::ledger::ledgers::new_account;
 use crate::ledger::{batch, changes, draft, ledgers, transactions, transfer_list};
-use crate::service::request_id;
+use crate::service::request_log::request_id;
 use crate::service::site::check_host;
 use crate::{Limits, etcd};
 

@@ -69,4 +69,5 @@ pub use app::App;
 pub use core::limits::Limits;
 pub use core::request::parse_duration;
 pub use grpc::answer_etcd;
-pub use service::{ClientService, Starting};
+pub use service::ClientService;
+pub use service::starting::Starting;

@@ -76,15 +76,28 @@ impl Routes {
     /// Adds an endpoint. `endpoint` consists of its method and its path. The router also accepts HEAD requests for the path of a GET
     /// request, and answers them without a body.
     pub fn route(
-        mut self,
+        self,
         endpoint: &'static str,
         rules: Rules,
         handler: impl for<'a> Handler<'a> + Send + Sync + 'static,
         operation: Operation,
     ) -> Routes {
         let (method, path) = endpoint.split_once(' ').expect("a method and a path");
+        let method = method.parse().expect("the name of a method");
+        self.add(method, path, rules, handler, operation)
+    }
+
+    /// Adds an endpoint as [`Routes::route`] does.
+    pub fn add(
+        mut self,
+        method: Method,
+        path: &'static str,
+        rules: Rules,
+        handler: impl for<'a> Handler<'a> + Send + Sync + 'static,
+        operation: Operation,
+    ) -> Routes {
         self.0.push(Route {
-            method: method.parse().expect("the name of a method"),
+            method,
             path,
             operation,
             rules,

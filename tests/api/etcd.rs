@@ -237,6 +237,65 @@ async fn receive_bytes(call: &mut http::Response<Incoming>) -> Result<bytes::Byt
 }
 
 #[test]
+fn both_protocols_have_the_same_counters_and_audit_lines() {
+    run(async {
+        let nodes = Nodes::formed_with(1, listen).await;
+        upgraded(&nodes, None).await;
+        let at = nodes.etcd_address(1);
+        let audit = || std::fs::read_to_string(nodes.data_dir(1).join("audit.jsonl")).unwrap();
+        let before = audit().lines().count();
+        let grpc = async |method: &str, request: &[u8]| {
+            receive(&mut begin(&at, &format!("etcdserverpb.{method}"), &[request]).await).await
+        };
+        assert_eq!(
+            grpc("Maintenance/MoveLeader", &[8, 9]).await,
+            Err("9".to_owned())
+        );
+        let refused = call(
+            &at,
+            "",
+            "maintenance/transfer-leadership",
+            json!({ "targetID": "9" }),
+        )
+        .await;
+        assert_eq!(refused["code"], 9);
+        grpc("KV/Put", &field(1, b"k")).await.unwrap();
+        call(&at, "", "kv/put", json!({ "key": bytes("k") })).await;
+
+        let audit = audit();
+        let lines = Vec::from_iter(audit.lines().skip(before));
+        assert_eq!(lines.len(), 2, "{lines:?}");
+        for line in lines {
+            let line: Value = serde_json::from_str(line).unwrap();
+            let found = ["method", "target", "body", "status", "code"].map(|name| &line[name]);
+            let target = "/v3/maintenance/transfer-leadership";
+            assert_eq!(
+                json!(found),
+                json!(["POST", target, { "targetID": "9" }, 400, 9])
+            );
+        }
+        let metrics = nodes.get(1, "/metrics").await.body;
+        let metrics = String::from_utf8_lossy(&metrics);
+        for (path, class) in [
+            ("kv/put", "2xx"),
+            ("maintenance/transfer-leadership", "4xx"),
+        ] {
+            let is_counter = |line: &&str| {
+                line.starts_with("quorate_http_requests_total")
+                    && line.contains(&format!("\"/v3/{path}\""))
+                    && line.contains(class)
+            };
+            let counter = metrics.lines().find(is_counter);
+            assert!(
+                counter.is_some_and(|line| line.ends_with(" 2")),
+                "{path}: {counter:?}"
+            );
+        }
+        nodes.end().await;
+    });
+}
+
+#[test]
 fn a_health_probe_needs_no_token_and_fails_without_a_majority() {
     run(async {
         let mut nodes = Nodes::formed_with(3, |config| {

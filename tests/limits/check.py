@@ -22,12 +22,16 @@ NAMES_LIMIT = re.compile(r"[a-z]_max|timeout|timed out|deadline|at most 1 |backu
 def targets(node):
     """Returns all routes and gRPC methods. Those of etcd are in no document that the node serves."""
 
-    def in_source(folder, pattern):
-        return {name for file in (SOURCE / folder).rglob("*.rs*") for name in re.findall(pattern, file.read_text())}
+    def in_source(files, pattern):
+        return {name for file in SOURCE.glob(files) for name in re.findall(pattern, file.read_text())}
 
     paths = node.must("GET", "/openapi.json")["paths"]
     native = {f"{method.upper()} {path}" for path, methods in paths.items() for method in methods}
-    return native | in_source("http/gateway", r'"([A-Z]+ /v3/[^"]+)"') | in_source("etcd/generated", r'"(/[a-z][\w.]+\.[A-Z]\w+/\w+)"')
+    posts = in_source("http/**/*.rs", r'(?:EtcdMethod::new|\.alias)\(\s*"(/v3/[^"]+)"')
+    gets = in_source("http/gateway/mod.rs", r'\.get\("(/v3/[^"]+)"')
+    gateway = {f"POST {path}" for path in posts} | {f"GET {path}" for path in gets}
+    monitoring = in_source("http/gateway/**/*.rs", r'"([A-Z]+ /v3/[^"]+)"')
+    return native | gateway | monitoring | in_source("etcd/generated/**/*.rs*", r'"(/[a-z][\w.]+\.[A-Z]\w+/\w+)"')
 
 
 def keep_writing(node, pipe):

@@ -21,7 +21,10 @@ use quorate_storage::state::When;
 use tonic::Code;
 
 use super::error::{error, invalid, refusal, verbatim};
-use super::method::{Applied, ReadMethod, WriteMethod, catch_up, header, known, unsigned};
+use super::method::{
+    Applied, CHANGE, EtcdMethod, KNOWN, PUBLIC, READ, ReadMethod, WriteMethod, catch_up, header,
+    known, unsigned,
+};
 use crate::access::{Access, AccessList, Scope, Tokens};
 use crate::app::{Shared, blocking};
 use crate::core::headers::FORWARDED_HEADER;
@@ -57,7 +60,7 @@ async fn url_of(app: &Shared, member: &MemberStatus) -> Option<String> {
 
 impl ReadMethod for MemberListRequest {
     type Response = MemberListResponse;
-    const ROUTE: &str = "/v3/cluster/member/list";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/cluster/member/list", KNOWN);
 
     async fn serve(&self, app: &Shared, _: &ClientRequest) -> Result<Self::Response> {
         let members = app.raft.status().members;
@@ -80,7 +83,7 @@ impl ReadMethod for MemberListRequest {
 /// Like etcd, a node knows only the empty name, which stands for the whole server.
 impl ReadMethod for HealthCheckRequest {
     type Response = HealthCheckResponse;
-    const ROUTE: &str = "/v3/health";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/health", PUBLIC);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
         if !self.service.is_empty() {
@@ -98,7 +101,7 @@ impl ReadMethod for HealthCheckRequest {
 
 impl ReadMethod for StatusRequest {
     type Response = StatusResponse;
-    const ROUTE: &str = "/v3/maintenance/status";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/maintenance/status", KNOWN);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
         let revision = catch_up(app, call, ReadLevel::Follower).await?.revision;
@@ -124,7 +127,7 @@ impl ReadMethod for StatusRequest {
 /// Does nothing, because a node returns space by itself.
 impl ReadMethod for DefragmentRequest {
     type Response = DefragmentResponse;
-    const ROUTE: &str = "/v3/maintenance/defragment";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/maintenance/defragment", KNOWN);
 
     async fn serve(&self, _: &Shared, _: &ClientRequest) -> Result<Self::Response> {
         Ok(DefragmentResponse {})
@@ -134,7 +137,7 @@ impl ReadMethod for DefragmentRequest {
 /// Returns a checksum of all keys at a revision, with which clients compare the nodes.
 impl ReadMethod for HashKvRequest {
     type Response = HashKvResponse;
-    const ROUTE: &str = "/v3/maintenance/hash";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/maintenance/hash", READ);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
         call.check_access(Scope::Keys, Access::Read, "")?;
@@ -168,7 +171,7 @@ impl ReadMethod for HashKvRequest {
 
 impl WriteMethod for MoveLeaderRequest {
     type Response = MoveLeaderResponse;
-    const ROUTE: &str = "/v3/maintenance/transfer-leadership";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/maintenance/transfer-leadership", CHANGE);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<Self::Response>> {
         match app
@@ -190,7 +193,7 @@ impl WriteMethod for MoveLeaderRequest {
 
 impl ReadMethod for AlarmRequest {
     type Response = AlarmResponse;
-    const ROUTE: &str = "/v3/maintenance/alarm";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/maintenance/alarm", KNOWN);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
         let action = known(self.action, "action")?;
@@ -215,7 +218,7 @@ impl ReadMethod for AlarmRequest {
 /// Checks the name and the secret of a token. The client then sends this secret with each request.
 impl ReadMethod for AuthenticateRequest {
     type Response = AuthenticateResponse;
-    const ROUTE: &str = "/v3/auth/authenticate";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/auth/authenticate", PUBLIC);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
         if !app.access.requires_tokens {

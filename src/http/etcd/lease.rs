@@ -10,7 +10,10 @@ use quorate_raft::ReadLevel;
 use tonic::Code;
 
 use super::error::{error, refusal, too_large};
-use super::method::{Applied, ReadMethod, WriteMethod, catch_up, execute, header, unsigned};
+use super::method::{
+    Applied, EtcdMethod, KEEP, READ, ReadMethod, WRITE, WriteMethod, catch_up, execute, header,
+    unsigned,
+};
 use crate::access::{Access, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::{ClientRequest, Result};
@@ -30,7 +33,7 @@ fn granted(asked: i64, results: &[Done]) -> (i64, i64) {
 
 impl WriteMethod for LeaseGrantRequest {
     type Response = LeaseGrantResponse;
-    const ROUTE: &str = "/v3/lease/grant";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/lease/grant", WRITE);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<Self::Response>> {
         let (id, ttl) = (self.id.cast_unsigned(), unsigned(self.ttl).max(TTL_MIN));
@@ -47,7 +50,7 @@ impl WriteMethod for LeaseGrantRequest {
 
 impl WriteMethod for LeaseKeepAliveRequest {
     type Response = LeaseKeepAliveResponse;
-    const ROUTE: &str = "/v3/lease/keepalive";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/lease/keepalive", KEEP);
     const IS_STREAMED: bool = true;
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<Self::Response>> {
@@ -70,7 +73,7 @@ impl WriteMethod for LeaseKeepAliveRequest {
 
 impl WriteMethod for LeaseRevokeRequest {
     type Response = LeaseRevokeResponse;
-    const ROUTE: &str = "/v3/lease/revoke";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/lease/revoke", KEEP);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<Self::Response>> {
         let (index, done) = execute(app, call, KeyCommand::Revoke(self.id.cast_unsigned())).await?;
@@ -81,7 +84,7 @@ impl WriteMethod for LeaseRevokeRequest {
 
 impl ReadMethod for LeaseTimeToLiveRequest {
     type Response = LeaseTimeToLiveResponse;
-    const ROUTE: &str = "/v3/lease/timetolive";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/lease/timetolive", READ);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
         let counter = catch_up(app, call, ReadLevel::Leader).await?;
@@ -111,7 +114,7 @@ impl ReadMethod for LeaseTimeToLiveRequest {
 
 impl ReadMethod for LeaseLeasesRequest {
     type Response = LeaseLeasesResponse;
-    const ROUTE: &str = "/v3/lease/leases";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/lease/leases", READ);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
         call.check_access(Scope::Keys, Access::Read, "")?;

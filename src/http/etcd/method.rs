@@ -7,16 +7,49 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::error::{invalid, invalid_field};
+use crate::access::{CHANGE_CLUSTER, Need, READ_KEYS, WRITE_KEYS};
 use crate::app::{Served, Shared};
-use crate::core::{ApiError, ClientRequest, Code, Result, deadline};
+use crate::core::{ApiError, BodyLimit, ClientRequest, Code, Repeat, Result, Rules, deadline};
 use crate::idempotency::Terms;
 use crate::kv::key_commands;
+
+/// The name and the rules of a method. The rules apply to gRPC and to JSON.
+#[derive(Clone, Copy, Debug)]
+pub struct EtcdMethod {
+    /// The path of the method in the gateway.
+    pub path: &'static str,
+    pub rules: Rules,
+}
+
+impl EtcdMethod {
+    pub const fn new(path: &'static str, rules: Rules) -> EtcdMethod {
+        EtcdMethod { path, rules }
+    }
+}
+
+pub const PUBLIC: Rules = Rules {
+    body: BodyLimit::Public,
+    ..Rules::public()
+};
+pub const KNOWN: Rules = Rules::read(Need::AnyToken);
+pub const READ: Rules = Rules::read(READ_KEYS);
+pub const WRITE: Rules = Rules::write(WRITE_KEYS, Repeat::Never).large(BodyLimit::Batch, 1);
+/// A transaction may only read.
+pub const TXN: Rules = Rules {
+    need: READ_KEYS,
+    ..WRITE
+};
+/// An overloaded node must not let leases end.
+pub const KEEP: Rules = Rules {
+    is_shed: false,
+    ..WRITE
+};
+pub const CHANGE: Rules = Rules::change(CHANGE_CLUSTER, Repeat::ByState);
 
 /// A request that each node serves itself.
 pub trait ReadMethod: Message + Default + 'static {
     type Response: Send;
-    /// The path of the method in the gateway.
-    const ROUTE: &'static str;
+    const METHOD: EtcdMethod;
 
     fn serve(
         &self,
@@ -28,8 +61,7 @@ pub trait ReadMethod: Message + Default + 'static {
 /// A request that only the leader serves.
 pub trait WriteMethod: Message + Default + Serialize + DeserializeOwned + 'static {
     type Response: Message + Serialize + DeserializeOwned;
-    /// The path of the method in the gateway.
-    const ROUTE: &'static str;
+    const METHOD: EtcdMethod;
     /// Set if the responses are a stream in gRPC. They then have an envelope in JSON.
     const IS_STREAMED: bool = false;
 

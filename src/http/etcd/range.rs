@@ -20,7 +20,7 @@ use quorate_storage::state::{View, When};
 
 use super::error::{refusal, too_large};
 use super::method::{
-    ReadMethod, catch_up, header, key_range, key_value, known, required, unsigned,
+    EtcdMethod, READ, ReadMethod, catch_up, header, key_range, key_value, known, required, unsigned,
 };
 use crate::access::{Access, Scope};
 use crate::app::{Shared, blocking};
@@ -76,7 +76,7 @@ pub struct FoundRange {
 
 impl ReadMethod for RangeRequest {
     type Response = FoundRange;
-    const ROUTE: &str = "/v3/kv/range";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/kv/range", READ);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<FoundRange> {
         let range = RangeQuery::new(self)?;

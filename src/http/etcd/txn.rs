@@ -17,8 +17,8 @@ use quorate_storage::state::{View, When};
 
 use super::error::{TOO_LARGE, invalid, refusal};
 use super::method::{
-    Applied, WriteMethod, catch_up, execute, header, key_range, key_value, known, required,
-    unsigned,
+    Applied, EtcdMethod, TXN, WRITE, WriteMethod, catch_up, execute, header, key_range, key_value,
+    known, required, unsigned,
 };
 use super::range::{Allowance, RangeQuery};
 use crate::access::{Access, Scope};
@@ -346,7 +346,7 @@ pub fn ops(txn: &TxnRequest) -> Option<Vec<Op>> {
 
 impl WriteMethod for PutRequest {
     type Response = PutResponse;
-    const ROUTE: &str = "/v3/kv/put";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/kv/put", WRITE);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<PutResponse>> {
         let finish = |response, header| match response {
@@ -360,7 +360,7 @@ impl WriteMethod for PutRequest {
 
 impl WriteMethod for DeleteRangeRequest {
     type Response = DeleteRangeResponse;
-    const ROUTE: &str = "/v3/kv/deleterange";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/kv/deleterange", WRITE);
 
     async fn serve(
         &self,
@@ -378,7 +378,7 @@ impl WriteMethod for DeleteRangeRequest {
 
 impl WriteMethod for TxnRequest {
     type Response = TxnResponse;
-    const ROUTE: &str = "/v3/kv/txn";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/kv/txn", TXN);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<TxnResponse>> {
         let finish = |response, header| match response {
@@ -392,7 +392,7 @@ impl WriteMethod for TxnRequest {
 
 impl WriteMethod for CompactionRequest {
     type Response = CompactionResponse;
-    const ROUTE: &str = "/v3/kv/compaction";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/kv/compaction", WRITE);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Applied<Self::Response>> {
         let (index, done) =

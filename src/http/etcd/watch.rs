@@ -14,7 +14,9 @@ use quorate_storage::state::{At, KeyChange, View, When};
 use tokio::sync::watch::Receiver;
 
 use super::error::error;
-use super::method::{ReadMethod, catch_up, header, key_range, key_value, known, unsigned};
+use super::method::{
+    EtcdMethod, READ, ReadMethod, catch_up, header, key_range, key_value, known, unsigned,
+};
 use crate::access::{Access, Caller, Scope};
 use crate::app::{Served, Shared, blocking};
 use crate::core::{ApiError, ClientRequest, Code, Purpose, Result, Share};
@@ -103,7 +105,7 @@ pub fn present(app: &Served) -> Result<At<u64>> {
 
 impl ReadMethod for WatchCreateRequest {
     type Response = Opened;
-    const ROUTE: &str = "/v3/watch";
+    const METHOD: EtcdMethod = EtcdMethod::new("/v3/watch", READ);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Opened> {
         let mut range = key_range(&self.key, &self.range_end);

@@ -1,6 +1,6 @@
 //! The JSON gateway of etcd: an endpoint for each method in `etcd`.
 //!
-//! The endpoints are routes like all others, and their rules also apply to gRPC. Followers forward
+//! The endpoints are routes like all others, with the rules of their methods. Followers forward
 //! the writes of both protocols to them, through the client listener of the leader.
 //!
 //! | file | content |
@@ -13,38 +13,20 @@ mod handlers;
 pub mod json;
 mod monitoring;
 
-use axum::http::{HeaderValue, Request, Uri, header};
+use axum::http::{HeaderValue, Method, Request, Uri, header};
 use quorate_etcd::{
     AlarmRequest, AuthenticateRequest, CompactionRequest, DefragmentRequest, DeleteRangeRequest,
-    HashKvRequest, LeaseGrantRequest, LeaseKeepAliveRequest, LeaseLeasesRequest,
-    LeaseRevokeRequest, LeaseTimeToLiveRequest, MemberListRequest, MoveLeaderRequest, PutRequest,
-    StatusRequest, TxnRequest,
+    HashKvRequest, HealthCheckRequest, LeaseGrantRequest, LeaseKeepAliveRequest,
+    LeaseLeasesRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest, MemberListRequest,
+    MoveLeaderRequest, PutRequest, RangeRequest, StatusRequest, TxnRequest, WatchCreateRequest,
 };
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use self::handlers::{health, range, read, show, url, version, watch, write};
-use crate::access::{CHANGE_CLUSTER, Need, READ_KEYS, WRITE_KEYS};
-use crate::core::{BodyLimit, Repeat, Rules};
+use crate::etcd::method::{EtcdMethod, PUBLIC, ReadMethod, WriteMethod};
 use crate::openapi::Operation;
 use crate::routes::{Handler, Routes};
-
-const PUBLIC: Rules = Rules {
-    body: BodyLimit::Public,
-    ..Rules::public()
-};
-const KNOWN: Rules = Rules::read(Need::AnyToken);
-const READ: Rules = Rules::read(READ_KEYS);
-const WRITE: Rules = Rules::write(WRITE_KEYS, Repeat::Never).large(BodyLimit::Batch, 1);
-/// A transaction may only read.
-const TXN: Rules = Rules {
-    need: READ_KEYS,
-    ..WRITE
-};
-/// An overloaded node must not let leases end.
-const KEEP: Rules = Rules {
-    is_shed: false,
-    ..WRITE
-};
-const CHANGE: Rules = Rules::change(CHANGE_CLUSTER, Repeat::ByState);
 
 /// Marks a request that came through the listener for etcd's clients.
 #[derive(Clone, Copy, Debug)]
@@ -79,81 +61,98 @@ pub fn with_scheme(token: &HeaderValue) -> HeaderValue {
 struct Endpoints(Routes);
 
 impl Endpoints {
-    fn with(
+    fn add(
         self,
-        endpoint: &'static str,
-        rules: Rules,
+        verb: Method,
+        method: EtcdMethod,
         handler: impl for<'a> Handler<'a> + Send + Sync + 'static,
     ) -> Endpoints {
+        let operation = Operation::new("", "", "", "");
         Endpoints(
             self.0
-                .route(endpoint, rules, handler, Operation::new("", "", "", "")),
+                .add(verb, method.path, method.rules, handler, operation),
         )
+    }
+
+    /// Adds the endpoint of `method`.
+    fn post(
+        self,
+        method: EtcdMethod,
+        handler: impl for<'a> Handler<'a> + Send + Sync + 'static,
+    ) -> Endpoints {
+        self.add(Method::POST, method, handler)
+    }
+
+    /// Adds a further path for `method`.
+    fn alias(
+        self,
+        path: &'static str,
+        method: EtcdMethod,
+        handler: impl for<'a> Handler<'a> + Send + Sync + 'static,
+    ) -> Endpoints {
+        self.post(EtcdMethod { path, ..method }, handler)
+    }
+
+    /// Adds an endpoint that everyone may read, and that gRPC does not have.
+    fn get(
+        self,
+        path: &'static str,
+        handler: impl for<'a> Handler<'a> + Send + Sync + 'static,
+    ) -> Endpoints {
+        self.add(Method::GET, EtcdMethod::new(path, PUBLIC), handler)
+    }
+
+    fn read<R: ReadMethod<Response: Serialize> + DeserializeOwned>(self) -> Endpoints {
+        self.post(R::METHOD, read::<R>)
+    }
+
+    fn show<R: ReadMethod<Response: Serialize>>(self) -> Endpoints {
+        self.post(R::METHOD, show::<R>)
+    }
+
+    fn write<W: WriteMethod>(self) -> Endpoints {
+        self.post(W::METHOD, write::<W>)
     }
 }
 
 pub fn routes() -> Routes {
     Endpoints(monitoring::routes())
-        .with("POST /v3/kv/range", READ, range)
-        .with("POST /v3/kv/put", WRITE, write::<PutRequest>)
-        .with(
-            "POST /v3/kv/deleterange",
-            WRITE,
-            write::<DeleteRangeRequest>,
-        )
-        .with("POST /v3/kv/txn", TXN, write::<TxnRequest>)
-        .with("POST /v3/kv/compaction", WRITE, write::<CompactionRequest>)
-        .with("POST /v3/watch", READ, watch)
-        .with("POST /v3/lease/grant", WRITE, write::<LeaseGrantRequest>)
-        .with(
-            "POST /v3/lease/keepalive",
-            KEEP,
-            write::<LeaseKeepAliveRequest>,
-        )
-        .with("POST /v3/lease/revoke", KEEP, write::<LeaseRevokeRequest>)
-        .with(
-            "POST /v3/kv/lease/revoke",
-            KEEP,
+        .post(RangeRequest::METHOD, range)
+        .write::<PutRequest>()
+        .write::<DeleteRangeRequest>()
+        .write::<TxnRequest>()
+        .write::<CompactionRequest>()
+        .post(WatchCreateRequest::METHOD, watch)
+        .write::<LeaseGrantRequest>()
+        .write::<LeaseKeepAliveRequest>()
+        .write::<LeaseRevokeRequest>()
+        .alias(
+            "/v3/kv/lease/revoke",
+            LeaseRevokeRequest::METHOD,
             write::<LeaseRevokeRequest>,
         )
-        .with(
-            "POST /v3/lease/timetolive",
-            READ,
+        .read::<LeaseTimeToLiveRequest>()
+        .alias(
+            "/v3/kv/lease/timetolive",
+            LeaseTimeToLiveRequest::METHOD,
             read::<LeaseTimeToLiveRequest>,
         )
-        .with(
-            "POST /v3/kv/lease/timetolive",
-            READ,
-            read::<LeaseTimeToLiveRequest>,
+        .show::<LeaseLeasesRequest>()
+        .alias(
+            "/v3/kv/lease/leases",
+            LeaseLeasesRequest::METHOD,
+            show::<LeaseLeasesRequest>,
         )
-        .with("POST /v3/lease/leases", READ, show::<LeaseLeasesRequest>)
-        .with("POST /v3/kv/lease/leases", READ, show::<LeaseLeasesRequest>)
-        .with(
-            "POST /v3/cluster/member/list",
-            KNOWN,
-            show::<MemberListRequest>,
-        )
-        .with("POST /v3/maintenance/status", KNOWN, show::<StatusRequest>)
-        .with("POST /v3/maintenance/hash", READ, read::<HashKvRequest>)
-        .with("POST /v3/maintenance/alarm", KNOWN, read::<AlarmRequest>)
-        .with(
-            "POST /v3/auth/authenticate",
-            PUBLIC,
-            read::<AuthenticateRequest>,
-        )
-        .with("GET /v3/version", PUBLIC, version)
-        .with("GET /v3/health", PUBLIC, health)
-        .with("POST /v3/health", PUBLIC, health)
-        .with(
-            "POST /v3/maintenance/defragment",
-            KNOWN,
-            show::<DefragmentRequest>,
-        )
-        .with(
-            "POST /v3/maintenance/transfer-leadership",
-            CHANGE,
-            write::<MoveLeaderRequest>,
-        )
-        .with("GET /v3/url", PUBLIC, url)
+        .show::<MemberListRequest>()
+        .show::<StatusRequest>()
+        .read::<HashKvRequest>()
+        .read::<AlarmRequest>()
+        .read::<AuthenticateRequest>()
+        .get("/v3/version", version)
+        .get("/v3/health", health)
+        .post(HealthCheckRequest::METHOD, health)
+        .show::<DefragmentRequest>()
+        .write::<MoveLeaderRequest>()
+        .get("/v3/url", url)
         .0
 }

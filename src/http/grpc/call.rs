@@ -13,7 +13,7 @@ use tonic::Status;
 
 use crate::access::Caller;
 use crate::core::{ClientRequest, Result, Share};
-use crate::etcd::method::{ReadMethod, WriteMethod};
+use crate::etcd::method::{EtcdMethod, ReadMethod, WriteMethod};
 use crate::gateway::with_scheme;
 use crate::listener::{Connection, InUse, Remote};
 use crate::service::ClientService;
@@ -116,13 +116,13 @@ impl Origin {
         }
     }
 
-    /// Returns the context for a request of this sender to the method with this `route`.
-    fn context(&self, route: &'static str) -> Box<ClientRequest> {
+    /// Returns the context for a request of this sender to `method`.
+    fn context(&self, method: EtcdMethod) -> Box<ClientRequest> {
         let token = self
             .token
             .clone()
             .map(|token| (header::AUTHORIZATION, token));
-        let mut context = self.service.context(route, HeaderMap::from_iter(token));
+        let mut context = self.service.context(method, HeaderMap::from_iter(token));
         context.certificate = self.certificate.clone();
         if self.remote.is_encrypted || context.rules().is_audited {
             context.remote = Some(self.remote.address);
@@ -140,7 +140,7 @@ impl Origin {
     /// Returns the sender, if it has a valid token or needs none.
     pub async fn identify(&self) -> Result<Caller, Status> {
         // Every token may use this method. The scopes are checked for each message.
-        let context = self.context(StatusRequest::ROUTE);
+        let context = self.context(StatusRequest::METHOD);
         tokio::select! {
             // A known token needs no wait, and thus no room in the lobby.
             biased;
@@ -151,7 +151,7 @@ impl Origin {
 
     /// Returns whether the sender still has the permissions of `caller`.
     pub fn is_still(&self, caller: &Caller) -> bool {
-        let mut context = self.context(StatusRequest::ROUTE);
+        let mut context = self.context(StatusRequest::METHOD);
         context.caller = caller.clone();
         self.service.is_unchanged(&context)
     }
@@ -227,17 +227,17 @@ impl Call {
         }
     }
 
-    /// Runs `serve` with the context for `route`, once it has one of these `turns`.
+    /// Runs `serve` with the context for `method`, once it has one of these `turns`.
     async fn in_turn<F: Future>(
         &self,
         turns: &Semaphore,
-        route: &'static str,
+        method: EtcdMethod,
         serve: impl FnOnce(Box<ClientRequest>) -> F,
     ) -> F::Output {
         self.begin_work();
         let _turn = turns.acquire().await;
         // Without the box, a call would have the size of this future even while it waits for something else.
-        Box::pin(serve(self.origin.context(route))).await
+        Box::pin(serve(self.origin.context(method))).await
     }
 
     pub async fn read<R: ReadMethod>(&self, request: &R) -> Result<R::Response, Status> {
@@ -251,19 +251,13 @@ impl Call {
         finish: impl Fn(&ClientRequest, R::Response) -> Result<T>,
     ) -> Result<T, Status> {
         let serve = |context| self.origin.service.read(context, request, finish);
-        self.in_turn(&self.origin.connection.turns, R::ROUTE, serve)
+        self.in_turn(&self.origin.connection.turns, R::METHOD, serve)
             .await
     }
 
     pub async fn write<W: WriteMethod>(&self, request: &W) -> Result<W::Response, Status> {
         let serve = |context| self.origin.service.write(context, request);
-        self.in_turn(&self.origin.connection.turns, W::ROUTE, serve)
-            .await
-    }
-
-    pub async fn write_audited<W: WriteMethod>(&self, request: &W) -> Result<W::Response, Status> {
-        let serve = |context| self.origin.service.write_audited(context, request);
-        self.in_turn(&self.origin.connection.turns, W::ROUTE, serve)
+        self.in_turn(&self.origin.connection.turns, W::METHOD, serve)
             .await
     }
 
@@ -273,7 +267,7 @@ impl Call {
         let serve = |context| service.write(context, &request);
         self.in_turn(
             &service.calls().renewals,
-            LeaseKeepAliveRequest::ROUTE,
+            LeaseKeepAliveRequest::METHOD,
             serve,
         )
         .await

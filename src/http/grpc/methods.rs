@@ -39,7 +39,7 @@ pub fn find(path: &str) -> Option<(Kind, Serve)> {
         etcd::MAINTENANCE_ALARM => (Unary, read::<etcd::AlarmRequest>),
         etcd::MAINTENANCE_DEFRAGMENT => (Unary, read::<etcd::DefragmentRequest>),
         etcd::MAINTENANCE_HASH | etcd::MAINTENANCE_HASH_KV => (Unary, read::<etcd::HashKvRequest>),
-        etcd::MAINTENANCE_MOVE_LEADER => (Unary, |call, reader| unary(call, reader, move_leader)),
+        etcd::MAINTENANCE_MOVE_LEADER => (Unary, write::<etcd::MoveLeaderRequest>),
         etcd::AUTH_AUTHENTICATE => (Public, read::<etcd::AuthenticateRequest>),
         etcd::HEALTH_CHECK => (Public, read::<etcd::HealthCheckRequest>),
         etcd::LOCK_LOCK => (Unary, |call, reader| unary(call, reader, recipes::lock)),
@@ -75,13 +75,6 @@ fn write<W: WriteMethod>(sender: Sender, reader: Reader) -> Serving {
         } = request;
         sender.write(&message).await
     })
-}
-
-async fn move_leader(
-    sender: Sender,
-    request: Received<etcd::MoveLeaderRequest>,
-) -> Result<etcd::MoveLeaderResponse, Status> {
-    sender.write_audited(&request.message).await
 }
 
 fn read<R: ReadMethod<Response: Message>>(sender: Sender, reader: Reader) -> Serving {

@@ -1,231 +1,101 @@
-//! Admission control: an overloaded node refuses some requests early, so that it can answer the others in time.
-//!
-//! If an answer arrives too late, the work on it was wasted and has delayed other requests. A write is therefore refused if one
-//! of these values has reached its limit:
-//!
-//! - the scheduling delay of the threads that serve clients ([`Lag`])
-//! - the number of writes in progress
-//! - the length of the queue of writes ([`quorate_raft::RaftHandle::check_room`])
-//!
-//! Most of the work on a refused request is reading its body. The scheduling delay is therefore checked before the body is read.
-//! For a large body, the queue is also checked at this time. A large body that has arrived waits for its turn before it is parsed
-//! ([`quorate_raft::RaftHandle::wait_for_turn`]).
+//! Decides whether a request reaches its handler or its method. Requests of all protocols pass
+//! [`ClientService::admit`], so a new check belongs there.
 
-use std::convert::Infallible;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::fmt::Display;
 
-use quorate_storage::nanos;
-use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::time::sleep_until;
+use bytes::Bytes;
+use hyper::body::Body as HttpBody;
+use tokio::sync::SemaphorePermit;
 
-use crate::core::{Bound, ClientRequest, Code, Limits, Problem, Result, deadline};
-use crate::input::too_large;
+use crate::core::{ApiError, ClientRequest, Repeat, Result, Turn, session_index_of};
+use crate::input::read_body;
+use crate::service::ClientService;
 
-/// Minimum length of a body, in bytes, for which the node checks the queue of writes in advance.
-const SHED_LEN_MIN: u64 = 16 << 10;
-
-/// Decides whether a request is accepted or refused.
-pub struct Admission {
-    limits: Arc<Limits>,
-    raft: quorate_raft::RaftHandle,
-    writes: Semaphore,
-    lag: Lag,
+/// The content of a request.
+pub enum Payload<B> {
+    /// A body that is still on its way. It is absent once the node has begun to read it.
+    Body(Option<B>),
+    /// A message of gRPC with this number of bytes, which is already decoded.
+    Message(usize),
 }
 
-impl Admission {
-    pub fn new(limits: Arc<Limits>, raft: quorate_raft::RaftHandle) -> Admission {
-        Admission {
-            writes: Semaphore::new(limits.writes_max),
-            lag: Lag::new(),
-            limits,
-            raft,
+impl<B: HttpBody> Payload<B> {
+    /// Returns the number of bytes that the content has at least.
+    fn announced(&self) -> u64 {
+        match self {
+            Payload::Body(body) => body.as_ref().map_or(0, |body| body.size_hint().lower()),
+            Payload::Message(len) => *len as u64,
         }
     }
+}
 
-    /// Measures the scheduling delay of the threads that run this future. Never returns.
-    pub async fn measure_lag(&self) -> Infallible {
-        self.lag.measure().await
+/// What an admitted request holds while it is served.
+pub struct Admitted<'a> {
+    /// The turn in which a large request is parsed.
+    pub turn: Option<Turn>,
+    /// Its place among the writes in progress.
+    pub place: Option<SemaphorePermit<'a>>,
+}
+
+/// The reason why a request is not admitted.
+pub enum NotAdmitted {
+    /// The request is refused. The audit log can record this.
+    Refused(ApiError),
+    /// The body has not arrived, or the node has no room for the write. The audit log has no line.
+    Dropped(ApiError),
+}
+
+impl From<NotAdmitted> for ApiError {
+    fn from(why: NotAdmitted) -> ApiError {
+        match why {
+            NotAdmitted::Refused(error) | NotAdmitted::Dropped(error) => error,
+        }
     }
+}
 
-    /// Checks a request before its body is read. The body has at least `announced` bytes, and `bound` is the limit on its length.
-    pub fn by_head(&self, call: &ClientRequest, bound: Bound, announced: u64) -> Result<()> {
-        check_uri(call, self.limits.uri_bytes_max)?;
-        if announced > bound.bytes as u64 {
-            return Err(too_large(announced, bound));
-        }
-        if !call.rules().is_shed {
-            return Ok(());
-        }
-        check_lag(self.lag.now(), self.limits.lag_max)?;
-        match large_bytes(call, announced) {
-            Some(bytes) => Ok(self.raft.check_room(bytes, deadline(call))?),
-            None => Ok(()),
-        }
-    }
-
-    /// Counts the request as a write in progress until the returned permit is dropped. The number of these writes is limited,
-    /// because too many of them would delay each other until every answer is late. A request whose `len` is large first waits for its turn.
-    pub async fn place(
+impl ClientService {
+    /// Applies the rules of `call`: checks its size, the load of the node, its session and its
+    /// sender. Only then does it read a body into `call`, and wait for room to serve it.
+    pub(super) async fn admit(
         &self,
-        call: &ClientRequest,
-        len: usize,
-    ) -> Result<Option<SemaphorePermit<'_>>> {
-        if !call.rules().is_shed {
-            return Ok(None);
+        call: &mut ClientRequest,
+        payload: &mut Payload<impl HttpBody<Data = Bytes, Error: Display>>,
+    ) -> Result<Admitted<'_>, NotAdmitted> {
+        use NotAdmitted::{Dropped, Refused};
+        let limits = &self.app.limits;
+        let bound = limits.body(call.rules().body);
+        self.load
+            .by_head(call, bound, payload.announced())
+            .map_err(Refused)?;
+        // The session token of other requests is not checked, because an error about the unknown
+        // path or method is more useful to the client.
+        if call.route.is_some() {
+            let lineage = || self.app.raft.standing().history;
+            call.session_index = session_index_of(call, lineage).map_err(Refused)?;
         }
-        if let Some(bytes) = large_bytes(call, len as u64) {
-            // The box keeps the futures of all small requests small.
-            Box::pin(self.raft.wait_for_turn(bytes, deadline(call))).await?;
-        }
-        self.writes.try_acquire().map(Some).map_err(|_| {
-            let max = self.limits.writes_max;
-            let detail =
-                format!("the number of writes in progress has reached writes_max, which is {max}");
-            Problem::limit(Code::Overloaded, detail, "writes_max", max).into()
-        })
-    }
-}
-
-/// Returns the approximate size of the command for a large body of `len` bytes. Returns `None` for a small body, because a check of
-/// the queue takes as long as parsing it.
-fn large_bytes(call: &ClientRequest, len: u64) -> Option<usize> {
-    let share = call.rules().body_per_entry?;
-    (len >= SHED_LEN_MIN).then(|| usize::try_from(len).unwrap_or(usize::MAX) / share)
-}
-
-fn check_uri(call: &ClientRequest, max: usize) -> Result<()> {
-    let target = call.uri.path_and_query();
-    let have = target.map_or(0, |both| both.as_str().len());
-    if have <= max {
-        return Ok(());
-    }
-    let detail = format!("path and query have {have} bytes, but uri_bytes_max is {max}");
-    Err(Problem::limit(Code::UriTooLong, detail, "uri_bytes_max", max).into())
-}
-
-fn check_lag(late: Duration, max: Duration) -> Result<()> {
-    if late <= max {
-        return Ok(());
-    }
-    let (late, max) = (late.as_millis(), max.as_millis());
-    let detail = format!("requests wait {late} ms for a processor, but lag_max is {max} ms");
-    Err(Problem::new(Code::Overloaded, detail)
-        .with("setting", "lag_max")
-        .into())
-}
-
-/// Interval between two measurements.
-const INTERVAL: Duration = Duration::from_millis(20);
-
-/// The current scheduling delay of the threads that serve clients. The node has no queue of the requests that wait for CPU time, so it
-/// cannot limit their number. Instead, a periodic timer measures how late the threads run.
-#[derive(Debug)]
-struct Lag {
-    origin: Instant,
-    /// Time when the next measurement is due, in nanoseconds since `origin`. Zero before the first measurement.
-    due_ns: AtomicU64,
-    /// Delay that the last measurement found, in nanoseconds.
-    last_ns: AtomicU64,
-}
-
-impl Lag {
-    /// Creates a value with a delay of 0, which applies until the first measurement.
-    fn new() -> Lag {
-        Lag {
-            origin: Instant::now(),
-            due_ns: AtomicU64::new(0),
-            last_ns: AtomicU64::new(0),
-        }
-    }
-
-    /// Regularly measures the scheduling delay of the threads that run this future. Never returns.
-    async fn measure(&self) -> Infallible {
-        loop {
-            let due = Instant::now() + INTERVAL;
-            self.expect(due);
-            sleep_until(due.into()).await;
-            self.met(due, Instant::now());
-        }
-    }
-
-    /// Returns the current delay: the delay that the last measurement found, or the time since the next measurement was due, if
-    /// this time is longer.
-    fn now(&self) -> Duration {
-        self.at(Instant::now())
-    }
-
-    fn expect(&self, due: Instant) {
-        // Relaxed ordering is enough for both values, because neither depends on the other.
-        self.due_ns.store(self.ns(due), Ordering::Relaxed);
-    }
-
-    fn met(&self, due: Instant, now: Instant) {
-        let late = self.ns(now).saturating_sub(self.ns(due));
-        self.last_ns.store(late, Ordering::Relaxed);
-    }
-
-    fn at(&self, now: Instant) -> Duration {
-        let due = self.due_ns.load(Ordering::Relaxed);
-        let last = self.last_ns.load(Ordering::Relaxed);
-        let overdue = match due {
-            0 => 0,
-            due => self.ns(now).saturating_sub(due),
+        self.gate.admit(call).await.map_err(Refused)?;
+        let len = match payload {
+            Payload::Body(body) => {
+                if let Some(body) = body.take().filter(|body| !body.is_end_stream()) {
+                    let share = call.drawn.get_mut().request.insert(self.share());
+                    call.body = read_body(body, bound, limits, share)
+                        .await
+                        .map_err(Dropped)?;
+                }
+                call.body.len()
+            }
+            Payload::Message(len) => {
+                // The message is already counted, but a write also needs memory for its command.
+                if call.rules().repeat != Repeat::Read {
+                    call.drawn.get_mut().request = Some(self.share());
+                }
+                *len
+            }
         };
-        Duration::from_nanos(overdue.max(last))
-    }
-
-    fn ns(&self, when: Instant) -> u64 {
-        nanos(when.saturating_duration_since(self.origin))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::core::ApiError;
-
-    #[test]
-    fn threads_may_be_as_late_as_lag_max_and_no_later() {
-        let max = Duration::from_millis(1000);
-        assert!(check_lag(max, max).is_ok());
-        let Err(ApiError::Problem(refused)) = check_lag(max + Duration::from_millis(1), max) else {
-            panic!("it was let in");
-        };
-        assert_eq!(refused.code, Code::Overloaded);
-        assert_eq!(refused.extra["setting"], "lag_max");
-        assert!(refused.detail.contains("1001 ms"), "{}", refused.detail);
-    }
-
-    fn ms(ms: u64) -> Duration {
-        Duration::from_millis(ms)
-    }
-
-    #[test]
-    fn threads_are_as_late_as_they_last_were_or_already_are_again() {
-        let lag = Lag::new();
-        let begun = lag.origin;
-        assert_eq!(lag.at(begun + ms(1000)), ms(0), "nothing is measured yet");
-        lag.expect(begun + ms(20));
-        assert_eq!(lag.at(begun + ms(15)), ms(0), "not due yet");
-        assert_eq!(lag.at(begun + ms(320)), ms(300), "overdue");
-        lag.met(begun + ms(20), begun + ms(320));
-        lag.expect(begun + ms(340));
-        assert_eq!(lag.at(begun + ms(330)), ms(300), "as late as last time");
-        assert_eq!(lag.at(begun + ms(940)), ms(600), "and already later");
-        lag.met(begun + ms(340), begun + ms(340));
-        assert_eq!(lag.at(begun + ms(340)), ms(0), "in time again");
-    }
-
-    #[tokio::test]
-    async fn a_thread_that_is_kept_busy_is_late() {
-        let lag = Arc::new(Lag::new());
-        let measured = lag.clone();
-        tokio::spawn(async move { measured.measure().await });
-        tokio::time::sleep(ms(30)).await;
-        std::thread::sleep(ms(200));
-        // A measurement was due at most 20 ms after the thread became busy.
-        assert!(lag.now() >= ms(100), "{:?}", lag.now());
+        // The turn comes first, so that a write joins the queue of writes as soon as it has found
+        // room there.
+        let turn = self.parse_turn(call, len).await.map_err(Refused)?;
+        let place = self.load.place(call, len).await.map_err(Dropped)?;
+        Ok(Admitted { turn, place })
     }
 }

@@ -1,13 +1,16 @@
 //! The limits and the state that all calls over HTTP/2 share.
 
+use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use axum::http::Method;
 use tokio::sync::{Semaphore, watch};
 
 use crate::app::Shared;
 use crate::core::{Budget, Limits};
 use crate::listener::Phase;
+use crate::routes::Routes;
 use crate::service::ClientService;
 use crate::streams::{Lobby, Quota};
 
@@ -24,12 +27,18 @@ pub struct Calls {
     /// take the room of small writes.
     pub buffer: Arc<Budget>,
     pub renewals: Semaphore,
+    /// The place of each endpoint for POST among all routes, by its path. A call is counted with the
+    /// requests to the endpoint of its method.
+    pub places: HashMap<&'static str, usize>,
     is_leader_lost: OnceLock<watch::Receiver<bool>>,
 }
 
 impl Calls {
-    pub fn new(limits: &Limits) -> Calls {
+    pub fn new(limits: &Limits, routes: &Routes) -> Calls {
+        let routes = routes.listed().iter().enumerate();
+        let posts = routes.filter(|(_, route)| route.method == Method::POST);
         Calls {
+            places: posts.map(|(place, route)| (route.path, place)).collect(),
             open: Quota::new("calls", limits),
             lobby: Lobby::default(),
             buffer: Budget::new(limits.bodies_bytes_max / 4),

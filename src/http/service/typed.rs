@@ -1,9 +1,10 @@
 //! Serves a typed request of etcd, with the same admission, tokens, budget and forwarding as a
-//! request with a body. Each method takes its rules and its counters from its route in the gateway.
+//! request with a body. Each method has its own rules: see [`EtcdMethod`].
 
 use std::pin::pin;
 
-use axum::http::{HeaderMap, Method, StatusCode, Uri, Version};
+use axum::body::Body;
+use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::response::Response as HttpResponse;
 use http_body_util::{BodyExt, Full};
 use tokio::time::timeout_at;
@@ -11,12 +12,14 @@ use tonic::Status;
 
 use crate::access::Caller;
 use crate::core::budget::SMALL_BYTES_MAX;
-use crate::core::{ApiError, ClientRequest, Code, Result, deadline};
+use crate::core::{ApiError, ClientRequest, Code, Matched, Result, deadline};
 use crate::etcd::error;
-use crate::etcd::method::{ReadMethod, WriteMethod};
+use crate::etcd::method::{EtcdMethod, ReadMethod, WriteMethod};
 use crate::gateway::json;
+use crate::service::ClientService;
+use crate::service::admission::{Admitted, Payload};
+use crate::service::request_log::{Line, request_id};
 use crate::service::spend::in_turns;
-use crate::service::{ClientService, Line, request_id};
 
 /// The response to a write.
 enum Executed<T> {
@@ -25,17 +28,21 @@ enum Executed<T> {
 }
 
 impl ClientService {
-    /// Returns the context for a request to the method with this `route`. `headers` have the token.
-    pub(crate) fn context(&self, route: &'static str, headers: HeaderMap) -> Box<ClientRequest> {
-        let (uri, id) = (Uri::from_static(route), request_id(&headers));
+    /// Returns the context for a request to `method`. `headers` have the token. The log output, the
+    /// audit log and the leader know the method by its endpoint in the gateway.
+    pub(crate) fn context(&self, method: EtcdMethod, headers: HeaderMap) -> Box<ClientRequest> {
+        let (uri, id) = (Uri::from_static(method.path), request_id(&headers));
         Box::new(ClientRequest {
-            route: self.router.find(&Method::POST, route),
+            route: Some(Matched {
+                place: self.calls.places[method.path],
+                rules: method.rules,
+            }),
             is_of_etcd: true,
             ..ClientRequest::new(Method::POST, uri, headers, id, &self.app.limits)
         })
     }
 
-    /// Returns the sender of `call`, if it may use the route.
+    /// Returns the sender of `call`, if it may use the method.
     pub(crate) async fn identify(&self, mut call: Box<ClientRequest>) -> Result<Caller, Status> {
         match self.gate.admit(&mut call).await {
             Ok(()) => Ok(call.caller),
@@ -57,7 +64,11 @@ impl ClientService {
     ) -> Result<T, Status> {
         let (_in_flight, line) = (self.app.meter.begin(), self.line(&call));
         let serving = async {
-            self.admit(&mut call, request.encoded_len()).await?;
+            let mut payload = Payload::<Body>::Message(request.encoded_len());
+            let Admitted {
+                mut turn,
+                place: _held,
+            } = self.admit(&mut call, &mut payload).await?;
             loop {
                 let reading = pin!(async {
                     let response = request.serve(&self.app, &call).await;
@@ -65,7 +76,7 @@ impl ClientService {
                     self.gate.confirm(&call)?;
                     finish(&call, response?)
                 });
-                let error = match in_turns(&call, None, reading).await {
+                let error = match in_turns(&call, turn.take(), reading).await {
                     Ok(found) => return Ok(found),
                     Err(error) => error,
                 };
@@ -83,13 +94,13 @@ impl ClientService {
         mut call: Box<ClientRequest>,
         request: &W,
     ) -> Result<W::Response, Status> {
+        if W::METHOD.rules.is_audited {
+            return Box::pin(self.write_audited(call, request)).await;
+        }
         let (_in_flight, line) = (self.app.meter.begin(), self.line(&call));
         let serving = async {
-            let len = request.encoded_len();
-            self.admit(&mut call, len).await?;
-            call.drawn.get_mut().request = Some(self.share());
-            let turn = self.parse_turn(&call, len).await?;
-            let _place = self.admission.place(&call, len).await?;
+            let mut payload = Payload::<Body>::Message(request.encoded_len());
+            let Admitted { turn, place: _held } = self.admit(&mut call, &mut payload).await?;
             let here = || async {
                 self.gate.confirm_write(&call).await?;
                 let applied = request.serve(&self.app, &call).await?;
@@ -108,30 +119,19 @@ impl ClientService {
 
     /// Serves a write that the audit log records. It goes through the gateway, because that log has
     /// requests and responses as JSON.
-    pub(crate) async fn write_audited<W: WriteMethod>(
+    async fn write_audited<W: WriteMethod>(
         &self,
         call: Box<ClientRequest>,
         request: &W,
     ) -> Result<W::Response, Status> {
         let (body, line) = (Full::new(json::line(request)), self.line(&call));
-        // Only this version needs no host.
-        let response = self.respond(call, Version::HTTP_10, body).await;
+        let response = self.respond(call, body).await;
         if let Some(line) = line {
             line.end(response.status());
         }
-        let call = self.context(W::ROUTE, HeaderMap::new());
+        let call = self.context(W::METHOD, HeaderMap::new());
         let result = self.of_json::<W>(&call, response).await;
         result.map_err(|refused| error::status(&call, &self.report(&call, refused)))
-    }
-
-    async fn admit(&self, call: &mut ClientRequest, len: usize) -> Result<()> {
-        // Without a route, the request would have no rules.
-        if call.route.is_none() {
-            return Err(ApiError::new(Code::Internal, "the method has no route"));
-        }
-        let bound = self.app.limits.body(call.rules().body);
-        self.admission.by_head(call, bound, len as u64)?;
-        self.gate.admit(call).await
     }
 
     /// Counts and logs the end of a request.

@@ -1,22 +1,9 @@
 use super::*;
 use axum::body::Body;
-use axum::http::HeaderValue;
 use futures_util::FutureExt;
 use http_body_util::BodyExt;
+use serde_json::Value;
 use tokio::time::timeout;
-
-#[test]
-fn a_request_id_is_taken_over_if_it_is_harmless() {
-    let mut headers = HeaderMap::new();
-    headers.insert(REQUEST_ID, HeaderValue::from_static("mine-1"));
-    assert_eq!(request_id(&headers), "mine-1");
-    for bad in ["", "a b", &"x".repeat(REQUEST_ID_LEN_MAX + 1)] {
-        headers.insert(REQUEST_ID, HeaderValue::from_str(bad).unwrap());
-        let made = request_id(&headers);
-        assert_ne!(made, bad);
-        assert_ne!(made, request_id(&headers));
-    }
-}
 
 async fn ask(front: &Starting, method: Method, path: &str) -> (u16, String) {
     let request = Request::builder().method(method).uri(path);
