@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use quorate_client::api::problem::RepeatedRefusal;
 use quorate_client::{Client, Contact, Error, Problem, url};
+use quorate_net::tls::connector::CertificateFault;
 use serde::Deserialize as _;
 
 /// The exit code of a command, for scripts. [`EXIT_CODES`] explains all exit codes to users.
@@ -323,15 +324,17 @@ fn of_code(code: &str) -> Option<&'static str> {
 /// Returns a remedy if no node has answered `client`, for example because the user specified the wrong port.
 pub fn of_contact(client: &Client, error: &Error) -> Option<&'static str> {
     match (client.contact(), error) {
-        (Contact::Nothing, Error::Unavailable(no)) if no.why.contains("certificate expired") => {
-            Some("`quorate certs` creates a new certificate. A running node loads it by itself")
-        }
-        (Contact::Nothing, Error::Unavailable(no)) if no.why.contains("certificate") => Some(
-            "--ca or QUORATE_CA must name the certificate authority of the cluster (ca.pem), and the URL a host in the certificate",
-        ),
-        (Contact::Nothing, Error::Unavailable(_)) => Some(
-            "Is a node running there? `quorate dev` starts one. --endpoint or QUORATE_ENDPOINTS names other nodes",
-        ),
+        (Contact::Nothing, Error::Unavailable(_)) => Some(match client.certificate_fault() {
+            Some(CertificateFault::Expired) => {
+                "`quorate certs` creates a new certificate. A running node loads it by itself"
+            }
+            Some(_) => {
+                "--ca or QUORATE_CA must name the certificate authority of the cluster (ca.pem), and the URL a host in the certificate"
+            }
+            None => {
+                "Is a node running there? `quorate dev` starts one. --endpoint or QUORATE_ENDPOINTS names other nodes"
+            }
+        }),
         (Contact::Stranger, Error::Unavailable(_) | Error::Unknown(_)) => Some(
             "Is it the peer port? --endpoint or QUORATE_ENDPOINTS must name the client port, such as http://127.0.0.1:7001",
         ),

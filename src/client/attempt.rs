@@ -62,15 +62,11 @@ impl NotNow {
 pub fn judge(ask: &Ask, address: &str, sent: Result<Response<Content>, Lost>) -> Attempt {
     let response = match sent {
         Ok(response) => response,
-        Err(lost) => {
-            return match lost.error {
-                SendError::NotSent(why) if lost.refuses_certificate => {
-                    refused(StatusCode::FORBIDDEN, CERTIFICATE_REFUSED.to_owned(), why)
-                }
-                SendError::NotSent(why) => not_now(why, None, None),
-                SendError::NoAnswer(why) => doubtful(ask, why, None, None),
-            };
+        Err(Lost::CertificateRefused(why)) => {
+            return refused(StatusCode::FORBIDDEN, CERTIFICATE_REFUSED.to_owned(), why);
         }
+        Err(Lost::Other(SendError::NotSent(why))) => return not_now(why, None, None),
+        Err(Lost::Other(SendError::NoAnswer(why))) => return doubtful(ask, why, None, None),
     };
     let status = response.status();
     let rest = retry_after(&response);

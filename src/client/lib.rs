@@ -119,6 +119,7 @@ pub use {answer as error, cluster as members, ledgers as transfers, request as a
 use balancer::Balancer;
 #[doc(hidden)]
 pub use balancer::Contact;
+use quorate_net::tls::connector::CertificateFault;
 
 pub use bytes::Bytes;
 pub use quorate_machine::{KvRow, ModIndex};
@@ -312,6 +313,12 @@ impl Client {
     #[doc(hidden)]
     pub fn contact(&self) -> Contact {
         self.whom.contact()
+    }
+
+    /// Returns why this client has last refused the certificate of a server, if it has done so.
+    #[doc(hidden)]
+    pub fn certificate_fault(&self) -> Option<CertificateFault> {
+        self.pool.certificate_fault()
     }
 
     /// Returns `host:port` of each endpoint, or `https://host:port` if its connections are encrypted.

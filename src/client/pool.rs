@@ -18,7 +18,7 @@ use hyper::{Request, Response, Uri, header};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use quorate_net::laboratory::{self, Laboratory};
-use quorate_net::tls::connector::{is_plain, refusal};
+use quorate_net::tls::connector::{CertificateFault, is_plain, refusal};
 use quorate_net::tls::{Connector, MaybeTls};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{timeout, timeout_at};
@@ -43,25 +43,26 @@ pub enum SendError {
     NoAnswer(String),
 }
 
-/// A [`SendError`], and whether the server refused the certificate of this client.
+/// A [`SendError`], with one more case that the client tells apart.
 #[derive(Clone, Debug)]
-pub(super) struct Lost {
-    pub(super) error: SendError,
-    pub(super) refuses_certificate: bool,
+pub(super) enum Lost {
+    /// The server refuses the certificate of this client, and has not read the request.
+    CertificateRefused(String),
+    Other(SendError),
 }
 
 impl From<SendError> for Lost {
     fn from(error: SendError) -> Lost {
-        Lost {
-            error,
-            refuses_certificate: false,
-        }
+        Lost::Other(error)
     }
 }
 
 impl From<Lost> for SendError {
     fn from(lost: Lost) -> SendError {
-        lost.error
+        match lost {
+            Lost::CertificateRefused(why) => SendError::NotSent(why),
+            Lost::Other(error) => error,
+        }
     }
 }
 
@@ -97,6 +98,8 @@ pub struct Pool {
     needs_encryption: bool,
     /// Set if the connections go through the laboratory of `quorate dev`.
     laboratory: Option<Laboratory>,
+    /// The last fault for which the pool has refused the certificate of a server.
+    certificate_fault: Mutex<Option<CertificateFault>>,
 }
 
 #[derive(Debug)]
@@ -251,7 +254,12 @@ impl Pool {
             .map_err(|_| failed("the connection timed out".to_owned()))?
             .map_err(|error| match refusal(&error) {
                 Some(why) => self.refused(address, why),
-                None => failed(plain(&error)),
+                None => {
+                    if let Some(fault) = CertificateFault::of(&error) {
+                        *self.certificate_fault.lock() = Some(fault);
+                    }
+                    failed(plain(&error))
+                }
             })?;
         let (sender, connection) = handshake(TokioIo::new(Stream(stream)))
             .await
@@ -268,6 +276,10 @@ impl Pool {
         self.connector.as_ref()
     }
 
+    pub(super) fn certificate_fault(&self) -> Option<CertificateFault> {
+        *self.certificate_fault.lock()
+    }
+
     /// Describes a server that refused the certificate of this client for the reason `why`. It has not read the request, because
     /// it checks the certificate first.
     fn refused(&self, address: &str, why: &str) -> Lost {
@@ -275,10 +287,7 @@ impl Pool {
         let expiry = self.connector().and_then(Connector::expired);
         let why = expiry.map_or(why.to_owned(), |expiry| format!("it expired on {expiry}"));
         let why = format!("{url} refuses the certificate of this client: {why}");
-        Lost {
-            error: SendError::NotSent(why),
-            refuses_certificate: true,
-        }
+        Lost::CertificateRefused(why)
     }
 
     /// Forgets the idle connections to `address`, so that the next request gets a new one.

@@ -1,5 +1,6 @@
 //! Makes encrypted connections to nodes, and explains why a handshake failed.
 
+use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -89,8 +90,7 @@ impl Connector {
         let (mut config, expiry) = match cert {
             None => (config.with_no_client_auth(), None),
             Some(path) => {
-                let of_path =
-                    |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
+                let of_path = |error: &dyn fmt::Display| format!("{}: {error}", path.display());
                 let pem = read(path)?;
                 let chain = certificates(path, &pem)?;
                 let expiry = Expiry::of(&chain[0]).map_err(|error| of_path(&error))?;
@@ -170,6 +170,55 @@ pub(super) fn client(
         .with_root_certificates(roots)
 }
 
+/// The way in which a certificate has made a connection fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub enum CertificateFault {
+    /// The certificate of the other side has expired.
+    Expired,
+    /// It is not accepted for another reason, such as its authority or its names.
+    Untrusted,
+    /// The other side does not accept the certificate of this side.
+    Own,
+}
+
+impl CertificateFault {
+    /// Returns the fault behind a failed [`Connector::connect`], if a certificate is the cause.
+    pub fn of(error: &io::Error) -> Option<CertificateFault> {
+        if let Some(explained) = error.get_ref()?.downcast_ref::<Explained>() {
+            return Some(explained.fault);
+        }
+        match tls_error(error)? {
+            Error::InvalidCertificate(
+                CertificateError::Expired | CertificateError::ExpiredContext { .. },
+            ) => Some(CertificateFault::Expired),
+            Error::InvalidCertificate(_) => Some(CertificateFault::Untrusted),
+            Error::AlertReceived(alert) => reason(*alert).map(|_| CertificateFault::Own),
+            _ => None,
+        }
+    }
+
+    /// Returns the error for this fault that is shown as `text`.
+    pub(super) fn error(self, text: String) -> io::Error {
+        io::Error::other(Explained { fault: self, text })
+    }
+}
+
+#[derive(Debug)]
+struct Explained {
+    fault: CertificateFault,
+    text: String,
+}
+
+impl fmt::Display for Explained {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+impl std::error::Error for Explained {}
+
 /// Replaces the text of `error` if its usual text does not name the cause, or shows times as seconds since 1970.
 pub(super) fn explained(error: io::Error) -> io::Error {
     let text = match tls_error(&error) {
@@ -182,7 +231,10 @@ pub(super) fn explained(error: io::Error) -> io::Error {
         }
         _ => None,
     };
-    text.map_or(error, io::Error::other)
+    match (CertificateFault::of(&error), text) {
+        (Some(fault), Some(text)) => fault.error(text),
+        _ => error,
+    }
 }
 
 fn certificate(why: &CertificateError) -> Option<String> {

@@ -12,7 +12,7 @@ use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::{HandshakeKind, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsStream};
 
-use super::connector::{Connector, Outgoing, explained};
+use super::connector::{CertificateFault, Connector, Outgoing, explained};
 use super::files::{Content, TlsFiles};
 use super::names::{self, Expiry, Owner, RENEWAL};
 use super::server::Credentials;
@@ -259,7 +259,7 @@ impl NodeTls {
         // A resumed connection needs no certificates.
         let is_checked = stream.get_ref().1.handshake_kind() != Some(HandshakeKind::Resumed);
         match self.connector.expired().filter(|_| is_checked) {
-            Some(expiry) => Err(io::Error::other(format!(
+            Some(expiry) => Err(CertificateFault::Own.error(format!(
                 "this node's certificate expired on {expiry}, so other nodes refuse it"
             ))),
             None => Ok(stream),

@@ -126,7 +126,9 @@ impl EarlyElection {
         let asking = ask_member::<Readiness>(dir, &self.call, Call::CanLead, id, member, &[]);
         matches!(
             timeout(options.heartbeat, asking).await,
-            Ok(Err(CallError::Connect(_) | CallError::Lost(_)))
+            Ok(Err(CallError::Connect(_)
+                | CallError::Certificate(_)
+                | CallError::Lost(_)))
         )
     }
 

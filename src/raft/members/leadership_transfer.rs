@@ -225,7 +225,7 @@ impl HandOver {
             Ok(Ok(Readiness::Gated)) => Ability::Gated,
             Ok(Ok(Readiness::Stopping)) => Ability::Stopping,
             Ok(Err(CallError::Unsupported)) => self.estimate(id),
-            Ok(Err(CallError::Connect(_))) => Ability::Gone,
+            Ok(Err(CallError::Connect(_) | CallError::Certificate(_))) => Ability::Gone,
             Ok(Err(why)) => Ability::Unable(format!("node {id} does not answer ({why})")),
             Err(_) => Ability::Unable(format!("node {id} does not answer")),
         }

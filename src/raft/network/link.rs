@@ -175,7 +175,10 @@ impl<C: Connect> Link<C> {
 
     /// Records whether a request on `lane` was answered, so that lasting problems with the peer are logged.
     pub fn log_outcome(&mut self, lane: Lane, error: Option<&CallError>) {
-        self.is_away = matches!(error, Some(CallError::Connect(_)));
+        self.is_away = matches!(
+            error,
+            Some(CallError::Connect(_) | CallError::Certificate(_))
+        );
         let reach = &self.shared.reach;
         match error {
             None => reach.works(self.target, &self.addr, lane),
@@ -185,9 +188,10 @@ impl<C: Connect> Link<C> {
 
     pub fn rpc_error(&self, call: Call, error: CallError) -> RpcError {
         match error {
-            CallError::Connect(_) | CallError::Refused(_) | CallError::Unsupported => {
-                unreachable(error)
-            }
+            CallError::Connect(_)
+            | CallError::Certificate(_)
+            | CallError::Refused(_)
+            | CallError::Unsupported => unreachable(error),
             CallError::Lost(_) => RPCError::Network(NetworkError::from_string(error)),
             CallError::Timeout(timeout) => RPCError::Timeout(Timeout {
                 action: match call {

@@ -378,7 +378,7 @@ impl Reach {
 /// because it restarts. Both reasons are logged.
 fn problem(error: &CallError) -> &'static str {
     match error {
-        CallError::Connect(why) if why.contains("certificate") => "certificate",
+        CallError::Certificate(_) => "certificate",
         _ => "silent",
     }
 }

@@ -12,6 +12,7 @@ use hyper::client::conn::http1::SendRequest;
 use hyper::header::HOST;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
+use quorate_net::tls::connector::CertificateFault;
 use tokio::time::{Instant, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -24,6 +25,9 @@ pub enum CallError {
     /// No connection could be made, so nothing was sent.
     #[error("cannot connect to {0}")]
     Connect(String),
+    /// The same, because one side does not accept the certificate of the other.
+    #[error("cannot connect to {0}")]
+    Certificate(String),
     /// The connection broke. It is unknown whether the peer has executed the call.
     #[error("connection lost: {0}")]
     Lost(String),
@@ -66,7 +70,11 @@ impl Connection {
         lane: Lane,
     ) -> Result<Connection, CallError> {
         let failed = |error: &dyn std::fmt::Display| CallError::Connect(format!("{addr}: {error}"));
-        let io = connect.connect(addr, lane).await.map_err(|e| failed(&e))?;
+        let io = connect.connect(addr, lane).await;
+        let io = io.map_err(|error| match CertificateFault::of(&error) {
+            Some(_) => CallError::Certificate(format!("{addr}: {error}")),
+            None => failed(&error),
+        })?;
         let handshake = http1::handshake(TokioIo::new(io)).await;
         let (sender, driver) = handshake.map_err(|e| failed(&e))?;
         // The error is ignored here, because the request that waits for a response fails as well.

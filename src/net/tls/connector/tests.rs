@@ -57,6 +57,31 @@ fn the_cause_of_a_failed_handshake_is_in_words() {
 }
 
 #[test]
+fn the_fault_of_a_certificate_outlasts_its_explanation() {
+    use CertificateFault::{Expired, Own, Untrusted};
+    let time = UnixTime::since_unix_epoch(Duration::ZERO);
+    let expired = CertificateError::ExpiredContext {
+        time,
+        not_after: time,
+    };
+    for (error, expected) in [
+        (Error::from(expired), Some(Expired)),
+        (CertificateError::UnknownIssuer.into(), Some(Untrusted)),
+        (CertificateError::NotValidForName.into(), Some(Untrusted)),
+        (Error::AlertReceived(AlertDescription::UnknownCA), Some(Own)),
+        (
+            Error::AlertReceived(AlertDescription::HandshakeFailure),
+            None,
+        ),
+    ] {
+        let error = explained(io::Error::other(error));
+        assert_eq!(CertificateFault::of(&error), expected, "{error}");
+    }
+    let unrelated = io::Error::other("certificate.example is unknown");
+    assert_eq!(CertificateFault::of(&unrelated), None);
+}
+
+#[test]
 fn a_refusal_is_found_within_other_errors() {
     for (alert, expected) in [
         (AlertDescription::CertificateExpired, Some("has expired")),
