@@ -41,6 +41,22 @@ pub struct Chain {
     pub reach: u64,
 }
 
+/// Why the backups do not cover every moment.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Survey {
+    /// A description of each recorded gap. A gap is no fault of the target.
+    pub gaps: Vec<String>,
+    /// The objects that must exist, but are missing or unusable.
+    pub missing: Vec<Error>,
+}
+
+/// Why a [`Chain`] ends before the uploaded log does.
+enum Interruption {
+    Gap(String),
+    Missing(Error),
+}
+
 /// A list of the objects of a cluster.
 pub struct Catalog {
     cluster: String,
@@ -162,21 +178,35 @@ impl Catalog {
         spans
     }
 
-    /// Returns the recorded gaps as [`Error::NotCovered`], and the objects that must exist but are
-    /// not in the list.
-    pub fn interruptions(&self) -> Vec<Error> {
-        let chains = self.spans().into_iter().map(|span| self.chain(span.from));
-        let mut found: Vec<Error> = chains
-            .filter_map(|chain| self.interruption(&chain))
-            .collect();
-        found.extend(self.head.clone().err());
+    /// Returns the recorded gaps, and the objects that must exist but are not in the list.
+    pub fn survey(&self) -> Survey {
+        let mut survey = Survey::default();
+        for span in self.spans() {
+            match self.interruption(&self.chain(span.from)) {
+                Some(Interruption::Gap(gap)) => survey.gaps.push(gap),
+                Some(Interruption::Missing(error)) => survey.missing.push(error),
+                None => {}
+            }
+        }
+        survey.missing.extend(self.head.clone().err());
         let lost = self
             .finished
             .iter()
             .filter(|full| !self.fulls.contains(full));
         let name = |full: &Point| format!("{}/{}", self.cluster, full.manifest_path());
-        found.extend(lost.map(name).map(Error::Missing));
-        found
+        survey.missing.extend(lost.map(name).map(Error::Missing));
+        survey
+    }
+
+    /// Returns the gaps of [`Catalog::survey`] as [`Error::NotCovered`], and its missing objects.
+    #[deprecated(since = "0.1.5", note = "use `survey`")]
+    #[doc(hidden)]
+    pub fn interruptions(&self) -> Vec<Error> {
+        let Survey { gaps, missing } = self.survey();
+        gaps.into_iter()
+            .map(Error::NotCovered)
+            .chain(missing)
+            .collect()
     }
 
     /// Returns the last log index that the cluster is known to have reached. The head alone does
@@ -192,15 +222,14 @@ impl Catalog {
         ends.map(|end| end.index).max().unwrap_or(0)
     }
 
-    /// Returns why `chain` ends before the uploaded log does.
-    fn interruption(&self, chain: &Chain) -> Option<Error> {
+    fn interruption(&self, chain: &Chain) -> Option<Interruption> {
         let reach = chain.reach;
         if let Some(gap) = self
             .gaps
             .iter()
             .find(|gap| (gap.after..gap.end.index).contains(&reach))
         {
-            return Some(Error::NotCovered(format!(
+            return Some(Interruption::Gap(format!(
                 "the backups have a gap from log index {} to {}, because the leader purged these \
                  entries before it could upload them",
                 gap.after + 1,
@@ -213,12 +242,12 @@ impl Catalog {
             .filter(|after| *after > reach)
             .fold(self.last_index(), u64::min);
         (last > reach).then(|| {
-            Error::Missing(format!(
+            Interruption::Missing(Error::Missing(format!(
                 "{}/{LOG}/{}-* (log index {} to {last})",
                 self.cluster,
                 sortable(last),
                 reach + 1
-            ))
+            )))
         })
     }
 
@@ -243,7 +272,8 @@ impl Catalog {
             (Moment::Before(time_ns), _) if time_ns <= chain.end.time_ns => return Ok(chain),
             (Moment::Latest, Err(error)) => format!("the end of the backups is unknown: {error}"),
             _ => match self.interruption(&chain) {
-                Some(error) => error.to_string(),
+                Some(Interruption::Gap(gap)) => gap,
+                Some(Interruption::Missing(error)) => error.to_string(),
                 None => "the backups end before this moment".to_owned(),
             },
         };
@@ -256,7 +286,7 @@ impl Catalog {
 
     fn without_full(&self, chosen: Option<u64>) -> Error {
         Error::NotCovered(match (self.fulls.first(), chosen) {
-            (None, _) => match self.interruptions().pop() {
+            (None, _) => match self.survey().missing.pop() {
                 Some(error) => return error,
                 None => format!("cluster {} has no full backup yet", self.cluster),
             },

@@ -56,9 +56,7 @@ pub fn check_objects(
     findings
         .0
         .retain(|(index, error)| *index >= begin || !matches!(error, Error::Missing(_)));
-    let mut problems = catalog.interruptions();
-    // A recorded gap is no fault of an object.
-    problems.retain(|error| !matches!(error, Error::NotCovered(_)));
+    let mut problems = catalog.survey().missing;
     problems.extend(findings.0.into_iter().map(|(_, error)| error));
     Ok(problems)
 }

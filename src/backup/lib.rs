@@ -36,7 +36,7 @@ mod target;
 #[cfg(test)]
 mod tests;
 
-pub use catalog::{Catalog, Moment, Span};
+pub use catalog::{Catalog, Moment, Span, Survey};
 pub use check::check_objects;
 pub use error::Error;
 pub use location::Location;

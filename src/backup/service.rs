@@ -33,8 +33,9 @@ const POLL: Duration = Duration::from_millis(100);
 const SURVEY_EVERY: Duration = Duration::from_secs(600);
 /// Interval of clean-ups while the target refuses the log.
 const RESCUE_EVERY: Duration = Duration::from_secs(30);
-/// The pause after a failed full backup doubles from the first of these times to the second.
-const PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(300)];
+/// The pause after a failed full backup. It doubles with each further failure.
+const PAUSE_FIRST: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(300);
 /// Time that a stopping node gives to its last upload.
 const STOP_MAX: Duration = Duration::from_secs(5);
 
@@ -307,7 +308,7 @@ impl Worker {
     }
 
     fn make_fulls(&self, repository: &Repository<'_>) {
-        let (mut last, mut pause) = (Instant::now(), PAUSES[0]);
+        let (mut last, mut pause) = (Instant::now(), PAUSE_FIRST);
         while self.wait_until(|| self.has_work(last)) {
             last = Instant::now();
             if self.is_refused.load(Relaxed) {
@@ -322,11 +323,11 @@ impl Worker {
             }
             self.report(Job::Full, &result);
             if result.is_ok() {
-                pause = PAUSES[0];
+                pause = PAUSE_FIRST;
             } else {
                 // Each attempt costs a checkpoint.
                 let until = Instant::now() + pause;
-                pause = PAUSES[1].min(2 * pause);
+                pause = PAUSE_MAX.min(2 * pause);
                 self.wait_until(|| Instant::now() >= until);
             }
         }

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use clap::Args;
 use quorate_backup::{
-    Catalog, Error, Location, Moment, Rebuilt, Repository, Request, Span, Target, check_objects,
-    rebuild,
+    Catalog, Error, Location, Moment, Rebuilt, Repository, Request, Span, Survey, Target,
+    check_objects, rebuild,
 };
 use quorate_client::cluster::NewMember;
 use quorate_machine::calendar::{parse_time, rfc3339};
@@ -199,10 +199,8 @@ pub fn verify(global: &Global, source: &Path, options: &RestoreOptions, scratch:
     let scratch = temporary_dir(scratch, ".quorate-verify-").map_err(at(scratch))?;
     if options.moment() == Moment::Latest && options.full.is_none() && !options.live {
         let catalog = Catalog::read(&repository)?;
-        for interruption in catalog.interruptions() {
-            if let Error::NotCovered(gap) = interruption {
-                note(&format!("warning: {gap}"));
-            }
+        for gap in catalog.survey().gaps {
+            note(&format!("warning: {gap}"));
         }
         let found = check_objects(&repository, &catalog, &mut progress_bar("check"))?;
         let problems: Vec<String> = found.iter().map(ToString::to_string).collect();
@@ -274,8 +272,10 @@ pub fn list(global: &Global, source: &Path) -> Result {
                     full_backups: fulls.iter().map(|full| full.index.to_string()).collect(),
                 }),
         );
-        let warning = |error| format!("warning: cluster {}: {error}", repository.cluster);
-        warnings.extend(catalog.interruptions().into_iter().map(warning));
+        let Survey { gaps, missing, .. } = catalog.survey();
+        for why in gaps.into_iter().chain(missing.iter().map(Error::to_string)) {
+            warnings.push(format!("warning: cluster {}: {why}", repository.cluster));
+        }
     }
     rows.sort_by(|one, other| one.from.cmp(&other.from));
     let values: Vec<_> = rows.iter().map(|row| json!(row)).collect();

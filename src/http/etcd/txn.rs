@@ -34,8 +34,11 @@ const WRITE_LEN_MAX: usize = LARGE_VALUE_LEN_MAX + (4 << 10);
 enum Request {
     Range(RangeQuery),
     Change(Op),
-    /// The conditions, and the branches for success and for failure.
-    Txn(Vec<Compare>, [Vec<Request>; 2]),
+    Txn {
+        conditions: Vec<Compare>,
+        success: Vec<Request>,
+        failure: Vec<Request>,
+    },
 }
 
 impl Request {
@@ -97,10 +100,11 @@ impl Request {
             }
             Ok(branch)
         };
-        Ok(Request::Txn(
+        Ok(Request::Txn {
             conditions,
-            [branch(&txn.success)?, branch(&txn.failure)?],
-        ))
+            success: branch(&txn.success)?,
+            failure: branch(&txn.failure)?,
+        })
     }
 
     /// Returns the changes in all branches.
@@ -108,9 +112,11 @@ impl Request {
         match self {
             Request::Range(_) => Vec::new(),
             Request::Change(op) => vec![op],
-            Request::Txn(_, branches) => branches
+            Request::Txn {
+                success, failure, ..
+            } => success
                 .iter()
-                .flatten()
+                .chain(failure)
                 .flat_map(Request::changes)
                 .collect(),
         }
@@ -149,15 +155,18 @@ impl Request {
                 values: range.needs_values(),
             }],
             Request::Change(op) => vec![op.clone()],
-            Request::Txn(conditions, branches) => {
-                let ops = |branch: &'a Vec<Request>| {
+            Request::Txn {
+                conditions,
+                success,
+                failure,
+            } => {
+                let mut ops = |branch: &'a [Request]| {
                     branch
                         .iter()
                         .flat_map(|request| request.ops(cluster_version, past))
                         .collect()
                 };
-                let [success, failure] = branches.each_ref().map(ops);
-                Op::branch(conditions.clone(), success, failure)
+                Op::branch(conditions.clone(), ops(success), ops(failure))
             }
         }
     }
@@ -204,7 +213,12 @@ impl Request {
                     prev_kvs: previous.into_iter().map(key_value).collect(),
                 })
             }
-            (Request::Txn(_, [success, failure]), Some(Done::If(succeeded))) => {
+            (
+                Request::Txn {
+                    success, failure, ..
+                },
+                Some(Done::If(succeeded)),
+            ) => {
                 let branch = if succeeded { success } else { failure };
                 let responses = branch.iter().map(|request| {
                     let response = Some(request.response(results)?);
