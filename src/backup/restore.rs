@@ -217,7 +217,7 @@ impl Replay<'_> {
         }
         // Archiving keeps the journal as small as that of a node. After the moment, it would leave
         // period files that do not belong to the result.
-        while self.saved.is_none() && self.state.close_next(&|| true)? {}
+        while self.saved.is_none() && self.state.archive_next(&|| true)? {}
         Ok(())
     }
 

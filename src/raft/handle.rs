@@ -106,7 +106,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
         deadline: Instant,
     ) -> impl Future<Output = Result<Written, WriteError>> + Send + use<S> {
         let author = match author {
-            Some(_) if self.level() < since::AUTHORS => None,
+            Some(_) if self.cluster_version() < since::AUTHORS => None,
             author => author,
         };
         let ticket = self
@@ -189,8 +189,15 @@ impl<S: StateStore + Clone> RaftHandle<S> {
 
     /// Returns the cluster version as of the last entry that this node has applied: see [`entry::CLUSTER_VERSION`].
     #[doc(hidden)]
-    pub fn level(&self) -> u8 {
+    pub fn cluster_version(&self) -> u8 {
         self.node.state.level()
+    }
+
+    /// The released name of [`RaftHandle::cluster_version`].
+    #[deprecated(since = "0.1.5", note = "use `cluster_version`")]
+    #[doc(hidden)]
+    pub fn level(&self) -> u8 {
+        self.cluster_version()
     }
 
     /// Returns whether this node leads, but may not have applied all writes that earlier leaders have acknowledged. A read at

@@ -187,7 +187,7 @@ fn a_period_file_is_uploaded_once_and_outlives_its_original() {
     node.execute(ledger("usd"));
     node.execute(Command::Cut { last: 2 });
     let began = Instant::now();
-    while !node.state.close_next(&|| true).unwrap() {
+    while !node.state.archive_next(&|| true).unwrap() {
         assert!(began.elapsed() < Duration::from_secs(60));
     }
     node.upload_full().unwrap();

@@ -244,7 +244,7 @@ impl Request {
         len: usize,
         finish: fn(Response, Option<ResponseHeader>) -> Option<T>,
     ) -> Result<Applied<T>> {
-        let (cluster_version, mut past) = (app.raft.level(), Vec::new());
+        let (cluster_version, mut past) = (app.raft.cluster_version(), Vec::new());
         let ops = self.ops(cluster_version, &mut past);
         let value_len_max = value_len_max(cluster_version);
         let is_too_long = |op: &Op| matches!(op, Op::Put { value: Some(value), .. } if value.len() > value_len_max);

@@ -23,7 +23,7 @@ pub async fn execute(
     let sender = leases::sender(app, call, &command, terms.deadline).await?;
     let with_effort = |effort| {
         let (sender, command) = (sender.clone(), command.clone());
-        if app.raft.level() >= since::KEYS_FROM {
+        if app.raft.cluster_version() >= since::KEYS_FROM {
             Command::KeysFrom(KeyRequest {
                 sender,
                 effort,

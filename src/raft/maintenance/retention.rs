@@ -1,6 +1,6 @@
 //! Enforces the retention of the journal: the leader proposes truncations, and each node archives
 //! the entries up to them. The storage decides what is due ([`State::next_cut`],
-//! [`State::close_next`]).
+//! [`State::archive_next`]).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,7 +46,7 @@ impl ArchiveTask {
         // Archiving needs space before it frees any, and the log must have the rest of a full disk.
         let space = self.space.clone();
         let goes_on = move || !faults.is_stopping() && space.room() < DiskLevel::Full;
-        let archived = blocking::run(move || state.close_next(&goes_on)).await;
+        let archived = blocking::run(move || state.archive_next(&goes_on)).await;
         let archived = archived.map_err(|error| error.to_string());
         match archived.and_then(|archived| archived.map_err(|fault| fault.what)) {
             Ok(false) => false,

@@ -224,11 +224,18 @@ impl State {
     ///
     /// # Errors
     /// If a file cannot be written, or if the state is damaged. In the first case, a later call can succeed.
-    pub fn close_next(&self, goes_on: &(dyn Fn() -> bool + Sync)) -> Result<bool, Fault> {
+    pub fn archive_next(&self, goes_on: &(dyn Fn() -> bool + Sync)) -> Result<bool, Fault> {
         self.engine().archiver.archive_next(goes_on)
     }
 
-    /// Returns whether [`State::close_next`] is deleting the table files of archived entries.
+    /// The released name of [`State::archive_next`].
+    #[deprecated(since = "0.1.5", note = "use `archive_next`")]
+    #[doc(hidden)]
+    pub fn close_next(&self, goes_on: &(dyn Fn() -> bool + Sync)) -> Result<bool, Fault> {
+        self.archive_next(goes_on)
+    }
+
+    /// Returns whether [`State::archive_next`] is deleting the table files of archived entries.
     pub fn is_freeing_files(&self) -> bool {
         self.engine().archiver.is_sweeping()
     }

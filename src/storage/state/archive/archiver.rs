@@ -134,7 +134,7 @@ impl Archiver {
         }
     }
 
-    /// Does the work of [`State::close_next`](crate::state::State::close_next).
+    /// Does the work of [`State::archive_next`](crate::state::State::archive_next).
     pub fn archive_next(&self, goes_on: &(dyn Fn() -> bool + Sync)) -> Result<bool, Fault> {
         let mut swept = self.swept.lock();
         self.core.db.probe();

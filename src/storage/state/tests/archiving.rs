@@ -40,7 +40,7 @@ pub(super) fn with_truncations(seed: u64, count: u64) -> Vec<LogEntry> {
 /// Archives the entries up to the last truncation.
 pub(super) fn archive_all(state: &State) -> Result<(), Fault> {
     while state.view().history()?.pending.is_some() {
-        if !state.close_next(&|| true)? {
+        if !state.archive_next(&|| true)? {
             state.engine().flusher.join()?;
         }
     }
@@ -488,13 +488,13 @@ fn a_journal_that_lacks_an_entry_is_not_archived() {
             drop(state);
             state = open(&root, tuning, None);
         }
-        assert!(state.close_next(&|| true).unwrap());
+        assert!(state.archive_next(&|| true).unwrap());
         let core = state.core();
         assert_eq!(core.catalog.mark_from(0).is_none(), bytes == 1);
         let mut batch = core.db.batch();
         batch.delete(Table::Journal, &journal_key(10, 0));
         core.db.write(batch).unwrap();
-        let fault = state.close_next(&|| true).unwrap_err();
+        let fault = state.archive_next(&|| true).unwrap_err();
         assert!(fault.is_damage && fault.what.contains("missing"), "{fault}");
         assert_eq!(core.floor(), 5);
     }
@@ -554,7 +554,7 @@ fn archiving_waits_for_the_index_flush() {
         at(2, 2, &[Command::Cut { last: 1 }]),
     ];
     state.apply(&entries).unwrap();
-    let is_archived = state.close_next(&|| true).unwrap();
+    let is_archived = state.archive_next(&|| true).unwrap();
     drop(held);
     archive_all(&state).unwrap();
     assert_eq!((is_archived, state.core().floor()), (false, 1));
@@ -606,7 +606,7 @@ fn a_rewrite_of_the_journal_waits_for_its_pause_and_is_not_forgotten() {
     }
     assert_eq!([1, 3].map(is_there), [false, true]);
     state.engine().archiver.end_rewrite_pause();
-    assert!(!state.close_next(&|| true).unwrap());
+    assert!(!state.archive_next(&|| true).unwrap());
     assert_eq!([3, 4].map(is_there), [false, true]);
 }
 
@@ -687,7 +687,7 @@ fn a_scan_with_low_priority_ends_when_the_journal_has_grown_much() {
         state.core().counters.journal_bytes.add(1);
         true
     };
-    assert!(!state.close_next(&grow).unwrap());
+    assert!(!state.archive_next(&grow).unwrap());
     assert_eq!(pending(), truncation);
-    assert!(state.close_next(&|| true).unwrap());
+    assert!(state.archive_next(&|| true).unwrap());
 }
