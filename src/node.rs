@@ -62,6 +62,12 @@ const REST: Duration = Duration::from_secs(2);
 /// Maximum time for which [`Node::stop`] waits until the last tasks release the data directory.
 const RELEASE_MAX: Duration = Duration::from_secs(10);
 
+/// Returns the commit from which this program was built, if the build knew it.
+fn commit() -> Option<&'static str> {
+    let commit = env!("BUILD_COMMIT");
+    (!commit.is_empty()).then_some(commit)
+}
+
 /// Runs a node until a signal or a fault ends it.
 ///
 /// # Errors
@@ -321,7 +327,7 @@ impl Node {
             joining,
             laboratory,
         };
-        let service = ClientService::new(app);
+        let service = ClientService::with_commit(app, commit());
         front.open(service.clone());
         // Clients of etcd would not understand the answers of a starting node, so their connections wait until now.
         let client_task = AbortOnDropHandle::new(client_task);
@@ -333,6 +339,7 @@ impl Node {
         tracing::info!(
             node = config.node_id,
             version = env!("CARGO_PKG_VERSION"),
+            commit = commit(),
             data_dir = %config.data_dir.display(),
             "serving clients at {} and peers at {}",
             member.client_url,

@@ -32,6 +32,8 @@ sum() {
     env | grep --extended-regexp '^(CARGO_(BUILD|PROFILE|TARGET_[A-Z0-9_]*_)|RUSTFLAGS|ROCKSDB_)' | sort || true
     cat "${CARGO_HOME:-$HOME/.cargo}"/config.toml .cargo/config.toml 2>/dev/null || true
     manifests
+    # The binary contains its commit (src/build/main.rs).
+    say "${QUORATE_COMMIT:-$(git --git-dir=.git rev-parse --verify --quiet HEAD 2>/dev/null)}"
     # The clients in other languages are not part of the binary.
     find src '(' -path src/client/python -o -path src/client/typescript ')' -prune -o -type f -print0 |
       sort --zero-terminated | xargs --null sha256sum

@@ -26,10 +26,17 @@ pub const HELP: &str = "Example:
 
 Ends with 9 and names the reasons if the cluster is degraded: a node is unreachable, no leader answers, writes
 are refused, or an endpoint belongs to another cluster. A node is unreachable if the leader has no answer from it
-for twice election_max, or for half of election_max while the node also refuses connections.";
+for twice election_max, or for half of election_max while the node also refuses connections.
+
+VERSION and COMMIT come from each node itself, and are - if it does not answer this command. All releases before
+0.1.5 call themselves 0.1.0, and do not know their commit.";
 
 /// Time limit for the other endpoints and members to answer after the leader has answered.
 const GRACE: Duration = Duration::from_millis(250);
+/// The same for a member that the leader hears. It runs, but can be on another continent.
+const GRACE_OF_HEARD: Duration = Duration::from_secs(1);
+/// Number of digits of a commit in the table.
+const COMMIT_DIGITS: usize = 10;
 /// Pause between two requests for the state of the cluster.
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -236,35 +243,57 @@ async fn find_silent(view: &mut View, client: &Client) {
     view.forget_dead_leader();
 }
 
-/// Asks the members for their state, except for the node that reported `view`. Returns their warnings, and why the others do not
+/// Asks the members for their state, except for the node that reported `view`. Returns their reports, and why the others do not
 /// answer.
-async fn ask_members(view: &View, client: &Client) -> BTreeMap<u64, Result<Warnings, SendError>> {
-    let options = client.options();
-    let timeout = match view.leads() {
-        true => GRACE.min(options.timeout),
-        false => options.timeout,
-    };
-    let client = &client.with(Options { timeout, ..options });
+async fn ask_members(view: &View, client: &Client) -> BTreeMap<u64, Result<Report, SendError>> {
     let others = view.members().iter();
     let others = others.filter(|member| member.id != view.cluster.node);
     let asked: FuturesUnordered<_> = others
         .filter_map(|member| {
             let address = authority(&member.client_url).ok()?;
+            let options = client.options();
+            let timeout = view.grace(member).min(options.timeout);
+            let client = client.with(Options { timeout, ..options });
             Some(async move {
                 let answer = client.ask_one(&address, &view_ask()).await;
-                (member.id, answer.map(|answer| warnings_in(&answer)))
+                (
+                    member.id,
+                    answer.map(|answer| view.report_in(member, &answer)),
+                )
             })
         })
         .collect();
     asked.collect().await
 }
 
-/// The warnings of one node.
-type Warnings = Vec<String>;
+/// What a member says about itself. It is empty if the member refuses the request.
+#[derive(Debug, Default)]
+struct Report {
+    warnings: Vec<String>,
+    build: Option<Build>,
+}
 
-/// Returns the warnings of the node that sent `answer`. A refusal has none.
-fn warnings_in(answer: &Answer) -> Warnings {
-    decode(answer).map_or_else(|_| Vec::new(), |body: ClusterBody| body.warnings)
+/// The program that a node runs.
+#[derive(Clone, Debug)]
+struct Build {
+    version: String,
+    commit: Option<String>,
+}
+
+impl Build {
+    fn of(body: &ClusterBody) -> Build {
+        Build {
+            version: body.version.clone(),
+            commit: body.commit.clone(),
+        }
+    }
+
+    fn short_commit(&self) -> String {
+        match &self.commit {
+            Some(commit) => commit.chars().take(COMMIT_DIGITS).collect(),
+            None => "unknown".to_owned(),
+        }
+    }
 }
 
 /// The JSON of a view, with another value for its leader.
@@ -292,8 +321,8 @@ pub struct View {
     json: Value,
     /// `host:port` of the node.
     address: String,
-    /// For each other member, its warnings, or why it did not answer this command.
-    answers: BTreeMap<u64, Result<Warnings, SendError>>,
+    /// For each other member, its report, or why it did not answer this command.
+    answers: BTreeMap<u64, Result<Report, SendError>>,
     /// Members that refuse connections and from which the node has not heard recently.
     refusing: BTreeSet<u64>,
     /// For each member, the proven maximum age of its data in milliseconds. A member is absent if the leader does not
@@ -376,6 +405,51 @@ impl View {
         member.last_ack_ms
     }
 
+    /// Returns how long this command waits for `member`.
+    fn grace(&self, member: &Member) -> Duration {
+        if !self.leads() {
+            Duration::MAX
+        } else if self.is_heard(member) {
+            GRACE_OF_HEARD
+        } else {
+            GRACE
+        }
+    }
+
+    /// Returns the report in `answer`, which came from the URL of `member`.
+    fn report_in(&self, member: &Member, answer: &Answer) -> Report {
+        decode(answer).map_or_else(|_| Report::default(), |body| self.report_of(member, body))
+    }
+
+    fn report_of(&self, member: &Member, body: ClusterBody) -> Report {
+        // From this machine, the URL can lead to another node.
+        let is_member = body.node == member.id && body.cluster_id == self.cluster.cluster_id;
+        Report {
+            build: is_member.then(|| Build::of(&body)),
+            warnings: body.warnings,
+        }
+    }
+
+    /// Returns the program of member `id`, if it has told this command.
+    fn build(&self, id: u64) -> Option<Build> {
+        if id == self.cluster.node {
+            return Some(Build::of(&self.cluster));
+        }
+        self.answers.get(&id)?.as_ref().ok()?.build.clone()
+    }
+
+    /// Returns the JSON of the node, with the version and the commit of each member.
+    fn json_with_builds(&self) -> Value {
+        let mut json = self.json.clone();
+        for (place, member) in self.members().iter().enumerate() {
+            let build = self.build(member.id);
+            let row = &mut json["members"][place];
+            row["version"] = json!(build.as_ref().map(|build| &build.version));
+            row["commit"] = json!(build.and_then(|build| build.commit));
+        }
+        json
+    }
+
     /// Describes the node if it belongs to a cluster other than `id`.
     fn stranger(&self, id: Option<&str>) -> Option<String> {
         let own = self.cluster.cluster_id.as_deref()?;
@@ -390,7 +464,7 @@ impl View {
     /// Prints the view in the requested format.
     pub fn print(&self, global: &Global) {
         match global.output {
-            Format::Json | Format::Jsonl => print(&format!("{}\n", self.json)),
+            Format::Json | Format::Jsonl => print(&format!("{}\n", self.json_with_builds())),
             Format::Csv | Format::Spreadsheet => {
                 let body = ClusterBody::<Value>::deserialize(&self.json);
                 let body = body.expect("the view was decoded from this JSON");
@@ -454,7 +528,7 @@ impl View {
     fn warnings(&self) -> Vec<String> {
         let own = (self.cluster.node, &self.cluster.warnings);
         let others = self.answers.iter();
-        let others = others.filter_map(|(id, answer)| Some((*id, answer.as_ref().ok()?)));
+        let others = others.filter_map(|(id, answer)| Some((*id, &answer.as_ref().ok()?.warnings)));
         let nodes = std::iter::once(own).chain(others);
         nodes
             .flat_map(|(id, texts)| texts.iter().map(move |text| format!("n{id}: {text}")))
@@ -544,7 +618,8 @@ impl View {
             .collect();
         out += &table(
             &[
-                "NODE", "ROLE", "STATE", "MATCHED", "LAG", "AGE", "LAST ACK", "URL",
+                "NODE", "ROLE", "STATE", "MATCHED", "LAG", "AGE", "LAST ACK", "URL", "VERSION",
+                "COMMIT",
             ],
             &rows,
         );
@@ -573,6 +648,7 @@ impl View {
             member.last_ack_ms
         };
         let age = self.ages.get(&member.id);
+        let build = self.build(member.id);
         vec![
             format!("n{}", member.id),
             role,
@@ -582,6 +658,8 @@ impl View {
             millis(age.copied()),
             millis(ack),
             member.client_url.clone(),
+            or_dash(build.as_ref().map(|build| &build.version)),
+            or_dash(build.as_ref().map(Build::short_commit)),
         ]
     }
 }

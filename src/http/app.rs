@@ -67,6 +67,8 @@ impl App {
 /// [`App`], together with the shared state that the HTTP layer creates itself.
 pub struct Served {
     pub app: App,
+    /// The commit from which the program was built, if it is known.
+    pub commit: Option<&'static str>,
     pub meter: Meter,
     /// The memory and the turns that all requests share.
     pub budget: Arc<Budget>,

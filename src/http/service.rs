@@ -66,6 +66,12 @@ pub struct ClientService {
 impl ClientService {
     /// Creates the service with the shared state `app`.
     pub fn new(app: App) -> ClientService {
+        ClientService::with_commit(app, None)
+    }
+
+    /// Does the same for a program that knows the commit from which it was built.
+    #[doc(hidden)]
+    pub fn with_commit(app: App, commit: Option<&'static str>) -> ClientService {
         let is_in_laboratory = app.laboratory.is_some();
         let routes = endpoints::of_node(&app.limits, is_in_laboratory);
         let etcd_from = routes.listed().len();
@@ -86,6 +92,7 @@ impl ClientService {
             budget: Budget::new(app.limits.bodies_bytes_max),
             watches: Quota::new("watches", &app.limits),
             app,
+            commit,
             meter,
             peers,
             access_changes: tokio::sync::Mutex::default(),

@@ -1,6 +1,7 @@
 //! The command line against running nodes: its output in each format, its messages and its exit codes.
 
 mod arguments;
+mod builds;
 mod messages;
 mod payments;
 mod pipes;

@@ -274,7 +274,7 @@ fn a_node_counts_what_it_did() {
 fn shape(page: &str) -> BTreeSet<String> {
     let label = |label: &str| {
         let (name, value) = label.split_once("=\"").expect("a label and its value");
-        match ["peer", "route", "method", "status", "version"].contains(&name) {
+        match ["peer", "route", "method", "status", "version", "commit"].contains(&name) {
             true => format!("{name}=\"*\""),
             false => format!("{name}=\"{}\"", value.trim_end_matches('"')),
         }

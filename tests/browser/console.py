@@ -326,6 +326,14 @@ def test_split_brain(browser):
     tab.end()
 
 
+def test_versions(browser):
+    node = ask("GET", "/version")
+    tab = Tab(browser)
+    tab.open("overview")
+    expect(tab.page.locator("#members .build")).to_have_text([f"{node['version']} ({(node['commit'] or 'unknown')[:10]})"] * 3)
+    tab.end()
+
+
 def test_cut_follower(browser):
     """A node that cannot reach the leader serves the page. The page asks the leader itself."""
     known = leader()[0]

@@ -5,6 +5,7 @@
 
 mod source;
 
+mod commit;
 mod imports;
 mod manual;
 mod mutants;

@@ -66,9 +66,9 @@ fn a_view_without_a_leader_is_degraded() {
 fn a_member_without_contact_is_shown_with_the_reason() {
     let mut view = view(None);
     let gone = SendError::NotSent("connection refused".to_owned());
-    view.answers = [(2, Ok(Vec::new())), (3, Err(gone))].into();
+    view.answers = [(2, Ok(Report::default())), (3, Err(gone))].into();
     assert_eq!(view.problems(), ["n3 is unreachable: connection refused"]);
-    view.answers.insert(3, Ok(Vec::new()));
+    view.answers.insert(3, Ok(Report::default()));
     assert!(view.problems()[0].contains("for the leader"), "{view:?}");
     view.cluster.role = NodeRole::Follower;
     let shown = view.render();
@@ -99,4 +99,37 @@ fn a_dead_leader_is_the_only_change_to_the_json_of_a_node() {
     follower.forget_dead_leader();
     assert_eq!(follower.json, expected);
     assert!(follower.render().contains("leader none"));
+}
+
+#[test]
+fn each_member_is_shown_with_the_build_that_it_reports_itself() {
+    let mut view = view(Some(20));
+    // Like the response of a release before 0.1.5, this one has no version.
+    let of_node = |node| ClusterBody {
+        node,
+        ..view.cluster.clone()
+    };
+    let (old, other) = (of_node(2), of_node(7));
+    let old = view.report_of(&view.members()[1], old);
+    let other = view.report_of(&view.members()[2], other);
+    view.answers = [(2, Ok(old)), (3, Ok(other))].into();
+    view.cluster.version = "0.1.5".to_owned();
+    view.cluster.commit = Some("0123456789abcdef".to_owned());
+
+    let table = view.render();
+    let ends = table.lines().skip(2).map(|row| {
+        let cells: Vec<&str> = row.split_whitespace().collect();
+        cells[cells.len() - 2..].join(" ")
+    });
+    let ends: Vec<String> = ends.collect();
+    assert_eq!(ends, ["0.1.5 0123456789", "0.1.0 unknown", "- -"]);
+    let json = view.json_with_builds();
+    let rows = json["members"].as_array().unwrap().iter();
+    let builds: Vec<Value> = rows
+        .map(|row| json!([row["version"], row["commit"]]))
+        .collect();
+    assert_eq!(
+        json!(builds),
+        json!([["0.1.5", "0123456789abcdef"], ["0.1.0", null], [null, null]])
+    );
 }

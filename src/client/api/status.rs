@@ -19,6 +19,12 @@ pub struct ClusterBody<R = Member> {
     pub epoch: Option<u64>,
     /// The id of this node.
     pub node: u64,
+    /// The version of the program that this node runs.
+    #[serde(default = "unnumbered_version")]
+    #[schema(required = true)]
+    pub version: String,
+    /// The commit from which that program was built. Null if it is unknown.
+    pub commit: Option<String>,
     /// The role of this node.
     #[schema(schema_with = roles)]
     pub role: NodeRole,
@@ -105,6 +111,11 @@ pub struct BackupBody {
 /// `election_max`.
 fn first_silence_max_ms() -> u64 {
     4000
+}
+
+/// The releases that do not report their version here all call themselves 0.1.0.
+fn unnumbered_version() -> String {
+    "0.1.0".to_owned()
 }
 
 /// The role of a node in consensus.

@@ -1,7 +1,7 @@
 //! The endpoints that form a cluster, show it, change its members, and transfer its leadership.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use axum::http::StatusCode;
 use quorate_client::api::cluster::{Formed, Leader};
@@ -15,7 +15,7 @@ use quorate_machine::calendar::rfc3339;
 use quorate_machine::units::millis;
 use quorate_net::tls::NodeTls;
 use quorate_raft::{
-    BackupStatus, Changed, Initialized, Member, MemberChange, MemberStatus, Progress, Role, Status,
+    BackupStatus, Changed, Initialized, Member, MemberChange, MemberStatus, Progress, Role,
     Transferred,
 };
 use serde::Serialize;
@@ -150,13 +150,16 @@ fn view(member: MemberStatus, last: Option<u64>) -> cluster::Member {
 }
 
 /// Converts the status of this node to the type that the API returns.
-fn cluster_body(status: Status, index: u64, silence_max: Duration) -> ClusterBody {
+fn cluster_body(app: &Shared, index: u64) -> ClusterBody {
+    let status = app.raft.status();
     let voters = status.members.iter().filter(|member| member.voter).count();
     let last = status.last_log_index;
     ClusterBody {
         cluster_id: status.cluster_id,
         epoch: Some(status.epoch).filter(|epoch| *epoch > 0),
         node: status.node,
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        commit: app.commit.map(str::to_owned),
         role: match status.role {
             Role::Leader => NodeRole::Leader,
             Role::Follower => NodeRole::Follower,
@@ -186,7 +189,7 @@ fn cluster_body(status: Status, index: u64, silence_max: Duration) -> ClusterBod
         applied_index: status.applied_index,
         quorum_ack_ms: status.quorum_ack_age.map(millis),
         last_contact_ms: status.last_contact.map(millis),
-        silence_max_ms: millis(silence_max),
+        silence_max_ms: millis(app.silence_max),
         recovered: status.recovered,
         receiving_snapshot: status.receiving.map(|progress| IncomingSnapshot {
             from: progress.peer,
@@ -222,7 +225,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let mut cluster = ClusterBody {
         joining: app.joining(),
         backup: app.raft.backup_status().map(backup_body),
-        ..cluster_body(app.raft.status(), index, app.silence_max)
+        ..cluster_body(app, index)
     };
     let expiring = app.tls.iter().filter_map(NodeTls::warning);
     let of_backups = cluster
@@ -258,7 +261,7 @@ async fn init(app: &Shared, call: &ClientRequest) -> Result {
     let body = FormationBody {
         result,
         requires_tokens: app.access.requires_tokens,
-        cluster: cluster_body(app.raft.status(), index, app.silence_max),
+        cluster: cluster_body(app, index),
     };
     Ok(Response::json(&body).status(status).index(index))
 }
@@ -541,7 +544,7 @@ async fn change_members(app: &Shared, change: MemberChange, deadline: Instant) -
     let body = MembersChangedBody {
         result,
         membership_index: at,
-        cluster: cluster_body(app.raft.status(), index, app.silence_max),
+        cluster: cluster_body(app, index),
     };
     Ok(Response::json(&body).status(status).index(index))
 }

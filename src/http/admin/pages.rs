@@ -244,6 +244,8 @@ fn not_a_member(app: &App, status: &Status) -> Option<String> {
 struct Version {
     /// The version of the program.
     version: &'static str,
+    /// The commit from which the program was built. Null if it is unknown.
+    commit: Option<&'static str>,
     /// The versions of the API that this node serves.
     api: [&'static str; 1],
     /// The version of the format of log entries.
@@ -252,10 +254,11 @@ struct Version {
     apply_rules: u8,
 }
 
-async fn version(_: &Shared, call: &ClientRequest) -> Result {
+async fn version(app: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
     Ok(Response::json(&Version {
         version: env!("CARGO_PKG_VERSION"),
+        commit: app.commit,
         api: ["v1"],
         entry_format: entry::FORMAT,
         apply_rules: entry::RULES,
@@ -278,9 +281,12 @@ pub fn metrics_page(app: &Served) -> Result<String, Fault> {
     let mut page = app.raft.metrics(app.silence_max, certificate_left)?;
     page.series(
         "quorate_build_info",
-        "Always 1; the label has the version of this node.",
-        ["version"],
-        [([env!("CARGO_PKG_VERSION")], true)],
+        "Always 1; the labels have the version and the commit of this node.",
+        ["version", "commit"],
+        [(
+            [env!("CARGO_PKG_VERSION"), app.commit.unwrap_or("unknown")],
+            true,
+        )],
     );
     page.value(
         "quorate_memory_budget_bytes",

@@ -129,12 +129,14 @@ function Members() {
     const row = replica(member.id);
     // The round trip of an earlier heartbeat says nothing about a node that no longer answers.
     const trip = isDown(member.id) ? null : row?.round_trip_us;
+    const { version, commit } = seen.reports[member.id] ?? {};
     return html`<tr class=${isDown(member.id) ? 'bad' : ''} key=${member.id}>
       <th scope="row">Node ${member.id}</th>
       <td class="extra">${member.role}</td><td>${stateOf(member.id).replace('_', ' ')}</td>
       <td class="number">${duration(row?.staleness_ms)}</td>
       <td class="number extra">${row?.matched_index == null ? '–' : row.lag_entries}</td>
       <td class="number extra">${duration(trip == null ? null : trip / 1000)}</td>
+      <td class="extra build">${version ? `${version} (${commit.slice(0, 10)})` : '–'}</td>
       <td class="extra"><a href=${member.client_url}>${member.client_url}</a></td>
       <td class="buttons extra"><button type="button" disabled=${member.id === seen.node || !reachable().includes(member)}
         onClick=${() => select(member.id)}>Show its data</button></td>
@@ -142,7 +144,8 @@ function Members() {
   });
   return html`<div class="scroll card"><table id="members">
     <thead><tr><th>Node</th><th class="extra">Role</th><th>State</th><th class="number">Age of its data</th>
-      <th class="number extra">Missing log entries</th><th class="number extra">Round trip</th><th class="extra">URL</th><th class="extra"></th></tr></thead>
+      <th class="number extra">Missing log entries</th><th class="number extra">Round trip</th><th class="extra">Version (commit)</th>
+      <th class="extra">URL</th><th class="extra"></th></tr></thead>
     <tbody>${rows}</tbody>
   </table></div>`;
 }

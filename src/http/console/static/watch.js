@@ -26,7 +26,7 @@ export const seen = {
   cluster: null, // the last answer to /v1/cluster. Its field `node` names the node that sent it
   replication: null, // the answer of the leader to /v1/cluster/replication
   obstacle: null, // why the selected node did not get this answer
-  reports: {}, // for each node: the kinds of its alarms and the term in which it leads, or the failure of the request for them
+  reports: {}, // for each node: its version and commit, the kinds of its alarms and the term in which it leads, or the failure of the request for them
   at: 0, // when the last answer came
   failure: null, // why the last request failed
   points: { time: [], entries: [], transfers: [], age: {} },
@@ -117,17 +117,21 @@ function metrics(text, names) {
   return rows.filter(([, name]) => names.includes(name)).map(([, name, labels = '', value]) => ({ name, labels, value: +value }));
 }
 
-/** Returns the alarms, the term as a leader and the counters of a node, or the failure of the request. */
+/** Returns the version, the alarms, the term as a leader and the counters of a node, or the failure of the request. */
 async function measure(url) {
   const names = ['quorate_alarms', 'quorate_apply_entries_total', 'quorate_ledger_transfers_total', 'quorate_raft_role', 'quorate_raft_has_leader',
-    'quorate_raft_term'];
+    'quorate_raft_term', 'quorate_build_info'];
   try {
     const rows = metrics((await ask(url, 'GET', '/metrics', { patience: PATIENCE_MS })).text, names);
     const alarms = rows.filter((row) => row.name === 'quorate_alarms' && row.value > 0);
     const value = (name, label = '') => rows.find((row) => row.name === name && row.labels.includes(label))?.value ?? 0;
     // A leader without a majority reports that it has no leader.
     const leads = value(names[3], '"leader"') && value(names[4]);
+    const build = (label) => rows.find((row) => row.name === names[6])?.labels.match(`${label}="(.*?)"`)?.[1];
     return {
+      version: build('version'),
+      // Releases before 0.1.5 lack this label.
+      commit: build('commit') ?? 'unknown',
       kinds: alarms.map((row) => row.labels.match(/kind="(.*?)"/)[1]),
       leads: leads ? value(names[5]) : 0,
       counts: { entries: value(names[1]), transfers: value(names[2], 'posted') },
