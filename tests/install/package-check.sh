@@ -189,12 +189,29 @@ check_pages() {
   [[ ! -s $WORK/man.log ]] || fail man "a manual page is wrong"
 }
 
+# check_versions: each package must have the version of the program, and dpkg must take the .deb for an upgrade.
+check_versions() {
+  local version file found
+  # The packages of all releases before 0.1.5 have this version, without an epoch or a revision.
+  local unnumbered=0.1.0
+  version=$(sed --quiet 's/^version = "\(.*\)"$/\1/p' "$ROOT/Cargo.toml")
+  for file in "$TARGET"/packages/quorate*; do
+    [[ ${file##*/} == quorate[-_]"$version"[-_.]* ]] || die "$file does not have the version $version"
+    [[ $file == *.deb ]] || continue
+    found=$(dpkg-deb --field "$file" Version)
+    [[ $found == "$version" ]] || die "$file has the version $found inside"
+    dpkg --compare-versions "$found" gt "$unnumbered" || die "dpkg does not order $found after $unnumbered"
+  done
+  say "the packages have the version $version"
+}
+
 check_package() {
   local reason root=
   # The check needs no fast binary, and the build of one takes long.
   build_binary
   QUORATE_BIN=$(binary) "$ROOT/scripts/package.sh"
   (cd "$TARGET/packages" && sha256sum --check --strict --quiet SHA256SUMS)
+  check_versions
   reason=$(why_not_deb)
   if [[ -z $reason ]]; then
     install_deb
@@ -233,6 +250,8 @@ check_source() {
     cargo install --git "file://$ROOT" quorate --locked --root "$WORK/source" --target-dir "$target" "${UNOPTIMIZED[@]}")
   PROGRAM=$WORK/source/bin/quorate
   try_dev
+  grep --quiet --text --fixed-strings "${QUORATE_COMMIT:-$(git -C "$ROOT" rev-parse HEAD)}" "$PROGRAM" ||
+    die "the installed program does not know its commit"
 }
 
 check_package

@@ -11,6 +11,7 @@ mod manual;
 mod mutants;
 mod names;
 mod steps;
+mod version;
 
 use std::fs;
 
