@@ -7,6 +7,8 @@
 # Batches that each client must have had acknowledged between two changes.
 ACKS=20
 POSTING=()
+# On a slow machine, the default timeout of a command would count as a failed request.
+PATIENT=(--timeout 10m)
 
 # field NAME: the first value of that name in the JSON on standard input, without quotes.
 field() { grep --only-matching "\"$1\":[^,}]*" | head --lines 1 | cut --delimiter=: --fields=2- | tr --delete '"'; }
@@ -27,7 +29,7 @@ post() {
     round=$((round + 1))
     batch "$client" "$round" >"$WORK/batch-$client.csv"
     begun=$(now_ms)
-    if said=$("$binary" transfer batch "$WORK/batch-$client.csv" --output json 2>&1); then
+    if said=$("$binary" transfer batch "$WORK/batch-$client.csv" "${PATIENT[@]}" --output json 2>&1); then
       created=$(field created <<<"$said") exists=$(field exists <<<"$said")
       [[ $((created + exists)) == "$BATCH" ]] || echo "batch $client-$round: $said" >>"$WORK/failed"
     else
@@ -94,9 +96,9 @@ credited() {
 check_books() {
   local sent sink last node agree=0
   sent=$(($(all_done) * BATCH))
-  sink=$("$BIN" account show sink --output json | field credits_posted)
-  last=$("$BIN" trial-balance usd --output json | field index)
-  ! wait_until 60 digests_agree "$1" "$last" || agree=1
+  sink=$("$BIN" account show sink "${PATIENT[@]}" --output json | field credits_posted)
+  last=$("$BIN" trial-balance usd "${PATIENT[@]}" --output json | field index)
+  ! wait_until "$PATIENCE" digests_agree "$1" "$last" || agree=1
   check_row "requests of the clients, of $BATCH transfers each" "$(all_done)" "$(all_done) > 0"
   check_row "  failed or incomplete" "$(failures)" "$(failures) == 0"
   check_row "  longest, ms" "$(longest_ms)" 1

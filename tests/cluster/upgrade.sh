@@ -2,7 +2,7 @@
 # Upgrades a cluster from an older version, node by node, while clients of both versions post transfers and count in a key. Prints a table
 # and ends with 0 only if no request failed, every transfer is there exactly once on each node, keys keep their tags, and the new version
 # restores a backup that the old one made. One node also returns to the old version in between. After the upgrade, the transfers must move
-# to period files, and the old version must refuse the data.
+# to period files. The old version must then refuse the data if the cluster version has risen, and serve it otherwise.
 #
 #   tests/cluster/upgrade.sh         from every release, side by side
 #   tests/cluster/upgrade.sh FROM    from one commit, or from the binary at that path
@@ -19,12 +19,13 @@ source "$ROOT/tests/cluster/posting.sh"
 [[ ${1:-} != @(help|--help|-h) ]] || help_if_asked "$@"
 watch_itself 400 "$@"
 
-RELEASES=(6e6f76c 70e2d65 2746b46)
+RELEASES=(6e6f76c 70e2d65 2746b46 503b143)
 FROM=${1:-}
 PORT=${QUORATE_UPGRADE_PORT:-18700}
 CLIENTS=2
 BATCH=50
-PATIENCE=120
+# Only a hang reaches this limit: each wait ends with its condition.
+PATIENCE=600
 
 commit_of() { git -C "$ROOT" rev-parse --verify --quiet "$1^{commit}" 2>/dev/null; }
 old_binary() { printf '%s' "$CACHE/releases/$(commit_of "$1")/quorate"; }
@@ -116,14 +117,14 @@ BIN=$(realpath "$(binary)")
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-upgrade.XXXXXX")
 
 # cluster BINARY COMMAND...: scripts/cluster.sh with nodes of that binary.
-cluster() { QUORATE_DIR="$WORK/cluster" QUORATE_PORT=$PORT QUORATE_BIN=$1 "$ROOT/scripts/cluster.sh" "${@:2}"; }
+cluster() { QUORATE_DIR="$WORK/cluster" QUORATE_PORT=$PORT QUORATE_PATIENCE=$PATIENCE QUORATE_BIN=$1 "$ROOT/scripts/cluster.sh" "${@:2}"; }
 
 # count: writes the next number to a key until the file `counted` appears. Each write requires the tag of the previous one.
 count() {
   local number=0 said condition=(--if-none-match '*') binaries=("$OLD" "$BIN")
   while [[ ! -f $WORK/counted ]]; do
     number=$((number + 1))
-    if ! said=$("${binaries[number % 2]}" kv put counter "$number" "${condition[@]}" --output json 2>&1); then
+    if ! said=$("${binaries[number % 2]}" kv put counter "$number" "${condition[@]}" "${PATIENT[@]}" --output json 2>&1); then
       echo "count $number: $said" >>"$WORK/failed"
       return
     fi
@@ -156,12 +157,24 @@ run_node() {
   go_on
 }
 
+# finish_upgrade BINARY: ends an upgrade if there is one, and prints the cluster version.
+finish_upgrade() { "$1" upgrade finish "${PATIENT[@]}" --output json | field level; }
+
+# shows_versions VERSION...: whether `quorate status` shows these versions for the three nodes.
+shows_versions() {
+  [[ $("$BIN" status 2>/dev/null | awk '/^n[123] / { printf "%s ", $(NF - 1) }') == "$* " ]]
+}
+version_of() { "$1" --version | cut --delimiter=' ' --fields=2; }
+
 say "upgrade: three nodes of the older version"
 cluster "$OLD" up 3 >/dev/null
-"$OLD" ledger create usd --asset USD >/dev/null
-"$OLD" account create bank --ledger usd >/dev/null
-"$OLD" account create sink --ledger usd >/dev/null
-TAG=$("$OLD" kv put kept old --output json | field mod_index)
+"$OLD" ledger create usd --asset USD "${PATIENT[@]}" >/dev/null
+"$OLD" account create bank --ledger usd "${PATIENT[@]}" >/dev/null
+"$OLD" account create sink --ledger usd "${PATIENT[@]}" >/dev/null
+TAG=$("$OLD" kv put kept old "${PATIENT[@]}" --output json | field mod_index)
+# The releases without this command have the cluster version 2.
+OLD_CLUSTER_VERSION=2
+! "$OLD" upgrade --help >/dev/null 2>&1 || OLD_CLUSTER_VERSION=$(finish_upgrade "$OLD")
 count &
 COUNTING=$!
 start_posting "$OLD" "$BIN"
@@ -171,6 +184,8 @@ for node in 1 2 3; do
   say "upgrade: node $node"
   run_node "$node" "$BIN"
   if ((node == 1)); then
+    MIXED=0
+    ! wait_until "$PATIENCE" shows_versions "$(version_of "$BIN")" "$(version_of "$OLD")" "$(version_of "$OLD")" || MIXED=1
     say "upgrade: node $node returns to the older version, and is upgraded again"
     run_node "$node" "$OLD"
     run_node "$node" "$BIN"
@@ -182,6 +197,7 @@ RESTORED=0
 ! "$BIN" backup verify "$WORK/old.backup" >"$WORK/restored" 2>&1 || RESTORED=1
 printf '\n'
 check_books 1 2 3
+check_row "status shows the versions of new and old nodes" "$MIXED" "$MIXED == 1"
 check_row "the new version accepts the backup of the old one" "$RESTORED" "$RESTORED == 1"
 
 say "upgrade: the upgrade ends, and the journal is archived"
@@ -189,9 +205,9 @@ say "upgrade: the upgrade ends, and the journal is archived"
 archived() { curl --silent "$(url "$1" /v1/periods)" | { grep --only-matching '"transfers":"[0-9]*' || true; } | awk -F '"' '{ sum += $4 } END { print sum + 0 }'; }
 is_archived() { (($(archived 1) == POSTED && $(archived 2) == POSTED && $(archived 3) == POSTED)); }
 for node in 1 2 3; do QUORATE_FLAGS="--cut-every 1s" cluster "$BIN" restart "$node" >/dev/null; done
-"$BIN" upgrade finish >/dev/null
+CLUSTER_VERSION=$(finish_upgrade "$BIN")
 POSTED=$(($(all_done) * BATCH))
-"$BIN" history set --age 1s >/dev/null
+"$BIN" history set --age 1s "${PATIENT[@]}" >/dev/null
 wait_until "$PATIENCE" is_archived || true
 check_row "transfers in the period files of each node" "$(archived 1)" "$(archived 1) == $POSTED && $(archived 2) == $POSTED && $(archived 3) == $POSTED"
 stop_counting
@@ -205,10 +221,18 @@ for node in 1 2 3; do
   check_row "tag of an old key on node $node, unchanged" "$kept" "\"$kept\" == \"$TAG\""
 done
 cluster "$BIN" down >/dev/null
-REFUSED=0
-timeout "$PATIENCE" "$OLD" serve --node-id 1 --data-dir "$WORK/cluster/node1" --listen "127.0.0.1:$((PORT + 1))" \
-  --peer-listen "127.0.0.1:$((PORT + 101))" >"$WORK/refused" 2>&1 || REFUSED=$(grep --count 'format 5' "$WORK/refused" || true)
-check_row "the old version refuses the data and names its format" "$REFUSED" "$REFUSED > 0"
+if ((CLUSTER_VERSION > OLD_CLUSTER_VERSION)); then
+  REFUSED=0
+  timeout "$PATIENCE" "$OLD" serve --node-id 1 --data-dir "$WORK/cluster/node1" --listen "127.0.0.1:$((PORT + 1))" \
+    --peer-listen "127.0.0.1:$((PORT + 101))" >"$WORK/refused" 2>&1 ||
+    REFUSED=$(grep --count "format $((CLUSTER_VERSION + 1))" "$WORK/refused" || true)
+  check_row "the old version refuses the data and names its format" "$REFUSED" "$REFUSED > 0"
+else
+  say "upgrade: the cluster version is the same, so all nodes return to the older version"
+  cluster "$OLD" up >/dev/null
+  check_books 1 2 3
+  cluster "$OLD" down >/dev/null
+fi
 for node in 1 2 3; do
   WHOLE=0
   ! "$BIN" verify "$WORK/cluster/node$node" >"$WORK/verified" 2>&1 || WHOLE=1
