@@ -4,6 +4,8 @@
 //! Only the top package has this script, so a new commit compiles no other crate again. Changes
 //! that are not committed go unnoticed, because the script would have to run after every edit.
 
+#![expect(clippy::print_stdout, reason = "cargo reads the output")]
+
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};

@@ -123,10 +123,25 @@ async fn nobody() -> String {
     format!("http://{}", listener.local_addr().unwrap())
 }
 
+/// Returns a client whose deadlines only end a test that hangs.
 fn client(endpoints: &[&str]) -> Client {
+    limited(endpoints, Duration::from_secs(100), Duration::from_secs(20))
+}
+
+/// Returns a client for a call that must run into its deadline.
+fn hasty(endpoints: &[&str]) -> Client {
+    limited(endpoints, Duration::from_secs(2), Duration::from_secs(2))
+}
+
+/// Returns a client for a call whose attempts must run into their deadlines.
+fn restless(endpoints: &[&str]) -> Client {
+    limited(endpoints, Duration::from_secs(100), Duration::from_secs(1))
+}
+
+fn limited(endpoints: &[&str], timeout: Duration, attempt: Duration) -> Client {
     let options = Options {
-        timeout: Duration::from_millis(1500),
-        attempt: Duration::from_millis(300),
+        timeout,
+        attempt,
         pause_first: Duration::from_millis(2),
         pause_max: Duration::from_millis(10),
         ..Options::default()
@@ -173,7 +188,7 @@ async fn without_keys_a_write_in_doubt_is_not_sent_again() {
 #[tokio::test]
 async fn a_success_that_cannot_be_read_is_no_proof() {
     let node = Node::start(vec![answer(201, "<html>")]).await;
-    let told = client(&[&node.url]).put(&Put::new("a", "v")).await;
+    let told = hasty(&[&node.url]).put(&Put::new("a", "v")).await;
     assert!(matches!(told, Err(Error::Unknown(_))), "{told:?}");
 }
 
@@ -215,7 +230,7 @@ async fn a_silent_endpoint_costs_no_attempt_if_another_one_answers() {
         assert_eq!(both.put(&Put::new("a", "v")).await.unwrap().attempts, 1);
     }
     assert_eq!((silent.count(), good.count()), (0, 2));
-    let told = client(&[&silent.url]).put(&Put::new("a", "v")).await;
+    let told = hasty(&[&silent.url]).put(&Put::new("a", "v")).await;
     assert!(matches!(told, Err(Error::Unknown(_))), "{told:?}");
 }
 
@@ -223,7 +238,7 @@ async fn a_silent_endpoint_costs_no_attempt_if_another_one_answers() {
 async fn a_node_that_falls_silent_costs_one_attempt_and_not_the_whole_call() {
     let fading = Node::start(vec![stored(), Act::Silence]).await;
     let good = Node::start(vec![stored()]).await;
-    let both = client(&[&fading.url, &good.url]);
+    let both = restless(&[&fading.url, &good.url]);
     both.put(&Put::new("a", "v")).await.unwrap();
     assert_eq!(both.put(&Put::new("a", "v")).await.unwrap().attempts, 2);
     assert_eq!((fading.count(), good.count()), (2, 1));
@@ -245,7 +260,7 @@ async fn a_backup_waits_for_a_node_that_can_make_it() {
     let node = Node::start(vec![refused]).await;
     let told = client(&[&node.url]).backup().await;
     assert!(matches!(told, Err(Error::Rejection(_))), "{told:?}");
-    let told = client(&[&nobody().await]).backup().await;
+    let told = hasty(&[&nobody().await]).backup().await;
     assert!(matches!(told, Err(Error::Unavailable(_))), "{told:?}");
 }
 
@@ -314,7 +329,7 @@ async fn an_old_node_does_not_take_a_session_back_in_time() {
     assert!(reader.backup().await.is_ok());
     assert_eq!((old.count(), new.count()), (2, 3));
 
-    let reader = client(&[&old.url]).at(Level::Follower);
+    let reader = hasty(&[&old.url]).at(Level::Follower);
     reader.resume(session.unwrap());
     for told in [reader.get("a").await.err(), reader.backup().await.err()] {
         let Some(Error::Unavailable(why)) = told else {
@@ -334,13 +349,14 @@ async fn an_old_node_does_not_take_a_session_back_in_time() {
 #[tokio::test]
 async fn the_deadline_is_passed_on_and_shrinks() {
     let node = Node::start(vec![Act::Silence, Act::Silence, stored()]).await;
-    client(&[&node.url]).put(&Put::new("a", "v")).await.unwrap();
+    let client = limited(&[&node.url], Duration::from_secs(6), Duration::from_secs(1));
+    client.put(&Put::new("a", "v")).await.unwrap();
     let told = node.timeouts();
     // The third attempt gets the remaining time. Each timeout sent to the node is slightly shorter than the time that
     // the client waits.
-    assert!((200..300).contains(&told[0]), "{told:?}");
-    assert!((500..600).contains(&told[1]), "{told:?}");
-    assert!(told[2] < 600, "{told:?}");
+    assert!((500..1000).contains(&told[0]), "{told:?}");
+    assert!((1000..2000).contains(&told[1]), "{told:?}");
+    assert!(told[2] < 3000, "{told:?}");
 }
 
 #[tokio::test]

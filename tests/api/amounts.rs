@@ -98,6 +98,7 @@ fn a_decimal_amount_is_the_same_as_its_minor_units() {
             .await;
         check(&batch, 207, "/results/0/code", "debit_account_not_found");
         assert_eq!(funds(&nodes, "shop").await[0], "1600");
+        nodes.end().await;
     });
 }
 
@@ -126,6 +127,7 @@ fn an_amount_without_a_known_scale_does_not_use_up_its_id() {
             );
         }
         check(&send(&nodes, &pay("t", "12.0")).await, 201, "/amount", "12");
+        nodes.end().await;
     });
 }
 
@@ -188,6 +190,7 @@ fn a_credit_limit_counts_holds_and_can_fall_below_the_debt() {
             other["detail"].to_string().contains("credit_limit"),
             "{other}"
         );
+        nodes.end().await;
     });
 }
 
@@ -229,6 +232,7 @@ fn available_takes_what_is_there_once() {
         ] {
             check_invalid(&send(&nodes, &body).await, field);
         }
+        nodes.end().await;
     });
 }
 
@@ -306,6 +310,7 @@ fn a_fee_becomes_a_posting_and_stays_repeatable() {
             "/postings/1/metadata/order",
             "7",
         );
+        nodes.end().await;
     });
 }
 
@@ -356,5 +361,6 @@ fn a_token_for_some_accounts_gets_no_credit_and_reaches_no_others() {
             let answer = ask(&nodes, 1, Some(token), method, &format!("/v1/{path}"), body).await;
             assert_eq!(answer.status, status, "{path}: {answer:?}");
         }
+        nodes.end().await;
     });
 }

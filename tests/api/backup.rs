@@ -2,7 +2,7 @@
 
 use quorate_storage::backup;
 
-use crate::nodes::{Answer, Nodes, run};
+use crate::nodes::{Answer, Nodes, run, short_timers};
 
 /// What is in a backup.
 #[track_caller]
@@ -69,7 +69,7 @@ fn a_follower_without_a_leader_gives_what_it_has_and_does_not_call_it_more() {
 #[test]
 fn a_node_of_no_cluster_and_a_wrong_question_get_a_problem() {
     run(async {
-        let nodes = Nodes::start(1).await;
+        let nodes = Nodes::start_with(1, short_timers).await;
         let target = "/v1/backup?consistency=follower";
         assert_eq!(nodes.get(1, target).await.problem().0, 503);
         assert_eq!(nodes.get(1, "/v1/backup").await.problem().0, 503);

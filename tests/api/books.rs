@@ -111,7 +111,7 @@ fn a_sum_equals_its_accounts_at_the_same_index_under_load() {
                 open_account(&nodes, format!("sellers:3:new{round}")).await;
             }
         };
-        let target = format!("{SUMS}?prefix=sellers:&depth=1&timeout=30s");
+        let target = format!("{SUMS}?prefix=sellers:&depth=1");
         let read = async {
             let (mut answers, mut indexes) = (Vec::new(), BTreeSet::new());
             while answers.len() < 12 {

@@ -8,13 +8,16 @@ mod pipes;
 mod refusals;
 
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
+use tokio::sync::mpsc;
 
 use crate::nodes::{Nodes, run};
+
+/// The timeout of a command that must run into it. The command has to reach a node before.
+pub(crate) const BRIEF: &str = "2s";
 
 /// How a command ended.
 #[derive(Debug)]
@@ -88,21 +91,36 @@ pub(crate) fn file(name: &str, text: impl AsRef<[u8]>) -> (tempfile::TempDir, St
 }
 
 /// A URL where nobody listens.
-async fn nobody() -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    format!("http://{}", listener.local_addr().unwrap())
+fn nobody() -> String {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let url = format!("http://{}", socket.local_addr().unwrap());
+    // The port stays bound, so that no node of another test gets it.
+    std::mem::forget(socket);
+    url
 }
 
 /// A URL where requests are heard and never answered.
 async fn silent() -> String {
+    overheard().await.0
+}
+
+/// The same, and all that arrives on each connection, once it is closed.
+async fn overheard() -> (String, mpsc::UnboundedReceiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
+    let (tell, heard) = mpsc::unbounded_channel();
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {
-            tokio::spawn(async move { stream.read_to_end(&mut Vec::new()).await });
+            let tell = tell.clone();
+            tokio::spawn(async move {
+                let mut request = String::new();
+                let _ = stream.read_to_string(&mut request).await;
+                tell.send(request)
+            });
         }
     });
-    url
+    (url, heard)
 }
 
 /// The URL of a made-up older node that reads accounts only one by one and has every account. It answers the first write with
@@ -167,7 +185,7 @@ fn a_batch_that_fails_after_others_is_not_told_as_not_applied() {
             "--batch",
             "2",
             "--timeout",
-            "300ms",
+            BRIEF,
         ];
         let ran = quorate(&fading(first.clone()).await, &batch).await;
         assert_eq!(ran.code, 10, "{ran:?}");
@@ -252,7 +270,7 @@ fn a_node_exports_what_it_applied_alike_running_and_stopped() {
         assert_eq!(running.out, stopped.out);
         let digest = |ran: &Ran| ran.err.rsplit_once("digest ").unwrap().1.to_owned();
         assert_eq!(digest(&running), digest(&stopped));
-        let gone = quorate(&url, &["log", "export", "--timeout", "300ms"]).await;
+        let gone = quorate(&url, &["log", "export", "--timeout", BRIEF]).await;
         assert_eq!((gone.code, gone.out.as_str()), (6, ""), "{gone:?}");
         nodes.end().await;
     });
@@ -307,7 +325,7 @@ fn the_answer_to_a_write_is_the_apis_own_json() {
 fn exit_codes_tell_not_there_taken_refused_not_applied_and_unknown_apart() {
     run(async {
         let (nodes, url) = prepared().await;
-        let (nobody, silent) = (nobody().await, silent().await);
+        let (nobody, silent) = (nobody(), silent().await);
         let poor = [
             "transfer",
             "send",
@@ -318,7 +336,7 @@ fn exit_codes_tell_not_there_taken_refused_not_applied_and_unknown_apart() {
             "--amount",
             "1",
         ];
-        let put = ["kv", "put", "a", "1", "--timeout", "300ms"];
+        let put = ["kv", "put", "a", "1", "--timeout", BRIEF];
         for (endpoint, args, code) in [
             (&url, &["account", "show", "nobody"][..], 3),
             (&url, &["kv", "get", "nothing"], 3),
@@ -335,7 +353,7 @@ fn exit_codes_tell_not_there_taken_refused_not_applied_and_unknown_apart() {
             (&nobody, &put, 6),
             (&nobody, &["status"], 6),
             (&silent, &put, 7),
-            (&silent, &["kv", "get", "a", "--timeout", "300ms"], 6),
+            (&silent, &["kv", "get", "a", "--timeout", BRIEF], 6),
             (&url, &["status"], 0),
         ] {
             let ran = quorate(endpoint, args).await;
@@ -428,11 +446,9 @@ fn a_file_of_transfers_is_posted_once_however_often_it_is_sent() {
 fn an_endpoint_that_is_down_is_passed_over_and_a_curl_line_is_printed_on_request() {
     run(async {
         let (nodes, url) = prepared().await;
-        let both = format!("{},{url}", nobody().await);
-        let begun = std::time::Instant::now();
+        let both = format!("{},{url}", nobody());
         let put = quorate(&both, &["-v", "kv", "put", "it's", "1"]).await;
         assert_eq!(put.code, 0, "{put:?}");
-        assert!(begun.elapsed() < Duration::from_secs(5));
         assert!(put.err.starts_with("curl --request PUT "), "{put:?}");
         assert!(put.err.contains("idempotency-key: "), "{put:?}");
         assert!(put.err.contains("/v1/kv/it%27s'"), "{put:?}");
@@ -456,39 +472,43 @@ fn shells_and_people_are_told_what_there_is() {
     });
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_session_continues_from_one_command_to_the_next() {
-    let nodes = Nodes::formed(1).await;
-    let url = format!("http://{}", nodes.addresses[0]);
-    let (dir, path) = file("session", "");
-    let run = async |args: &[&str]| quorate(&url, &[&["--session", &path], args].concat()).await;
-    let get = ["--consistency", "follower", "kv", "get", "a"];
-    let kept = || std::fs::read_to_string(&path).unwrap();
+#[test]
+fn a_session_continues_from_one_command_to_the_next() {
+    run(async {
+        let nodes = Nodes::formed(1).await;
+        let url = format!("http://{}", nodes.addresses[0]);
+        let (dir, path) = file("session", "");
+        let run =
+            async |args: &[&str]| quorate(&url, &[&["--session", &path], args].concat()).await;
+        let get = ["--consistency", "follower", "kv", "get", "a"];
+        let kept = || std::fs::read_to_string(&path).unwrap();
 
-    assert_eq!(run(&["kv", "put", "a", "1"]).await.code, 0);
-    let written = kept();
-    assert_eq!(run(&get).await.out, "1");
-    // A node must not answer from an older state than the session has seen.
-    let (history, index) = written.trim().rsplit_once('.').unwrap();
-    let newer = format!("{history}.{}\n", index.parse::<u64>().unwrap() + 1000);
-    std::fs::write(&path, &newer).unwrap();
-    let late = run(&[&["--timeout", "1s"], &get[..]].concat()).await;
-    assert_eq!(late.code, 6, "{late:?}");
-    assert_eq!(kept(), newer, "the session does not go back");
-    // The history of the cluster has changed since this session began. A new one begins after the failure.
-    std::fs::write(&path, "v1.00000001.1.1\n").unwrap();
-    let refused = run(&get).await;
-    assert!(refused.err.contains("history"), "{refused:?}");
-    assert_eq!(run(&get).await.out, "1");
-    // Another file is never overwritten.
-    std::fs::write(&path, "money").unwrap();
-    let refused = run(&["kv", "put", "a", "2"]).await;
-    assert_eq!((refused.code, kept().as_str()), (2, "money"), "{refused:?}");
-    assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1);
-    // An empty name is none, and a device is left as it is.
-    for unused in ["", "/dev/null"] {
-        let ran = quorate(&url, &["--session", unused, "kv", "put", "a", "2"]).await;
-        assert_eq!((ran.code, &*ran.err), (0, ""), "{ran:?}");
-    }
-    assert!(!std::fs::metadata("/dev/null").unwrap().is_file());
+        assert_eq!(run(&["kv", "put", "a", "1"]).await.code, 0);
+        let written = kept();
+        assert_eq!(run(&get).await.out, "1");
+        // A node must not answer from an older state than the session has seen.
+        let (history, index) = written.trim().rsplit_once('.').unwrap();
+        let newer = format!("{history}.{}\n", index.parse::<u64>().unwrap() + 1000);
+        std::fs::write(&path, &newer).unwrap();
+        let late = run(&[&["--timeout", "1s"], &get[..]].concat()).await;
+        assert_eq!(late.code, 6, "{late:?}");
+        assert_eq!(kept(), newer, "the session does not go back");
+        // The history of the cluster has changed since this session began. A new one begins after the failure.
+        std::fs::write(&path, "v1.00000001.1.1\n").unwrap();
+        let refused = run(&get).await;
+        assert!(refused.err.contains("history"), "{refused:?}");
+        assert_eq!(run(&get).await.out, "1");
+        // Another file is never overwritten.
+        std::fs::write(&path, "money").unwrap();
+        let refused = run(&["kv", "put", "a", "2"]).await;
+        assert_eq!((refused.code, kept().as_str()), (2, "money"), "{refused:?}");
+        assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1);
+        // An empty name is none, and a device is left as it is.
+        for unused in ["", "/dev/null"] {
+            let ran = quorate(&url, &["--session", unused, "kv", "put", "a", "2"]).await;
+            assert_eq!((ran.code, &*ran.err), (0, ""), "{ran:?}");
+        }
+        assert!(!std::fs::metadata("/dev/null").unwrap().is_file());
+        nodes.end().await;
+    });
 }

@@ -22,7 +22,7 @@ use quorate_client::{
 };
 use serde_json::{Map, Value, json};
 
-use crate::nodes::{Nodes, run};
+use crate::nodes::{Nodes, patient, run};
 use crate::window;
 
 /// Compiles only if each type has exactly these public fields. A further field would break programs that build a value.
@@ -253,11 +253,7 @@ fn answers_of_older_and_newer_nodes_are_read() {
 }
 
 fn client_of(nodes: &Nodes) -> Client {
-    let options = Options {
-        timeout: Duration::from_secs(30),
-        ..Options::default()
-    };
-    Client::new(&nodes.addresses, options).unwrap()
+    Client::new(&nodes.addresses, patient()).unwrap()
 }
 
 fn new_account(id: &str) -> ledgers::NewAccount {

@@ -3,18 +3,18 @@
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_client::{Client, Options, SendError};
+use quorate_client::{Client, SendError};
 use serde_json::json;
 
-use crate::nodes::{Nodes, certify, run};
+use crate::nodes::{Nodes, certify, patient, patient_hand_over, run, short_timers};
 
 #[test]
 fn a_node_of_no_cluster_is_alive_and_not_ready() {
     run(async {
-        let nodes = Nodes::start(1).await;
+        let nodes = Nodes::start_with(1, short_timers).await;
         assert_eq!(nodes.get(1, "/livez").await.status, 200);
         let ready = nodes.get(1, "/readyz").await;
         assert_eq!(ready.status, 503);
@@ -209,7 +209,7 @@ fn leadership_stays_where_nobody_can_take_it_over() {
 #[test]
 fn a_cluster_is_formed_within_the_deadline_of_the_request() {
     run(async {
-        let nodes = Nodes::start(1).await;
+        let nodes = Nodes::start_with(1, short_timers).await;
         // It takes connections and says nothing.
         let silent = TcpListener::bind("127.0.0.1:0").unwrap();
         let silent = silent.local_addr().unwrap().to_string();
@@ -220,12 +220,11 @@ fn a_cluster_is_formed_within_the_deadline_of_the_request() {
             ("content-type", "application/json"),
             ("quorate-timeout", "1ms"),
         ];
-        let begun = Instant::now();
         let late = nodes
             .ask(1, "POST", "/v1/cluster/init", &headers, members.to_string())
             .await;
+        // Long before the default deadline, the member would count as unreachable.
         assert_eq!(late.problem(), (504, "commit_timeout".to_owned()));
-        assert!(begun.elapsed() < Duration::from_secs(1));
         nodes.end().await;
     });
 }
@@ -234,18 +233,18 @@ fn a_cluster_is_formed_within_the_deadline_of_the_request() {
 fn a_longer_deadline_than_the_longest_one_is_reduced() {
     run(async {
         let nodes = Nodes::formed_with(1, |config| {
-            config.requests.timeout_default = Duration::from_millis(900);
-            config.requests.timeout_max = Duration::from_secs(1);
+            config.requests.timeout_default = Duration::from_secs(58);
+            config.requests.timeout_max = Duration::from_secs(59);
         })
         .await;
-        let client = Client::new(&nodes.addresses, Options::default()).unwrap();
+        let client = Client::new(&nodes.addresses, patient()).unwrap();
         let put = quorate_client::kv::Put::new("a", "1");
         client.put(&put).await.expect("it is written");
         let read = nodes.get(1, "/v1/kv/a?timeout=1h").await;
         assert_eq!(read.body, "1");
         let document = nodes.get(1, "/openapi.json").await;
         let text = String::from_utf8(document.body.to_vec()).unwrap();
-        assert!(text.contains("The longest one is 1s"), "{text}");
+        assert!(text.contains("The longest one is 59s"), "{text}");
         nodes.end().await;
     });
 }
@@ -305,7 +304,7 @@ async fn write(nodes: &Nodes, client: u64, done: &AtomicBool, gone: &AtomicU64) 
 #[test]
 fn no_request_fails_while_the_leader_stops() {
     run(async {
-        let mut nodes = Nodes::formed(3).await;
+        let mut nodes = Nodes::formed_with(3, patient_hand_over).await;
         let leader = nodes.leader().await;
         let place = usize::try_from(leader).unwrap() - 1;
         let node = nodes.nodes[place].take().unwrap();

@@ -9,12 +9,13 @@ use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate::config::Config;
 use quorate_etcd::{Message, WatchResponse};
+use quorate_test_support::wait::PATIENCE;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 use crate::locks::upgraded;
-use crate::nodes::{Nodes, run};
+use crate::nodes::{Nodes, run, short_timers};
 use crate::permissions::create;
 use crate::window::{set_age, wait_closed};
 
@@ -43,7 +44,7 @@ impl Messages {
 
     pub(crate) async fn next(&mut self) -> Value {
         loop {
-            let line = tokio::time::timeout(Duration::from_secs(30), self.0.next_line()).await;
+            let line = tokio::time::timeout(PATIENCE, self.0.next_line()).await;
             let line = line.unwrap().unwrap().expect("a message");
             if line.starts_with('{') {
                 return serde_json::from_str(&line).unwrap();
@@ -217,7 +218,7 @@ async fn begin(address: &str, method: &str, messages: &[&[u8]]) -> http::Respons
     let request = http::Request::post(format!("http://{address}/{method}"))
         .header("content-type", "application/grpc");
     let request = request.body(Full::new(bytes::Bytes::from(body))).unwrap();
-    let response = tokio::time::timeout(Duration::from_secs(60), sender.send_request(request));
+    let response = tokio::time::timeout(PATIENCE, sender.send_request(request));
     response.await.unwrap().unwrap()
 }
 
@@ -231,7 +232,7 @@ async fn receive_bytes(call: &mut http::Response<Incoming>) -> Result<bytes::Byt
     if call.headers().contains_key("grpc-status") {
         return Err(status(call.headers()));
     }
-    let frame = tokio::time::timeout(Duration::from_secs(30), call.frame()).await;
+    let frame = tokio::time::timeout(PATIENCE, call.frame()).await;
     let data = frame.unwrap().unwrap().unwrap().into_data();
     data.map_err(|end| status(end.trailers_ref().unwrap()))
 }
@@ -300,6 +301,8 @@ fn a_health_probe_needs_no_token_and_fails_without_a_majority() {
     run(async {
         let mut nodes = Nodes::formed_with(3, |config| {
             listen(config);
+            short_timers(config);
+            config.requests.timeout_default = Duration::from_secs(5);
             config.require_tokens = true;
         })
         .await;

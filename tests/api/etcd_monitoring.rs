@@ -1,13 +1,14 @@
 //! The probes and the metrics on the listener for clients of etcd.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use http_body_util::Full;
 use hyper::Request;
 use quorate::config::Config;
 use quorate_client::Pool;
+use quorate_test_support::wait::PATIENCE;
 
-use crate::nodes::{Nodes, run};
+use crate::nodes::{Nodes, run, short_timers};
 use crate::permissions::create;
 
 fn listen(config: &mut Config) {
@@ -22,7 +23,7 @@ async fn get(nodes: &Nodes, id: u64, target: &str, token: Option<&str>) -> (u16,
     }
     let request = request.body(Full::default()).unwrap();
     let (pool, address) = (Pool::default(), nodes.etcd_address(id));
-    let deadline = Instant::now() + Duration::from_secs(30);
+    let deadline = Instant::now() + PATIENCE;
     let response = pool.send(&address, request, deadline).await.unwrap();
     let text = String::from_utf8(response.body().to_vec()).unwrap();
     (response.status().as_u16(), text)
@@ -41,7 +42,11 @@ async fn wait_metric(nodes: &Nodes, id: u64, name: &str, is_expected: fn(u64) ->
 #[test]
 fn probes_and_metrics_show_the_loss_of_the_majority() {
     run(async {
-        let mut nodes = Nodes::formed_with(2, listen).await;
+        let mut nodes = Nodes::formed_with(2, |config| {
+            listen(config);
+            short_timers(config);
+        })
+        .await;
         let leader = nodes.leader().await;
         let follower = 3 - leader;
         let round_trips =

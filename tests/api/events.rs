@@ -1,11 +1,12 @@
 //! The watch of keys and the feed of the ledger: every change once and in order, on every node, and an error instead of a gap.
 
 use std::process::Stdio;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorate::config::Config;
 use quorate_client::events::{Event, Events};
 use quorate_client::{Client, Options};
+use quorate_test_support::wait::PATIENCE;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
@@ -13,16 +14,14 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use crate::cli::prepared;
-use crate::nodes::{Nodes, run};
+use crate::nodes::{Nodes, cpu_time, run, short_timers};
 use crate::permissions::{ask, closed, create};
 use crate::window::{cluster, file_of, set_age, transfer, wait_closed};
-
-const WAIT: Duration = Duration::from_secs(30);
 
 fn client(addresses: &[String]) -> Client {
     let urls: Vec<_> = addresses.iter().map(|at| format!("http://{at}")).collect();
     let options = Options {
-        timeout: WAIT,
+        timeout: PATIENCE,
         ..Options::default()
     };
     Client::new(&urls, options).unwrap()
@@ -37,7 +36,7 @@ async fn change(events: &mut Events) -> Event {
             }
         }
     };
-    timeout(WAIT, next).await.expect("a change")
+    timeout(PATIENCE, next).await.expect("a change")
 }
 
 /// Reads all pages after `since`. `target` ends with the character before the next parameter.
@@ -65,7 +64,7 @@ async fn open(address: &str, target: &str, headers: &str) -> (TcpStream, String)
     stream.write_all(head.as_bytes()).await.unwrap();
     let mut seen = Vec::new();
     while !String::from_utf8_lossy(&seen).contains("event: progress") {
-        let read = timeout(WAIT, stream.read_buf(&mut seen)).await;
+        let read = timeout(PATIENCE, stream.read_buf(&mut seen)).await;
         assert_ne!(read.unwrap().unwrap(), 0);
     }
     (stream, String::from_utf8(seen).unwrap())
@@ -74,7 +73,7 @@ async fn open(address: &str, target: &str, headers: &str) -> (TcpStream, String)
 /// Returns the rest of a stream that must end.
 async fn rest(mut stream: TcpStream) -> String {
     let mut text = String::new();
-    let read = timeout(WAIT, stream.read_to_string(&mut text)).await;
+    let read = timeout(PATIENCE, stream.read_to_string(&mut text)).await;
     read.expect("the stream ends").unwrap();
     text
 }
@@ -82,7 +81,7 @@ async fn rest(mut stream: TcpStream) -> String {
 #[test]
 fn a_watch_gets_each_change_once_while_the_nodes_restart() {
     run(async {
-        let mut nodes = Nodes::formed(3).await;
+        let mut nodes = Nodes::formed_with(3, short_timers).await;
         let client = client(&nodes.addresses);
         let put = async |key: &str, value: String| {
             let put = quorate_client::kv::Put::new(key, value);
@@ -106,7 +105,7 @@ fn a_watch_gets_each_change_once_while_the_nodes_restart() {
                     event.id
                 );
                 if number == 4 {
-                    nodes.restart(node).await;
+                    nodes.restart_with(node, short_timers).await;
                 }
             }
         }
@@ -259,17 +258,13 @@ fn the_feed_of_a_small_ledger_does_not_pay_for_a_large_one() {
                 .collect();
             transfers.push(json!({ "id": format!("e{round}"), "debit_account": "c", "credit_account": "d", "amount": "1" }));
             let posted = nodes
-                .post(
-                    1,
-                    "/v1/transfers/batch?timeout=30s",
-                    &json!({ "transfers": transfers }),
-                )
+                .post(1, "/v1/transfers/batch", &json!({ "transfers": transfers }))
                 .await;
             let read = async |ledger: &str, count: usize| {
                 let target = format!("/v1/feed?ledger={ledger}&since={since}");
-                let began = Instant::now();
+                let before = cpu_time().await;
                 let page = nodes.get(1, &target).await;
-                let took = began.elapsed();
+                let took = cpu_time().await.saturating_sub(before);
                 assert_eq!(page.json()["events"].as_array().unwrap().len(), count);
                 took
             };
@@ -321,7 +316,7 @@ fn a_stream_shows_only_permitted_keys_and_ends_with_its_token() {
 #[test]
 fn a_stream_ends_when_its_node_has_lost_the_majority() {
     run(async {
-        let mut nodes = Nodes::formed(2).await;
+        let mut nodes = Nodes::formed_with(2, short_timers).await;
         let (stream, _) = open(&nodes.addresses[0], "/v1/kv-watch", "").await;
         nodes.stop(2).await;
         assert!(rest(stream).await.ends_with("0\r\n\r\n"));
@@ -355,7 +350,7 @@ fn the_sql_of_the_feed_commits_whole_entries_with_their_position() {
         let mut sql = Vec::new();
         while sql.last().is_none_or(|line| line != "commit;") {
             sql.push(
-                timeout(WAIT, lines.next_line())
+                timeout(PATIENCE, lines.next_line())
                     .await
                     .unwrap()
                     .unwrap()

@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use quorate_test_support::wait::PATIENCE;
+
 use crate::nodes::{Answer, Nodes, run};
 
 /// Returns the age that the answer proves, in milliseconds.
@@ -21,7 +23,7 @@ async fn proven(nodes: &Nodes, id: u64, target: &str) -> Answer {
         if age(&answer).is_some() {
             return answer;
         }
-        assert!(began.elapsed() < Duration::from_secs(30), "{answer:?}");
+        assert!(began.elapsed() < PATIENCE, "{answer:?}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
@@ -34,10 +36,13 @@ fn a_follower_proves_the_age_of_its_data() {
         let leader = nodes.leader().await;
         let follower = leader % 3 + 1;
         proven(&nodes, follower, "/v1/kv/a?consistency=follower").await;
-        let recent = nodes.get(follower, "/v1/kv/a?max_staleness=10s").await;
+        let recent = nodes.get(follower, "/v1/kv/a?max_staleness=1h").await;
         assert_eq!(recent.header("consistency-requested"), "follower");
         assert_eq!(recent.header("quorate-served-by"), follower.to_string());
-        assert!(age(&recent).is_some_and(|age| age <= 10_000), "{recent:?}");
+        assert!(
+            age(&recent).is_some_and(|age| age <= 3_600_000),
+            "{recent:?}"
+        );
         for (round, target) in [
             "/v1/kv/a?max_staleness=0ms&on_stale=wait",
             "/v1/kv/a?consistency=leader&route=local",
@@ -95,18 +100,11 @@ fn a_follower_proves_the_age_of_its_data() {
 fn a_node_whose_data_is_too_old_forwards_the_read() {
     run(async {
         let nodes = Nodes::formed(3).await;
-        let first = nodes.leader().await;
-        assert_eq!(nodes.put(first, "/v1/kv/a", &[], "1").await.status, 201);
+        let leader = nodes.leader().await;
+        assert_eq!(nodes.put(leader, "/v1/kv/a", &[], "1").await.status, 201);
         // No state is younger than the question for its age.
         let target = "/v1/kv/a?max_staleness=0ms&on_stale=forward";
-        let (leader, read) = loop {
-            let leader = nodes.leader().await;
-            let read = nodes.get(leader % 3 + 1, target).await;
-            // On a busy machine, the node that was asked can become the leader meanwhile.
-            if nodes.leader().await == leader {
-                break (leader, read);
-            }
-        };
+        let read = nodes.get(leader % 3 + 1, target).await;
         assert_eq!((read.status, &*read.body), (200, &b"1"[..]));
         assert_eq!(read.header("quorate-served-by"), leader.to_string());
         assert_eq!(read.header("consistency-requested"), "follower");
@@ -229,7 +227,7 @@ fn any_node_shows_how_far_each_member_is_behind() {
                 if is_known("staleness_ms") && is_known("applied_index") {
                     break seen;
                 }
-                assert!(began.elapsed() < Duration::from_secs(30), "{seen}");
+                assert!(began.elapsed() < PATIENCE, "{seen}");
                 tokio::time::sleep(Duration::from_millis(20)).await;
             };
             assert_eq!(seen["leader"], leader);

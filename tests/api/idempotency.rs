@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::nodes::{Answer, Nodes, run};
+use crate::nodes::{Answer, Nodes, patient_hand_over, run};
 
 /// Method, path, headers and body of a write, and the status of its answer.
 type Write = (
@@ -93,7 +93,7 @@ fn spoken(answer: &Answer) -> (u16, Vec<(String, String)>, Value, Vec<u8>) {
 #[test]
 fn a_write_sent_again_gets_the_same_answer_from_any_node_and_after_the_leader_is_gone() {
     run(async {
-        let mut nodes = Nodes::formed(3).await;
+        let mut nodes = Nodes::formed_with(3, patient_hand_over).await;
         let leader = nodes.leader().await;
         let writes = writes();
         let mut first = Vec::new();

@@ -6,17 +6,17 @@ mod programs;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
+use quorate::config::Config;
+use quorate_test_support::wait::PATIENCE;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
 
 use crate::cli::quorate;
-use crate::nodes::{Nodes, run};
+use crate::nodes::{Nodes, patient, run, short_timers};
 use crate::permissions::{ask, closed, create};
 use crate::window::{cluster, set_age, wait_closed};
-
-const WAIT: Duration = Duration::from_secs(30);
 
 /// Waits until the cluster has the level for revisions.
 pub(crate) async fn upgraded(nodes: &Nodes, token: Option<&str>) {
@@ -31,7 +31,11 @@ pub(crate) async fn upgraded(nodes: &Nodes, token: Option<&str>) {
 
 /// Returns the nodes of a new cluster, and their URLs.
 async fn formed(count: u64) -> (Nodes, String) {
-    let nodes = Nodes::formed(count).await;
+    formed_with(count, |_| {}).await
+}
+
+async fn formed_with(count: u64, change: fn(&mut Config)) -> (Nodes, String) {
+    let nodes = Nodes::formed_with(count, change).await;
     upgraded(&nodes, None).await;
     let urls: Vec<_> = nodes
         .addresses
@@ -66,7 +70,7 @@ impl Running {
 
     /// Returns the next line, or `None` once every process with this output has ended.
     async fn line(&mut self) -> Option<String> {
-        timeout(WAIT, self.lines.next_line())
+        timeout(PATIENCE, self.lines.next_line())
             .await
             .expect("a line")
             .unwrap()
@@ -157,10 +161,8 @@ fn a_key_ends_after_its_time_to_live_or_with_its_lease() {
             .wait_for(|| async { nodes.get(1, "/v1/kv/own").await.status == 404 })
             .await;
         assert!(sent.elapsed() > Duration::from_secs(1));
-        let client = quorate_client::Client::new(
-            &[format!("http://{}", nodes.addresses[0])],
-            Default::default(),
-        );
+        let client =
+            quorate_client::Client::new(&[format!("http://{}", nodes.addresses[0])], patient());
         let put = quorate_client::kv::Put::new("session", "");
         client
             .unwrap()
@@ -315,7 +317,7 @@ fn all_nodes_show_the_same_past_and_refuse_the_same() {
 #[test]
 fn programs_hold_a_lock_in_turns_while_the_leader_changes() {
     run(async {
-        let (mut nodes, urls) = formed(3).await;
+        let (mut nodes, urls) = formed_with(3, short_timers).await;
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().to_str().unwrap();
         let script = "cd \"$0\" && mkdir held && echo $QUORATE_LOCK_REVISION >>order && echo && until rm go 2>/dev/null; do sleep 0.02; done; rmdir held; exit 3";
@@ -336,7 +338,7 @@ fn programs_hold_a_lock_in_turns_while_the_leader_changes() {
             let lines = all.iter_mut().map(|running| Box::pin(running.line()));
             let (line, place, _) = futures_util::future::select_all(lines).await;
             assert!(line.is_some(), "a second holder has found the directory");
-            nodes.restart(nodes.leader().await).await;
+            nodes.restart_with(nodes.leader().await, short_timers).await;
             std::fs::write(dir.path().join("go"), "").unwrap();
             assert_eq!(
                 all.remove(place).child.wait().await.unwrap().code(),
@@ -369,7 +371,7 @@ fn a_program_ends_with_its_lock_and_with_its_killed_command() {
     run(async {
         let (nodes, urls) = formed(1).await;
         // The program ignores SIGTERM, and has a child.
-        let script = "trap 'echo warned' TERM; echo $QUORATE_LOCK_KEY; (trap '' TERM; sleep 100) & wait; wait";
+        let script = "trap 'echo warned' TERM; echo $QUORATE_LOCK_KEY; (trap '' TERM; sleep 600) & wait; wait";
         let start = async |name| {
             let mut running = Running::new(
                 &urls,

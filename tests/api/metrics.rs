@@ -1,8 +1,9 @@
 //! What a node measures, as Prometheus would read it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use quorate_test_support::wait::PATIENCE;
 use serde_json::json;
 
 use crate::nodes::{Nodes, certify, run};
@@ -306,19 +307,19 @@ fn metrics_keep_their_names_types_and_labels() {
         let leader = nodes.leader().await;
         let reviewed = include_str!("metrics.txt").lines().map(str::to_owned);
         let reviewed: BTreeSet<String> = reviewed.collect();
-        let mut shown = BTreeSet::new();
+        let began = Instant::now();
         // A node knows some of the values only after the first messages and comparisons.
-        for _ in 0..100 {
+        loop {
             nodes.put(leader, "/v1/kv/a", &[], "1").await;
             let page = nodes.get(leader, "/metrics").await;
-            shown = shape(std::str::from_utf8(&page.body).expect("text"));
-            if shown == reviewed {
+            let shown = shape(std::str::from_utf8(&page.body).expect("text"));
+            let differ: Vec<_> = shown.symmetric_difference(&reviewed).collect();
+            if differ.is_empty() {
                 break;
             }
+            assert!(began.elapsed() < PATIENCE, "{differ:#?}");
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
-        let differ: Vec<_> = shown.symmetric_difference(&reviewed).collect();
-        assert!(differ.is_empty(), "{differ:#?}");
         nodes.end().await;
     });
 }

@@ -1,7 +1,9 @@
 //! Nodes in this process, and asking them.
 
+use std::cell::Cell;
+use std::mem::ManuallyDrop;
 use std::path::Path;
-use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -9,29 +11,75 @@ use http_body_util::Full;
 use hyper::{HeaderMap, Request, Response};
 use quorate::config::{Config, NodeConfig};
 use quorate::node::Node;
-use quorate_client::{Pool, SendError};
+use quorate_client::{Options, Pool, SendError};
 use quorate_net::tls::TlsFiles;
 use quorate_net::tls::issue::Authority;
+use quorate_test_support::wait::PATIENCE;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::{Builder, Handle};
 use tokio::time::timeout;
 
-/// Longest wait for a condition.
-const WAIT: Duration = Duration::from_secs(30);
+thread_local! {
+    /// Whether the test on this thread has left nodes running.
+    static HAS_LEFT_NODES: Cell<bool> = const { Cell::new(false) };
+}
 
-/// Runs a test on threads that outlive it: a node whose threads are taken away takes it for a failure of its core and aborts.
+/// Runs a test on a runtime of its own. The runtime stays if the test fails or leaves nodes running,
+/// because a node that loses its threads takes that for a failure of its core, and aborts the process.
 pub(crate) fn run(test: impl Future<Output = ()>) {
-    static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
-        Builder::new_multi_thread()
-            .worker_threads(2)
-            .enable_all()
-            .build()
-            .expect("threads")
-    });
-    RUNTIME.block_on(test);
+    static RUNTIMES: AtomicU32 = AtomicU32::new(0);
+    let runtime = Builder::new_multi_thread()
+        .worker_threads(2)
+        .thread_name(format!("test-{}", RUNTIMES.fetch_add(1, Ordering::Relaxed)))
+        .enable_all()
+        .build();
+    let runtime = ManuallyDrop::new(runtime.expect("threads"));
+    runtime.block_on(test);
+    if !HAS_LEFT_NODES.take() {
+        ManuallyDrop::into_inner(runtime).shutdown_background();
+    }
+}
+
+/// Returns the processor time that the threads of this test's runtime have used. Unlike the time on
+/// a clock, it does not grow with the load of the machine.
+pub(crate) async fn cpu_time() -> Duration {
+    let own = tokio::spawn(async { std::fs::read("/proc/thread-self/comm").unwrap() });
+    let own = own.await.unwrap();
+    // Threads of other tests end meanwhile.
+    let nanos = |thread: std::fs::DirEntry| {
+        let name = std::fs::read(thread.path().join("comm")).ok()?;
+        let times = std::fs::read_to_string(thread.path().join("schedstat")).ok()?;
+        let used: u64 = times.split(' ').next()?.parse().ok()?;
+        (name == own).then_some(used)
+    };
+    let threads = std::fs::read_dir("/proc/self/task").unwrap().flatten();
+    Duration::from_nanos(threads.filter_map(nanos).sum())
+}
+
+/// Options of a client that does not give up on a slow node.
+pub(crate) fn patient() -> Options {
+    Options {
+        timeout: PATIENCE,
+        attempt: PATIENCE,
+        ..Options::default()
+    }
+}
+
+/// Sets timers that a test can wait for. It needs them if a lease must end, if a node must miss its
+/// leader, or if a restarted node must vote.
+pub(crate) fn short_timers(config: &mut Config) {
+    config.raft.election_min = Duration::from_millis(1500);
+    config.raft.election_max = Duration::from_secs(2);
+    config.raft.quorum_loss_probe = Duration::from_secs(4);
+}
+
+/// Lets a stopping leader wait for its successor, however slow that is. It is not the default,
+/// because a leader whose voters stop too would wait in vain.
+pub(crate) fn patient_hand_over(config: &mut Config) {
+    config.stop.hand_over = PATIENCE;
 }
 
 /// Some nodes. A test ends with [`Nodes::end`]; if it fails, they run on and their directories stay.
@@ -180,8 +228,14 @@ impl Nodes {
     pub(crate) async fn stop(&mut self, id: u64) {
         let place = usize::try_from(id).unwrap() - 1;
         let node = self.nodes[place].take().expect("it runs");
+        self.close_connections();
         node.stop().await.expect("it stops");
         self.assert_released(id);
+    }
+
+    /// A stopping node would wait for idle connections.
+    fn close_connections(&mut self) {
+        self.pool = Pool::default();
     }
 
     /// Checks that no task of a stopped node can still write to its directory.
@@ -218,6 +272,7 @@ impl Nodes {
 
     /// Stops every node and removes what they wrote.
     pub(crate) async fn end(mut self) {
+        self.close_connections();
         let running: Vec<_> = self.nodes.iter_mut().filter_map(Option::take).collect();
         let stopping = running.into_iter().map(Node::stop);
         for stopped in futures_util::future::join_all(stopping).await {
@@ -249,7 +304,7 @@ impl Nodes {
         &self,
         mut condition: impl FnMut() -> F,
     ) {
-        let until = Instant::now() + WAIT;
+        let until = Instant::now() + PATIENCE;
         while !condition().await {
             assert!(Instant::now() < until, "waited in vain");
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -258,7 +313,7 @@ impl Nodes {
 
     /// The node that leads.
     pub(crate) async fn leader(&self) -> u64 {
-        let until = Instant::now() + WAIT;
+        let until = Instant::now() + PATIENCE;
         loop {
             for (place, node) in self.nodes.iter().enumerate() {
                 let id = u64::try_from(place).unwrap() + 1;
@@ -304,7 +359,7 @@ impl Nodes {
         let request = request.body(Full::new(body)).expect("a request");
         let address = &self.addresses[usize::try_from(id).unwrap() - 1];
         self.pool
-            .send(address, request, Instant::now() + WAIT)
+            .send(address, request, Instant::now() + PATIENCE)
             .await
             .map(Answer::new)
     }
@@ -317,7 +372,7 @@ impl Nodes {
         stream.write_all(request.as_bytes()).await.unwrap();
         let mut answer = String::new();
         let read = stream.read_to_string(&mut answer);
-        timeout(WAIT, read).await.expect("an answer").unwrap();
+        timeout(PATIENCE, read).await.expect("an answer").unwrap();
         answer
     }
 
@@ -354,6 +409,7 @@ impl Drop for Nodes {
             }
             // Dropping a node that was not stopped takes its core away, which aborts the process and hides the failure.
             std::mem::forget(std::mem::take(&mut self.nodes));
+            HAS_LEFT_NODES.set(true);
         }
     }
 }
@@ -370,19 +426,23 @@ pub(crate) fn certify(config: &mut Config, dir: &Path, days: u32) {
         ca: dir.join("ca.pem"),
     };
     config.tls_accept_plain = true;
+    // A connection between nodes must open within a heartbeat, and a handshake is slow in this build.
+    config.raft.heartbeat = Duration::from_millis(500);
 }
 
-/// A node with timings that suit a test: the code is the same.
+/// Starts a node whose timers do not expire during a test, so that load causes neither an election
+/// nor a refusal. The first election of a cluster does not wait for a timer.
 async fn start_node(id: u64, dir: &Path, change: impl Fn(&mut NodeConfig)) -> Node {
     let any = "127.0.0.1:0".parse().unwrap();
     let mut config = Config::new(id, dir.join(format!("n{id}")), any, any);
-    config.raft.heartbeat = Duration::from_millis(50);
-    // The nodes of all tests share two threads. The load of one test must not cause an election in
-    // another.
-    config.raft.election_min = Duration::from_millis(900);
-    config.raft.election_max = Duration::from_millis(1200);
-    config.raft.quorum_loss_probe = Duration::from_millis(2400);
-    config.log.segment_bytes = 8 << 20;
+    config.raft.heartbeat = Duration::from_millis(100);
+    config.raft.election_min = Duration::from_secs(60);
+    config.raft.election_max = Duration::from_secs(120);
+    config.raft.quorum_loss_probe = Duration::from_secs(240);
+    config.raft.flush_abort = PATIENCE;
+    config.requests.lag_max = PATIENCE;
+    config.requests.timeout_default = config.requests.timeout_max;
+    config.log.segment_bytes = 1 << 20;
     let mut config = config.into();
     change(&mut config);
     Box::pin(Node::start_with(config, &Handle::current()))

@@ -230,7 +230,7 @@ fn every_get_may_be_asked_without_the_body() {
 fn the_type_of_a_problem_leads_to_its_page() {
     run(async {
         let nodes = Nodes::start(1).await;
-        let problem = nodes.get(1, "/v1/kv/a").await;
+        let problem = nodes.get(1, "/v1/kv/a?timeout=100ms").await;
         let page = nodes
             .get(1, problem.json()["type"].as_str().expect("a path"))
             .await;

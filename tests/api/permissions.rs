@@ -266,13 +266,7 @@ async fn revoke_one(nodes: &Nodes, admin: &str, round: u32) {
 #[test]
 fn a_revoked_token_is_refused_at_once_by_the_leader() {
     run(async {
-        let nodes = Nodes::formed_with(3, |config| {
-            config.require_tokens = true;
-            // The leader changes one token at a time, so the last request waits for all others.
-            config.requests.timeout_default = Duration::from_secs(25);
-        })
-        .await;
-        let admin = create(&nodes, None, "admin", &["admin"]).await;
+        let (nodes, admin) = closed().await;
         // The answers to invalid tokens are slow, so all tokens are tried together.
         join_all((0..20).map(|round| revoke_one(&nodes, &admin, round))).await;
         nodes.end().await;

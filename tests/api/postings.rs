@@ -1,12 +1,12 @@
 //! Requests that name a whole transaction, or one of its postings.
 
+use quorate_client::Client;
 use quorate_client::ledgers::Change;
-use quorate_client::{Client, Options};
 use serde_json::{Value, json};
 
 use crate::cli::quorate;
 use crate::holds::{ids, opened, send};
-use crate::nodes::{Answer, Nodes, run};
+use crate::nodes::{Answer, Nodes, patient, run};
 use crate::permissions::{ask, closed, create};
 
 async fn set(nodes: &Nodes, path: &str, metadata: Value) -> Answer {
@@ -75,7 +75,7 @@ fn the_id_of_a_transaction_changes_the_metadata_of_all_postings() {
             metadata: [("order".to_owned(), None)].into(),
             closed: None,
         };
-        let client = Client::new(&[url], Options::default()).unwrap();
+        let client = Client::new(&[url], patient()).unwrap();
         client.update_transaction("o7", &change).await.unwrap();
         assert!(values(&nodes, "order").await.iter().all(Value::is_null));
         nodes.end().await;

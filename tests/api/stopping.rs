@@ -2,15 +2,15 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use quorate_raft::{STREAM_PATH, STREAM_PROTOCOL};
+use quorate_test_support::wait::PATIENCE;
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
-use crate::nodes::{Nodes, run};
+use crate::nodes::{Nodes, run, short_timers};
 
 /// Returns the files in `dir` that this process has open.
 fn open_files(dir: &Path) -> Vec<PathBuf> {
@@ -26,7 +26,7 @@ fn open_files(dir: &Path) -> Vec<PathBuf> {
 #[test]
 fn a_stop_waits_for_the_last_task_that_uses_the_database() {
     run(async {
-        let mut nodes = Nodes::start(1).await;
+        let mut nodes = Nodes::start_with(1, short_timers).await;
         // The task that forms a cluster outlives its request while a member does not answer.
         let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let peer_addr = silent.local_addr().unwrap().to_string();
@@ -47,11 +47,7 @@ fn a_stop_waits_for_the_last_task_that_uses_the_database() {
 fn a_silent_peer_does_not_keep_the_directory_of_a_stopped_node() {
     run(async {
         // The node waits for the first frame of a peer for as long as for an election.
-        let mut nodes = Nodes::start_with(1, |config| {
-            config.raft.election_max = Duration::from_secs(30);
-            config.raft.quorum_loss_probe = Duration::from_secs(60);
-        })
-        .await;
+        let mut nodes = Nodes::start(1).await;
         let mut peer = BufReader::new(TcpStream::connect(&nodes.peers[0]).await.unwrap());
         let request = format!(
             "GET {STREAM_PATH} HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\n\
@@ -62,7 +58,7 @@ fn a_silent_peer_does_not_keep_the_directory_of_a_stopped_node() {
         peer.read_line(&mut status).await.unwrap();
         assert!(status.starts_with("HTTP/1.1 101"), "{status}");
         nodes.stop(1).await;
-        let rest = timeout(Duration::from_secs(10), peer.read_to_string(&mut status)).await;
+        let rest = timeout(PATIENCE, peer.read_to_string(&mut status)).await;
         rest.expect("the node closes the connection").unwrap();
         nodes.end().await;
     });

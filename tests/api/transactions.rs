@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use quorate_client::{Client, Options};
+use quorate_client::Client;
 use serde_json::{Value, json};
 
 use crate::cli::{file, quorate};
 use crate::holds::{funds, hold, ids, opened, send};
-use crate::nodes::{Answer, Nodes, run};
+use crate::nodes::{Answer, Nodes, patient, run};
 use crate::permissions;
 
 fn posting(debit: &str, credit: &str, amount: &str) -> Value {
@@ -781,7 +781,7 @@ fn the_command_line_and_the_client_post_transactions() {
         let ran = quorate(&url, &["transaction", "post", twice]).await;
         assert!(ran.code != 0 && ran.err.contains("twice"), "{ran:?}");
 
-        let client = Client::new(std::slice::from_ref(&url), Options::default()).unwrap();
+        let client = Client::new(std::slice::from_ref(&url), patient()).unwrap();
         let new = NewTransaction {
             id: "o79".to_owned(),
             metadata: BTreeMap::new(),

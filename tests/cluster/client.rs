@@ -79,7 +79,7 @@ impl Worker {
     /// Worker number `number`, which asks at `urls`.
     fn new(urls: &[String], number: u64, progress: Arc<AtomicU64>) -> Worker {
         let options = Options {
-            timeout: Duration::from_secs(20),
+            timeout: PATIENCE,
             attempt: Duration::from_millis(400),
             pause_max: Duration::from_millis(200),
             ..Options::default()
@@ -281,7 +281,7 @@ fn prepare(cluster: &Cluster) {
 /// Kills and freezes leaders in turn, each after some more writes.
 fn disturb(cluster: &mut Cluster, progress: &AtomicU64) {
     for round in 1..=ROUNDS {
-        // A busy machine needs longer for so many writes than for a single event.
+        // So many writes need longer than a single event.
         wait_for("the writes to go on", PATIENCE * 4, || {
             let done = progress.load(Ordering::Relaxed);
             (done >= WRITES * round / (ROUNDS + 2)).then_some(())
@@ -334,10 +334,19 @@ fn ask_without_a_majority(lossy: &mut Lossy) {
         .build()
         .expect("a runtime");
     runtime.block_on(async {
-        for sequence in 1..20 {
+        let (began, mut refused) = (Instant::now(), 0);
+        for sequence in 1.. {
             let id = format!("alone-{sequence}");
-            let told = client.post(&new_transfer(&id, "debit", 1)).await;
-            assert!(matches!(told, Err(Error::Unavailable(_))), "{told:?}");
+            match client.post(&new_transfer(&id, "debit", 1)).await {
+                Err(Error::Unavailable(_)) => refused += 1,
+                // A refusal that comes after the timeout leaves the outcome open.
+                Err(late @ Error::Unknown(_)) if late.to_string().contains("in time") => {}
+                other => panic!("{other:?}"),
+            }
+            if refused == 20 {
+                break;
+            }
+            assert!(began.elapsed() < PATIENCE, "only {refused} of {sequence}");
         }
     });
     for id in others {

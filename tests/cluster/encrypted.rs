@@ -14,6 +14,8 @@ use quorate_test_support::cluster::{Cluster, PATIENCE};
 use quorate_test_support::wait::wait_for;
 use tokio::runtime::{Builder, Runtime};
 
+use crate::Ending;
+
 fn runtime() -> Runtime {
     let runtime = Builder::new_current_thread().enable_all().build();
     runtime.expect("a runtime")
@@ -61,15 +63,6 @@ fn write_all_the_time(client: &Mutex<Client>, written: &AtomicU64, stop: &Atomic
         let put = Put::new("a", number.to_string());
         runtime.block_on(client.put(&put)).expect("a write");
         written.store(number, Ordering::Relaxed);
-    }
-}
-
-/// Ends the writes, even if the test fails. The scope of the threads would otherwise wait for them for ever.
-struct Ending<'a>(&'a AtomicBool);
-
-impl Drop for Ending<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
     }
 }
 
@@ -202,7 +195,7 @@ fn a_running_cluster_switches_to_encryption_and_tokens_without_a_failed_request(
 #[test]
 fn an_expired_certificate_is_named_as_the_cause_and_can_be_replaced() {
     let certs = tempfile::tempdir().expect("a directory");
-    let mut cluster = Cluster::empty();
+    let mut cluster = Cluster::empty_without_elections();
     for id in 1..=3 {
         certify(certs.path(), id, 9);
         encrypt(&mut cluster, certs.path(), id, false);

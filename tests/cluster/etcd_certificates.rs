@@ -51,7 +51,7 @@ fn start(dir: &Path) -> Cluster {
     issue(dir, "server", "subjectAltName=IP:127.0.0.1");
     let own = Authority::open(dir).expect("an authority");
     own.issue_user("admin", 99).expect("a certificate");
-    let mut cluster = Cluster::empty();
+    let mut cluster = Cluster::empty_without_elections();
     let hosts = NODES.map(|id| format!("{id}={}", cluster.addr(id)));
     let path = |name: &str| dir.join(name).display().to_string();
     for id in NODES {

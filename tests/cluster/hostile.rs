@@ -3,7 +3,6 @@
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
-use std::time::Duration;
 
 use quorate_test_support::cluster::{Cluster, PATIENCE};
 use quorate_test_support::http::{Connection, Response};
@@ -12,7 +11,7 @@ use serde_json::{Value, json};
 /// Everything a client gets for `bytes`, until the node closes or says nothing more.
 fn say(addr: SocketAddr, bytes: &[u8], then: Option<Shutdown>) -> String {
     let mut stream = TcpStream::connect(addr).expect("a connection");
-    let patience = Some(Duration::from_secs(20));
+    let patience = Some(PATIENCE);
     stream.set_read_timeout(patience).expect("a timeout");
     // The node may close before it has read everything.
     let _ = stream.write_all(bytes);
@@ -273,7 +272,7 @@ fn a_body_that_is_not_the_apis_json_is_refused_and_named() {
 fn requests_sent_in_one_go_are_answered_in_order() {
     let victim = Victim::new();
     let mut stream = TcpStream::connect(victim.cluster.addr(1)).expect("a connection");
-    let patience = Some(Duration::from_secs(20));
+    let patience = Some(PATIENCE);
     stream.set_read_timeout(patience).expect("a timeout");
     let count = 50;
     let requests: String = (0..count)
@@ -438,7 +437,7 @@ fn sizes_of_heads_are_held() {
     let (cluster, _) = cluster();
     let ask = |head: &str| {
         let mut stream = TcpStream::connect(cluster.addr(1)).expect("a connection");
-        let patience = Some(Duration::from_secs(20));
+        let patience = Some(PATIENCE);
         stream.set_read_timeout(patience).expect("a timeout");
         stream.write_all(head.as_bytes()).expect("written");
         let mut answer = String::new();
@@ -464,17 +463,7 @@ fn sizes_of_heads_are_held() {
 
 #[test]
 fn writes_under_way_are_held_to_their_number() {
-    let flags = [
-        "--writes-max",
-        "2",
-        "--heartbeat",
-        "500ms",
-        "--election-min",
-        "6s",
-        "--election-max",
-        "12s",
-    ];
-    let mut cluster = Cluster::formed_with(3, &flags);
+    let mut cluster = Cluster::without_elections_with(3, &["--writes-max", "2"]);
     let leader = cluster.wait_leader(&[1, 2, 3]);
     // Without the others nothing is committed, so accepted writes stay under way.
     for id in [1, 2, 3].into_iter().filter(|id| *id != leader) {
@@ -486,7 +475,7 @@ fn writes_under_way_are_held_to_their_number() {
         let mut connection = Connection::open(cluster.addr(leader)).expect("a connection");
         let answered = answered.clone();
         std::thread::spawn(move || {
-            let sent = connection.send("PUT", "/v1/kv/a?timeout=5s", b"1");
+            let sent = connection.send("PUT", "/v1/kv/a", b"1");
             let answer = sent.and_then(|()| connection.receive());
             // The receiver may have given up.
             let _ = answered.send(answer);
@@ -499,8 +488,11 @@ fn writes_under_way_are_held_to_their_number() {
     // Reads of any state and probes are no writes.
     let read = cluster.ask(leader, "GET", "/v1/kv/a?consistency=follower", "");
     assert_eq!(read.expect("an answer").status, 404);
+    for id in [1, 2, 3] {
+        cluster.resume(id);
+    }
     for answer in [next(), next()] {
         let answer = answer.expect("an answer");
-        assert_ne!(answer.status, 429, "{}", answer.text());
+        assert!(answer.status < 300, "{}", answer.text());
     }
 }

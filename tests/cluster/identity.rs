@@ -26,9 +26,8 @@ fn wait_says(cluster: &Cluster, id: u64, says: &str) {
     });
 }
 
-/// Three nodes that have written something, led by another one than node 3.
-fn followed() -> Cluster {
-    let cluster = Cluster::formed(3);
+/// Lets three nodes write something, led by another one than node 3.
+fn followed(cluster: Cluster) -> Cluster {
     if cluster.wait_leader(&[1, 2, 3]) == 3 {
         let moved = cluster.ask(3, "POST", "/v1/cluster/leader/transfer", r#"{"to":1}"#);
         assert!(moved.expect("an answer").status < 300);
@@ -40,8 +39,8 @@ fn followed() -> Cluster {
 }
 
 /// Such nodes, and a copy of the directory of node 3, made while it was down.
-fn with_copy() -> (Cluster, PathBuf) {
-    let mut cluster = followed();
+fn with_copy(cluster: Cluster) -> (Cluster, PathBuf) {
+    let mut cluster = followed(cluster);
     cluster.kill(3);
     let kept = cluster.data_dir(9);
     copy(&cluster.data_dir(3), &kept);
@@ -76,14 +75,14 @@ fn put_back(cluster: &mut Cluster, kept: &Path, says: &str) {
 
 #[test]
 fn a_directory_that_was_put_back_from_a_copy_is_refused_and_the_leader_lives_on() {
-    let (mut cluster, kept) = with_copy();
+    let (mut cluster, kept) = with_copy(Cluster::formed(3));
     // Its starts tell, or else its log: whichever is seen first.
     put_back(&mut cluster, &kept, "was restored from an older copy");
 }
 
 #[test]
 fn a_copy_is_refused_after_every_process_that_knew_better_has_ended() {
-    let (mut cluster, kept) = with_copy();
+    let (mut cluster, kept) = with_copy(Cluster::formed(3));
     let index = put(&cluster, "after");
     cluster.wait_applied(index);
     for id in [1, 2] {
@@ -110,7 +109,7 @@ fn a_copy_is_refused_after_every_process_that_knew_better_has_ended() {
 
 #[test]
 fn a_node_that_lacks_what_it_acknowledged_is_refused_and_the_leader_lives_on() {
-    let mut cluster = followed();
+    let mut cluster = followed(Cluster::formed(3));
     // The copy is as of the same start, so that only the log tells.
     cluster.pause(3);
     let kept = cluster.data_dir(9);
@@ -121,7 +120,7 @@ fn a_node_that_lacks_what_it_acknowledged_is_refused_and_the_leader_lives_on() {
 
 #[test]
 fn of_two_processes_on_copies_of_one_directory_the_second_is_refused() {
-    let (mut cluster, kept) = with_copy();
+    let (mut cluster, kept) = with_copy(Cluster::without_elections(3));
     cluster.start_as(3, 7, &kept);
     assert!(!cluster.wait_end(7).success());
     let log = cluster.log(7);
@@ -135,7 +134,7 @@ fn of_two_processes_on_copies_of_one_directory_the_second_is_refused() {
 
 #[test]
 fn directories_that_were_swapped_are_refused_before_anything_is_served() {
-    let mut cluster = Cluster::formed(3);
+    let mut cluster = Cluster::without_elections(3);
     for id in [2, 3] {
         cluster.kill(id);
     }
@@ -158,7 +157,7 @@ fn directories_that_were_swapped_are_refused_before_anything_is_served() {
 
 #[test]
 fn nodes_at_swapped_addresses_refuse_what_is_meant_for_the_other_and_lose_nothing() {
-    let mut cluster = followed();
+    let mut cluster = followed(Cluster::without_elections(3));
     for id in [2, 3] {
         cluster.kill(id);
     }

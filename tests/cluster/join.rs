@@ -307,7 +307,12 @@ fn library_calls(cluster: &Cluster) {
         .map(|id| cluster.addr(*id))
         .collect();
     let urls: Vec<_> = urls.iter().map(|addr| format!("http://{addr}")).collect();
-    let client = Client::new(&urls, Options::default()).expect("addresses");
+    let options = Options {
+        timeout: PATIENCE,
+        attempt: PATIENCE,
+        ..Options::default()
+    };
+    let client = Client::new(&urls, options).expect("addresses");
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
@@ -365,7 +370,7 @@ fn a_replica_serves_reads_gets_no_vote_and_may_be_missing() {
 
 #[test]
 fn a_client_can_wait_until_all_voters_have_its_write() {
-    let mut cluster = Cluster::formed(3);
+    let mut cluster = Cluster::without_elections(3);
     let leader = cluster.wait_leader(&[1, 2, 3]);
     let (via, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     let put = |cluster: &Cluster, path: &str| {
@@ -377,8 +382,13 @@ fn a_client_can_wait_until_all_voters_have_its_write() {
     assert_eq!(put(&cluster, "/v1/kv/a"), None);
     assert_eq!(put(&cluster, "/v1/kv/a?ack=all").as_deref(), Some("all"));
     cluster.pause(other);
-    let by = put(&cluster, "/v1/kv/a?ack=all&timeout=1s");
-    assert_eq!(by.as_deref(), Some("majority"));
+    // The deadline must pass after the commit. The status 504 says that it passed before.
+    let late = wait_for("a commit before the deadline", PATIENCE, || {
+        let answer = cluster.ask(via, "PUT", "/v1/kv/a?ack=all&timeout=1s", "1");
+        Some(answer.expect("an answer")).filter(|answer| answer.status != 504)
+    });
+    assert_eq!(late.status, 200, "{}", late.text());
+    assert_eq!(late.header("quorate-acknowledged-by"), Some("majority"));
     cluster.resume(other);
     let refused = cluster.ask(via, "PUT", "/v1/kv/a?ack=one", "1");
     assert_eq!(refused.expect("an answer").status, 400);

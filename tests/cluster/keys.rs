@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use quorate_test_support::cluster::{Cluster, PATIENCE, said};
 use quorate_test_support::http::{Connection, Response, request};
+use quorate_test_support::skip;
 use quorate_test_support::wait::wait_for;
 use serde_json::{Value, json};
 
@@ -31,7 +32,7 @@ fn formed(settings: Vec<Vec<(&'static str, String)>>, mut cluster: Cluster) -> C
 }
 
 fn single() -> Cluster {
-    let cluster = Cluster::empty();
+    let cluster = Cluster::empty_without_elections();
     let settings = vec![
         ("QUORATE_ETCD_LISTEN", cluster.addr(ETCD).to_string()),
         ("QUORATE_CUT_EVERY", "1s".to_owned()),
@@ -130,13 +131,7 @@ fn a_lease_lives_its_time_while_the_leadership_moves_to_clocks_that_are_ahead() 
         std::env::consts::ARCH
     );
     if !Path::new(&library).exists() {
-        // The test runner would hide the output of `eprintln!`.
-        writeln!(
-            std::io::stderr(),
-            "\nskipped: a test of leases needs libfaketime"
-        )
-        .expect("a note");
-        return;
+        return skip("a test of leases needs libfaketime");
     }
     let ahead = |seconds| {
         vec![
@@ -145,7 +140,10 @@ fn a_lease_lives_its_time_while_the_leadership_moves_to_clocks_that_are_ahead() 
             ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
         ]
     };
-    let cluster = formed((0..5).map(ahead).collect(), Cluster::empty());
+    let cluster = formed(
+        (0..5).map(ahead).collect(),
+        Cluster::empty_without_elections(),
+    );
     let lead = |to: u64| {
         let body = json!({ "to": to }).to_string();
         wait_for("a new leader", PATIENCE, || {
@@ -372,7 +370,7 @@ fn revisions_grow_through_every_restore_of_a_backup() {
 
 #[test]
 fn revisions_grow_when_a_node_that_was_behind_continues_alone() {
-    let mut cluster = formed(vec![Vec::new(); 3], Cluster::empty());
+    let mut cluster = formed(vec![Vec::new(); 3], Cluster::empty_without_elections());
     let write = |cluster: &Cluster| {
         let txn = r#"{"success":[{"op":"put","key":"k","value":""}]}"#;
         let written = write_until_done(cluster, "POST", "/v1/kv-txn", txn);

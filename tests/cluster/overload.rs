@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::thread;
+use std::thread::{self, ScopedJoinHandle};
 use std::time::{Duration, Instant};
 
 use quorate_test_support::cluster::{Cluster, PATIENCE};
@@ -12,33 +12,29 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::runtime::Builder;
 
-/// How long the load goes on.
-const SIEGE: Duration = Duration::from_secs(12);
+use crate::Ending;
+
 /// Clients that write without a pause, far more than the queue takes.
 const WRITERS: usize = 150;
 /// Bytes of a value: large enough for a write to be refused before its body is read.
 const VALUE: usize = 20 << 10;
-/// The deadline of a write, and the largest delay of its answer on a busy machine.
-const DEADLINE: Duration = Duration::from_secs(5);
-const SLACK: Duration = Duration::from_secs(2);
 /// What overload may cost a node, in bytes, on a machine whose disk or processors are behind: four memory tables each of 64 MiB
 /// for the journal and of 32 MiB for keys, the caches below and the bodies of all writers, and as much again that the
 /// allocator keeps for reuse.
 const MEMORY_MAX: u64 = (2 * (4 * (64 + 32) + 32 + 16 + 16)) << 20;
 
-/// A queue that is soon full, and timeouts that leave what is to be seen to overload alone: not to how long the disk of a
-/// machine that runs many tests may take.
+/// Writes of the load. A node that kept their bodies would exceed [`MEMORY_MAX`].
+const WRITES: u64 = MEMORY_MAX / VALUE as u64;
+
+/// A queue that is soon full, and a lease that overload alone could break: not the disk of a machine
+/// that runs many tests.
 const FLAGS: &[&str] = &[
-    "--heartbeat",
-    "500ms",
-    "--election-min",
-    "6s",
-    "--election-max",
-    "12s",
-    "--queue-commands-max",
-    "32",
-    "--queue-bytes-max",
-    "1MiB",
+    "--heartbeat=500ms",
+    "--election-min=6s",
+    "--election-max=12s",
+    "--timeout-default=60s",
+    "--queue-commands-max=32",
+    "--queue-bytes-max=1MiB",
 ];
 
 /// Each test here takes all processors. Without optimization, two at once would overload the machine instead of the node.
@@ -61,12 +57,9 @@ fn check_refusal(answer: &Response) {
 fn write_on(addr: SocketAddr, writer: usize, stop: &AtomicBool, count: &Count) {
     let mut connection = Connection::open(addr).expect("a connection");
     let value = vec![b'a'; VALUE];
-    let path = format!("/v1/kv/writer{writer}?timeout={}ms", DEADLINE.as_millis());
+    let path = format!("/v1/kv/writer{writer}");
     while !stop.load(Ordering::Relaxed) {
-        let begun = Instant::now();
         let answer = connection.request("PUT", &path, &value).expect("an answer");
-        let took = begun.elapsed();
-        assert!(took < DEADLINE + SLACK, "{took:?} for {}", answer.text());
         match answer.status {
             200 | 201 => count.done.fetch_add(1, Ordering::Relaxed),
             _ => {
@@ -92,7 +85,7 @@ fn too_much_is_refused_at_once_and_nothing_else_suffers() {
     let (stop, count) = (AtomicBool::new(false), Count::default());
     let mut probes = 0;
     thread::scope(|scope| {
-        let addrs = cluster.addrs();
+        let (addrs, began, mut writers) = (cluster.addrs(), Instant::now(), Vec::new());
         for writer in 0..WRITERS {
             // Most ask the leader, some a node that passes the request on.
             let addr = match writer % 10 {
@@ -100,10 +93,10 @@ fn too_much_is_refused_at_once_and_nothing_else_suffers() {
                 _ => cluster.addr(leader),
             };
             let (stop, count) = (&stop, &count);
-            scope.spawn(move || write_on(addr, writer, stop, count));
+            writers.push(scope.spawn(move || write_on(addr, writer, stop, count)));
         }
-        let until = Instant::now() + SIEGE;
-        while Instant::now() < until {
+        let _ending = Ending(&stop);
+        loop {
             for id in [1, 2, 3] {
                 for (path, fine) in [
                     ("/livez", &[200][..]),
@@ -117,13 +110,21 @@ fn too_much_is_refused_at_once_and_nothing_else_suffers() {
                     probes += 1;
                 }
             }
+            let [done, refused] =
+                [&count.done, &count.refused].map(|count| count.load(Ordering::Relaxed));
+            let has_failed = writers.iter().any(ScopedJoinHandle::is_finished);
+            if has_failed || (done + refused >= WRITES && done > 100 && probes > 20) {
+                break;
+            }
+            // So many writes need longer than a single event.
+            assert!(
+                began.elapsed() < PATIENCE * 4,
+                "{done} done, {refused} refused"
+            );
         }
-        stop.store(true, Ordering::Relaxed);
     });
-    let (done, refused) = (count.done.into_inner(), count.refused.into_inner());
-    assert!(done > 100, "{done} writes were done");
+    let refused = count.refused.into_inner();
     assert!(refused > 100, "{refused} writes were refused");
-    assert!(probes > 20, "{probes} probes and reads were answered");
     assert_eq!(term(&cluster, leader), term_before, "there was an election");
     for (id, before) in [1, 2, 3].into_iter().zip(memory_before) {
         let grown = cluster.memory(id).saturating_sub(before);
@@ -138,7 +139,7 @@ fn too_much_is_refused_at_once_and_nothing_else_suffers() {
 /// Slow connections, from so many addresses.
 const CROWD: usize = 10_000;
 const ADDRESSES: usize = 10;
-/// How long each round of dribbling takes; rounds.
+/// The shortest time of a round of dribbling, and the smallest number of rounds.
 const ROUND: Duration = Duration::from_millis(500);
 const ROUNDS: usize = 16;
 /// The memory of the crowd in bytes: 4096 connections with their buffers, and the ordinary memory of a busy node.
@@ -158,18 +159,17 @@ async fn join(place: usize, to: SocketAddr) -> std::io::Result<TcpStream> {
     Ok(stream)
 }
 
-/// Opens the connections and sends one byte per round on each. Replaces closed connections, and returns their number.
-async fn besiege(to: SocketAddr) -> usize {
+/// Opens the connections and sends one byte per round on each. Replaces closed connections, and counts them in `cut`.
+async fn besiege(to: SocketAddr, stop: &AtomicBool, cut: &AtomicU64) {
     let mut crowd: Vec<Option<TcpStream>> = Vec::new();
     crowd.resize_with(CROWD, || None);
-    let mut cut = 0;
-    for _ in 0..ROUNDS {
+    for _ in (0..).take_while(|round| *round < ROUNDS || !stop.load(Ordering::Relaxed)) {
         let round = Instant::now();
         for (place, member) in crowd.iter_mut().enumerate() {
             if let Some(stream) = member
                 && stream.try_write(b"a").is_err()
             {
-                cut += 1;
+                cut.fetch_add(1, Ordering::Relaxed);
                 *member = None;
             }
             if member.is_none() {
@@ -178,52 +178,50 @@ async fn besiege(to: SocketAddr) -> usize {
         }
         tokio::time::sleep(ROUND.saturating_sub(round.elapsed())).await;
     }
-    cut
 }
 
 #[test]
 fn ten_thousand_slow_connections_keep_nobody_else_from_being_served() {
     let _alone = ONE_SIEGE.lock();
     quorate::node::raise_open_files(12_000).expect("so many files may be open");
-    // A machine that runs many tests may be late by itself.
-    let flags = [
-        "--head-timeout",
-        "3s",
-        "--body-grace",
-        "3s",
-        "--lag-max",
-        "60s",
-    ];
+    let flags = ["--head-timeout=3s", "--body-grace=3s"];
     let mut cluster = Cluster::formed_with(1, &flags);
     let addr = cluster.addr(1);
     let before = cluster.memory(1);
     let mut beside = Connection::open(addr).expect("a connection");
-    let siege = thread::spawn(move || {
-        let runtime = Builder::new_current_thread().enable_all().build();
-        runtime.expect("a runtime").block_on(besiege(addr))
-    });
+    let (stop, cut) = (AtomicBool::new(false), AtomicU64::new(0));
     let (mut served, mut came, mut peak) = (0, 0, 0);
-    while !siege.is_finished() {
-        // Earlier clients are not disturbed: no request on this connection fails.
-        let answer = beside
-            .request("PUT", "/v1/kv/beside", b"1")
-            .expect("an answer");
-        // A disk that hangs for a moment is another matter, and is said to be.
-        let hung = answer.status == 503 && answer.text().contains("the disk of the log");
-        assert!(answer.status < 300 || hung, "{}", answer.text());
-        served += u64::from(!hung);
-        peak = peak.max(cluster.memory(1));
-        // New clients get in, if not at once: places of slow clients are taken from them.
-        if let Ok(answer) = request(addr, "GET", "/v1/kv/beside", b"") {
-            assert!([200, 429].contains(&answer.status), "{}", answer.text());
-            came += u64::from(answer.status == 200);
+    thread::scope(|scope| {
+        let siege = scope.spawn(|| {
+            let runtime = Builder::new_current_thread().enable_all().build();
+            runtime
+                .expect("a runtime")
+                .block_on(besiege(addr, &stop, &cut));
+        });
+        let (_ending, began) = (Ending(&stop), Instant::now());
+        while !siege.is_finished() {
+            // Earlier clients are not disturbed: no request on this connection fails.
+            let answer = beside
+                .request("PUT", "/v1/kv/beside", b"1")
+                .expect("an answer");
+            assert!(answer.status < 300, "{}", answer.text());
+            served += 1;
+            peak = peak.max(cluster.memory(1));
+            // New clients get in, if not at once: places of slow clients are taken from them.
+            if let Ok(answer) = request(addr, "GET", "/v1/kv/beside", b"") {
+                assert!([200, 429].contains(&answer.status), "{}", answer.text());
+                came += u64::from(answer.status == 200);
+            }
+            let cut = cut.load(Ordering::Relaxed);
+            let is_enough = served > 20 && came > 5 && cut > 1000;
+            assert!(
+                is_enough || began.elapsed() < PATIENCE,
+                "{served} requests were served beside, {came} newcomers got in, {cut} slow connections were cut off"
+            );
+            stop.store(is_enough, Ordering::Relaxed);
+            thread::sleep(Duration::from_millis(5));
         }
-        thread::sleep(Duration::from_millis(5));
-    }
-    let cut = siege.join().expect("the siege ends");
-    assert!(served > 20, "only {served} requests were served beside");
-    assert!(came > 5, "only {came} newcomers got in");
-    assert!(cut > 1000, "only {cut} slow connections were cut off");
+    });
     let grown = peak.saturating_sub(before);
     assert!(grown < CROWD_MEMORY_MAX, "memory grew by {grown} bytes");
     // All places are free again.

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 
-use quorate_test_support::cluster::{PATIENCE, said};
+use quorate_test_support::cluster::{ELECTIONS, PATIENCE, said};
 use quorate_test_support::http::{Response, request};
 use quorate_test_support::ports::{BLOCK, Ports};
 use quorate_test_support::wait::wait_for;
@@ -12,8 +12,6 @@ use tempfile::TempDir;
 
 /// How far the script puts the peers' ports above the clients'.
 const GAP: u16 = 100;
-/// Short timeouts: less waiting, the same code.
-const FLAGS: &str = "--heartbeat 50ms --election-min 300ms --election-max 600ms";
 
 /// A cluster that the script manages, in a directory of its own.
 struct Script {
@@ -44,7 +42,7 @@ impl Script {
             .env("QUORATE_DIR", self.data())
             .env("QUORATE_PORT", self.port.to_string())
             .env("QUORATE_BIN", env!("CARGO_BIN_EXE_quorate"))
-            .env("QUORATE_FLAGS", FLAGS);
+            .env("QUORATE_FLAGS", ELECTIONS.join(" "));
         command
     }
 
@@ -169,7 +167,7 @@ fn nodes_that_joined_later_are_managed_like_the_first_ones() {
     ];
     let mut serve = script.quorate(&serve);
     let serve = serve
-        .args(FLAGS.split(' '))
+        .args(ELECTIONS)
         .stdout(Stdio::null())
         .stderr(Stdio::null());
     let mut fifth = Process(serve.spawn().expect("the binary starts"));

@@ -110,7 +110,7 @@ fn a_node_waits_for_a_busy_address_and_names_it_if_that_lasts() {
 #[test]
 fn nodes_that_are_stopped_together_do_not_wait_for_each_other() {
     // A leader that waits for a node that is stopping too would wait longer than this test does.
-    let mut cluster = Cluster::formed_with(3, &["--stop-hand-over", "10m"]);
+    let mut cluster = Cluster::without_elections_with(3, &["--stop-hand-over", "10m"]);
     for id in cluster.ids() {
         cluster.signal(id, Signal::TERM);
     }
@@ -195,7 +195,8 @@ const READS: usize = 200;
 
 #[test]
 fn a_leader_reports_once_that_a_follower_is_gone_and_once_that_it_is_back() {
-    let mut cluster = Cluster::formed_with(3, SMALL);
+    // A peer is reported after some heartbeats without an answer, which load must not cause.
+    let mut cluster = Cluster::without_elections_with(3, &[SMALL, &["--heartbeat=500ms"]].concat());
     write_until_done(&cluster, "PUT", "/v1/kv/a", "1");
     let leader = cluster.wait_leader(&cluster.ids());
     let gone = cluster.ids().into_iter().find(|id| *id != leader);
@@ -252,14 +253,14 @@ fn lines(cluster: &Cluster) -> Vec<String> {
 #[test]
 fn each_request_leaves_a_line_without_its_values_if_that_is_wanted() {
     let cluster = Cluster::formed_with(1, &["--request-log"]);
-    let put = cluster.ask(1, "PUT", "/v1/kv/name?timeout=4s", "secret");
+    let put = cluster.ask(1, "PUT", "/v1/kv/name?timeout=59s", "secret");
     let put = put.expect("an answer");
     let id = put.header("x-request-id").expect("an id").to_owned();
     let line = wait_for("the line", PATIENCE, || lines(&cluster).pop());
     for part in ["PUT", "/v1/kv/name", "201", "duration_ms", &id] {
         assert!(line.contains(part), "{part}: {line}");
     }
-    for secret in ["secret", "timeout=4s"] {
+    for secret in ["secret", "timeout=59s"] {
         assert!(!cluster.log(1).contains(secret), "{secret}");
     }
     assert_eq!(lines(&cluster).len(), 1);

@@ -5,6 +5,7 @@ use std::time::Instant;
 use quorate_client::request::Repeat;
 use quorate_client::{Ask, Client, Options};
 use quorate_test_support::cluster::{Cluster, PATIENCE};
+use quorate_test_support::wait::wait_for;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
@@ -88,16 +89,28 @@ fn a_distant_node_knows_new_and_revoked_tokens() {
     let leader = distant.cluster.wait_leader(&distant.cluster.ids());
     let follower = 1 + leader % 3;
 
-    for name in ["a", "b", "c"] {
-        let token = distant.create(name, "keys:read");
-        let read = |terms| distant.read(follower, &token, terms);
-        let newer = "the follower has not applied the creation";
-        assert_eq!(read("consistency=follower"), 404, "{newer}");
-        distant.revoke(leader, name);
-        // The follower still shows the state before the revocation, but no newer one.
-        assert_eq!(read("consistency=follower"), 404);
-        assert_eq!(read("route=local"), 401);
-    }
+    // A slow test asks only when the follower has caught up. Such a round does not count.
+    let (mut rounds, mut rounds_behind) = (0, 0);
+    wait_for(
+        "three rounds with a follower that is behind",
+        PATIENCE,
+        || {
+            rounds += 1;
+            let name = format!("token-{rounds}");
+            let token = distant.create(&name, "keys:read");
+            let read = |terms| distant.read(follower, &token, terms);
+            let newer = "the follower has not applied the creation";
+            assert_eq!(read("consistency=follower"), 404, "{newer}");
+            distant.revoke(leader, &name);
+            // The follower still shows the state before the revocation, but no newer one.
+            match read("consistency=follower") {
+                404 => rounds_behind += 1,
+                status => assert_eq!(status, 401),
+            }
+            assert_eq!(read("route=local"), 401);
+            (rounds_behind == 3).then_some(())
+        },
+    );
 }
 
 #[test]

@@ -6,7 +6,6 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Output};
-use std::time::Duration;
 
 use tempfile::TempDir;
 
@@ -14,31 +13,33 @@ use super::endpoint::{self, Endpoint};
 use super::http::{Connection, Response};
 use super::ports::Ports;
 use super::process::{Process, Serve, Signal, program};
+pub use super::wait::PATIENCE;
 use super::wait::wait_for;
 
-/// How long anything that must happen by itself may take: several elections on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(30);
-
-/// Shorter timeouts than the preset for a LAN, through the flags any user has: less waiting, the same code.
-const FAST: &[&str] = &[
-    "--heartbeat",
-    "50ms",
-    "--election-min",
-    "300ms",
-    "--election-max",
-    "600ms",
+/// Flags for a test that waits for an election or for the end of a lease.
+pub const ELECTIONS: &[&str] = &[
+    "--heartbeat=100ms",
+    "--election-min=1s",
+    "--election-max=1500ms",
 ];
 
-/// An election takes longer than any test waits.
+/// Flags for all other tests. The lease outlasts [`PATIENCE`], so load cannot change the leader. The
+/// first election of a cluster does not wait for a timer.
 const NO_ELECTIONS: &[&str] = &[
-    "--heartbeat",
-    "50ms",
-    "--election-min",
-    "60s",
-    "--election-max",
-    "2m",
-    "--quorum-loss-probe",
-    "4m",
+    "--heartbeat=100ms",
+    "--election-min=60s",
+    "--election-max=2m",
+    "--quorum-loss-probe=4m",
+    "--timeout-default=60s",
+    "--stop-hand-over=60s",
+];
+
+/// Flags of all nodes. A busy machine must not count as a broken disk or as overload, and a node
+/// need not fill a large log file with zeros.
+const COMMON: &[&str] = &[
+    "--flush-abort=10m",
+    "--lag-max=10m",
+    "--log-segment-bytes=4MiB",
 ];
 
 /// The size of a large value in bytes.
@@ -74,10 +75,21 @@ pub type Way = Box<dyn Fn(SocketAddr) -> SocketAddr + Send + Sync>;
 /// How the nodes are run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Style {
-    /// With short timeouts.
-    Fast,
+    /// With timeouts that a test can wait for.
+    Elections,
     /// With timeouts so long that only the first leader is elected. Any other one took over from a leader.
     NoElections,
+}
+
+impl Style {
+    /// A single node never waits for an election.
+    fn of(size: u64) -> Style {
+        if size == 1 {
+            Style::NoElections
+        } else {
+            Style::Elections
+        }
+    }
 }
 
 struct Node {
@@ -88,22 +100,27 @@ struct Node {
 impl Cluster {
     /// Starts `size` nodes and leaves them unformed.
     pub fn unformed(size: u64) -> Cluster {
-        Cluster::spawn(size, Style::Fast, &[], None)
+        Cluster::spawn(size, Style::of(size), &[], None)
     }
 
     /// A formed cluster whose nodes are started with more flags.
     pub fn formed_with(size: u64, flags: &[&'static str]) -> Cluster {
-        Cluster::spawn(size, Style::Fast, flags, None).form()
+        Cluster::spawn(size, Style::of(size), flags, None).form()
     }
 
     /// The same, but the nodes reach each other by `way`.
     pub fn formed_by_way(size: u64, flags: &[&'static str], way: Way) -> Cluster {
-        Cluster::spawn(size, Style::Fast, flags, Some(way)).form()
+        Cluster::spawn(size, Style::of(size), flags, Some(way)).form()
     }
 
     /// A cluster without nodes. [`Cluster::start_listed`] adds them.
     pub fn empty() -> Cluster {
-        Cluster::spawn(0, Style::Fast, &[], None)
+        Cluster::spawn(0, Style::Elections, &[], None)
+    }
+
+    /// The same, but no node is elected after the first leader.
+    pub fn empty_without_elections() -> Cluster {
+        Cluster::spawn(0, Style::NoElections, &[], None)
     }
 
     fn spawn(size: u64, style: Style, flags: &[&'static str], way: Option<Way>) -> Cluster {
@@ -133,7 +150,12 @@ impl Cluster {
 
     /// The same, but no node is elected after the first leader.
     pub fn without_elections(size: u64) -> Cluster {
-        Cluster::spawn(size, Style::NoElections, &[], None).form()
+        Cluster::without_elections_with(size, &[])
+    }
+
+    /// The same with more flags.
+    pub fn without_elections_with(size: u64, flags: &[&'static str]) -> Cluster {
+        Cluster::spawn(size, Style::NoElections, flags, None).form()
     }
 
     fn form(self) -> Cluster {
@@ -181,10 +203,11 @@ impl Cluster {
         });
         let member = |id| endpoint::member(id, self.peer_addr(id), self.addr(id));
         let members: Vec<_> = (1..=size).map(member).collect();
-        // On a busy disk a node starts for longer than a request waits.
-        wait_for("the node to start", PATIENCE, || {
+        // On a busy machine, the nodes start for longer than a request waits.
+        wait_for("the nodes to start", PATIENCE, || {
             let answer = self.endpoint(via).init(&members).expect("an answer");
-            (answer.field("code") != "not_ready").then_some(answer)
+            let is_early = ["not_ready", "peer_unreachable"].contains(&&*answer.field("code"));
+            (!is_early).then_some(answer)
         })
     }
 
@@ -248,8 +271,9 @@ impl Cluster {
         };
         let mut command = serve.command(Command::new(program()));
         command
+            .args(COMMON)
             .args(match self.style {
-                Style::Fast => FAST,
+                Style::Elections => ELECTIONS,
                 Style::NoElections => NO_ELECTIONS,
             })
             .args(&self.flags)

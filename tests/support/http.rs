@@ -9,6 +9,7 @@ use std::time::Duration;
 
 pub use crate::response::Response;
 use crate::secure::{self, Wire};
+use crate::wait::PATIENCE;
 
 /// The timeouts of a connection.
 #[derive(Clone, Copy, Debug)]
@@ -19,10 +20,9 @@ pub(crate) struct Timeouts {
 }
 
 impl Timeouts {
-    /// Long enough for a healthy node on a busy machine.
     pub(crate) const DEFAULT: Timeouts = Timeouts {
-        connect: Duration::from_secs(2),
-        io: Duration::from_secs(10),
+        connect: PATIENCE,
+        io: PATIENCE,
     };
 
     pub(crate) fn all(timeout: Duration) -> Timeouts {

@@ -14,3 +14,14 @@ pub mod random;
 mod response;
 pub mod secure;
 pub mod wait;
+
+use std::io::Write as _;
+
+/// Reports that a test cannot run on this machine. The caller then returns.
+pub fn skip(reason: &str) {
+    // The test runner would hide the output of `eprintln!`, and may have begun a line. A single
+    // write keeps the output of other tests out of this line.
+    let line = format!("\nskipped: {reason}\n");
+    let written = std::io::stderr().write_all(line.as_bytes());
+    written.expect("the standard error is open");
+}

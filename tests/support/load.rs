@@ -9,9 +9,8 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use super::cluster::PATIENCE;
 use super::http::{Connection, Response};
-use super::wait::{POLL_INTERVAL, wait_for};
+use super::wait::{PATIENCE, POLL_INTERVAL, wait_for};
 
 /// Outcome of a write, by its answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,10 +28,6 @@ pub enum Verdict {
 pub struct Book {
     /// Amount by id of every transfer acknowledged.
     pub acked: BTreeMap<String, u64>,
-    /// When each acknowledgement came.
-    pub acked_at: Vec<Instant>,
-    /// The longest that one transfer took, from its first attempt to its acknowledgement.
-    pub slowest: Duration,
     /// The highest index acknowledged.
     pub last_index: u64,
 }
@@ -40,25 +35,12 @@ pub struct Book {
 impl Book {
     fn add(&mut self, other: Book) {
         self.acked.extend(other.acked);
-        self.acked_at.extend(other.acked_at);
-        self.slowest = self.slowest.max(other.slowest);
         self.last_index = self.last_index.max(other.last_index);
     }
 
     /// Minor units moved by everything acknowledged.
     pub fn moved(&self) -> u64 {
         self.acked.values().sum()
-    }
-
-    /// The longest time without an acknowledgement between the first and the last.
-    pub fn longest_gap(&self) -> Duration {
-        let mut times = self.acked_at.clone();
-        times.sort();
-        times
-            .windows(2)
-            .map(|pair| pair[1] - pair[0])
-            .max()
-            .unwrap_or_default()
     }
 }
 
@@ -147,9 +129,6 @@ enum Attempt {
     Broken,
 }
 
-/// How long a client goes on sending one transfer before it calls the cluster unavailable.
-const GIVE_UP: Duration = Duration::from_secs(60);
-
 /// Between two transfers of a client: the books stay short enough to be compared line by line on every node.
 const PACE: Duration = Duration::from_millis(3);
 
@@ -189,7 +168,7 @@ impl Client {
         loop {
             let waited = transfer.begun.elapsed();
             assert!(
-                waited < GIVE_UP,
+                waited < PATIENCE,
                 "{} found no taker for {waited:?}",
                 transfer.id
             );
@@ -208,11 +187,8 @@ impl Client {
     }
 
     fn done(&mut self, transfer: Transfer, index: u64) {
-        let now = Instant::now();
         self.acknowledged.fetch_add(1, Ordering::Relaxed);
         self.book.acked.insert(transfer.id, transfer.amount);
-        self.book.acked_at.push(now);
-        self.book.slowest = self.book.slowest.max(now - transfer.begun);
         self.book.last_index = self.book.last_index.max(index);
         if let Some(parked) = self.parked.pop_front() {
             self.send(parked);

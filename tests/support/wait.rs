@@ -3,6 +3,11 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+/// The deadline of everything that must happen by itself. It only ends a test that hangs, so it is
+/// far beyond the needs of a busy machine. It is shorter than the lease of a cluster without
+/// elections, so that no timer of such a cluster can make a test pass.
+pub const PATIENCE: Duration = Duration::from_secs(100);
+
 /// Short enough not to delay a test, and long enough to leave the CPU to the nodes.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 

@@ -15,13 +15,14 @@ async fn a_pool_for_tokens_sends_nothing_without_encryption() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let pool = Pool::between_nodes(None, true, None);
-    let deadline = Instant::now() + Duration::from_millis(500);
+    let deadline = soon();
     let sent = pool.send(&address, request(), deadline).await;
     assert!(matches!(sent, Err(SendError::NotSent(_))), "{sent:?}");
 }
 
+/// Returns a deadline that only ends a test that hangs.
 fn soon() -> Instant {
-    Instant::now() + Duration::from_secs(5)
+    Instant::now() + Duration::from_secs(100)
 }
 
 /// Reads one request, which ends with `{}`.
@@ -78,7 +79,14 @@ async fn a_request_that_may_have_arrived_is_told_from_one_that_was_not_sent() {
         read_request(&mut stream).await;
     };
     let (closed, ()) = tokio::join!(fails(soon()), closing);
-    let silent = fails(Instant::now() + Duration::from_millis(50)).await;
+    // The deadline must pass after the connection is made.
+    let hang = soon();
+    let silent = loop {
+        match fails(Instant::now() + Duration::from_millis(50)).await {
+            SendError::NotSent(why) => assert!(Instant::now() < hang, "{why}"),
+            failed @ SendError::NoAnswer(_) => break failed,
+        }
+    };
     for failed in [closed, silent] {
         assert!(matches!(failed, SendError::NoAnswer(_)), "{failed}");
     }

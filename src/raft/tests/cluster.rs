@@ -29,29 +29,30 @@ use crate::tests::net::TestNet;
 /// Bytes of the disk of each node.
 const DISK_LEN: u64 = 100 << 30;
 
-/// Nothing in a test may take longer.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+/// The deadline of everything that must happen by itself. It only ends a test that hangs.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(100);
 
-/// The fast preset: the same code with shorter times.
+/// Times for a test that waits for an election or for the end of a lease.
 pub(crate) fn fast() -> Options {
     Options {
         heartbeat: Duration::from_millis(60),
         election_min: Duration::from_millis(500),
         election_max: Duration::from_millis(1000),
         quorum_loss_probe: Duration::from_millis(2000),
+        flush_abort: PATIENCE,
         // The log contains only the entries of the tests.
         level: entry::RULES,
         ..Options::default()
     }
 }
 
-/// Times so long that no election and no hung disk interferes with a test.
+/// Times for all other tests. They outlast [`PATIENCE`], so load cannot change the leader, and no
+/// timer can make a test pass. The first election of a cluster does not wait for a timer.
 pub(crate) fn patient() -> Options {
     Options {
-        election_min: Duration::from_secs(10),
-        election_max: Duration::from_secs(20),
-        quorum_loss_probe: Duration::from_secs(40),
-        flush_abort: Duration::from_secs(60),
+        election_min: PATIENCE * 2,
+        election_max: PATIENCE * 4,
+        quorum_loss_probe: PATIENCE * 8,
         ..fast()
     }
 }
@@ -66,7 +67,7 @@ pub(crate) fn short_log() -> Options {
             stall: Duration::from_secs(5),
             ..SnapshotOptions::default()
         },
-        ..fast()
+        ..patient()
     }
 }
 
@@ -150,6 +151,11 @@ impl Cluster {
     /// Three nodes with the fast preset and every guard, led by node 1.
     pub(crate) async fn formed() -> Cluster {
         Cluster::formed_with(3, fast(), Guards::ALL).await
+    }
+
+    /// Three nodes that node 1 leads until it hands over.
+    pub(crate) async fn without_elections() -> Cluster {
+        Cluster::formed_with(3, patient(), Guards::ALL).await
     }
 
     pub(crate) fn members(&self) -> BTreeMap<u64, Member> {
@@ -395,6 +401,19 @@ pub(crate) async fn put_by_any(handles: &[RaftHandle], key: &str, value: &str) -
         }
         assert!(Instant::now() < deadline, "{key} was not written: {last:?}");
         tokio::time::sleep(Duration::from_millis(2)).await;
+    }
+}
+
+/// Writes a key with a short deadline through a leader that cannot commit. Returns the error for the
+/// write that was proposed. One that expires in the queue leaves no trace, and is sent again.
+pub(crate) async fn put_unanswered(handle: &RaftHandle, key: &str) -> WriteError {
+    let deadline = soon();
+    loop {
+        let brief = Instant::now() + Duration::from_millis(200);
+        match put(handle, key, "1", brief).await.unwrap_err() {
+            WriteError::Expired => assert!(Instant::now() < deadline, "{key} is not proposed"),
+            error => return error,
+        }
     }
 }
 

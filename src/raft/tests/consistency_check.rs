@@ -69,7 +69,7 @@ async fn a_node_whose_state_differs_from_that_of_a_majority_stops_and_gets_it_ba
 
 #[tokio::test(flavor = "multi_thread")]
 async fn where_no_majority_has_the_same_state_no_writes_are_taken_until_one_has() {
-    let mut cluster = Cluster::formed().await;
+    let mut cluster = Cluster::without_elections().await;
     let leader = cluster.leader().await;
     let (wrong, third) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     cluster.converge().await;
@@ -104,7 +104,7 @@ async fn where_no_majority_has_the_same_state_no_writes_are_taken_until_one_has(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_is_left_alone_is_not_disputed() {
-    let mut cluster = Cluster::formed().await;
+    let mut cluster = Cluster::without_elections().await;
     let leader = cluster.leader().await;
     let (wrong, third) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     cluster.stop(third).await;

@@ -72,7 +72,7 @@ fn asking(cluster: &Cluster, id: u64, call: UnaryCall) -> Members {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_member_must_be_the_expected_node_and_free_to_join() {
-    let cluster = Cluster::formed().await;
+    let cluster = Cluster::without_elections().await;
     let leader = cluster.leader().await;
     let other_node = HelloResponse {
         node_id: 8,
@@ -105,7 +105,7 @@ async fn a_new_member_must_be_the_expected_node_and_free_to_join() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_planned_for_other_members_is_not_made() {
-    let mut cluster = Cluster::formed().await;
+    let mut cluster = Cluster::without_elections().await;
     cluster.start(4).await;
     let leader = cluster.leader().await;
     let joining = MemberChange::Add {

@@ -4,7 +4,7 @@ use quorate_machine::{entry, testing};
 
 use crate::core::{DiskLevel, Options, ReadLevel, SnapshotOptions, WriteError};
 use crate::start::Guards;
-use crate::tests::cluster::{Cluster, eventually, fast, put, put_by_any, soon};
+use crate::tests::cluster::{Cluster, eventually, patient, put, put_by_any, soon};
 
 const MIB: u64 = 1 << 20;
 /// Free bytes that are little, and as good as none, by the marks that are set by default.
@@ -32,7 +32,7 @@ impl Cluster {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_with_little_room_takes_deletes_only_until_it_has_more() {
-    let cluster = Cluster::formed().await;
+    let cluster = Cluster::without_elections().await;
     let leader = cluster.leader().await;
     cluster.put(leader, "k", "v").await;
     cluster.set_free(leader, LOW);
@@ -94,7 +94,7 @@ async fn with_little_room_the_log_keeps_no_tail() {
             log_keep_bytes: 1 << 40,
             ..SnapshotOptions::default()
         },
-        ..fast()
+        ..patient()
     };
     let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
     let value = "v".repeat(64 << 10);
@@ -117,7 +117,7 @@ async fn with_little_room_the_log_keeps_no_tail() {
 async fn entries_save_space_only_while_the_leader_has_little_room() {
     let options = Options {
         level: entry::CLUSTER_VERSION,
-        ..fast()
+        ..patient()
     };
     let cluster = Cluster::formed_with(1, options, Guards::ALL).await;
     let leader = cluster.handle(1);

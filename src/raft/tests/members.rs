@@ -9,7 +9,7 @@ use openraft::{ChangeMembers, EntryPayload};
 use crate::core::{Changed, Member, MemberChange, MemberError, RaftMembership, api};
 use crate::handle::RaftHandle;
 use crate::start::Guards;
-use crate::tests::cluster::{Cluster, eventually, fast, put_by_any, soon, until};
+use crate::tests::cluster::{Cluster, eventually, fast, patient, put_by_any, soon, until};
 use crate::tests::net;
 
 fn add(id: u64) -> MemberChange {
@@ -106,7 +106,7 @@ async fn purge_all(cluster: &Cluster) {
 /// Where nothing is written, nothing but a snapshot can bring a newcomer up: there is no entry that could be sent.
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_come_to_an_idle_cluster_whose_log_is_purged_to_its_last_entry() {
-    let mut options = fast();
+    let mut options = patient();
     options.snapshots.every = Duration::from_millis(100);
     let mut cluster = Cluster::formed_with(3, options, Guards::ALL).await;
     purge_all(&cluster).await;
@@ -261,7 +261,7 @@ async fn a_leader_that_finishes_its_own_demotion_hands_over() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_was_wiped_does_not_come_back_under_its_id() {
-    let mut cluster = Cluster::formed().await;
+    let mut cluster = Cluster::without_elections().await;
     cluster.converge().await;
     cluster.crash(2).await;
     cluster.wipe(2);

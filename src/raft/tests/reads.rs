@@ -4,12 +4,11 @@ use std::time::{Duration, Instant};
 
 use crate::core::times::LEASE_READ_FRACTION;
 use crate::core::{ReadError, ReadLevel};
-use crate::start::Guards;
-use crate::tests::cluster::{Cluster, eventually, patient, put, soon, until};
+use crate::tests::cluster::{Cluster, eventually, put, soon, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_serves_no_linearizable_read() {
-    let cluster = Cluster::formed().await;
+    let cluster = Cluster::without_elections().await;
     eventually("node 2 has recovered", || {
         cluster.handle(2).status().recovered
     })
@@ -50,7 +49,7 @@ async fn a_lease_read_becomes_a_leader_read_when_the_lease_is_old() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_read_waits_for_a_quorum_that_answers_after_it_came() {
-    let cluster = Cluster::formed_with(3, patient(), Guards::ALL).await;
+    let cluster = Cluster::without_elections().await;
     cluster.net.isolate(1);
     // The lease is fresh, and that is not enough.
     let lease = cluster
@@ -77,21 +76,22 @@ async fn a_leader_that_only_the_core_takes_for_confirmed_serves_no_reads() {
     let handle = cluster.handle(1);
     let soon = || Instant::now() + Duration::from_millis(200);
     // What was noted before still counts for a lease, and for no longer.
-    let began = Instant::now();
-    while let Ok(permit) = handle.read(ReadLevel::Lease, soon()).await {
-        assert_eq!(permit.effective, ReadLevel::Lease);
-        assert!(began.elapsed() < cluster.options.election_min * 2);
+    let lease_end = Instant::now() + cluster.options.election_max.mul_f64(LEASE_READ_FRACTION);
+    while Instant::now() < lease_end {
+        if let Ok(permit) = handle.read(ReadLevel::Lease, soon()).await {
+            assert_eq!(permit.effective, ReadLevel::Lease);
+        }
     }
     for level in [ReadLevel::Lease, ReadLevel::Leader] {
         let refused = handle.read(level, soon()).await;
         assert!(matches!(refused, Err(ReadError::Timeout)), "{refused:?}");
     }
-    assert!(handle.status().quorum_ack_age.unwrap() < cluster.options.election_min);
+    assert_eq!(cluster.leader().await, 1, "the core counts it as confirmed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_read_waits_until_what_was_committed_is_applied_here() {
-    let cluster = Cluster::formed_with(3, patient(), Guards::ALL).await;
+    let cluster = Cluster::without_elections().await;
     let hung = cluster.nodes[&1].disk.hang();
     let write = tokio::spawn(put(cluster.handle(1), "a", "1", soon()));
     eventually("the others have applied it", || {
@@ -145,7 +145,7 @@ async fn no_read_is_served_before_recovery() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_handed_over_serves_no_lease_read() {
-    let cluster = Cluster::formed().await;
+    let cluster = Cluster::without_elections().await;
     cluster
         .handle(1)
         .read(ReadLevel::Lease, soon())

@@ -18,7 +18,7 @@ use crate::tests::cluster::{Cluster, eventually};
 
 /// Three nodes of which the last two are gone; gives the log of the first one, which is stopped.
 async fn left_alone() -> (Cluster, ModelDisk) {
-    let mut cluster = Cluster::formed().await;
+    let mut cluster = Cluster::without_elections().await;
     cluster.put(1, "kept", "1").await;
     cluster.converge().await;
     for id in [1, 2, 3] {

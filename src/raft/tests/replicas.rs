@@ -18,7 +18,7 @@ fn add_replica(id: u64) -> MemberChange {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_replica_is_added_while_a_member_would_not_understand_it() {
-    let mut cluster = Cluster::formed().await;
+    let mut cluster = Cluster::without_elections().await;
     cluster.start(4).await;
     cluster.net.make_old(3);
     let refused = change(&cluster.handles(), add_replica(4))
@@ -30,7 +30,7 @@ async fn no_replica_is_added_while_a_member_would_not_understand_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_voters_count_for_a_stricter_acknowledgement_and_replicas_do_not() {
-    let mut cluster = Cluster::formed().await;
+    let mut cluster = Cluster::without_elections().await;
     cluster.start(4).await;
     change(&cluster.handles(), add_replica(4)).await.unwrap();
     cluster.crash(4).await;

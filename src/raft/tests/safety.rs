@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use tokio::time::timeout;
 
-use crate::core::{Options, ReadError, ReadLevel};
+use crate::core::{Options, ReadError, ReadLevel, times};
 use crate::start::Guards;
 use crate::tests::cluster::{Cluster, TestNode, eventually, fast, put, soon};
 
@@ -116,7 +116,11 @@ async fn restart_a_voter_inside_the_lease(guards: Guards) -> Cluster {
     .await;
     cluster.net.partition(1, 3);
     cluster.crash(3).await;
+    let restarted = Instant::now();
     cluster.start(3).await;
+    let is_open = cluster.nodes[&3].context.gate.check().is_ok();
+    let is_due = restarted.elapsed() >= times::vote_gate(&cluster.options);
+    assert!(!is_open || is_due || !guards.vote_gate);
     cluster.nodes[&2]
         .raft()
         .trigger()
@@ -129,12 +133,15 @@ async fn restart_a_voter_inside_the_lease(guards: Guards) -> Cluster {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restarted_voter_keeps_the_promise_it_forgot() {
     let cluster = restart_a_voter_inside_the_lease(Guards::ALL).await;
-    let (old, voter) = (cluster.handle(1).clone(), &cluster.nodes[&3]);
-    assert!(voter.context.gate.check().is_err());
+    let old = cluster.handle(1).clone();
     // For as long as the old leader serves lease reads, nobody else leads.
-    while let Ok(permit) = old.read(ReadLevel::Lease, Instant::now()).await {
+    loop {
+        let has_successor = cluster.nodes[&2].is_leader();
+        let Ok(permit) = old.read(ReadLevel::Lease, Instant::now()).await else {
+            break;
+        };
         assert_eq!(permit.effective, ReadLevel::Lease);
-        assert!(!cluster.nodes[&2].is_leader(), "two nodes serve reads");
+        assert!(!has_successor, "two nodes serve reads");
         tokio::task::yield_now().await;
     }
     // And in the end the cluster goes on.
@@ -207,7 +214,7 @@ async fn a_gated_node_does_not_stand_for_election() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_starts_alone_shows_what_it_knew_to_be_committed() {
-    let mut cluster = Cluster::formed().await;
+    let mut cluster = Cluster::without_elections().await;
     cluster.put(1, "a", "1").await;
     cluster.converge().await;
     // What comes after it takes along to the disk that it is committed.

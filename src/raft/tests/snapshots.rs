@@ -1,5 +1,7 @@
 //! Snapshots of nodes that run: the log stays short, and who is too far behind for it gets the state.
 
+use openraft::async_runtime::WatchReceiver;
+use openraft::raft::TransferLeaderRequest;
 use quorate_storage::snapshot;
 
 use crate::core::Options;
@@ -7,7 +9,7 @@ use crate::handle::RaftHandle;
 use crate::start::Guards;
 use crate::store::Snapshots;
 use crate::tests::cluster::{
-    Cluster, TestNode, eventually, put, put_by_any, short_log, soon, until,
+    Cluster, TestNode, eventually, fast, put, put_by_any, short_log, soon, until,
 };
 use crate::tests::repair::{files, flip_each};
 
@@ -168,12 +170,20 @@ async fn a_snapshot_takes_the_place_of_a_tail_that_was_never_committed() {
     cluster.converge().await;
     let last = |id| cluster.handle(id).status().last_log_index.unwrap();
     let common = last(1);
+    let before = cluster.nodes[&1].raft().metrics().borrow_watched().clone();
     cluster.net.isolate(1);
     let lost = (0..TAIL).map(|number| format!("lost-{number}"));
     let lost: Vec<_> = lost
         .map(|key| tokio::spawn(put(cluster.handle(1), &key, "1", soon())))
         .collect();
     eventually("node 1 has a tail", || last(1) >= common + TAIL).await;
+    // Node 2 takes over without waiting for the end of the lease.
+    let transfer = TransferLeaderRequest::new(before.vote, 2, before.last_applied);
+    let taken = cluster.nodes[&2]
+        .raft()
+        .handle_transfer_leader(transfer)
+        .await;
+    taken.unwrap().unwrap();
     let others = [2, 3].map(|id| cluster.handle(id).clone());
     fill(&others, "kept", 100).await;
     eventually("what node 1 lacks is purged on both others", || {
@@ -199,7 +209,11 @@ async fn a_snapshot_takes_the_place_of_a_tail_that_was_never_committed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_whose_log_was_purged_start_again_after_a_power_cut() {
-    let mut cluster = cluster().await;
+    let options = Options {
+        snapshots: short_log().snapshots,
+        ..fast()
+    };
+    let mut cluster = Cluster::formed_with(3, options, Guards::ALL).await;
     fill(&cluster.handles(), "k", 100).await;
     eventually("every node has purged", || {
         cluster.nodes.values().all(|node| node.purged() > 0)

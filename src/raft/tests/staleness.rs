@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use crate::core::{Permit, ReadError, ReadLevel, ReadTerms};
 use crate::start::Guards;
-use crate::tests::cluster::{Cluster, eventually, fast, put_by_any, soon};
+use crate::tests::cluster::{Cluster, PATIENCE, eventually, fast, put_by_any, soon};
 
 /// Reads from node `id` data that is at most `age_max` old.
 async fn read(
@@ -37,7 +37,7 @@ async fn age(cluster: &Cluster, id: u64) -> Option<Duration> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_tells_the_read_index_does_not_run_the_first_release() {
-    let cluster = Cluster::formed().await;
+    let cluster = Cluster::without_elections().await;
     let heard = &cluster.nodes[&2].context.health.heard;
     eventually("node 2 knows that", || heard.is_newer(1)).await;
 }
@@ -50,9 +50,7 @@ async fn a_deposed_leader_proves_no_age() {
     })
     .await;
     put_by_any(&cluster.handles(), "key", "old").await;
-    let current = read(&cluster, 2, Duration::ZERO, Duration::from_secs(30))
-        .await
-        .unwrap();
+    let current = read(&cluster, 2, Duration::ZERO, PATIENCE).await.unwrap();
     assert_eq!(current.effective, ReadLevel::Leader);
     assert_eq!(cluster.nodes[&2].get("key").as_deref(), Some("old"));
     // Node 2 still hears the old leader, and the others elect a new one.
@@ -80,15 +78,13 @@ async fn a_deposed_leader_proves_no_age() {
         );
     }
     cluster.net.heal();
-    read(&cluster, 2, Duration::ZERO, Duration::from_secs(30))
-        .await
-        .unwrap();
+    read(&cluster, 2, Duration::ZERO, PATIENCE).await.unwrap();
     assert_eq!(cluster.nodes[&2].get("key").as_deref(), Some("new"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_of_a_leader_of_the_first_release_knows_no_age() {
-    let cluster = Cluster::formed().await;
+    let cluster = Cluster::without_elections().await;
     cluster.net.make_old(1);
     eventually("node 2 has recovered", || {
         cluster.handle(2).status().recovered

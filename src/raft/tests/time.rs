@@ -1,14 +1,15 @@
 //! Log time, what it forgets, and what makes it stand still.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use futures_util::FutureExt;
 use quorate_machine::idempotency::{RETENTION_NS, fingerprint};
 use quorate_machine::{Command, KeyedCommand, Reply, testing};
 
-use crate::core::{Options, WriteError, Written};
+use crate::core::{Options, WriteError, Written, times};
 use crate::handle::RaftHandle;
 use crate::start::Guards;
-use crate::tests::cluster::{Cluster, eventually, fast, soon};
+use crate::tests::cluster::{Cluster, eventually, patient, soon};
 
 const DAY: Duration = Duration::from_nanos(RETENTION_NS);
 
@@ -16,7 +17,7 @@ const DAY: Duration = Duration::from_nanos(RETENTION_NS);
 fn ticking() -> Options {
     Options {
         tick: Duration::from_millis(10),
-        ..fast()
+        ..patient()
     }
 }
 
@@ -125,7 +126,7 @@ async fn a_key_used_under_a_leader_whose_clock_was_wrong_from_the_start_is_kept(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_first_write_under_a_new_leader_is_remembered_after_days_without_writes() {
-    let cluster = Cluster::formed_with(5, fast(), Guards::ALL).await;
+    let cluster = Cluster::formed_with(5, patient(), Guards::ALL).await;
     cluster.put(1, "b", "1").await;
     for id in 1..=5 {
         cluster.set_ahead(id, DAY * 2);
@@ -156,16 +157,20 @@ async fn clocks_that_never_agree_delay_only_the_first_writes() {
     for (id, years) in [(1, 1), (2, 2)] {
         cluster.set_ahead(id, DAY * 365 * years);
     }
-    while cluster.handle(1).status().clock_disputes == 0 {
+    let (clock, lease) = (
+        &cluster.handle(1).node.ticker.clock,
+        times::lease(&cluster.options),
+    );
+    // The clock gives no time once it has waited in vain for a whole lease.
+    while clock.stamp_ns(lease).await != 0 {
         cluster.put(1, "b", "1").await;
     }
-    let (began, count) = (Instant::now(), 8);
-    for _ in 0..count {
-        cluster.put(1, "b", "2").await;
+    assert_ne!(cluster.handle(1).status().clock_disputes, 0);
+    // Without the memory of that wait, each write would wait as long.
+    for _ in 0..8 {
+        assert_eq!(clock.stamp_ns(lease).now_or_never(), Some(0));
+        cluster.put_until_done(1, "b", "2").await;
     }
-    // Without the memory of the first wait, each write would wait for a whole lease.
-    let took = began.elapsed();
-    assert!(took < fast().election_max * count / 2, "{took:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

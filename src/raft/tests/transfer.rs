@@ -4,16 +4,13 @@ use std::time::Duration;
 
 use crate::core::{MemberError, Options};
 use crate::start::Guards;
-use crate::tests::cluster::{Cluster, soon};
+use crate::tests::cluster::{Cluster, patient, soon};
 
-/// An election would take longer than these tests wait: whoever leads afterwards was chosen by the leader before.
+/// Whoever leads afterwards was chosen by the leader before.
 fn without_elections() -> Options {
     Options {
-        heartbeat: Duration::from_millis(60),
-        election_min: Duration::from_secs(60),
-        election_max: Duration::from_secs(120),
-        quorum_loss_probe: Duration::from_secs(240),
-        ..Options::default()
+        level: Options::default().level,
+        ..patient()
     }
 }
 

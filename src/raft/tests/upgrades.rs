@@ -6,7 +6,7 @@ use quorate_machine::{Command, KeyCommand, entry};
 
 use crate::core::{Initialized, MemberChange, MemberError, Options, WriteError};
 use crate::start::Guards;
-use crate::tests::cluster::{Cluster, eventually, fast, soon};
+use crate::tests::cluster::{Cluster, eventually, fast, patient, soon};
 use crate::tests::members::change;
 use crate::tests::net;
 
@@ -16,7 +16,7 @@ fn newer() -> Options {
     Options {
         level: entry::CLUSTER_VERSION,
         tick: Duration::from_millis(20),
-        ..fast()
+        ..patient()
     }
 }
 
@@ -39,7 +39,12 @@ async fn the_journal_is_not_truncated_while_a_node_is_old() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn new_commands_wait_until_every_node_knows_them() {
-    let mut cluster = Cluster::started(3, newer(), Guards::ALL).await;
+    let options = Options {
+        level: entry::CLUSTER_VERSION,
+        tick: newer().tick,
+        ..fast()
+    };
+    let mut cluster = Cluster::started(3, options, Guards::ALL).await;
     cluster.net.make_old(3);
     let formed = cluster.handle(1).initialize(cluster.members()).await;
     assert_eq!(formed.unwrap(), Initialized::Formed);

@@ -13,11 +13,11 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use crate::core::{Faults, Options, ReadError, ReadLevel, WriteError};
 use crate::maintenance::watchdog;
 use crate::start::Guards;
-use crate::tests::cluster::{Cluster, PATIENCE, eventually, fast, patient, put, soon};
+use crate::tests::cluster::{Cluster, PATIENCE, eventually, patient, put, put_unanswered, soon};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn late_completions_hold_back_answers_and_nothing_else() {
-    let cluster = Cluster::formed_with(3, patient(), Guards::ALL).await;
+    let cluster = Cluster::without_elections().await;
     let term = cluster.handle(1).status().term;
     let hung = cluster.nodes[&1].disk.hang();
     let writes: Vec<_> = (0..50)
@@ -62,15 +62,11 @@ async fn late_completions_hold_back_answers_and_nothing_else() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_is_committed_before_a_majority_has_it_on_the_disk() {
-    let cluster = Cluster::formed_with(3, patient(), Guards::ALL).await;
+    let cluster = Cluster::without_elections().await;
     cluster.converge().await;
     let hung = [2, 3].map(|id| cluster.nodes[&id].disk.hang());
-    let deadline = Instant::now() + Duration::from_millis(500);
-    let outcome = put(cluster.handle(1), "a", "1", deadline).await;
-    assert!(
-        matches!(outcome, Err(WriteError::Unknown(_))),
-        "{outcome:?}"
-    );
+    let outcome = put_unanswered(cluster.handle(1), "a").await;
+    assert!(matches!(outcome, WriteError::Unknown(_)), "{outcome:?}");
     eventually("the others have it in memory", || {
         let index = |id| cluster.handle(id).status().last_log_index;
         index(2) == index(1) && index(3) == index(1)
@@ -137,11 +133,7 @@ async fn a_leader_whose_disk_hangs_refuses_writes_and_hands_over() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_whose_disk_hangs_hands_over_as_soon_as_somebody_can_take_over() {
     const FULL: u64 = 1 << 20;
-    let options = Options {
-        flush_abort: Duration::from_secs(60),
-        ..fast()
-    };
-    let cluster = Cluster::formed_with(3, options.clone(), Guards::ALL).await;
+    let cluster = Cluster::formed().await;
     for id in [2, 3] {
         cluster.set_free(id, FULL);
     }
@@ -155,7 +147,7 @@ async fn a_leader_whose_disk_hangs_hands_over_as_soon_as_somebody_can_take_over(
     let vote = node.log.state().vote.unwrap();
     node.log.save_vote(vote, Box::new(drop));
     // Longer than it looks for an heir at first.
-    let looked = options.election_min + options.election_max * 3;
+    let looked = cluster.options.election_min + cluster.options.election_max * 3;
     eventually("the disk hangs for long", || {
         node.log.oldest_unflushed() > looked
     })
@@ -169,11 +161,11 @@ async fn a_leader_whose_disk_hangs_hands_over_as_soon_as_somebody_can_take_over(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disk_that_hangs_for_too_long_stops_the_node() {
-    let options = Options {
-        flush_abort: Duration::from_millis(700),
-        ..fast()
-    };
-    let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
+    let mut cluster = Cluster::without_elections().await;
+    // Only this node gets the short limit, so that load cannot stop the others.
+    cluster.stop(2).await;
+    cluster.options.flush_abort = Duration::from_millis(700);
+    cluster.start(2).await;
     let hung = cluster.nodes[&2].disk.hang();
     cluster.put(1, "a", "1").await;
     eventually("node 2 gives up", || {
@@ -200,29 +192,38 @@ async fn a_disk_that_hangs_for_too_long_stops_the_node() {
 #[tokio::test]
 async fn time_in_which_nothing_ran_is_not_the_disks() {
     let options = Options {
-        flush_abort: Duration::from_secs(4),
-        ..fast()
+        heartbeat: Duration::from_millis(10),
+        election_min: Duration::from_millis(20),
+        flush_abort: Duration::from_millis(200),
+        ..patient()
     };
-    let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
-    let hung = cluster.nodes[&2].disk.hang();
-    cluster.put(1, "a", "1").await;
-    let log = &cluster.handle(2).node.log;
-    eventually("node 2 has it under way", || {
-        !log.oldest_unflushed().is_zero()
+    let cluster = Cluster::formed_with(1, patient(), Guards::ALL).await;
+    let node = &cluster.handle(1).node;
+    let disk = ModelDisk::default();
+    let log = Log::start(disk.clone(), "a node", crate::fixtures::log_options()).unwrap();
+    let faults = Faults::new(Arc::new(|_| {}));
+    // This watchdog runs only while the test polls it.
+    let mut watching = Box::pin(watchdog::watch_disk(
+        log.clone(),
+        node.queue.clone(),
+        node.hand_over.clone(),
+        options.clone(),
+        faults.clone(),
+    ));
+    assert_eq!((&mut watching).now_or_never(), None);
+    let _hung = disk.hang();
+    log.save_vote(Vote::default(), Box::new(drop));
+    eventually("the write is older than the limit", || {
+        log.oldest_unflushed() > options.flush_abort
     })
     .await;
-    // All tasks of this test are on this thread.
-    std::thread::sleep(Duration::from_millis(4500));
     // Timers expire in order, so the overdue one of the watchdog comes before this one.
-    tokio::time::sleep(cluster.options.heartbeat).await;
-    assert!(log.oldest_unflushed() > Duration::from_secs(4));
-    assert!(cluster.faults().is_empty(), "{:?}", cluster.faults());
-    // What hangs on is found, though, and no later than it would have been.
-    eventually("node 2 gives up", || {
-        cluster.handle(2).status().fault.is_some()
-    })
-    .await;
-    drop(hung);
+    tokio::time::sleep(options.heartbeat).await;
+    assert_eq!((&mut watching).now_or_never(), None, "{:?}", faults.get());
+    // A disk that goes on hanging is found, though.
+    tokio::time::timeout(PATIENCE, watching).await.unwrap();
+    let fault = faults.get().unwrap();
+    assert!(fault.contains("has not finished a write"), "{fault}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -247,7 +248,7 @@ async fn a_failed_sync_stops_the_node_at_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_fails_while_consensus_waits_for_nothing_stops_the_node() {
-    let cluster = Cluster::formed().await;
+    let cluster = Cluster::without_elections().await;
     cluster.converge().await;
     let node = &cluster.nodes[&3];
     let log = &node.handle.node.log;
@@ -333,7 +334,7 @@ fn ending_within(time: Duration, watching: impl Future<Output = ()>) -> Option<(
 #[test]
 fn a_core_that_is_gone_without_a_word_is_a_fault() {
     let ending = tokio::runtime::Runtime::new().unwrap();
-    let cluster = ending.block_on(Cluster::started(1, fast(), Guards::ALL));
+    let cluster = ending.block_on(Cluster::started(1, patient(), Guards::ALL));
     let raft = cluster.nodes[&1].raft().clone();
     // Its tasks end where they stand, as one that panics does.
     ending.shutdown_timeout(PATIENCE);

@@ -6,14 +6,16 @@ use quorate_machine::{KvMeta, Reply};
 
 use crate::core::{Options, Role, WriteError};
 use crate::start::Guards;
-use crate::tests::cluster::{Cluster, PATIENCE, eventually, fast, put, soon};
+use crate::tests::cluster::{
+    Cluster, PATIENCE, eventually, fast, patient, put, put_unanswered, soon,
+};
 use crate::tests::net;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_that_wait_share_an_entry_and_each_gets_its_own_reply() {
     let options = Options {
         batch_in_flight: 1,
-        ..fast()
+        ..patient()
     };
     let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
     let writes: Vec<_> = (0..200)
@@ -41,7 +43,7 @@ async fn commands_that_wait_share_an_entry_and_each_gets_its_own_reply() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_refuses_and_names_the_leader() {
-    let cluster = Cluster::formed().await;
+    let cluster = Cluster::without_elections().await;
     eventually("node 2 knows the leader", || {
         cluster.handle(2).status().leader.is_some()
     })
@@ -83,20 +85,15 @@ async fn all_handed_over(cluster: &Cluster) {
 async fn a_waiting_write_expires_and_a_proposed_one_is_unknown() {
     let options = Options {
         batch_in_flight: 1,
-        ..fast()
+        ..patient()
     };
     let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
     cluster.net.isolate(1);
+    let proposed = put_unanswered(cluster.handle(1), "proposed").await;
+    assert!(matches!(proposed, WriteError::Unknown(_)), "{proposed:?}");
     let deadline = Instant::now() + Duration::from_millis(200);
-    let proposed = tokio::spawn(put(cluster.handle(1), "proposed", "1", deadline));
-    all_handed_over(&cluster).await;
     let waiting = put(cluster.handle(1), "waiting", "1", deadline).await;
     assert!(matches!(waiting, Err(WriteError::Expired)), "{waiting:?}");
-    let proposed = proposed.await.unwrap();
-    assert!(
-        matches!(proposed, Err(WriteError::Unknown(_))),
-        "{proposed:?}"
-    );
     cluster.net.heal();
     cluster.leader().await;
     cluster.converge().await;
@@ -130,7 +127,7 @@ async fn behind_what_has_no_answer_nothing_waits_for_its_deadline() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_command_larger_than_an_entry_is_refused() {
-    let cluster = Cluster::formed().await;
+    let cluster = Cluster::without_elections().await;
     let metadata = "x".repeat(16 << 10);
     let transfers: Vec<_> = (0..300)
         .map(|_| quorate_machine::NewTransfer {
@@ -155,17 +152,11 @@ async fn a_command_larger_than_an_entry_is_refused() {
 /// Without a quorum nothing that was proposed gets an answer, and those who asked have long been told that it is unknown.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_stops_waits_for_no_answer_that_nobody_waits_for() {
-    let cluster = Cluster::formed().await;
+    let cluster = Cluster::without_elections().await;
     cluster.net.isolate(1);
     let handle = cluster.handle(1);
-    let deadline = Instant::now() + Duration::from_millis(200);
-    let proposed = tokio::spawn(put(handle, "proposed", "1", deadline));
-    all_handed_over(&cluster).await;
-    let proposed = proposed.await.unwrap();
-    assert!(
-        matches!(proposed, Err(WriteError::Unknown(_))),
-        "{proposed:?}"
-    );
+    let proposed = put_unanswered(handle, "proposed").await;
+    assert!(matches!(proposed, WriteError::Unknown(_)), "{proposed:?}");
     let an_hour = Instant::now() + Duration::from_secs(3600);
     let stopped = tokio::time::timeout(PATIENCE, handle.shutdown(an_hour)).await;
     stopped.expect("it waited for the deadline").unwrap();

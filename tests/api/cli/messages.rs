@@ -2,18 +2,15 @@
 
 use std::time::Duration;
 
-use super::{nobody, prepared, quorate, silent};
-use crate::nodes::{Nodes, run};
+use super::{BRIEF, nobody, overheard, prepared, quorate, silent};
+use crate::nodes::{Nodes, run, short_timers};
 
 #[test]
 fn a_message_names_the_problem_and_the_remedy() {
     run(async {
         let (nodes, url) = prepared().await;
-        let (silent, two) = (
-            silent().await,
-            format!("{},{}", nobody().await, nobody().await),
-        );
-        let (nobody, peer) = (nobody().await, format!("http://{}", nodes.peers[0]));
+        let (silent, two) = (silent().await, format!("{},{}", nobody(), nobody()));
+        let (nobody, peer) = (nobody(), format!("http://{}", nodes.peers[0]));
         let send = |id, amount| {
             let accounts = ["--debit", "bank", "--credit", "users:alice"];
             [
@@ -23,13 +20,13 @@ fn a_message_names_the_problem_and_the_remedy() {
             .concat()
         };
         assert_eq!(quorate(&url, &send("p1", "2500")).await.code, 0);
-        let put = &["kv", "put", "a", "1", "--timeout", "300ms"][..];
-        let get = &["kv", "get", "a", "--timeout", "300ms"][..];
+        let put = &["kv", "put", "a", "1", "--timeout", BRIEF][..];
+        let get = &["kv", "get", "a", "--timeout", BRIEF][..];
         let (taken, mine) = (send("p1", "5"), send("p2", "12,50"));
         let usd = ["ledger", "create", "usd", "--asset", "EUR", "--scale", "3"];
         let no_node = format!("no node answers at {nobody}: connection refused");
         let no_client_port = format!("{peer} is not a client port of Quorate");
-        let doubtful = [&send("p3", "5")[..], &["--timeout", "300ms"]].concat();
+        let doubtful = [&send("p3", "5")[..], &["--timeout", BRIEF]].concat();
         for (endpoint, args, code, parts) in [
             (
                 &silent,
@@ -168,7 +165,7 @@ fn amounts_have_one_unit_and_records_are_short() {
 fn a_value_may_be_negative_and_endpoints_may_have_spaces() {
     run(async {
         let (nodes, url) = prepared().await;
-        let spaced = format!(" {} , {url} ", nobody().await);
+        let spaced = format!(" {} , {url} ", nobody());
         for value in ["-100", "-1.5"] {
             let put = quorate(&spaced, &["kv", "put", "k", value]).await;
             assert_eq!(put.code, 0, "{put:?}");
@@ -183,11 +180,13 @@ fn a_value_may_be_negative_and_endpoints_may_have_spaces() {
 fn a_node_with_a_short_longest_deadline_serves_all_commands() {
     run(async {
         let max = Duration::from_secs(1);
-        let nodes = Nodes::formed_with(1, |config| {
-            config.requests.timeout_default = max;
-            config.requests.timeout_max = max;
-        })
-        .await;
+        let mut nodes = Nodes::formed(1).await;
+        nodes
+            .restart_with(1, |config| {
+                config.requests.timeout_default = max;
+                config.requests.timeout_max = max;
+            })
+            .await;
         let url = format!("http://{}", nodes.addresses[0]);
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("backup.tar");
@@ -210,8 +209,8 @@ fn a_node_with_a_short_longest_deadline_serves_all_commands() {
 fn a_frozen_first_endpoint_delays_no_command() {
     run(async {
         let (nodes, url) = prepared().await;
-        let both = format!("{},{url}", silent().await);
-        let begun = std::time::Instant::now();
+        let (frozen, mut heard) = overheard().await;
+        let both = format!("{frozen},{url}");
         let commands = [
             &["kv", "put", "a", "1"][..],
             &["kv", "get", "a"],
@@ -221,8 +220,12 @@ fn a_frozen_first_endpoint_delays_no_command() {
         for args in commands {
             assert_eq!(quorate(&both, args).await.code, 0, "{args:?}");
         }
-        // One attempt at a silent node takes 2 seconds.
-        assert!(begun.elapsed() < Duration::from_secs(2) * 4);
+        // A command asks all endpoints for their view side by side. It would wait for any other request.
+        assert!(!heard.is_empty());
+        while let Ok(request) = heard.try_recv() {
+            let is_probe = request.is_empty() || request.starts_with("GET /v1/cluster");
+            assert!(is_probe, "{request}");
+        }
         nodes.end().await;
     });
 }
@@ -231,7 +234,7 @@ fn a_frozen_first_endpoint_delays_no_command() {
 fn status_shows_a_lost_majority_and_other_clusters() {
     run(async {
         let (other, stranger) = prepared().await;
-        let mut nodes = Nodes::formed(3).await;
+        let mut nodes = Nodes::formed_with(3, short_timers).await;
         let endpoints = |nodes: &Nodes| format!("http://{}", nodes.addresses.join(",http://"));
         let all = endpoints(&nodes);
         let healthy = quorate(&all, &["status"]).await;

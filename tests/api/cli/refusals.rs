@@ -6,11 +6,12 @@ use std::process::Command;
 
 use quorate_net::tls::TlsFiles;
 use quorate_net::tls::issue::Authority;
+use quorate_test_support::skip;
 use rustix::process::{Pid, Signal, geteuid, kill_process_group};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
-use super::{Ran, file, prepared, quorate};
+use super::{BRIEF, Ran, file, prepared, quorate};
 use crate::nodes::{Nodes, run};
 
 #[track_caller]
@@ -45,7 +46,7 @@ fn commands_without_a_valid_token_say_so() {
             assert_refused(&ran, 8, &["needs a token"]);
         }
         // A node that does not answer hides no refusal.
-        let both = format!("{},{url}", super::nobody().await);
+        let both = format!("{},{url}", super::nobody());
         let ran = quorate(&both, &["status"]).await;
         assert_refused(&ran, 8, &["needs a token"]);
 
@@ -152,7 +153,7 @@ async fn proxy(status: u16) -> String {
 #[test]
 fn a_clear_refusal_of_a_proxy_means_not_applied() {
     run(async {
-        let put = ["kv", "put", "a", "1", "--timeout", "1s"];
+        let put = ["kv", "put", "a", "1"];
         for (status, code, advice) in [
             (400, 2, "HTTP 400"),
             (401, 8, "login"),
@@ -164,7 +165,11 @@ fn a_clear_refusal_of_a_proxy_means_not_applied() {
             let status = format!("HTTP {status}");
             assert_refused(&ran, code, &["not a node of Quorate", &status, advice]);
         }
-        let ran = quorate(&proxy(502).await, &put).await;
+        let ran = quorate(
+            &proxy(502).await,
+            &[&put[..], &["--timeout", BRIEF]].concat(),
+        )
+        .await;
         assert_eq!(ran.code, 7, "{ran:?}");
         // The other endpoint does not go through the proxy.
         let (nodes, url) = prepared().await;
@@ -212,6 +217,7 @@ fn a_signal_ends_a_command_that_is_process_1() {
         for (signal, code) in [(Signal::TERM, 143), (Signal::INT, 130)] {
             let program = Path::new(env!("CARGO_BIN_EXE_quorate"));
             let Some(mut command) = as_first_process(program) else {
+                skip("a test of signals needs a PID namespace (unshare)");
                 break;
             };
             let mut child = command

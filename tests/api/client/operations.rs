@@ -10,10 +10,10 @@ use quorate_client::transactions::{
     Fee, NewPosting, TransactionTerms, TransferKind, TransferQuery, TransferStatus,
 };
 use quorate_client::txn::{OpResult, Operation, Txn};
-use quorate_client::{Amount, AsOf, Client, Options, Quantity};
+use quorate_client::{Amount, AsOf, Client, Quantity};
 
 use crate::cli::prepared;
-use crate::nodes::run;
+use crate::nodes::{patient, run};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -25,7 +25,7 @@ fn usd(text: &str) -> Amount {
 fn an_order_can_be_followed_from_its_hold_to_the_payout() {
     run(async {
         let (nodes, url) = prepared().await;
-        let q = Client::new(&[url], Options::default()).unwrap();
+        let q = Client::new(&[url], patient()).unwrap();
         let bob = AccountTerms::new("users:bob", "usd").credit_limit(usd("1.00"));
         let opened = q.open_account(&bob).await.unwrap().index;
         q.set_credit_limit("users:bob", &usd("60.00"))
@@ -80,7 +80,7 @@ fn an_order_can_be_followed_from_its_hold_to_the_payout() {
 fn rows_continue_on_the_next_page_and_end_at_their_limit() {
     run(async {
         let (nodes, url) = prepared().await;
-        let q = Client::new(&[url], Options::default()).unwrap();
+        let q = Client::new(&[url], patient()).unwrap();
         let cent = NewPosting::transfer("bank", "users:alice", Amount::minor_units(1));
         let ids = Vec::from_iter((0..1001).map(|number| format!("t{number}")));
         let transactions =
@@ -106,7 +106,7 @@ fn rows_continue_on_the_next_page_and_end_at_their_limit() {
 fn keys_change_together_end_with_their_lease_and_keep_their_past() {
     run(async {
         let (nodes, url) = prepared().await;
-        let q = Client::new(&[url], Options::default()).unwrap();
+        let q = Client::new(&[url], patient()).unwrap();
         let put = Put::new("a", "1");
         let first = q.put(&put).await.unwrap();
         let stored = q.stored_reply(put.idempotency_key.text()).await.unwrap();
@@ -144,7 +144,7 @@ fn keys_change_together_end_with_their_lease_and_keep_their_past() {
 fn each_change_arrives_as_an_event_of_its_kind() {
     run(async {
         let (nodes, url) = prepared().await;
-        let q = Client::new(&[url], Options::default()).unwrap();
+        let q = Client::new(&[url], patient()).unwrap();
         let (mut feed, mut watch) = (q.feed(None, None), q.watch("", None));
         for events in [&mut feed, &mut watch] {
             let first = events.next().await.unwrap();

@@ -9,8 +9,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::{WAIT, formed};
-use crate::nodes::run;
+use super::{PATIENCE, formed};
+use crate::nodes::{patient, run};
 
 /// Returns the URL of an endpoint that calls `serve` with each connection and its number.
 async fn endpoint<F: Future<Output = ()> + Send + 'static>(
@@ -61,11 +61,9 @@ fn a_watch_reads_every_form_of_server_sent_events() {
             event:delete\r\nid:2.0\r\ndata:{\"key\":\r\ndata\r\ndata: \"b\"}\r\n\r\nid: 3.0\revent: delete\rdata: {\"key\":\"c\"}\r\r";
         for size in [1, stream.len()] {
             let url = endpoint(move |connection, _| trickle(connection, stream, size)).await;
-            let mut events = Client::new(&[url], Options::default())
-                .unwrap()
-                .watch("", None);
+            let mut events = Client::new(&[url], patient()).unwrap().watch("", None);
             for (id, key) in [("1.0", "a: \u{e9}"), ("2.0", "b"), ("3.0", "c")] {
-                let event = timeout(WAIT, events.next()).await.unwrap().unwrap();
+                let event = timeout(PATIENCE, events.next()).await.unwrap().unwrap();
                 assert_eq!((&*event.id, event.data["key"].as_str()), (id, Some(key)));
             }
         }
@@ -75,13 +73,13 @@ fn a_watch_reads_every_form_of_server_sent_events() {
 #[test]
 fn the_timeout_ends_an_answer_that_arrives_slowly() {
     run(async {
-        let url = endpoint(|connection, _| trickle(connection, "x".repeat(100_000), 1)).await;
+        let url = endpoint(|connection, _| trickle(connection, "x".repeat(1_000_000), 1)).await;
         let options = Options {
             timeout: Duration::from_millis(400),
             ..Options::default()
         };
         let client = Client::new(&[url], options).unwrap();
-        let read = timeout(Duration::from_secs(5), client.get("k")).await;
+        let read = timeout(PATIENCE, client.get("k")).await;
         assert!(matches!(read, Ok(Err(Error::Unavailable(_)))), "{read:?}");
     });
 }
@@ -101,7 +99,7 @@ fn a_watch_does_not_resume_in_another_history() {
                 }
             }
         });
-        let client = Client::new(&[url.await], Options::default()).unwrap();
+        let client = Client::new(&[url.await], patient()).unwrap();
         let mut events = client.watch("", None);
         events.next().await.unwrap();
         assert_eq!(
@@ -123,7 +121,7 @@ fn a_candidate_further_back_notices_that_its_key_was_deleted() {
         let (nodes, url) = formed(1).await;
         nodes.put(1, "/v1/kv/job/a?ttl=600s", &[], "").await;
         nodes.put(1, "/v1/kv/job/b?ttl=600s", &[], "").await;
-        let client = Client::new(&[url], Options::default()).unwrap();
+        let client = Client::new(&[url], patient()).unwrap();
         let mut lock = client
             .campaign("job", "".into(), Duration::from_secs(3))
             .await
@@ -136,7 +134,7 @@ fn a_candidate_further_back_notices_that_its_key_was_deleted() {
                 .is_err()
         );
         nodes.ask(1, "DELETE", &key, &[], "").await;
-        let ended = timeout(WAIT, waiting).await;
+        let ended = timeout(PATIENCE, waiting).await;
         assert!(matches!(ended, Ok(Err(Error::Invalid(_)))), "{ended:?}");
         nodes.end().await;
     });

@@ -8,7 +8,7 @@ use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use super::{Running, WAIT, formed};
+use super::{PATIENCE, Running, formed};
 use crate::cli::quorate;
 use crate::nodes::run;
 
@@ -36,7 +36,7 @@ impl Running {
     }
 
     async fn status(&mut self) -> ExitStatus {
-        timeout(WAIT, self.child.wait()).await.unwrap().unwrap()
+        timeout(PATIENCE, self.child.wait()).await.unwrap().unwrap()
     }
 }
 
@@ -86,7 +86,7 @@ fn only_a_daemon_of_a_finished_program_outlives_the_lock() {
     run(async {
         let (nodes, urls) = formed(1).await;
         // The first child ignores SIGTERM, and the second one has a group of its own.
-        let script = "(trap '' TERM; exec sleep 40) & echo $!; timeout 40 sleep 40 & echo $!; setsid sleep 40 & echo $!; exit 3";
+        let script = "(trap '' TERM; exec sleep 600) & echo $!; timeout 600 sleep 600 & echo $!; setsid sleep 600 & echo $!; exit 3";
         let check = async |name: &str, input: &str| {
             let mut command = Command::new(QUORATE);
             command.args(["lock", name, "--", "sh", "-c", script]);
@@ -119,7 +119,7 @@ fn the_command_of_a_watch_ends_with_the_watch() {
         let (nodes, urls) = formed(1).await;
         // The command does not read the value, which is larger than a pipe.
         nodes.put(1, "/v1/kv/a", &[], &"x".repeat(200_000)).await;
-        let script = "trap 'echo warned; exit' TERM HUP; sh -c 'echo; exec sleep 40' & wait";
+        let script = "trap 'echo warned; exit' TERM HUP; sh -c 'echo; exec sleep 600' & wait";
         let args = ["kv", "watch", "a", "--since", "0", "--exec", script];
         for signal in [Signal::TERM, Signal::HUP, Signal::KILL] {
             let mut watch = Running::with_signals(&urls, "--default-signal", &args);
@@ -148,7 +148,7 @@ fn a_program_ends_if_its_lock_is_killed_right_after_the_start() {
             let mut command = Command::new("taskset");
             command.args(["-c", processor, "chrt", "--batch", "0"]);
             command.args([QUORATE, "lock", &format!("job{round}")]);
-            command.args(["--", "sh", "-c", "kill -9 $PPID; sleep 5; echo survived"]);
+            command.args(["--", "sh", "-c", "kill -9 $PPID; sleep 600; echo survived"]);
             let mut job = Running::of(&urls, command.stdin(Stdio::null()));
             assert_eq!(job.line().await, None);
             assert_eq!(job.status().await.signal(), Some(Signal::KILL.as_raw()));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::history_builder::evidence;
 use super::{assert_green, assert_red, verdict};
-use crate::checkers::{Judgement, Verdict, coverage, crash, is_green, judge};
+use crate::checkers::{Judgement, coverage, crash, is_green, judge};
 use crate::run::{Evidence, Exit, FinalState, Installs, Mark, Snapshots};
 
 #[test]
