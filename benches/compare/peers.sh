@@ -13,23 +13,6 @@ PEER_PORT=${QUORATE_BENCH_PORT:-17500}
 # shellcheck disable=SC2034  # read by bench.sh
 PEER_SECONDS=60
 
-# install_packages NAME...: installs Debian packages. Debian would start their services, but the scripts start their own nodes. A
-# temporary policy prevents this.
-install_packages() {
-  local policy=/usr/sbin/policy-rc.d made='' as_root=()
-  [[ $(id --user) -eq 0 ]] || as_root=(sudo)
-  say "$(basename "$0" .sh): installing $*" >&2
-  if [[ ! -e $policy ]]; then
-    made=yes
-    printf '#!/bin/sh\nexit 101\n' | "${as_root[@]}" tee "$policy" >/dev/null
-    "${as_root[@]}" chmod +x "$policy"
-  fi
-  # Whether it worked shows in what is there afterwards.
-  "${as_root[@]}" apt-get update --quiet=2 >&2 || true
-  "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install --yes --quiet=2 --no-install-recommends "$@" >&2 || true
-  if [[ -n $made ]]; then "${as_root[@]}" rm --force "$policy"; fi
-}
-
 # fill_peer NAME ENDPOINT: creates every key with the load generator.
 fill_peer() { "$PEERS" fill "$1" --endpoints "$2" --keys "$KEYS" --value-bytes "$VALUE_BYTES" --clients 64 >/dev/null; }
 
@@ -46,7 +29,7 @@ leader_first() {
 ETCD_CLIENTS=("127.0.0.1:$((PEER_PORT + 11))" "127.0.0.1:$((PEER_PORT + 12))" "127.0.0.1:$((PEER_PORT + 13))")
 
 install_etcd() {
-  command -v etcd >/dev/null || install_packages etcd-server
+  command -v etcd >/dev/null || install_packages etcd-server >&2 || true
   command -v etcd >/dev/null || die "etcd is not here and could not be installed (Debian: etcd-server)"
   VERSIONS[etcd]=$(etcd --version | sed --quiet 's/^etcd Version: /etcd /p')
 }
@@ -104,7 +87,7 @@ stop_single_etcd() { [[ -z ${PIDS[etcd]:-} ]] || { kill "${PIDS[etcd]}" && wait 
 ZK_CLIENTS=("127.0.0.1:$((PEER_PORT + 31))" "127.0.0.1:$((PEER_PORT + 32))" "127.0.0.1:$((PEER_PORT + 33))")
 
 install_zookeeper() {
-  [[ -e /usr/share/java/zookeeper.jar ]] || install_packages zookeeper
+  [[ -e /usr/share/java/zookeeper.jar ]] || install_packages zookeeper >&2 || true
   [[ -e /usr/share/java/zookeeper.jar ]] || die "ZooKeeper is not here and could not be installed (Debian: zookeeper)"
   VERSIONS[zookeeper]="ZooKeeper $(dpkg-query --show --showformat '${Version}' zookeeper)"
 }

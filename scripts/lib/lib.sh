@@ -25,6 +25,12 @@ die() {
 }
 has() { command -v "$1" >/dev/null 2>&1; }
 
+# skip REASON: ends a test that cannot run on this machine. A test that can still run in part prints the same line and goes on.
+skip() {
+  say "skipped: $*"
+  exit 0
+}
+
 # usage: prints the header comment of the calling script, with its purpose and its usage.
 usage() { sed --quiet '2,/^[^#]/s/^# \{0,1\}//p' "$0"; }
 
@@ -159,10 +165,57 @@ as_root() {
   fi
 }
 
+# one_installation COMMAND...: runs a command while no other script of this user installs anything.
+one_installation() (
+  mkdir --parents "$CACHE"
+  exec {installing}>"$CACHE/installing.lock"
+  flock "$installing"
+  # A service that the command starts must not inherit the lock.
+  "$@" {installing}>&-
+)
+
 # install_packages NAME...: installs Debian packages.
-install_packages() {
-  as_root apt-get update --quiet=2 &&
-    as_root env DEBIAN_FRONTEND=noninteractive apt-get install --yes --quiet=2 --no-install-recommends "$@" >/dev/null
+install_packages() { one_installation run_apt "$@"; }
+
+# Debian would start the services of the packages, but the scripts start their own servers. A temporary policy prevents this.
+run_apt() {
+  local policy=/usr/sbin/policy-rc.d is_ours='' status=0
+  has apt-get && as_root true || return
+  if [[ ! -e $policy ]]; then
+    printf '#!/bin/sh\nexit 101\n' | as_root install --mode=755 /dev/stdin "$policy" && is_ours=yes
+  fi
+  { as_root apt-get update --quiet=2 &&
+    as_root env DEBIAN_FRONTEND=noninteractive apt-get install --yes --quiet=2 --no-install-recommends \
+      --option DPkg::Lock::Timeout=600 "$@" >/dev/null; } || status=$?
+  [[ -z $is_ours ]] || as_root rm --force "$policy"
+  return "$status"
+}
+
+# cached_tool NAME KEY COMMAND...: prints a folder in the user's cache. The first call with this KEY fills it by running COMMAND with the
+# folder as its last argument. An interrupted installation is repeated.
+cached_tool() {
+  local folder
+  folder=$CACHE/tools/$1-$(sha256sum <<<"$2" | cut --characters=1-12)
+  [[ -f $folder/complete ]] || one_installation fill_tool "$folder" "${@:3}" >&2 || return
+  say "$folder"
+}
+
+fill_tool() {
+  [[ ! -f $1/complete ]] || return 0
+  rm --recursive --force "$1" && mkdir --parents "${1%/*}" && "${@:2}" "$1" && touch "$1/complete"
+}
+
+# conda_tool PACKAGE...: prints the folder with the programs of these packages of conda-forge, such as `seaweedfs=4.18`. Fails if they are
+# not in the user's cache and micromamba cannot install them.
+conda_tool() {
+  local folder
+  folder=$(cached_tool "${1%%[=<>]*}" "$*" run_micromamba "$@") || return
+  say "$folder/bin"
+}
+
+run_micromamba() {
+  has micromamba || { say "micromamba is missing, which would install ${*:1:$#-1} from conda-forge" && return 1; }
+  progress "installing ${*:1:$#-1}" 30 micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "${!#}" "${@:1:$#-1}"
 }
 
 # has_venv: whether Python can create virtual environments. Debian has a separate package for this.
@@ -304,6 +357,37 @@ wait_until() {
     ((SECONDS < deadline)) || return 1
     sleep 0.05
   done
+}
+
+# reserve_ports COUNT: sets PORT to the first of COUNT free ports. They are reserved until the script and all its processes have ended.
+# A cluster of scripts/cluster.sh needs 200. The range ends below that of tests/support/ports.rs, and so below the ephemeral ports.
+reserve_ports() {
+  local blocks=$((($1 + 99) / 100))
+  for ((PORT = 12000 - 100 * blocks; PORT >= 8000; PORT -= 100)); do
+    ! take_ports "$PORT" "$((100 * blocks))" || return 0
+  done
+  die "there are no $1 free ports between 8000 and 12000"
+}
+
+# take_ports FIRST COUNT: reserves these ports, or fails if one is reserved or has a listener. Both numbers are multiples of 100.
+take_ports() {
+  # All users share the ports, so the locks are neither in the cache nor in TMPDIR. Every user can lock a folder of another.
+  local locks=/tmp/quorate-ports block lock held=() is_free=yes address state
+  [[ -d $locks ]] || mkdir --mode=1777 "$locks" 2>/dev/null || true
+  for ((block = $1; block < $1 + $2; block += 100)); do
+    [[ -d $locks/$block ]] || mkdir --mode=755 "$locks/$block" 2>/dev/null || true
+    exec {lock}<"$locks/$block" || die "ports cannot be reserved in $locks"
+    held+=("$lock")
+    flock --nonblock "$lock" || { is_free= && break; }
+  done
+  if [[ -n $is_free ]]; then
+    while read -r _ address _ state _; do
+      [[ $state != 0A ]] || ((16#${address#*:} < $1 || 16#${address#*:} >= $1 + $2)) || is_free=
+    done < <(grep --no-filename --no-messages ' 0A ' /proc/net/tcp /proc/net/tcp6)
+  fi
+  [[ -z $is_free ]] || return 0
+  for lock in "${held[@]}"; do exec {lock}<&-; done
+  return 1
 }
 
 # now_ms: wall clock in milliseconds, without starting a process.

@@ -9,8 +9,6 @@
 #   tests/cluster/upgrade.sh build   only builds the releases
 #
 # The binary of a commit is built once per machine, and kept in the user's cache directory.
-#
-#   QUORATE_UPGRADE_PORT  first of the ports (default 18700)
 set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
@@ -21,7 +19,6 @@ watch_itself 400 "$@"
 
 RELEASES=(6e6f76c 70e2d65 2746b46 503b143)
 FROM=${1:-}
-PORT=${QUORATE_UPGRADE_PORT:-18700}
 CLIENTS=2
 BATCH=50
 # Only a hang reaches this limit: each wait ends with its condition.
@@ -80,8 +77,7 @@ upgrade_releases() (
   runs=() failed=()
   for place in "${!RELEASES[@]}"; do
     # A background job would otherwise ignore Ctrl-C.
-    env --default-signal=INT QUORATE_BIN="$(binary)" QUORATE_UPGRADE_PORT=$((PORT + 10 * place)) \
-      "$0" "${RELEASES[place]}" >"$logs/$place" 2>&1 &
+    env --default-signal=INT QUORATE_BIN="$(binary)" "$0" "${RELEASES[place]}" >"$logs/$place" 2>&1 &
     runs+=("$!")
   done
   for place in "${!RELEASES[@]}"; do
@@ -114,6 +110,7 @@ fi
 build_binary
 BIN=$(realpath "$(binary)")
 
+reserve_ports 200
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-upgrade.XXXXXX")
 
 # cluster BINARY COMMAND...: scripts/cluster.sh with nodes of that binary.

@@ -33,7 +33,6 @@ esac
 
 KUBERNETES_VERSION=1.34
 ISOLATED=(unshare --map-root-user --net)
-skip() { say "skipped: $*" && exit; }
 
 has ip || install_packages iproute2
 "${ISOLATED[@]}" ip link set lo up || skip "this user cannot create a network namespace"

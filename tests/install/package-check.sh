@@ -16,6 +16,7 @@ help_if_asked "$@"
 
 TARGET=$(realpath --canonicalize-missing "${CARGO_TARGET_DIR:-$ROOT/target}")
 SECONDS_MAX=60
+reserve_ports 200
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-check.XXXXXX")
 mkdir "$WORK/tmp"
 export TMPDIR=$WORK/tmp
@@ -40,18 +41,6 @@ fail() {
 }
 
 # ---- processes -------------------------------------------------------------------------------------------------------
-
-# free_port: a port without a listener. The port 100 above it, which the peer listener uses, is free too. The function reads the
-# kernel's table and opens no connection.
-free_port() {
-  local port taken
-  taken=$(cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | awk '{print $2}')
-  while true; do
-    port=$((20000 + RANDOM % 10000))
-    grep --quiet --extended-regexp ":($(printf '%04X|%04X' "$port" "$((port + 100))"))\$" <<<"$taken" || break
-  done
-  printf '%s' "$port"
-}
 
 # start LOG COMMAND...: runs a command in the background, with its output in that log.
 start() {
@@ -87,7 +76,7 @@ dev_is_ready() { ended || grep --quiet --extended-regexp 'transfer send .* --amo
 # try_dev: starts `quorate dev`, runs the commands that it prints, and compares the balance.
 try_dev() {
   local commands account amount
-  start dev "$PROGRAM" dev --port "$(free_port)"
+  start dev "$PROGRAM" dev --port "$PORT"
   wait_until "$SECONDS_MAX" dev_is_ready || fail dev "dev was not ready after $SECONDS_MAX s"
   ! ended || fail dev "dev ended"
   commands=$(sed --quiet '/^Try in another terminal:/,$ s/^  //p' "$WORK/dev.log")
@@ -103,8 +92,7 @@ try_dev() {
 
 # try_node SETTINGS: starts a node with the packaged settings, on other ports and another directory, and forms a cluster of it.
 try_node() {
-  local port peer
-  port=$(free_port)
+  local port=$((PORT + 1)) peer
   peer=127.0.0.1:$((port + 100))
   export QUORATE_ENDPOINTS=http://127.0.0.1:$port
   "$PROGRAM" config check "$1" >"$WORK/config.log" 2>&1 || fail config "the packaged settings are wrong"
@@ -127,7 +115,7 @@ is_healthy() {
 try_health_check() {
   export QUORATE_LISTEN=$1
   ! is_healthy || die "the image is healthy without a node at $1"
-  start node env "${@:2}" "$PROGRAM" serve --node-id 1 --data-dir "$WORK/health" --peer-listen "127.0.0.1:$(free_port)"
+  start node env "${@:2}" "$PROGRAM" serve --node-id 1 --data-dir "$WORK/health" --peer-listen "127.0.0.1:$((PORT + 102))"
   wait_until "$SECONDS_MAX" is_healthy || fail node "the image calls a living node unhealthy: $* $(<"$WORK/health.log")"
   stop node TERM
   unset QUORATE_LISTEN
@@ -137,9 +125,9 @@ try_health_checks() {
   local certs=$WORK/certs
   "$PROGRAM" certs --dir "$certs" 1=localhost >/dev/null
   local encrypted=("QUORATE_TLS_CERT=$certs/node-1.pem" "QUORATE_TLS_KEY=$certs/node-1.key" "QUORATE_TLS_CA=$certs/ca.pem")
-  try_health_check "127.0.0.1:$(free_port)"
-  try_health_check "127.0.0.1:$(free_port)" "${encrypted[@]}"
-  try_health_check "0.0.0.0:$(free_port)" "${encrypted[@]}" QUORATE_ADVERTISE_CLIENT_URL=https://localhost:7001
+  try_health_check "127.0.0.1:$((PORT + 2))"
+  try_health_check "127.0.0.1:$((PORT + 2))" "${encrypted[@]}"
+  try_health_check "0.0.0.0:$((PORT + 2))" "${encrypted[@]}" QUORATE_ADVERTISE_CLIENT_URL=https://localhost:7001
   say "the health check of the image: right with and without encryption"
 }
 
