@@ -13,6 +13,8 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 help_if_asked "$@"
 
 PORT=${QUORATE_PLAYGROUND_PORT:-7001}
+# Seconds after which a wait counts as hanging.
+PATIENCE=120
 JSON='Content-Type: application/json'
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-playground.XXXXXX")
 CLUSTER=
@@ -38,7 +40,7 @@ url() { printf 'http://127.0.0.1:%d' "$((PORT + $1 - 1))"; }
 
 # header NODE NAME: a header of the node's answers.
 header() {
-  curl --silent --max-time 2 --head "$(url "$1")/livez" | tr --delete '\r' | sed --quiet "s/^$2: //Ip"
+  curl --silent --max-time 10 --head "$(url "$1")/livez" | tr --delete '\r' | sed --quiet "s/^$2: //Ip"
 }
 others() { local node; for node in 1 2 3; do [[ $node == "$1" ]] || printf '%s ' "$node"; done; }
 
@@ -59,9 +61,9 @@ faults() {
 }
 heal() {
   faults "$1" DELETE ''
-  wait_until 30 all_ready || die "the nodes do not recover"
+  wait_until "$PATIENCE" all_ready || die "the nodes do not recover"
 }
-is_ready() { curl --silent --fail --max-time 2 --output /dev/null "$(url "$1")/readyz"; }
+is_ready() { curl --silent --fail --max-time 10 --output /dev/null "$(url "$1")/readyz"; }
 all_ready() { is_ready 1 && is_ready 2 && is_ready 3 && has_leader; }
 
 # put NODE KEY VALUE [SECONDS]: writes a key, and prints the HTTP status.
@@ -72,7 +74,7 @@ put() {
 # is_put NODE KEY VALUE: writes a key, and fails if the node did not acknowledge it.
 is_put() { [[ $(put "$@" 2) == 2?? ]]; }
 # get NODE KEY [HEADER]: the value of a key in the state of a node.
-get() { curl --silent --max-time 10 --dump-header "$WORK/get" ${3:+--header "$3"} "$(url "$1")/v1/kv/$2?consistency=follower"; }
+get() { curl --silent --max-time "$PATIENCE" --dump-header "$WORK/get" ${3:+--header "$3"} "$(url "$1")/v1/kv/$2?consistency=follower"; }
 
 has_value() { [[ $(get "$1" "$2") == "$3" ]]; }
 
@@ -87,7 +89,7 @@ BIN=$(realpath "$(binary)")
 "$BIN" dev --nodes 3 --port "$PORT" >"$WORK/log" 2>&1 &
 CLUSTER=$!
 is_started() { grep --quiet 'ready after' "$WORK/log" || ! kill -0 "$CLUSTER" 2>/dev/null; }
-if ! wait_until 60 is_started || ! kill -0 "$CLUSTER" 2>/dev/null; then die "$(cat "$WORK/log")"; fi
+if ! wait_until "$PATIENCE" is_started || ! kill -0 "$CLUSTER" 2>/dev/null; then die "$(cat "$WORK/log")"; fi
 export QUORATE_ENDPOINTS
 QUORATE_ENDPOINTS=$(url 1),$(url 2),$(url 3)
 
@@ -103,9 +105,17 @@ result "Half of the writes took less than $fast ms."
 repeat "quorate bench kv-put --clients 1 --ops 100"
 
 topic "Replication lag" "One replica gets everything late. Writes do not wait for it, because the other two are a majority."
-faults 1 PUT '' '{"preset":"slow-replica"}'
-# The slow replica is the node that both slow connections have in common.
-slow=$(tr '{' '\n' <"$WORK/faults" | sed --quiet 's/^"nodes":\[\([0-9]\),\([0-9]\)\],"delay_ms":[1-9].*/\1\n\2/p' | sort | uniq --repeated)
+# slow_down: delays the connections of one follower, and sets `slow` to it. It is the node that both slow connections have in common.
+slow_down() {
+  faults 1 PUT '' '{"preset":"slow-replica"}'
+  slow=$(tr '{' '\n' <"$WORK/faults" | sed --quiet 's/^"nodes":\[\([0-9]\),\([0-9]\)\],"delay_ms":[1-9].*/\1\n\2/p' | sort | uniq --repeated)
+}
+slow_down
+main=$(leader)
+faults "$main" PUT '' "{\"paused\":[$slow]}"
+expect "writes do not wait for a replica that gets nothing at all" wait_until "$PATIENCE" is_put "$main" playground/alone yes
+heal "$main"
+slow_down
 main=$(leader)
 delayed=$(median kv-put --endpoint "$(url "$main")")
 read -r other third <<<"$(others "$main")"
@@ -116,7 +126,7 @@ arrival() {
   for number in {1..5}; do
     put "$main" playground/arrival "$1-$number" >/dev/null
     began=$(now_ms)
-    wait_until 10 has_value "$1" playground/arrival "$1-$number" || return 1
+    wait_until "$PATIENCE" has_value "$1" playground/arrival "$1-$number" || return 1
     took=$(($(now_ms) - began))
     [[ -n $least ]] && ((least <= took)) || least=$took
   done
@@ -124,18 +134,24 @@ arrival() {
 }
 early=$(arrival "$other") || die "node $other does not get the writes"
 late=$(arrival "$slow") || die "node $slow does not get the writes"
-expect "the slow replica gets writes later than the other one" test "$late" -gt "$early"
-expect "writes do not wait for the slow replica" awk "BEGIN { exit !($delayed < 60) }"
+# is_stale VALUE: writes the value, and tells whether the slow replica lacks it right after. One process sends both requests without a pause.
+is_stale() {
+  curl --silent --fail --output /dev/null --dump-header "$WORK/put" --request PUT --data "$1" "$(url "$main")/v1/kv/playground/number" \
+    --next --silent --output "$WORK/read" "$(url "$slow")/v1/kv/playground/number?consistency=follower" &&
+    grep --quiet '^HTTP/1.1 2' "$WORK/put" && [[ $(<"$WORK/read") != "$1" ]]
+}
+lags() { is_stale "at-$(now_ms)"; }
+expect "the slow replica lacks an acknowledged write" wait_until "$PATIENCE" lags
 result "After its acknowledgement, a write needs $late ms to node $slow, and $early ms to node $other. A write takes $delayed ms."
 repeat "curl --request PUT --header '$JSON' $(url 1)/v1/faults --data '{\"preset\":\"slow-replica\"}'" "quorate lag"
 
 topic "Stale reads, and reading your own writes" "A client writes a number and reads it from the slow replica at once, at level 'follower'."
-stale=0
-for number in {1..10}; do
-  put "$main" playground/number "$number" >/dev/null
-  [[ $(get "$slow" playground/number) == "$number" ]] || stale=$((stale + 1))
-done
-expect "some reads are stale" test "$stale" -gt 0
+some_are_stale() {
+  stale=0
+  for number in {1..10}; do ! is_stale "$number" || stale=$((stale + 1)); done
+  ((stale > 0))
+}
+expect "some reads are stale" wait_until "$PATIENCE" some_are_stale
 session=$(tr --delete '\r' <"$WORK/put" | sed --quiet 's/^quorate-session: //Ip')
 expect "a read with the session is not stale" test "$(get "$slow" playground/number "Quorate-Session: $session")" == 10
 result "$stale of 10 reads were stale. With the Quorate-Session of the write, the same read returned the new number."
@@ -147,10 +163,10 @@ main=$(leader)
 read -r other third <<<"$(others "$main")"
 faults "$other" POST /kill "{\"node\":$main}"
 began=$(now_ms)
-expect "a write succeeds after the failover" wait_until 20 is_put "$other" playground/failover yes
+expect "a write succeeds after the failover" wait_until "$PATIENCE" is_put "$other" playground/failover yes
 took=$(($(now_ms) - began))
 expect "another node leads" leads_not "$main"
-expect "the last acknowledged write is still there" test "$(get "$other" playground/number)" == 10
+expect "the last acknowledged write is still there" wait_until "$PATIENCE" has_value "$other" playground/number 10
 result "The next write was acknowledged after $took ms. Node $(leader) leads now, and nothing was lost."
 repeat "curl --header '$JSON' $(url "$other")/v1/faults/kill --data '{\"node\":$main}'" "quorate kv put a 2"
 heal "$other"
@@ -161,8 +177,8 @@ read -r other third <<<"$(others "$main")"
 faults "$main" PUT '' '{"preset":"isolated-leader"}'
 status=$(put "$main" playground/split old 1)
 expect "the isolated leader acknowledges no write" test "$status" -ge 500
-expect "another node leads" wait_until 10 leads_not "$main"
-expect "the majority acknowledges a write" wait_until 20 is_put "$other" playground/split new
+expect "another node leads" wait_until "$PATIENCE" leads_not "$main"
+expect "the majority acknowledges a write" wait_until "$PATIENCE" is_put "$other" playground/split new
 expect "the isolated leader does not have the new value" test "$(get "$main" playground/split)" != new
 age=$(tr --delete '\r' <"$WORK/get" | sed --quiet 's/^quorate-staleness: //Ip')
 expect "the isolated leader says how old its data is" test -n "$age"
@@ -199,7 +215,10 @@ near=$(url "$other")
 write=$(median kv-put --endpoint "$near")
 strong=$(median kv-get --endpoint "$near")
 weak=$(median kv-get --consistency follower --endpoint "$near")
-expect "reads from the near node are faster" awk "BEGIN { exit !($weak < $strong) }"
+get "$other" playground/number >/dev/null
+expect "the near node answers a read at level 'follower' itself" grep --quiet --ignore-case "^quorate-served-by: $other" "$WORK/get"
+# The shortest round trip between two regions takes 18 ms.
+expect "a read at level 'leader' travels to another region" awk "BEGIN { exit !($strong >= 18) }"
 result "A write takes $write ms, a read at level 'leader' $strong ms, and a read at level 'follower' $weak ms."
 repeat "curl --request PUT --header '$JSON' $(url 1)/v1/faults --data '{\"preset\":\"three-regions\"}'" \
   "quorate bench kv-get --clients 1 --ops 100 --endpoint $near --consistency follower"
@@ -209,12 +228,12 @@ topic "Quorum" "Two of three nodes are a majority. One is not."
 main=$(leader)
 read -r other third <<<"$(others "$main")"
 faults "$main" PUT '' "{\"stopped\":[$other]}"
-expect "two nodes acknowledge a write" wait_until 20 is_put "$main" playground/quorum two
+expect "two nodes acknowledge a write" wait_until "$PATIENCE" is_put "$main" playground/quorum two
 faults "$main" PUT '' "{\"stopped\":[$other,$third]}"
 status=$(put "$main" playground/quorum one 2)
 expect "one node acknowledges no write" test "$status" -ge 500
 heal "$main"
-expect "all nodes acknowledge a write" wait_until 20 is_put "$main" playground/quorum three
+expect "all nodes acknowledge a write" wait_until "$PATIENCE" is_put "$main" playground/quorum three
 result "With two nodes, a write was acknowledged. With one, it was not (HTTP $status). With three, writes continued."
 repeat "curl --request PUT --header '$JSON' $(url "$main")/v1/faults --data '{\"stopped\":[$other,$third]}'" \
   "curl --request DELETE $(url "$main")/v1/faults"

@@ -3,24 +3,28 @@
 # systems, as root or with sudo), and compiles RocksDB once per machine. Prints nothing and changes nothing if all of this is
 # already done.
 #
-#   scripts/setup.sh         what `cargo build` needs
-#   scripts/setup.sh first   the same. While it compiles RocksDB, it also starts the unoptimized build of Quorate
-#   scripts/setup.sh checks  also what `scripts/test.sh check` and `scripts/test.sh quick` need
-#   scripts/setup.sh tests   also what all other tests need, such as a browser
+#   scripts/setup.sh          what `cargo build` needs
+#   scripts/setup.sh first    the same. While it compiles RocksDB, it also starts the unoptimized build of Quorate
+#   scripts/setup.sh checks   also what `scripts/test.sh check` and `scripts/test.sh quick` need
+#   scripts/setup.sh tests    also what `scripts/test.sh` needs, such as a browser, PostgreSQL, etcd, an S3 server and Prometheus
+#   scripts/setup.sh release  also what `scripts/test.sh release` needs, such as nginx, sshd and Kubernetes
 #
+# A tool of the tests that cannot be installed is named, and its tests are skipped. The S3 server and Kubernetes need micromamba.
 # Rust itself is only checked, not installed: see https://rustup.rs.
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
+# shellcheck source=scripts/lib/tools.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib/tools.sh"
 
 CHECKS=
 TESTS=
+RELEASE=
 BESIDE=()
 case ${1:-} in
   '') ;;
   checks) CHECKS=yes ;;
   first) BESIDE=(env CARGO_INCREMENTAL=0 cargo build --locked --package quorate --lib) ;;
   tests) CHECKS=yes TESTS=yes ;;
+  release) CHECKS=yes TESTS=yes RELEASE=yes ;;
   help | --help | -h) usage && exit ;;
   *) die "$1 is not an option; see --help" ;;
 esac
@@ -33,8 +37,8 @@ has_libclang() {
   [[ -n $found ]]
 }
 
-# missing_packages [required]: the Debian names of missing packages. With `required`, the list omits packages that the tests do
-# not need.
+# missing_packages [required]: the Debian names of missing packages. With `required`, the list omits packages whose tests can
+# be skipped.
 missing_packages() {
   has c++ || say g++
   has clang++ || say clang
@@ -43,20 +47,10 @@ missing_packages() {
   [[ -n $CHECKS ]] || return 0
   has shellcheck || say shellcheck
   [[ -n $TESTS ]] || return 0
-  has pgrep || say procps
-  has_venv || say python3-venv
-  python3 -m pip --version >/dev/null 2>&1 || say python3-pip
-  has npm || say npm
-  has jq || say jq
-  has openssl || say openssl
+  absent procps python3-venv python3-pip npm jq openssl
   [[ ${1:-} != required ]] || return 0
-  # Some tests need these and are skipped without them: a browser, wrong clocks, network namespaces, and programs that read journals.
-  has chromium || has chromium-browser || has google-chrome || say chromium
-  has faketime || say faketime
-  PATH=$PATH:/usr/sbin has ip || say iproute2
-  has hledger || say hledger
-  has ledger || say ledger
-  has bean-report || say beancount
+  absent chromium faketime iproute2 hledger ledger beancount postgresql etcd-server etcd-client prometheus protobuf-compiler libprotobuf-dev
+  [[ -z $RELEASE ]] || absent nginx-light openssh-server libfaketime
 }
 
 mapfile -t packages < <(missing_packages)
@@ -64,6 +58,8 @@ if ((${#packages[@]} > 0)); then
   ! has apt-get || progress "installing ${packages[*]}" 40 install_packages "${packages[@]}" || true
   mapfile -t packages < <(missing_packages required)
   ((${#packages[@]} == 0)) || die "please install (Debian's names): ${packages[*]}"
+  mapfile -t packages < <(missing_packages)
+  ((${#packages[@]} == 0)) || say "some tests need these packages (Debian's names): ${packages[*]}"
 fi
 
 needed=$(sed --quiet 's/^rust-version = "\(.*\)"/\1/p' "$ROOT/Cargo.toml")
@@ -80,17 +76,12 @@ if [[ -n $CHECKS ]]; then
   done
 fi
 if [[ -n $TESTS ]]; then
-  if [[ ! -x $(schemathesis)/bin/schemathesis ]]; then
-    progress "installing schemathesis $SCHEMATHESIS_VERSION" 30 install_python "$(schemathesis)" "schemathesis==$SCHEMATHESIS_VERSION" ||
-      die "schemathesis cannot be installed from PyPI"
-  fi
-  if [[ ! -x $(mypy_folder)/bin/mypy ]]; then
-    progress "installing mypy $MYPY_VERSION" 20 install_python "$(mypy_folder)" "mypy==$MYPY_VERSION" || die "mypy cannot be installed from PyPI"
-  fi
-  if [[ ! -x $(playwright)/bin/python ]]; then
-    progress "installing Playwright $PLAYWRIGHT_VERSION" 20 install_python "$(playwright)" "playwright==$PLAYWRIGHT_VERSION" ||
-      say "Playwright cannot be installed from PyPI, so the tests in a browser are skipped"
-  fi
+  python_tools >/dev/null || say "the tools for Python cannot be installed from PyPI"
+  node_tools >/dev/null || say "the tools for TypeScript cannot be installed from npm"
+  reason=$(s3_server) || say "there is no S3 server: $reason"
+fi
+if [[ -n $RELEASE ]]; then
+  [[ -n ${KUBE_BIN:-} ]] || kubernetes_folder >/dev/null || say "Kubernetes cannot be installed from conda-forge"
 fi
 
 "$ROOT/scripts/lib/rocksdb.sh" "${BESIDE[@]}"

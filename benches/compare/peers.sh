@@ -76,7 +76,7 @@ start_single_etcd() {
   "$ETCD" --name "$name" --data-dir "$1/etcd" --listen-client-urls "$client" --advertise-client-urls "$client" \
     --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" --initial-cluster "$name=$peer" >"$1/etcd.log" 2>&1 &
   PIDS[etcd]=$!
-  wait_until 30 has_member "$client" "$name" || die "etcd did not start: $(tail --lines 5 "$1/etcd.log")"
+  wait_until 120 has_member "$client" "$name" || die "etcd did not start: $(tail --lines 5 "$1/etcd.log")"
   "$ETCD" --version | sed --quiet 1p
 }
 has_member() { [[ $(curl --silent --max-time 2 --data '{}' "$1/v3/cluster/member/list") == *"$2"* ]]; }

@@ -11,8 +11,8 @@
 #
 # The script needs about 10 GB of space in TMPDIR.
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
+# shellcheck source=scripts/lib/tools.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/tools.sh"
 # shellcheck source=benches/compare/peers.sh
 source "$ROOT/benches/compare/peers.sh"
 case ${1:-} in help | --help | -h) usage && exit ;; esac
@@ -22,7 +22,6 @@ watch_itself 480 "$@"
 
 [[ -n ${ETCD:-} ]] || install_etcd
 has "${ETCD:=etcd}" || die "ETCD=$ETCD is not a program"
-install_grpcio
 build_binary
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-overwrites.XXXXXX")
 QUORATE_BIN=$(binary)

@@ -1,12 +1,14 @@
 """The client of benches/soak/ranges.sh, which sets the environment."""
 
+import atexit
 import os
 import sys
 from pathlib import Path
 from statistics import median
 
 import grpc  # type: ignore[import-untyped]
-from grpc_calls import DIR, ETCD_PORT, KEYS, OPTIONS, PUT, RANGE, TXN, cluster, field, message, parse  # type: ignore[import-not-found]
+from grpc_calls import KEYS, OPTIONS, PUT, RANGE, TXN, field, message, parse  # type: ignore[import-not-found]
+from testbed import Cluster  # type: ignore[import-not-found]
 
 MB = 1_000_000
 PAGE_KEYS, ROUNDS = 500, 5
@@ -21,8 +23,9 @@ REQUEST_PUT = 2
 
 class Node:
     def __init__(self) -> None:
-        cluster("up", 1)
-        self.channel = grpc.insecure_channel(f"127.0.0.1:{ETCD_PORT + 1}", [*OPTIONS, ("grpc.max_receive_message_length", -1)])
+        self.cluster = Cluster(1).__enter__()
+        atexit.register(self.cluster.__exit__)
+        self.channel = grpc.insecure_channel(f"127.0.0.1:{self.cluster.etcd_port(1)}", [*OPTIONS, ("grpc.max_receive_message_length", -1)])
 
     def call(self, method: str, request: bytes) -> bytes:
         return bytes(self.channel.unary_unary(method)(request, timeout=60, wait_for_ready=True))
@@ -36,11 +39,11 @@ class Node:
 
     def restart(self) -> None:
         """Moves the keys to the disk, and frees the memory that a range could reuse unnoticed."""
-        cluster("restart", 1)
+        self.cluster.do("restart", 1)
         self.call(RANGE, message(b"absent"))
 
     def process_file(self, name: str) -> Path:
-        return Path("/proc", (DIR / "node1.pid").read_text().strip(), name)
+        return Path("/proc", str(self.cluster.pid(1)), name)
 
     def cpu_seconds(self) -> float:
         user, system = self.process_file("stat").read_text().rpartition(")")[2].split()[11:13]

@@ -10,8 +10,8 @@
 #   QUORATE_PORT  as in cluster.sh (default here 19500)
 #   QUORATE_BIN   a built binary to run instead of building one
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
+# shellcheck source=scripts/lib/tools.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/tools.sh"
 case ${1:-} in
   paging) SIZE=${2:-200000} ;;
   large) SIZE=${2:-300} ;;
@@ -20,15 +20,7 @@ case ${1:-} in
 esac
 [[ $# -le 2 && $SIZE =~ ^[1-9][0-9]+$ ]] || die "one number from 10 up is wanted; see --help"
 
-install_grpcio
 build_binary
 QUORATE_BIN=$(binary)
-QUORATE_DIR=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-ranges.XXXXXX")
-export QUORATE_BIN QUORATE_DIR QUORATE_PORT=${QUORATE_PORT:-19500}
-
-clean_up() {
-  "$ROOT/scripts/cluster.sh" wipe >/dev/null
-  rm --recursive --force "$QUORATE_DIR"
-}
-trap clean_up EXIT
+export QUORATE_BIN QUORATE_PORT=${QUORATE_PORT:-19500}
 grpc_python "$ROOT/benches/soak/ranges.py" "$1" "$SIZE"

@@ -37,7 +37,7 @@ usage() { sed --quiet '2,/^[^#]/s/^# \{0,1\}//p' "$0"; }
 # help_if_asked "$@": for a script without arguments. Prints the usage on request and refuses any other argument.
 help_if_asked() {
   case ${1:-} in
-    '') return ;;
+    '') return 0 ;;
     help | --help | -h) usage && exit ;;
     *) die "takes no argument, but was given $1; see --help" ;;
   esac
@@ -45,32 +45,6 @@ help_if_asked() {
 
 # binary: the path of the binary: QUORATE_BIN, or the file that `cargo build --release` creates.
 binary() { printf '%s' "${QUORATE_BIN:-${CARGO_TARGET_DIR:-$ROOT/target}/release/quorate}"; }
-
-# The API test tool is installed in a Python environment of its own, one per version.
-SCHEMATHESIS_VERSION=4.32.5
-schemathesis() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/schemathesis-$SCHEMATHESIS_VERSION"; }
-
-# The library that controls a browser is installed in the same way.
-PLAYWRIGHT_VERSION=1.66.1
-playwright() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/playwright-$PLAYWRIGHT_VERSION"; }
-
-# So is the type checker for Python.
-MYPY_VERSION=2.5.0
-mypy_folder() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/mypy-$MYPY_VERSION"; }
-
-# And the library for gRPC. install_grpcio provides it.
-GRPCIO_VERSION=1.86.1
-grpcio() { printf '%s' "${CARGO_TARGET_DIR:-$ROOT/target}/grpcio-$GRPCIO_VERSION"; }
-install_grpcio() {
-  "$(grpcio)/bin/python" -c 'import grpc' 2>/dev/null || install_python "$(grpcio)" "grpcio==$GRPCIO_VERSION" ||
-    die "grpcio cannot be installed from PyPI"
-}
-
-# grpc_python FILE ARGUMENT...: runs Python with grpcio and the helpers of tests/clients/grpc_calls.py.
-grpc_python() { GRPC_VERBOSITY=error PYTHONPATH=$ROOT/tests/clients "$(grpcio)/bin/python" -B -u "$@"; }
-
-# find_chromium: the path of the browser for the tests, or nothing.
-find_chromium() { printf '%s' "${QUORATE_CHROMIUM:-$(command -v chromium || command -v chromium-browser || command -v google-chrome || true)}"; }
 
 # duration SECONDS: prints a duration in words, such as "1 min 20 s".
 duration() {
@@ -220,15 +194,6 @@ run_micromamba() {
 
 # has_venv: whether Python can create virtual environments. Debian has a separate package for this.
 has_venv() { python3 -c 'import ensurepip, venv' 2>/dev/null; }
-
-# install_python FOLDER PACKAGE...: installs packages with their dependencies in a Python environment of their own.
-install_python() {
-  has_venv || install_packages python3-venv || return
-  rm --recursive --force "$1"
-  mkdir --parents "$(dirname "$1")"
-  python3 -m venv "$1"
-  "$1/bin/pip" install --quiet --disable-pip-version-check "${@:2}" || { rm --recursive --force "$1" && return 1; }
-}
 
 # build_binary: prepares the machine and builds the binary, unless QUORATE_BIN names an existing one.
 build_binary() {

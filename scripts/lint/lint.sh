@@ -4,21 +4,9 @@
 #
 #   scripts/lint/lint.sh
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+# shellcheck source=scripts/lib/tools.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/tools.sh"
 help_if_asked "$@"
-
-# mypy reads the types of httpx, which the Python client imports.
-PACKAGES=(ruff==0.17.8 "mypy==$MYPY_VERSION" httpx==0.28.1)
-TOOLS=$CACHE/lint-$({ say "${PACKAGES[*]}" && python3 --version && cat "$ROOT/scripts/lint/package.json"; } | sha256sum | cut --characters=1-12)
-
-install_tools() {
-  { has npm && has_venv; } || install_packages npm python3-venv || return
-  install_python "$TOOLS" "${PACKAGES[@]}" &&
-    cp "$ROOT/scripts/lint/package.json" "$TOOLS" &&
-    npm install --prefix "$TOOLS" --include=dev --ignore-scripts --no-audit --no-fund --loglevel=error >/dev/null &&
-    touch "$TOOLS/complete"
-}
 
 # sources ENDINGS: the files below the current folder that are neither exempt nor generated. An archive of the source has no git to ask.
 sources() {
@@ -34,10 +22,10 @@ each() { xargs --no-run-if-empty --delimiter='\n' "$@"; }
 lint() (
   cd "$1"
   status=0
-  sources 'pyi?' | each "$TOOLS/bin/ruff" check --quiet --no-cache --config "$ROOT/.ruff.toml" || status=1
+  sources 'pyi?' | each "$PYTHON_TOOLS/ruff" check --quiet --no-cache --config "$ROOT/.ruff.toml" || status=1
   sources 'pyi?' | sed '/^tests\//d' |
-    each "$TOOLS/bin/mypy" --strict --follow-imports=silent --no-error-summary --cache-dir "$TOOLS/mypy-cache" || status=1
-  sources '[cm]?[jt]s' | each "$TOOLS/node_modules/.bin/eslint" --max-warnings=0 --config "$TOOLS/eslint.config.mjs" || status=1
+    each "$PYTHON_TOOLS/mypy" --strict --follow-imports=silent --no-error-summary --cache-dir "$PYTHON_TOOLS/../lint-cache" || status=1
+  sources '[cm]?[jt]s' | each "$NODE_TOOLS/node_modules/.bin/eslint" --max-warnings=0 --config "$NODE_TOOLS/eslint.config.mjs" || status=1
   exit "$status"
 )
 
@@ -53,12 +41,12 @@ find_known_mistakes() {
   done
 }
 
-# All checkouts share the tools.
-mkdir --parents "$CACHE"
-exec {guard}>"$TOOLS.lock"
+PYTHON_TOOLS=$(python_tools) || skip "ruff and mypy cannot be installed from PyPI"
+NODE_TOOLS=$(node_tools) || skip "eslint cannot be installed from npm"
+# All checkouts share the cache of mypy, and the place from which the configuration of eslint finds its imports.
+exec {guard}>"$CACHE/lint.lock"
 flock "$guard"
-[[ -f $TOOLS/complete ]] || progress "installing ruff, mypy and eslint" 40 install_tools || die "the tools cannot be installed"
-cp "$ROOT/scripts/lint/eslint.config.mjs" "$TOOLS"
+cp "$ROOT/scripts/lint/eslint.config.mjs" "$NODE_TOOLS"
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-lint.XXXXXX")
 trap 'rm --recursive --force "$WORK"' EXIT
 find_known_mistakes

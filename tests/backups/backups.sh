@@ -1,27 +1,26 @@
 #!/usr/bin/env bash
-# Tests continuous backups with real nodes, a real S3 server (SeaweedFS) and a real Prometheus. Takes about three minutes.
+# Tests continuous backups with real nodes, a real S3 server (SeaweedFS) and a real Prometheus.
 #
 #   tests/backups/backups.sh           all tests of tests/backups/test_backups.py
-#   tests/backups/backups.sh TEST...   only these, such as `Monitoring` or `-k gap`
+#   tests/backups/backups.sh release   the same, with an outage of the target that lasts a minute
+#   tests/backups/backups.sh TEST...   only these, such as `Monitoring` or `-k gap`; `release` can precede them
 #
-#   QUORATE_PORT  as in cluster.sh (default here 9800); the servers use the ports from 20 to 40 above it
 #   QUORATE_BIN   a built binary to run instead of building one
+#   QUORATE_WEED  the program of SeaweedFS (default: `weed` on the PATH, or from conda-forge)
 #
-# If `weed` or `prometheus` is missing, micromamba installs both from conda-forge. Without them, a directory replaces the bucket, and
-# the tests that need a server are skipped.
+# Without the S3 server, a directory replaces the bucket. The tests that need a missing server are skipped.
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
-case ${1:-} in help | --help | -h) usage && exit ;; esac
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
+case ${1:-} in
+  help | --help | -h) usage && exit ;;
+  release) export TESTBED_RELEASE=yes && shift ;;
+esac
 
-SERVERS=$CACHE/backup-servers
-PATH=$PATH:$SERVERS/bin
-if ! { has weed && has prometheus; } && has micromamba; then
-  rm --recursive --force "$SERVERS"
-  progress "installing SeaweedFS and Prometheus" 30 micromamba create --yes --quiet --prefix "$SERVERS" --channel conda-forge \
-    seaweedfs prometheus || say "SeaweedFS and Prometheus cannot be installed"
-fi
-build_binary
-QUORATE_BIN=$(realpath "$(binary)")
-export QUORATE_BIN QUORATE_PORT=${QUORATE_PORT:-9800}
-python3 -B "$ROOT/tests/backups/test_backups.py" --verbose "$@"
+# The tests themselves report what is missing.
+export WEED NO_S3=
+WEED=$(s3_server) || NO_S3="the S3 server is unavailable: $WEED"
+provide prometheus || true
+prepare_nodes 300
+tolerate_load
+python3 "$ROOT/tests/backups/test_backups.py" "$@"

@@ -1,6 +1,5 @@
 """Nodes, targets and load for the tests of continuous backups."""
 
-import http.client
 import json
 import os
 import socket
@@ -9,42 +8,17 @@ import tempfile
 import threading
 import time
 import unittest
-from contextlib import closing, suppress
+from contextlib import suppress
 from pathlib import Path
 
-BINARY = os.environ["QUORATE_BIN"]
-PORT = int(os.environ["QUORATE_PORT"])
+from testbed import BINARY, ELECTIONS, NETWORK_ERRORS, Cluster, Node, ask, request, run, spare_port, wait_for
+
 NODES = (1, 2, 3)
-CLUSTER = Path(__file__).parents[2] / "scripts/cluster.sh"
-S3_PORT, RELAY_PORT, PROMETHEUS_PORT = PORT + 26, PORT + 30, PORT + 31
 KEY_ID, SECRET = "hidden-key-id", "hidden-secret"
-NETWORK_ERRORS = (OSError, http.client.HTTPException)
 
 
-def request(port, method, path, body=None):
-    """Returns the body of a successful response."""
-    with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=20)) as connection:
-        connection.request(method, path, body and json.dumps(body), {"content-type": "application/json"})
-        response = connection.getresponse()
-        if response.status >= 300:
-            raise OSError(f"{path}: {response.status} {response.read()}")
-        return response.read()
-
-
-def get(port, path):
-    return json.loads(request(port, "GET", path))
-
-
-def wait_for(what, condition):
-    deadline, failure = time.monotonic() + 90, None
-    while time.monotonic() < deadline:
-        try:
-            if found := condition():
-                return found
-        except NETWORK_ERRORS as error:
-            failure = error
-        time.sleep(0.1)
-    raise AssertionError(f"waited in vain for {what}: {failure}")
+def get(url, path):
+    return ask(url, "GET", path)
 
 
 class Case(unittest.TestCase):
@@ -52,19 +26,14 @@ class Case(unittest.TestCase):
         self.dir = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="quorate-backups.")))
         # Neither the credentials nor the proxy of the developer may reach a test.
         self.env = {name: value for name, value in os.environ.items() if not name.startswith("AWS_") and "proxy" not in name.lower()}
-        self.env["QUORATE_DIR"] = str(self.dir / "cluster")
-        self.env["QUORATE_ENDPOINTS"] = ",".join(f"http://127.0.0.1:{PORT + node}" for node in NODES)
+        # The node that gets a restored data directory.
+        self.restored = self.enterContext(Node())
 
     def run_command(self, *command, status=0, **env):
-        done = subprocess.run(list(map(str, command)), env=self.env | env, cwd=self.dir, capture_output=True, text=True, check=False)
-        self.assertEqual(done.returncode, status, f"{command}: {done.stdout}{done.stderr}")
-        return done
+        return run(*command, status=status, env=self.env | env, cwd=self.dir)
 
     def quorate(self, *arguments):
         return json.loads(self.run_command(BINARY, *arguments, "-o", "json").stdout)
-
-    def cluster(self, *arguments):
-        return self.run_command(CLUSTER, *arguments).stdout
 
     def spawn(self, *command):
         with (self.dir / f"{Path(command[0]).name}.log").open("a") as log:
@@ -73,19 +42,20 @@ class Case(unittest.TestCase):
         self.addCleanup(process.kill)
         return process
 
-    def start(self, target, flags=""):
+    def start(self, target, flags="", needs_elections=False):
         """Starts three nodes, and waits for their first backup."""
         self.target = target
-        self.env |= {"QUORATE_BACKUP_TARGET": target.location, "QUORATE_FLAGS": flags}
-        self.addCleanup(self.cluster, "wipe")
-        self.cluster("up")
+        self.env |= {"QUORATE_BACKUP_TARGET": target.location} | (ELECTIONS if needs_elections else {})
+        self.cluster = self.enterContext(Cluster(len(NODES), flags, self.env))
+        self.url = self.cluster.url(1)
+        self.env["QUORATE_ENDPOINTS"] = ",".join(self.cluster.urls)
         self.wait_backed_up()
 
     def leader(self):
-        return wait_for("a leader", lambda: next((node for node in NODES if get(PORT + node, "/v1/cluster")["role"] == "leader"), None))
+        return wait_for("a leader", lambda: next((node for node in NODES if get(self.cluster.url(node), "/v1/cluster")["role"] == "leader"), None))
 
     def status(self):
-        return get(PORT + self.leader(), "/v1/cluster")
+        return get(self.cluster.url(self.leader()), "/v1/cluster")
 
     def wait_backed_up(self):
         index = int(self.status()["applied_index"])
@@ -95,16 +65,12 @@ class Case(unittest.TestCase):
     def restore(self, *flags, status=0):
         """Returns the data directory and the result of the command."""
         folder = Path(tempfile.mkdtemp(dir=self.dir))
-        member = f"1=127.0.0.1:{PORT + 109},http://127.0.0.1:{PORT + 9}"
-        command = [BINARY, "restore", self.target.location, "--data-dir", folder, "--member", member, "-o", "json"]
+        command = [BINARY, "restore", self.target.location, "--data-dir", folder, "--member", self.restored.member, "-o", "json"]
         return folder, self.run_command(*command, *flags, status=status)
 
     def serve(self, folder):
-        """Starts a restored node, and returns its port."""
-        addresses = ["--listen", f"127.0.0.1:{PORT + 9}", "--peer-listen", f"127.0.0.1:{PORT + 109}"]
-        self.spawn(BINARY, "serve", "--node-id", 1, "--data-dir", folder, *addresses)
-        wait_for("the restored node", lambda: request(PORT + 9, "GET", "/readyz"))
-        return PORT + 9
+        """Starts a restored node, and returns its URL."""
+        return self.restored.start(data=folder, env=self.env).wait_for("/readyz").url
 
 
 class Directory:
@@ -129,30 +95,31 @@ class Bucket:
     def __init__(self, case):
         identity = {"name": "test", "credentials": [{"accessKey": KEY_ID, "secretKey": SECRET}], "actions": ["Admin"]}
         (case.dir / "s3.json").write_text(json.dumps({"identities": [identity]}))
-        ports = [f"-{part}.port{kind}" for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")]
-        flags = [f"{name}={PORT + number}" for number, name in enumerate(ports, 20)]
+        ports = {f"-{part}.port{kind}": spare_port() for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")}
+        self.port, relay_port = ports["-s3.port"], spare_port()
+        flags = [f"{name}={port}" for name, port in ports.items()]
         flags += ["-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.volumeSizeLimitMB=256", "-volume.max=64"]
         flags += ["-master.telemetry=false", "-s3.port.iceberg=0"]
-        case.spawn("weed", "server", f"-dir={case.dir}", "-s3", "-s3.config=s3.json", *flags)
-        case.env |= {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET, "AWS_ENDPOINT_URL": f"http://127.0.0.1:{RELAY_PORT}"}
+        case.spawn(os.environ["WEED"], "server", f"-dir={case.dir}", "-s3", "-s3.config=s3.json", *flags)
+        case.env |= {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET, "AWS_ENDPOINT_URL": f"http://127.0.0.1:{relay_port}"}
         self.env = case.env
         wait_for("the bucket", lambda: self.put("backups"))
         wait_for("a volume", lambda: self.put("backups/probe", "x"))
         self.is_present, self.failures_left, self.requests = True, 0, []
-        listener = case.enterContext(socket.create_server(("127.0.0.1", RELAY_PORT)))
+        listener = case.enterContext(socket.create_server(("127.0.0.1", relay_port)))
         case.addCleanup(listener.shutdown, socket.SHUT_RDWR)
         threading.Thread(target=self.accept, args=[listener], daemon=True).start()
 
     def put(self, pattern, content=""):
         """Creates a bucket or objects. curl expands ranges such as [1-9]."""
         signing = ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{KEY_ID}:{SECRET}", "--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]
-        command = ["curl", "--silent", "--fail", "--request", "PUT", "--data", content, *signing, f"http://127.0.0.1:{S3_PORT}/{pattern}"]
+        command = ["curl", "--silent", "--fail", "--request", "PUT", "--data", content, *signing, f"http://127.0.0.1:{self.port}/{pattern}"]
         return subprocess.run(command, env=self.env, capture_output=True, check=False).returncode == 0
 
     def accept(self, listener):
         with suppress(OSError):
             while True:
-                pair = [listener.accept()[0], socket.create_connection(("127.0.0.1", S3_PORT))]
+                pair = [listener.accept()[0], socket.create_connection(("127.0.0.1", self.port))]
                 for ends in (pair, pair[::-1]):
                     threading.Thread(target=self.relay, args=ends, daemon=True).start()
 
@@ -183,9 +150,10 @@ class Load:
     BATCH = 10
 
     def __init__(self, case):
-        request(PORT + 1, "POST", "/v1/ledgers", {"id": "usd", "asset": "USD", "scale": 2})
+        self.urls = case.cluster.urls
+        request(case.url, "POST", "/v1/ledgers", {"id": "usd", "asset": "USD", "scale": 2})
         for name in ("bank", "shop"):
-            request(PORT + 1, "POST", "/v1/accounts", {"id": name, "ledger": "usd"})
+            request(case.url, "POST", "/v1/accounts", {"id": name, "ledger": "usd"})
         self.times, self.stopping = [], threading.Event()
         self.thread = threading.Thread(target=self.run)
         self.thread.start()
@@ -195,12 +163,12 @@ class Load:
         attempt = 0
         while not self.stopping.wait(0.005):
             attempt += 1
-            number, port = len(self.times), PORT + NODES[attempt % 3]
+            number, url = len(self.times), self.urls[attempt % 3]
             rows = [{"id": f"t{number}-{n}", "debit_account": "bank", "credit_account": "shop", "amount": "1"} for n in range(self.BATCH)]
             with suppress(*NETWORK_ERRORS):
-                request(port, "POST", "/v1/transfers/batch", {"transfers": rows})
+                request(url, "POST", "/v1/transfers/batch?timeout=5s", {"transfers": rows})
                 self.times.append(time.time())
-                request(port, "PUT", f"/v1/kv/key{number % 50}", "x" * 500)
+                request(url, "PUT", f"/v1/kv/key{number % 50}?timeout=5s", "x" * 500)
 
     def go_on(self, seconds):
         """Waits for a write that is acknowledged after this time."""

@@ -14,52 +14,54 @@ from contextlib import closing
 from datetime import datetime
 from urllib.parse import urlencode
 
-from harness import BINARY, NODES, PORT, PROMETHEUS_PORT, Bucket, Case, Directory, Load, get, request, wait_for
+import testbed
+from harness import NODES, Bucket, Case, Directory, Load, get
+from testbed import BINARY, IS_RELEASE, local_url, request, spare_port, wait_for
 
-HAS_S3 = shutil.which("weed") is not None
+# The reason why there is no S3 server, or nothing.
+NO_S3 = os.environ["NO_S3"]
 # With these settings, only the backups keep a node from purging its log within seconds.
 SHORT_LOG = "--snapshot-log-bytes 1MiB --log-keep-bytes 0B --log-segment-bytes 1MiB"
 
 
-def sample(node):
+def sample(url):
     """Returns a log index and the digest there, which come from the node and not from the target."""
-    with tarfile.open(fileobj=io.BytesIO(request(PORT + node, "GET", "/v1/backup?consistency=follower"))) as archive:
+    with tarfile.open(fileobj=io.BytesIO(request(url, "GET", "/v1/backup?consistency=follower"))) as archive:
         fields = {line.split()[0]: line.split()[-1] for line in archive.extractfile("manifest").read().decode().splitlines()}
     return fields["last"], fields["digest"]
 
 
-def metric(node, name):
-    lines = request(PORT + node, "GET", "/metrics").decode().splitlines()
+def metric(url, name):
+    lines = request(url, "GET", "/metrics").decode().splitlines()
     return next((float(line.split()[1]) for line in lines if line.startswith(f"{name} ")), None)
 
 
-def closed_index(node):
-    return int(get(PORT + node, "/v1/history?consistency=follower")["closed_index"] or 0)
+def closed_index(url):
+    return int(get(url, "/v1/history?consistency=follower")["closed_index"] or 0)
 
 
 class Faults(Case):
-    def test_random_moments_survive_killed_leaders_and_a_minute_without_the_target(self):
+    def test_random_moments_survive_killed_leaders_and_an_outage_of_the_target(self):
         flags = "--backup-full-every 10s --cut-every 5s --snapshot-log-bytes 8MiB --log-keep-bytes 4MiB --log-segment-bytes 1MiB"
-        self.start(Bucket(self) if HAS_S3 else Directory(self), flags)
+        self.start(Directory(self) if NO_S3 else Bucket(self), flags, needs_elections=True)
         self.quorate("history", "set", "--age", "5s")
         load, dice, samples = Load(self), random.Random(1), []
         for step in range(20):
-            # The 12 steps of the outage take more than a minute.
-            load.go_on(dice.uniform(0, 0.5) + (5 if 4 <= step < 16 else 0.5))
-            samples.append(wait_for("a digest", lambda: sample(dice.choice(NODES))))
+            # The 12 steps of the outage take more than a minute in the long form.
+            load.go_on(dice.uniform(0, 0.5) + (5 if IS_RELEASE and 4 <= step < 16 else 0.5))
+            samples.append(wait_for("a digest", lambda: sample(dice.choice(self.cluster.urls))))
             if step == 3:
                 self.target.disappear()
             if step == 15:
-                backup = self.status()["backup"]
-                self.assertIn("cannot use the backup target", backup["warning"])
+                wait_for("a warning", lambda: "cannot use the backup target" in (self.status()["backup"].get("warning") or ""))
                 self.target.appear()
             if step in (1, 8, 16, 18):
                 leader = self.leader()
-                self.cluster("kill", leader)
-                self.cluster("restart", leader)
+                self.cluster.do("kill", leader)
+                self.cluster.do("restart", leader)
         load.stop()
         self.wait_backed_up()
-        self.cluster("down")
+        self.cluster.do("down")
         self.assertEqual(len(self.quorate("backup", "list", self.target.location)["data"]), 1)
         for index, digest in samples:
             folder, done = self.restore("--at-index", index)
@@ -68,43 +70,45 @@ class Faults(Case):
             shutil.rmtree(folder)
         verified = self.quorate("backup", "verify", self.target.location)
         self.assertGreaterEqual(int(verified["summary"]["transfers"]), len(load.times) * load.BATCH)
-        self.assertNotIn("hidden", "".join(self.cluster("logs", node) for node in NODES))
+        self.assertNotIn("hidden", "".join(self.cluster.do("logs", node) for node in NODES))
 
-    def test_the_loss_of_all_disks_costs_at_most_ten_seconds(self):
+    def test_the_loss_of_all_disks_spares_what_the_status_calls_restorable(self):
+        """benches/soak/backup-loss.sh measures how much is lost."""
         self.start(Directory(self))
         load = Load(self)
-        load.go_on(14)
+        wait_for("ten batches", lambda: len(load.times) >= 10)
+        index = self.wait_backed_up()
+        load.go_on(1)
         for node in NODES:
-            os.kill(int((self.dir / f"cluster/node{node}.pid").read_text()), signal.SIGKILL)
+            self.cluster.signal(node, signal.SIGKILL)
         load.stop()
-        self.cluster("wipe")
+        self.cluster.do("wipe")
         folder, done = self.restore()
         old = json.loads(done.stdout)["backup"]
         complete = datetime.fromisoformat(old["complete_until"]).timestamp()
-        print(f"{load.times[-1] - complete:.1f} s are lost", flush=True)
-        self.assertLess(load.times[-1] - complete, 10)
-        port = self.serve(folder)
+        self.assertGreaterEqual(int(old["index"]), index)
+        url = self.serve(folder)
         promised = sum(time < complete for time in load.times)
-        last = get(port, f"/v1/transfers/t{promised - 1}-{load.BATCH - 1}")
+        last = get(url, f"/v1/transfers/t{promised - 1}-{load.BATCH - 1}")
         self.assertEqual(int(last["balances_after"]["credit"]["credits_posted"]), promised * load.BATCH)
 
         # The new cluster has the same target, which now has two histories.
-        wait_for("a backup of the new cluster", lambda: get(port, "/v1/cluster")["backup"]["restorable_at"])
+        wait_for("a backup of the new cluster", lambda: get(url, "/v1/cluster")["backup"]["restorable_at"])
         self.assertEqual([row["epoch"] for row in self.quorate("backup", "list", self.target.location)["data"]], [1, 2])
         self.assertIn("--cluster", self.restore(status=1)[1].stderr)
-        _, done = self.restore("--cluster", old["cluster_id"][:8], "--at", get(port, "/v1/transfers/t7-0")["created_at"])
+        _, done = self.restore("--cluster", old["cluster_id"][:8], "--at", get(url, "/v1/transfers/t7-0")["created_at"])
         self.assertEqual(int(json.loads(done.stdout)["backup"]["summary"]["transfers"]), 7 * load.BATCH)
 
     def test_a_long_outage_leaves_a_bounded_log_a_gap_and_a_new_full_backup(self):
         self.start(Directory(self), f"{SHORT_LOG} --backup-backlog-bytes-max 4MiB --backup-log-every 200ms")
         self.target.disappear()
-        wait_for("the failure", lambda: all(metric(node, "quorate_backup_failing") == 1 for node in NODES))
-        indexes = [json.loads(request(PORT + 1, "PUT", "/v1/kv/large", "x" * 500_000))["index"] for _ in range(60)]
-        wait_for("short logs", lambda: all(metric(node, "quorate_log_bytes") < 10 << 20 for node in NODES))
+        wait_for("the failure", lambda: all(metric(url, "quorate_backup_failing") == 1 for url in self.cluster.urls))
+        indexes = [json.loads(request(self.url, "PUT", "/v1/kv/large", "x" * 500_000))["index"] for _ in range(60)]
+        wait_for("short logs", lambda: all(metric(url, "quorate_log_bytes") < 10 << 20 for url in self.cluster.urls))
         self.assertIn("backups fail", self.run_command(BINARY, "status").stderr)
         self.target.appear()
         self.wait_backed_up()
-        self.assertEqual(sum(metric(node, "quorate_backup_gaps_total") for node in NODES), 1)
+        self.assertEqual(sum(metric(url, "quorate_backup_gaps_total") for url in self.cluster.urls), 1)
         self.assertIn("restorable up to", self.run_command(BINARY, "status").stdout)
         self.assertIn("gap", self.run_command(BINARY, "backup", "list", self.target.location).stderr)
         folder, refusal = self.restore("--at-index", indexes[5], status=1)
@@ -123,11 +127,11 @@ class Faults(Case):
             return self.status()["backup"]["age_ms"] > 2000
 
         wait_for("old backups", hang)
-        request(PORT + 1, "PUT", "/v1/kv/key", "value")
+        request(self.url, "PUT", "/v1/kv/key", "value")
         self.quorate("backup", "save", "elsewhere.tar")
         leader = self.leader()
-        self.cluster("stop", leader)
-        self.assertRegex(self.cluster("logs", leader), r"(?s)too slow for a last upload.*stopped")
+        self.cluster.do("stop", leader)
+        self.assertRegex(self.cluster.do("logs", leader), r"(?s)too slow for a last upload.*stopped")
 
     def test_a_target_that_refuses_the_log_is_still_cleaned_up(self):
         self.start(Directory(self), "--backup-log-every 200ms")
@@ -135,26 +139,26 @@ class Faults(Case):
         (unfinished := folder / f"state/{1:020}-1").mkdir()
         shutil.rmtree(folder / "log", ignore_errors=True)
         (folder / "log").touch()
-        request(PORT + 1, "PUT", "/v1/kv/key", "value")
+        request(self.url, "PUT", "/v1/kv/key", "value")
         wait_for("a clean-up", lambda: not unfinished.exists())
         self.assertIn("backups fail", self.status()["backup"]["warning"])
 
     def test_a_clean_stop_loses_nothing(self):
         self.start(Directory(self))
-        request(PORT + 1, "PUT", "/v1/kv/last", "value")
-        self.cluster("down")
+        request(self.url, "PUT", "/v1/kv/last", "value")
+        self.cluster.do("down")
         self.assertEqual(self.quorate("backup", "verify", self.target.location)["summary"]["keys"], "1")
 
 
 class BadDeployment(Case):
     def test_the_first_change_of_a_token_is_found_and_undone(self):
-        self.start(Directory(self), "--backup-log-every 200ms")
+        self.start(Directory(self), "--backup-log-every 200ms", needs_elections=True)
         Load(self).stop()
         self.env["QUORATE_TOKEN"] = self.quorate("token", "create", "operator", "--scope", "admin")["secret"]
         deploy = self.quorate("token", "create", "deploy", "--scope", "admin")["secret"]
-        self.env["QUORATE_FLAGS"] = "--require-tokens"
+        self.cluster.flags = "--require-tokens"
         for node in NODES:
-            self.cluster("restart", node)
+            self.cluster.do("restart", node)
         self.quorate("kv", "put", "fee", "good")
         for command in ("kv put fee bad", "transfer send --id wrong --debit bank --credit shop --amount 1.00"):
             self.run_command(BINARY, *command.split(), QUORATE_TOKEN=deploy)
@@ -162,11 +166,11 @@ class BadDeployment(Case):
         bad, good = (line.split("  ") for line in self.run_command(BINARY, "kv", "log", "fee").stdout.splitlines())
         self.assertEqual([bad[-1], good[-1]], ['by "deploy"', 'by "operator"'])
         self.assertIn('"wrong"', self.run_command(BINARY, "log", "export").stdout)
-        self.cluster("down")
+        self.cluster.do("down")
         self.quorate("backup", "verify", self.target.location)
-        port = self.serve(self.restore("--at", bad[-2])[0])
-        self.assertEqual(request(port, "GET", "/v1/kv/fee"), b"good")
-        self.assertRaisesRegex(OSError, "404", get, port, "/v1/transfers/wrong")
+        url = self.serve(self.restore("--at", bad[-2])[0])
+        self.assertEqual(request(url, "GET", "/v1/kv/fee"), b"good")
+        self.assertRaisesRegex(OSError, "404", get, url, "/v1/transfers/wrong")
 
 
 class AfterRestore(Case):
@@ -183,16 +187,15 @@ class AfterRestore(Case):
 
     def lock(self, key):
         """Returns the id of a new lease, and the fencing token of its key."""
-        lease = json.loads(request(self.port, "POST", "/v1/leases", {"ttl": "1h"}))["id"]
-        request(self.port, "PUT", f"/v1/kv/{key}?lease={lease}", "held")
-        return lease, int(get(self.port, f"/v1/kv?prefix={key}")["data"][0]["create_revision"])
+        lease = json.loads(request(self.url, "POST", "/v1/leases", {"ttl": "1h"}))["id"]
+        request(self.url, "PUT", f"/v1/kv/{key}?lease={lease}", "held")
+        return lease, int(get(self.url, f"/v1/kv?prefix={key}")["data"][0]["create_revision"])
 
     def switch_to(self, folder):
-        self.port = self.serve(folder)
-        self.env["QUORATE_ENDPOINTS"] = f"http://127.0.0.1:{self.port}"
+        self.url = self.serve(folder)
+        self.env["QUORATE_ENDPOINTS"] = self.url
 
     def test_clients_meet_the_state_of_the_moment(self):
-        self.port = PORT + 1
         deploy = self.quorate("token", "create", "deploy", "--scope", "admin")["secret"]
         self.send("early", "1.00")
         first_reply = self.quorate("kv", "put", "key", "1", "--idempotency-key", "early")
@@ -203,7 +206,7 @@ class AfterRestore(Case):
         self.quorate("kv", "put", "key", "2", "--idempotency-key", "late", "--session", "session")
         late_lease, late_fence = self.lock("late")
         self.wait_backed_up()
-        self.cluster("down")
+        self.cluster.do("down")
         self.switch_to(self.restore("--at-index", hold["created_index"])[0])
 
         self.send("early", "2.00", status=4)
@@ -211,10 +214,10 @@ class AfterRestore(Case):
         self.assertEqual(self.quorate("kv", "put", "key", "1", "--idempotency-key", "early"), first_reply)
         self.quorate("kv", "put", "key", "3", "--idempotency-key", "late")
         self.assertIn("history_changed", self.run_command(BINARY, "kv", "get", "key", "--session", "session", status=1).stderr)
-        self.assertEqual(get(self.port, f"/v1/leases/{early_lease}")["keys"], ["early"])
-        self.assertRaisesRegex(OSError, "404", get, self.port, f"/v1/leases/{late_lease}")
+        self.assertEqual(get(self.url, f"/v1/leases/{early_lease}")["keys"], ["early"])
+        self.assertRaisesRegex(OSError, "404", get, self.url, f"/v1/leases/{late_lease}")
         self.assertGreater(self.lock("late")[1], late_fence)
-        wait_for("the end of the hold", lambda: get(self.port, "/v1/transfers/hold")["status"] == "expired")
+        wait_for("the end of the hold", lambda: get(self.url, "/v1/transfers/hold")["status"] == "expired")
         self.assertIn("deploy", self.run_command(BINARY, "token", "list", QUORATE_TOKEN=deploy).stdout)
 
     def test_balances_and_ids_survive_the_loss_of_the_period_files(self):
@@ -222,10 +225,10 @@ class AfterRestore(Case):
         balance = self.quorate("account", "show", "shop")["balance"]
         self.quorate("history", "set", "--age", "1s")
         created = int(self.quorate("transfer", "show", "old")["created_index"])
-        wait_for("a period file", lambda: all(closed_index(node) >= created for node in NODES))
+        wait_for("a period file", lambda: all(closed_index(url) >= created for url in self.cluster.urls))
         index = int(self.quorate("kv", "put", "key", "1")["index"])
         wait_for("a full backup with it", lambda: any(int(done.name.split("-")[0]) >= index for done in self.target.folder.glob("*/done/*")))
-        self.cluster("down")
+        self.cluster.do("down")
         shutil.rmtree(next(self.target.folder.glob("*/periods")))
         self.assertIn("periods", self.restore(status=1)[1].stderr)
         self.switch_to(self.restore("--live")[0])
@@ -233,24 +236,26 @@ class AfterRestore(Case):
         self.assertEqual(self.quorate("account", "show", "shop")["balance"], balance)
 
 
-@unittest.skipUnless(HAS_S3, "weed is missing")
+@unittest.skipIf(NO_S3, NO_S3)
 class S3(Case):
     def test_parts_pages_retries_removals_and_refusals(self):
-        self.start(Bucket(self), "--backup-log-every 200ms")
+        self.start(Bucket(self), "--backup-log-every 200ms", needs_elections=True)
         for number in range(30):
-            request(PORT + 1, "PUT", f"/v1/kv/large{number}", "x" * 500_000)
+            request(self.url, "PUT", f"/v1/kv/large{number}", "x" * 500_000)
         # A list has 1,000 names on a page. These come before all segments.
         self.assertTrue(self.target.put(f"backups/of/quorate/{self.status()['cluster_id']}/log/{0:020}x[1-1001]"))
         index = self.wait_backed_up()
-        self.cluster("down")
+        self.cluster.do("down")
         self.target.failures_left = 2
         self.assertEqual(self.quorate("backup", "verify", self.target.location)["summary"]["keys"], "30")
         self.assertEqual(self.target.failures_left, 0)
 
-        self.start(self.target, "--backup-log-every 200ms --backup-full-every 2s --backup-keep 1s")
+        self.cluster.flags = "--backup-log-every 200ms --backup-full-every 2s --backup-keep 1s"
+        self.cluster.do("up")
+        self.wait_backed_up()
         wait_for("a clean-up", lambda: any("?delete" in line for line in self.target.requests))
         wait_for("its result", lambda: int(self.quorate("backup", "list", self.target.location)["data"][0]["from_index"]) >= index)
-        self.cluster("down")
+        self.cluster.do("down")
         self.assertEqual(self.quorate("backup", "verify", self.target.location)["summary"]["keys"], "30")
         for feature in ("continuation-token=", "partNumber=2"):
             self.assertTrue(any(feature in line for line in self.target.requests), feature)
@@ -259,27 +264,29 @@ class S3(Case):
         self.assertNotIn("hidden", refusal.stderr)
 
 
-@unittest.skipUnless(shutil.which("prometheus"), "prometheus is missing")
+@unittest.skipUnless(shutil.which("prometheus"), "Prometheus cannot be installed (Debian: prometheus)")
 class Monitoring(Case):
     def values(self, query):
         query = query.replace("$job", "quorate").replace("$__rate_interval", "1m")
-        found = get(PROMETHEUS_PORT, "/api/v1/query?" + urlencode({"query": query}))["data"]["result"]
+        found = get(self.prometheus, "/api/v1/query?" + urlencode({"query": query}))["data"]["result"]
         return [value for series in found if not math.isnan(value := float(series["value"][1]))]
 
     def rules(self):
-        return {rule["name"]: rule for group in get(PROMETHEUS_PORT, "/api/v1/rules")["data"]["groups"] for rule in group["rules"]}
+        return {rule["name"]: rule for group in get(self.prometheus, "/api/v1/rules")["data"]["groups"] for rule in group["rules"]}
 
     def test_each_panel_has_data_and_each_alert_evaluates(self):
+        self.start(Directory(self), "--backup-log-every 200ms")
         alerts = self.run_command(BINARY, "alerts").stdout
         (self.dir / "alerts.yml").write_text(alerts)
-        job = {"job_name": "quorate", "static_configs": [{"targets": [f"127.0.0.1:{PORT + node}" for node in NODES]}]}
+        job = {"job_name": "quorate", "static_configs": [{"targets": [url.removeprefix("http://") for url in self.cluster.urls]}]}
         settings = {"global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": ["alerts.yml"], "scrape_configs": [job]}
         (self.dir / "prometheus.yml").write_text(json.dumps(settings))
-        self.spawn("prometheus", f"--web.listen-address=127.0.0.1:{PROMETHEUS_PORT}")
-        self.start(Directory(self), "--backup-log-every 200ms")
+        port = spare_port()
+        self.prometheus = local_url(port)
+        self.spawn("prometheus", f"--web.listen-address=127.0.0.1:{port}", "--config.file=prometheus.yml", "--storage.tsdb.path=prometheus")
         Load(self)
-        request(PORT + 1, "POST", "/v1/leases", {"ttl": "1h"})
-        watch = self.enterContext(closing(http.client.HTTPConnection("127.0.0.1", PORT + 1)))
+        request(self.url, "POST", "/v1/leases", {"ttl": "1h"})
+        watch = self.enterContext(closing(http.client.HTTPConnection(self.url.removeprefix("http://"))))
         watch.request("GET", "/v1/kv-watch?prefix=quiet", headers={"accept": "text/event-stream"})
 
         panels = json.loads(self.run_command(BINARY, "dashboard").stdout)["panels"]
@@ -296,4 +303,4 @@ class Monitoring(Case):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    testbed.main()

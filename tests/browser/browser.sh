@@ -9,27 +9,25 @@
 #
 # The screenshots are in target/browser.
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 help_if_asked "$@"
 
-PORT=7700
 TARGET=$(realpath --canonicalize-missing "${CARGO_TARGET_DIR:-$ROOT/target}")
+need chromium
 chromium=$(find_chromium)
-if [[ -z $chromium || ! -x $(playwright)/bin/python ]]; then
-  say "skipped: Chromium or Playwright is missing; see scripts/setup.sh tests"
-  exit
-fi
-build_binary
+need_python_tools
+prepare_nodes 200
+tolerate_load_with_elections
 
 log=$(mktemp)
 "$(binary)" dev --nodes 3 --port "$PORT" >"$log" 2>&1 &
 cluster=$!
 trap 'kill -INT "$cluster" 2>/dev/null; wait "$cluster" 2>/dev/null || true; rm --force "$log"' EXIT
 is_ready() { grep --quiet 'ready after' "$log" || ! kill -0 "$cluster" 2>/dev/null; }
-if ! wait_until 60 is_ready || ! kill -0 "$cluster" 2>/dev/null; then
+if ! wait_until "$PATIENCE" is_ready || ! kill -0 "$cluster" 2>/dev/null; then
   cat "$log" >&2
   die "the cluster does not start"
 fi
-"$(playwright)/bin/python" -B "$ROOT/tests/browser/console.py" "$chromium" "http://127.0.0.1:$PORT" "$TARGET/browser" ||
+"$PYTHON_TOOLS/python" "$ROOT/tests/browser/console.py" "$chromium" "http://127.0.0.1:$PORT" "$TARGET/browser" ||
   die "the console fails; the screenshots are in $TARGET/browser"

@@ -22,6 +22,7 @@ import urllib.request
 import ledger
 from harness import CHROMIUM, FOLDER, SCRIPT, URL, Tab, ask, button, refuse, wait_until
 from playwright.sync_api import expect, sync_playwright
+from testbed import PATIENCE
 
 ROOT = pathlib.Path(__file__).parents[2]
 COMPRESSED_MAX = 150_000
@@ -32,11 +33,11 @@ NONE = re.compile("^0 of")
 def put(key, value):
     """Writes a key. Slashes in its path are encoded, so that no program shortens the path."""
     path = f"{URL}/v1/kv/{urllib.parse.quote(key, safe='')}"
-    urllib.request.urlopen(urllib.request.Request(path, value.encode(), method="PUT"), timeout=10).close()
+    urllib.request.urlopen(urllib.request.Request(path, value.encode(), method="PUT"), timeout=PATIENCE).close()
 
 
 def value_of(key):
-    with urllib.request.urlopen(f"{URL}/v1/kv/{urllib.parse.quote(key, safe='')}", timeout=10) as answer:
+    with urllib.request.urlopen(f"{URL}/v1/kv/{urllib.parse.quote(key, safe='')}", timeout=PATIENCE) as answer:
         return answer.read().decode()
 
 
@@ -65,7 +66,7 @@ def proxy(path, login):
             headers = {name: value for name, value in self.headers.items() if name.lower() not in ("host", "connection")}
             request = urllib.request.Request(URL + self.path.removeprefix(path), body or None, headers, method=self.command)
             try:
-                with urllib.request.urlopen(request, timeout=10) as answer:
+                with urllib.request.urlopen(request, timeout=PATIENCE) as answer:
                     self.answer(answer.status, answer.headers, answer.read())
             except urllib.error.HTTPError as error:
                 self.answer(error.code, error.headers, error.read())
@@ -297,9 +298,9 @@ def test_split_brain(browser):
     page = tab.page
     tab.open("laboratory")
     page.locator("li", has_text="Split brain").get_by_role("button").click()
-    expect(page.locator("#writer")).to_contain_text("The last write failed", timeout=20_000)
+    expect(page.locator("#writer")).to_contain_text("The last write failed")
     page.locator("#writer-node").select_option("0")
-    expect(page.locator("#writer")).to_contain_text("Last acknowledged write", timeout=20_000)
+    expect(page.locator("#writer")).to_contain_text("Last acknowledged write")
     for level in ["leader", "lease"]:
         expect(page.locator(f"#level-{level} .value")).to_have_text("no answer")
     expect(page.locator("#level-follower")).to_have_class("level stale")
@@ -322,7 +323,7 @@ def test_split_brain(browser):
     page.locator("#run").click()
     expect(page.locator("#level-follower")).to_have_class("level stale")
     page.locator("#banner button").click()
-    expect(page.locator("#level-leader .value")).not_to_have_text("no answer", timeout=20_000)
+    expect(page.locator("#level-leader .value")).not_to_have_text("no answer")
     tab.end()
 
 
@@ -543,8 +544,7 @@ def main():
     protected = hasattr(os, "geteuid") and os.geteuid() != 0
     quiet = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"]
     tests = [(name, test) for name, test in (vars(ledger) | globals()).items() if name.startswith("test_")]
-    # The console asks for the alarms of the other nodes only every few seconds.
-    expect.set_options(timeout=20_000)
+    expect.set_options(timeout=PATIENCE * 1000)
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=CHROMIUM, args=quiet, chromium_sandbox=protected)
         for name, test in tests:

@@ -2,9 +2,10 @@
 
 import json
 import sys
-import urllib.request
 
+import testbed
 from playwright.sync_api import expect
+from testbed import PATIENCE
 
 CHROMIUM, URL, FOLDER = sys.argv[1:4]
 # A text that would run as a script if a page did not escape it.
@@ -13,10 +14,7 @@ SCRIPT = '<script>document.title = "broken"</script><img src=x onerror="document
 
 def ask(method, path, body=None, url=URL):
     """Sends a request to a node and returns the JSON of the answer."""
-    data = None if body is None else json.dumps(body).encode()
-    request = urllib.request.Request(url + path, data, {"Content-Type": "application/json"}, method=method)
-    with urllib.request.urlopen(request, timeout=10) as answer:
-        return json.loads(answer.read() or "null")
+    return json.loads(testbed.request(url, method, path, body) or "null")
 
 
 class Tab:
@@ -26,7 +24,7 @@ class Tab:
         self.faults = []
         context = browser.new_context(**options)
         self.page = context.new_page()
-        self.page.set_default_timeout(20_000)
+        self.page.set_default_timeout(PATIENCE * 1000)
         self.page.on("pageerror", lambda error: self.faults.append(f"exception: {error}"))
         self.page.on("console", self.hear)
         self.page.on("dialog", lambda dialog: (self.faults.append("a dialog opened"), dialog.dismiss()))
@@ -56,11 +54,13 @@ class Tab:
 
 def wait_until(page, condition):
     """Polls until the condition holds. Playwright's own function needs `eval`, which the pages forbid."""
-    for _ in range(200):
-        if condition():
-            return
-        page.wait_for_timeout(100)
-    raise AssertionError("the condition did not come true in 20 s")
+
+    def holds():
+        # Only while Playwright has control does it run the handlers of routes.
+        page.wait_for_timeout(50)
+        return condition()
+
+    testbed.wait_for("a state of the page", holds)
 
 
 def button(place, name):

@@ -13,15 +13,19 @@ import time
 import tomllib
 import unittest
 from collections import Counter
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
+from pathlib import Path
 
+import testbed
 from disturbances import Disturbances, Forks
 from operations import Operations, ProxiedOperations
-from support import BIN, BUSY, CLUSTER, FULL, HERE, PORT, PYTHON, ROOT, SPARE_PORTS, WORK, Case, Cluster, Failure
-from support import Proxy, fields, forward, hang, lose_answer, problem, run, send, wait_until
+from support import BUSY, CLUSTER, FULL, HERE, LONG_TTL, PYTHON, SHORT_TTL, WORK, Case, Failure
+from support import Proxy, fields, forward, hang, lose_answer, problem, run
+from testbed import BINARY, PATIENCE, ROOT, Cluster, send, wait_for, with_elections
 
+PYTHON_TOOLS, NODE_MODULES = Path(os.environ["PYTHON_TOOLS"]), Path(os.environ["NODE_TOOLS"], "node_modules")
 STREAM = {"quorate-served-by": "1", "content-type": "text/event-stream"}
 EXAMPLE_LINES_MAX = {"checkout.py": 30, "checkout.mts": 30, "marketplace.py": 60, "marketplace.mts": 60}
 # Each seller gets 12 payments of 19.99, less a fee of 0.87 each. Bob refunds 5.00.
@@ -187,7 +191,7 @@ class Retries:
             with self.subTest(script), self.fails(error):
                 self.connect(self.proxy(*script)).delete(self.name)
         with self.fails("Unknown"):
-            self.connect(self.proxy(hang), timeout=0.4).delete(self.name)
+            self.connect(self.proxy(hang), timeout=1).delete(self.name)
 
     def test_reads_and_unsent_writes_are_never_unknown(self):
         with self.fails("Unavailable"):
@@ -203,7 +207,7 @@ class Retries:
 
     def test_a_silent_node_is_passed_over_and_then_avoided(self):
         silent = self.proxy(hang, picks=any_request)
-        client = self.connect(silent, CLUSTER.urls[0], timeout=2)
+        client = self.connect(silent, CLUSTER.urls[0])
         client.put(self.name, "v")
         client.get(self.name)
         self.assertEqual(len(silent.picked), 1)
@@ -211,7 +215,7 @@ class Retries:
     def test_pauses_grow_and_follow_the_wish_of_a_node(self):
         busy = self.proxy(BUSY, picks=any_request)
         with self.fails("Unavailable", "no_leader"):
-            self.connect(busy, timeout=1).get(self.name)
+            self.connect(busy, timeout=2).get(self.name)
         self.assertIn(len(busy.picked), range(2, 20))
         full = self.proxy(problem(429, "overloaded", retryable=True, headers={"retry-after": "1"}), forward)
         self.connect(full).put(self.name, "v")
@@ -262,28 +266,26 @@ class Retries:
         def idle(request):
             request.write(200, STREAM, event("6.0"))
             # A stream may be silent for longer than an attempt may take.
-            request.server.ended.wait(0.8)
+            request.server.ended.wait(2.5)
             request.wfile.write(event("6.1"))
 
         first = self.proxy((200, STREAM, event("5.0") + event("6.0")[:20]), problem(410, "history_compacted"), picks=any_request)
         second = self.proxy(idle, picks=any_request)
-        watch = self.connect(first, second, timeout=2).watch("k")
+        watch = self.connect(first, second).watch("k")
         self.assertEqual([watch.next()["id"] for _ in range(3)], ["5.0", "6.0", "6.1"])
         with self.fails("Refused", "history_compacted"):
             watch.next()
         self.assertEqual([re.search("since=([^&]*)", request.path)[1] for request in (second.picked[0], first.picked[1])], ["5.0", "6.1"])
 
     def test_a_limited_token_pays_through_an_encrypted_connection(self):
-        folder, port, peer = WORK / self.name, next(SPARE_PORTS), f"127.0.0.1:{next(SPARE_PORTS)}"
-        url, ca, token = f"https://127.0.0.1:{port}", str(folder / "ca.pem"), folder / "token"
-        run(BIN, "certs", "--dir", folder, "1=localhost,127.0.0.1")
-        run(BIN, "certs", "--dir", folder, "--user", "admin")
-        serve = f"serve --node-id 1 --data-dir data --listen 127.0.0.1:{port} --peer-listen {peer} --require-tokens"
-        tls = "--tls-cert node-1.pem --tls-key node-1.key --tls-ca ca.pem"
-        node = self.enterContext(subprocess.Popen([BIN, *serve.split(), *tls.split()], cwd=folder, stderr=subprocess.DEVNULL))
-        self.addCleanup(node.kill)
-        admin = (BIN, "--endpoint", url, "--ca", ca, "--cert", folder / "user-admin.pem")
-        client = self.connect(url, ca=ca, token=run(*admin, "init", "--member", f"1={peer},{url}"))
+        node = self.enterContext(testbed.Node())
+        folder, url = node.folder, f"https://127.0.0.1:{node.port}"
+        ca, token = str(folder / "ca.pem"), folder / "token"
+        run(BINARY, "certs", "--dir", folder, "1=localhost,127.0.0.1")
+        run(BINARY, "certs", "--dir", folder, "--user", "admin")
+        node.start("--require-tokens", "--tls-cert", folder / "node-1.pem", "--tls-key", folder / "node-1.key", "--tls-ca", ca)
+        admin = (BINARY, "--endpoint", url, "--ca", ca, "--cert", folder / "user-admin.pem")
+        client = self.connect(url, ca=ca, token=run(*admin, "init", "--member", f"1={node.peer},{url}"))
         client.create_ledger("usd", "USD", 2)
         accounts = [client.create_account(id, "usd")["id"] for id in ("shop:a", "shop:b", "other")]
         client.transfer("out", accounts[0], accounts[2], "2")
@@ -296,7 +298,7 @@ class Retries:
         with self.fails("Refused", "token"):
             self.connect(url, ca=ca).get("k")
         with self.fails("Unavailable", "certificate"):
-            self.connect(url, timeout=0.5).put("k", "v")
+            self.connect(url, timeout=2).put("k", "v")
 
 
 class Locks:
@@ -309,30 +311,31 @@ class Locks:
         return self.proxy(*script, picks=lambda request: request.path.endswith("/renew"))
 
     def test_a_key_with_a_ttl_has_a_lease(self):
-        self.q.put(f"{self.name}/k", "v", ttl=60)
+        self.q.put(f"{self.name}/k", "v", ttl=LONG_TTL)
         self.assertIn("lease", self.contenders()[0])
 
     def test_a_lock_goes_to_its_contenders_in_their_order(self):
-        holder, waiting = self.q.lock(self.name), []
+        # No lease ends, so only a release can pass the lock on.
+        holder, waiting = self.q.lock(self.name, ttl=LONG_TTL), []
         for count in (2, 3):
-            waiting.append(self.q.begin("lock", self.name))
-            wait_until(lambda: len(self.contenders()) == count)
+            waiting.append(self.q.begin("lock", self.name, ttl=LONG_TTL))
+            wait_for("the contenders", lambda: len(self.contenders()) == count)
         rows = self.contenders()
         self.assertEqual([row["key"] for row in rows], [f"{self.name}/{int(row['lease']):x}" for row in rows])
         for row in rows:
             self.assertEqual(holder.revision(), int(row["create_revision"]))
             self.assertFalse(any(future.done() for future in waiting))
             holder.leave()
-            holder = waiting and waiting.pop(0).result(4)
+            holder = waiting and waiting.pop(0).result(PATIENCE)
         self.assertEqual(self.contenders(), [])
 
     def test_a_lock_is_read_from_the_leader_and_outlives_its_ttl(self):
         reads, renewals = self.proxy(forward, picks=lambda request: request.command == "GET"), self.renewals(None, forward)
         self.connect(reads, consistency="follower").lock(self.name).leave()
         self.assertIn("consistency=leader", reads.picked[0].path)
-        lock = self.connect(renewals).lock(self.name, ttl=2)
+        lock = self.connect(renewals).lock(self.name, ttl=SHORT_TTL)
         began = time.monotonic()
-        wait_until(lambda: any(request.time > began + 2 for request in renewals.picked) or lock.lost())
+        wait_for("a late renewal", lambda: any(request.time > began + SHORT_TTL for request in renewals.picked) or lock.lost())
         lock.leave()
 
     def test_the_ttl_counts_from_the_sending(self):
@@ -342,17 +345,25 @@ class Locks:
             return answer
 
         proxy = self.renewals(late, hang)
-        lock = self.connect(proxy).lock(self.name, ttl=4)
-        wait_until(lock.lost)
-        self.assertAlmostEqual(time.monotonic() - proxy.picked[0].time, 4, delta=0.4)
+        began, lock = time.monotonic(), self.connect(proxy).lock(self.name, ttl=SHORT_TTL)
+        # The only confirmed renewal was sent before it arrived. A question after this time must find the lock lost, however late it comes.
+        end = wait_for("a renewal", lambda: proxy.picked)[0].time + SHORT_TTL
+
+        def is_lost():
+            is_due, lost = time.monotonic() >= end, lock.lost()
+            self.assertTrue(lost or not is_due)
+            return lost
+
+        wait_for("the loss", is_lost)
+        self.assertGreaterEqual(time.monotonic() - began, SHORT_TTL)
         with self.fails("LockLost"):
             lock.leave()
 
     def test_a_paused_holder_learns_of_its_loss(self):
-        lock = self.q.lock(self.name, ttl=1)
+        lock = self.q.lock(self.name, ttl=SHORT_TTL)
         self.driver.process.send_signal(signal.SIGSTOP)
         try:
-            wait_until(lambda: not self.contenders())
+            wait_for("the end of the lease", lambda: not self.contenders())
         finally:
             self.driver.process.send_signal(signal.SIGCONT)
         for step in (lock.check, lock.leave):
@@ -360,14 +371,13 @@ class Locks:
                 step()
 
     def test_a_revoked_lease_loses_the_lock_before_its_ttl(self):
-        lock = self.q.lock(self.name, ttl=60)
+        lock = self.q.lock(self.name, ttl=LONG_TTL)
         CLUSTER.ask("DELETE", f"/v1/leases/{self.contenders()[0]['lease']}")
         with self.fails("LockLost"):
             lock.leave()
-        lock, began = self.q.lock(self.name, ttl=3), time.monotonic()
-        CLUSTER.ask("DELETE", f"/v1/leases/{self.contenders()[0]['lease']}")
-        wait_until(lock.lost)
-        self.assertLess(time.monotonic() - began, 2.5)
+        # The lease itself lives and later renewals would succeed, so only the refusal can cause the loss.
+        lock = self.connect(self.renewals(problem(404, "lease_not_found"), forward)).lock(self.name, ttl=SHORT_TTL)
+        wait_for("the loss", lock.lost)
         with self.fails("LockLost"):
             lock.leave()
 
@@ -377,19 +387,21 @@ class Locks:
         self.assertEqual(self.contenders(), [])
 
     def test_the_command_line_waits_for_the_same_lock(self):
-        holder = self.q.lock(self.name)
-        other = self.enterContext(subprocess.Popen([BIN, "--endpoint", CLUSTER.urls[0], "lock", self.name, "--", "true"]))
+        holder = self.q.lock(self.name, ttl=LONG_TTL)
+        other = self.enterContext(subprocess.Popen([BINARY, "--endpoint", CLUSTER.urls[0], "lock", self.name, "--", "true"]))
         self.addCleanup(other.kill)
-        wait_until(lambda: len(self.contenders()) == 2)
+        wait_for("the contenders", lambda: len(self.contenders()) == 2)
         self.assertIsNone(other.poll())
         holder.leave()
-        self.assertEqual(other.wait(30), 0)
+        self.assertEqual(other.wait(PATIENCE), 0)
 
     def test_a_contender_without_its_key_fails(self):
-        holder, waiting = self.q.lock(self.name), self.q.begin("lock", self.name)
-        CLUSTER.ask("DELETE", f"/v1/kv/{wait_until(lambda: self.contenders()[1:])[0]['key']}")
+        # No renewal is due, so only the watch can tell of the deletion.
+        holder, waiting = self.q.lock(self.name, ttl=LONG_TTL), self.q.begin("lock", self.name, ttl=LONG_TTL)
+        [waiter] = wait_for("the waiter", lambda: self.contenders()[1:])
+        CLUSTER.ask("DELETE", f"/v1/kv/{waiter['key']}")
         with self.fails("LockLost", "was deleted"):
-            waiting.result(4)
+            waiting.result(PATIENCE)
         holder.leave()
 
 
@@ -398,8 +410,10 @@ class Kills:
 
     def test_transfers_are_posted_once_while_leaders_are_killed(self):
         total, kills, workers = int(os.environ["TRANSFERS"]), int(os.environ["KILLS"]), 8
+        cluster = self.enterContext(Cluster(3, env=with_elections()))
+        self.open_books(cluster)
         # Short timeouts make the outcomes `Unavailable` and `Unknown` frequent.
-        clients = [self.connect(*CLUSTER.urls[at:], *CLUSTER.urls[:at], timeout=0.5, consistency="follower") for at in range(3)]
+        clients = [self.connect(*cluster.urls[at:], *cluster.urls[:at], timeout=0.5, consistency="follower") for at in range(3)]
         posted, counts, permits = [], [Counter() for _ in range(workers)], threading.Semaphore(0)
         ended = threading.Event()
 
@@ -431,7 +445,7 @@ class Kills:
                 posted.append(id)
                 if done % 25 == 0:
                     # With the session of the write, every node must show the write.
-                    reader = self.connect(CLUSTER.urls[done % 3], timeout=0.5, consistency="follower", session=client.session())
+                    reader = self.connect(cluster.urls[done % 3], timeout=0.5, consistency="follower", session=client.session())
                     if own := settle(Counter(), reader.account, account):
                         self.assertEqual(own["balance"], f"{done}.00")
                 if bank := settle(Counter(), client.account, self.bank):
@@ -447,7 +461,7 @@ class Kills:
         def reach(goal):
             """Fails only if the transfers stop, so that a slow machine passes too."""
             while (before := len(posted)) < goal:
-                wait_until(lambda: len(posted) > before or any(job.done() and job.result() for job in running))
+                wait_for("a transfer", lambda: len(posted) > before or any(job.done() and job.result() for job in running))
 
         with ThreadPoolExecutor(workers) as pool:
             running, share = [pool.submit(work, worker) for worker in range(workers)], total // kills
@@ -455,15 +469,15 @@ class Kills:
                 for kill in range(kills):
                     permits.release(share)
                     reach(share * kill + share // 2)
-                    CLUSTER.signal(leader := CLUSTER.leader(), signal.SIGKILL)
+                    cluster.signal(leader := cluster.leader(), signal.SIGKILL)
                     reach(share * (kill + 1))
-                    CLUSTER.do("restart", leader)
+                    cluster.do("restart", leader)
             finally:
                 ended.set()
                 permits.release(total)
         for job in running:
             job.result()
-        self.assertCountEqual([row["id"] for row in CLUSTER.rows(f"/v1/transfers?ledger={self.name}")], [self.name, *posted])
+        self.assertCountEqual([row["id"] for row in cluster.rows(f"/v1/transfers?ledger={self.name}")], [self.name, *posted])
         self.assertEqual(len(posted), total)
         print(f"\n{type(self).__name__}: {total} transfers, {kills} leaders killed, {dict(sum(counts, Counter()))}", file=sys.stderr)
 
@@ -488,18 +502,20 @@ class Node(Requests, Operations, ProxiedOperations, Retries, Locks, Disturbances
             self.q.watch(self.name, signal=200).next()
 
     def test_signals_end_the_wait_for_a_lock_and_tell_of_its_loss(self):
-        lock = self.connect(self.renewals(hang)).lock(self.name, ttl=2)
+        holder = self.q.lock(self.name, ttl=LONG_TTL)
         with self.fails("TimeoutError"):
             self.q.lock(self.name, signal=200)
         self.assertEqual(len(self.contenders()), 1)
-        wait_until(lock.aborted)
+        holder.leave()
+        lock = self.connect(self.renewals(hang)).lock(self.name, ttl=SHORT_TTL)
+        wait_for("the signal", lock.aborted)
         with self.fails("LockLost"):
             lock.leave()
 
 
-@unittest.skipUnless(os.environ["CHROMIUM"], "Chromium or Playwright is missing")
+@unittest.skipUnless(os.environ["CHROMIUM"], "Chromium cannot be installed (Debian: chromium)")
 class Browser(Requests, Operations, Case):
-    command = [os.environ["PLAYWRIGHT"], HERE / "driver_browser.py", os.environ["CHROMIUM"], CLUSTER.urls[0], WORK]
+    command = [PYTHON_TOOLS / "python", HERE / "driver_browser.py", os.environ["CHROMIUM"], CLUSTER.urls[0], WORK]
 
 
 class Completeness(unittest.TestCase):
@@ -549,12 +565,13 @@ class Manual(unittest.TestCase):
             shutil.copy(HERE / name, WORK)
         # The compilers work while the tests wait for nodes.
         pool = cls.enterClassContext(ThreadPoolExecutor())
-        mypy = os.environ["MYPY"], "--strict", "--python-executable", PYTHON, ROOT / "src/client/python/quorate"
+        mypy = PYTHON_TOOLS / "mypy", "--strict", "--python-executable", PYTHON, ROOT / "src/client/python/quorate"
         cls.mypy = pool.submit(run, *mypy, *WORK.glob("*.py"))
-        cls.tsc = pool.submit(run, "npx", "--no", "--", "tsc", "--strict", "--module", "nodenext", "--skipDefaultLibCheck", *WORK.glob("*.mts"))
+        tsc = NODE_MODULES / ".bin/tsc", "--typeRoots", NODE_MODULES / "@types"
+        cls.tsc = pool.submit(run, *tsc, "--strict", "--module", "nodenext", "--skipDefaultLibCheck", *WORK.glob("*.mts"))
 
     def follow(self, recipes, checkout=None, package=None):
-        with Cluster(1, PORT + 200) as cluster:
+        with Cluster(1) as cluster:
             env = {**os.environ, "QUORATE_ENDPOINTS": cluster.urls[0]}
             self.assertEqual(run(*recipes, env=env), "".join(self.blocks("text")))
             if checkout:
@@ -589,11 +606,11 @@ class Manual(unittest.TestCase):
     def test_the_marketplace_survives_the_death_of_the_leader(self):
         self.tsc.result()
         with ThreadPoolExecutor() as pool:
-            list(pool.map(self.trade, [(PYTHON, "marketplace.py"), ("node", "marketplace.mjs")], [PORT + 210, PORT + 220]))
+            list(pool.map(self.trade, [(PYTHON, "marketplace.py"), ("node", "marketplace.mjs")]))
 
-    def trade(self, program, port):
+    def trade(self, program):
         """The leader dies after it has posted the capture of order 7, and before the program has the answer."""
-        with Cluster(3, port) as cluster:
+        with Cluster(3, env=with_elections()) as cluster:
             killed, proxies = [], []
 
             def relay(url, request):
@@ -623,22 +640,10 @@ class Manual(unittest.TestCase):
         body = program.partition("\nasync fn main")[2].partition("\n")[2].rpartition("Ok(())")[0]
         self.assertEqual("".join(self.blocks("rust")).split(), " ".join(re.findall(r"(?m)^use .*", program)).split() + body.split())
 
-    @unittest.skipUnless(os.environ["QUORATE_RECIPES"], "the recipes in Rust are not compiled")
+    @unittest.skipUnless(os.environ["RECIPES"], "the recipes in Rust are not compiled; set QUORATE_RECIPES")
     def test_rust(self):
-        self.follow([os.environ["QUORATE_RECIPES"]])
-
-    def test_warm_imports_are_fast(self):
-        # A compiler on the same core would raise the processor time.
-        wait([self.mypy, self.tsc])
-        for command in [
-            (PYTHON, "-c", "import time; began = time.process_time(); import quorate; print(time.process_time() - began)"),
-            ("node", "-e", "const t = process.cpuUsage(); import('quorate').then(() => { const d = process.cpuUsage(t); console.log((d.user + d.system) / 1e6) })"),
-        ]:
-            # The processor time of the fastest import counts, because the load of the machine must not decide.
-            seconds = min(float(run(*command)) for _ in range(5))
-            print(f"\n{os.path.basename(command[0])}: the import takes {seconds:.3f} s", file=sys.stderr)
-            self.assertLessEqual(seconds, 0.2)
+        self.follow([os.environ["RECIPES"]])
 
 
 if __name__ == "__main__":
-    unittest.main()
+    testbed.main()

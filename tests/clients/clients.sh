@@ -5,27 +5,22 @@
 #
 #   tests/clients/clients.sh
 #
-#   QUORATE_CLIENTS_PORT  first of the ports (default 18600)
+#   QUORATE_BIN  a built binary to run instead of building one
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 help_if_asked "$@"
 watch_itself 30 "$@"
 
-PORT=${QUORATE_CLIENTS_PORT:-18600}
+need nginx-light python3 nodejs
+PATH=$PATH:/usr/sbin
+prepare_nodes 200
+tolerate_load
 PROXY_PORT=$((PORT + 50))
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-clients.XXXXXX")
 PROXY=
 
-missing=()
-for tool in nginx:nginx-light python3:python3 node:nodejs; do has "${tool%:*}" || missing+=("${tool#*:}"); done
-if ((${#missing[@]} > 0)); then
-  progress "installing ${missing[*]}" 30 install_packages "${missing[@]}" || die "install these packages first: ${missing[*]}"
-fi
-build_binary
-BIN=$(realpath "$(binary)")
-
-cluster() { QUORATE_DIR="$WORK/cluster" QUORATE_PORT=$PORT QUORATE_BIN=$BIN "$ROOT/scripts/cluster.sh" "$@"; }
+cluster() { QUORATE_DIR="$WORK/cluster" "$ROOT/scripts/cluster.sh" "$@"; }
 
 cleanup() {
   [[ -z $PROXY ]] || kill "$PROXY" 2>/dev/null || true
@@ -70,7 +65,7 @@ cluster up
 # The compiled-in path of the first log may belong to another user.
 nginx -e "$WORK/nginx.log" -c "$WORK/nginx.conf" &
 PROXY=$!
-wait_until 30 answers "$PROXY_PORT" || die "nginx does not answer: $(cat "$WORK/nginx.log")"
+wait_until "$PATIENCE" answers "$PROXY_PORT" || die "nginx does not answer: $(cat "$WORK/nginx.log")"
 
 nodes=("$(url $((PORT + 1)))" "$(url $((PORT + 2)))" "$(url $((PORT + 3)))")
 for language in python3:py node:mjs; do

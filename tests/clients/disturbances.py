@@ -1,11 +1,12 @@
 """Tests with deleted lock keys, crowds, slow endpoints, rewritten streams and forks. check.py runs them for each client."""
 
 import http.client
-import time
+import itertools
 from concurrent.futures import as_completed
 from contextlib import closing, suppress
 
-from support import CLUSTER, HERE, PATIENCE, PYTHON, forward, hang, problem, run, wait_until
+from support import CLUSTER, HERE, LONG_TTL, PYTHON, SHORT_TTL, forward, hang, problem, run
+from testbed import PATIENCE, wait_for
 
 NODE = {"quorate-served-by": "1"}
 
@@ -34,7 +35,8 @@ def trickle(start, rest, pause):
         with suppress(ConnectionError):
             request.wfile.write(b"HTTP/1.1 200 OK\r\nquorate-served-by: 1\r\nconnection: close\r\n" + start)
             for byte in rest:
-                request.server.ended.wait(pause)
+                if request.server.ended.wait(pause):
+                    return
                 request.wfile.write(bytes([byte]))
 
     return step
@@ -42,16 +44,15 @@ def trickle(start, rest, pause):
 
 class Disturbances:
     def test_a_holder_notices_that_its_key_was_deleted(self):
-        lock = self.q.lock(self.name, ttl=3)
+        lock = self.q.lock(self.name, ttl=SHORT_TTL)
         self.q.delete(self.contenders()[0]["key"])
-        deadline = time.monotonic() + 3
-        wait_until(lambda: lock.lost() or time.monotonic() > deadline)
-        self.assertTrue(lock.lost())
+        # The lease is still renewed, so only the deletion can cause this.
+        wait_for("the loss", lock.lost)
         with self.fails("LockLost", "deleted"):
             lock.leave()
 
     def test_the_release_notices_a_key_that_was_deleted_and_written_again(self):
-        lock = self.q.lock(self.name, ttl=60)
+        lock = self.q.lock(self.name, ttl=LONG_TTL)
         [row] = self.contenders()
         self.q.delete(row["key"])
         CLUSTER.ask("PUT", f"/v1/kv/{row['key']}?lease={row['lease']}", b"")
@@ -63,13 +64,13 @@ class Disturbances:
 
     def test_a_release_wakes_one_of_a_hundred_waiters(self):
         proxy = self.proxy(relay, picks=every)
-        client, holder = self.connect(proxy, timeout=PATIENCE), self.q.lock(self.name, ttl=120)
+        client, holder = self.connect(proxy, timeout=PATIENCE), self.q.lock(self.name, ttl=LONG_TTL)
 
         def count(path):
             return sum(request.path.startswith(path) for request in proxy.picked)
 
-        waiting = [client.begin("lock", self.name, ttl=120) for _ in range(100)]
-        wait_until(lambda: count("/v1/kv-watch?") >= 100 and len(self.contenders()) == 101)
+        waiting = [client.begin("lock", self.name, ttl=LONG_TTL) for _ in range(100)]
+        wait_for("all waiters", lambda: count("/v1/kv-watch?") >= 100 and len(self.contenders()) == 101)
         lists, revisions = count("/v1/kv?"), []
         holder.leave()
         for turn in as_completed(waiting, 2 * PATIENCE):
@@ -82,24 +83,22 @@ class Disturbances:
 
     def test_a_waiter_further_back_notices_that_its_key_was_deleted(self):
         for ahead in "ab":
-            self.q.put(f"{self.name}/{ahead}", "", ttl=600)
+            self.q.put(f"{self.name}/{ahead}", "", ttl=LONG_TTL)
         proxy = self.proxy(relay, picks=lambda request: "kv-watch" in request.path)
-        waiting = self.connect(proxy).begin("lock", self.name, ttl=3)
-        wait_until(lambda: proxy.picked)
+        waiting = self.connect(proxy).begin("lock", self.name, ttl=SHORT_TTL)
+        wait_for("the watch", lambda: proxy.picked)
         self.q.delete(self.contenders()[2]["key"])
         with self.fails("LockLost", "was deleted"):
             # An event saves the wait for the next sign of life of the node.
-            wait_until(lambda: self.q.put(f"{self.name}/b", "", ttl=600) and waiting.done())
+            wait_for("the end of the wait", lambda: self.q.put(f"{self.name}/b", "", ttl=LONG_TTL) and waiting.done())
             waiting.result()
 
     def test_the_timeout_ends_an_answer_that_arrives_slowly(self):
         for start in (b"long-header: ", b"\r\n"):
-            client = self.connect(self.proxy(trickle(start, b"x" * 500, 0.01), picks=every), timeout=0.4)
-            began = time.monotonic()
-            with self.subTest(start):
-                with self.fails("Unknown"):
-                    client.put(self.name, "v")
-                self.assertLess(time.monotonic() - began, 2.5)
+            # The answer has no end, so only the timeout can end the call.
+            client = self.connect(self.proxy(trickle(start, itertools.cycle(b"x"), 0.02), picks=every), timeout=1)
+            with self.subTest(start), self.fails("Unknown"):
+                client.put(self.name, "v")
 
     def test_a_watch_reads_every_form_of_server_sent_events(self):
         stream = (

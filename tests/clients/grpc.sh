@@ -1,25 +1,20 @@
 #!/usr/bin/env bash
-# Tests long calls, many calls and silent calls of gRPC with grpcio. Takes about two minutes, of which one is the test `Leases`.
+# Tests long calls, many calls and silent calls of gRPC with grpcio.
 #
 #   tests/clients/grpc.sh           all tests of tests/clients/grpc_calls.py
-#   tests/clients/grpc.sh TEST...   only these, such as `Leases` or `-k silent`
+#   tests/clients/grpc.sh release   also keeps 2,000 short leases alive for a minute, which needs an idle machine
+#   tests/clients/grpc.sh TEST...   only these, such as `Leases` or `-k silent`; `release` can precede them
 #
-#   QUORATE_PORT  as in cluster.sh (default here 9600)
-#   QUORATE_BIN   a built binary to run instead of building one
+#   QUORATE_BIN  a built binary to run instead of building one
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
-case ${1:-} in help | --help | -h) usage && exit ;; esac
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
+case ${1:-} in
+  help | --help | -h) usage && exit ;;
+  release) export TESTBED_RELEASE=yes && shift ;;
+esac
 
-install_grpcio
-build_binary
-QUORATE_BIN=$(realpath "$(binary)")
-QUORATE_DIR=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-grpc.XXXXXX")
-export QUORATE_BIN QUORATE_DIR QUORATE_PORT=${QUORATE_PORT:-9600}
-
-clean_up() {
-  "$ROOT/scripts/cluster.sh" wipe
-  rm --recursive --force "$QUORATE_DIR"
-}
-trap clean_up EXIT
-GRPC_VERBOSITY=error "$(grpcio)/bin/python" -B "$ROOT/tests/clients/grpc_calls.py" "$@"
+need_python_tools
+prepare_nodes 200
+tolerate_load
+grpc_python "$ROOT/tests/clients/grpc_calls.py" "$@"

@@ -9,7 +9,6 @@ import os
 import queue
 import signal
 import socket
-import subprocess
 import threading
 import time
 import unittest
@@ -17,13 +16,10 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
 import grpc
+import testbed
 from grpc import StatusCode
+from testbed import BINARY, IS_RELEASE, PATIENCE, Cluster, local_url, wait_for, with_elections
 
-CLUSTER = Path(__file__).parents[2] / "scripts/cluster.sh"
-DIR = Path(os.environ["QUORATE_DIR"])
-PORT = int(os.environ["QUORATE_PORT"])
-ETCD_PORT = PORT + 10
-PATIENCE = 30
 OPTIONS = [("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0), ("grpc.enable_retries", 0)]
 ANY_LENGTH = [("grpc.max_receive_message_length", -1)]
 HAS_LEADER = [("hasleader", "true")]
@@ -81,37 +77,15 @@ def previous_values(answer):
     return [value for event in answer[EVENTS] for row in parse(event)[3] for value in parse(row)[5]]
 
 
-def request(port, method, target, body=None, headers=()):
-    with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)) as connection:
-        connection.request(method, target, body and json.dumps(body), {"content-type": "application/json", **dict(headers)})
-        answer = connection.getresponse()
-        return answer.status, json.loads(answer.read())
-
-
-def cluster(*arguments, flags=""):
-    environment = {**os.environ, "QUORATE_FLAGS": flags, "QUORATE_ETCD_PORT": str(ETCD_PORT)}
-    subprocess.run([CLUSTER, *map(str, arguments)], env=environment, check=True, stdout=subprocess.DEVNULL)
+def request(url, method, target, body=None, headers=()):
+    status, _, content = testbed.send(url, method, target, body, headers)
+    return status, json.loads(content)
 
 
 def is_stopped(pid):
     with suppress(FileNotFoundError, ProcessLookupError):
         return all("State:\tT" in status.read_text() for status in Path(f"/proc/{pid}/task").glob("*/status"))
     return False
-
-
-@contextmanager
-def paused(node):
-    pid = int((DIR / f"node{node}.pid").read_text())
-    os.kill(pid, signal.SIGSTOP)
-    try:
-        # Until one thread gets a processor and takes the signal, the others still answer.
-        deadline = time.monotonic() + PATIENCE
-        while not is_stopped(pid):
-            assert time.monotonic() < deadline, f"node {node} does not stop"
-            time.sleep(0.01)
-        yield
-    finally:
-        os.kill(pid, signal.SIGCONT)
 
 
 async def ask(channel, method, data, metadata=(), timeout=PATIENCE):
@@ -148,33 +122,40 @@ class Case(unittest.IsolatedAsyncioTestCase):
 
     SIZE = 1
     FLAGS = ""
+    NEEDS_ELECTIONS = False
 
     @classmethod
     def setUpClass(cls):
-        cls.addClassCleanup(cluster, "wipe")
         needs_tokens = "--require-tokens" in cls.FLAGS
-        cluster("up", cls.SIZE, flags="" if needs_tokens else cls.FLAGS)
-        deadline = time.monotonic() + PATIENCE
-        while request(ETCD_PORT + 1, "GET", "/health")[0] != 200:
-            assert time.monotonic() < deadline, "the cluster does not serve clients of etcd"
-            time.sleep(0.1)
+        env = with_elections() if cls.NEEDS_ELECTIONS else None
+        cls.cluster = cls.enterClassContext(Cluster(cls.SIZE, "" if needs_tokens else cls.FLAGS, env))
+        cls.url, cls.etcd_port = cls.cluster.url(1), cls.cluster.etcd_port(1)
+        wait_for("the listener for clients of etcd", lambda: testbed.request(local_url(cls.etcd_port), "GET", "/health"))
         if needs_tokens:
             cls.admin = []
             cls.admin = cls.token("root")
-            cluster("restart", 1, flags=cls.FLAGS)
+            cls.cluster.flags = cls.FLAGS
+            cls.cluster.do("restart", 1)
 
     @classmethod
     def token(cls, name):
-        _, token = request(PORT + 1, "POST", "/v1/tokens", {"name": name, "scopes": ["admin"]}, cls.admin)
+        token = testbed.ask(cls.url, "POST", "/v1/tokens", {"name": name, "scopes": ["admin"]}, cls.admin)
         return [("authorization", f"Bearer {token['secret']}")]
 
     def revoke(self, name):
-        subprocess.run(
-            [os.environ["QUORATE_BIN"], "token", "revoke", name, "--endpoint", f"http://127.0.0.1:{PORT + 1}"],
-            env={**os.environ, "QUORATE_TOKEN": self.admin[0][1].removeprefix("Bearer ")},
-            check=True,
-            capture_output=True,
-        )
+        secret = self.admin[0][1].removeprefix("Bearer ")
+        testbed.run(BINARY, "token", "revoke", name, "--endpoint", self.url, env=os.environ | {"QUORATE_TOKEN": secret})
+
+    @contextmanager
+    def paused(self, node):
+        pid = self.cluster.pid(node)
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            # Until one thread gets a processor and takes the signal, the others still answer.
+            wait_for(f"the pause of node {node}", lambda: is_stopped(pid))
+            yield
+        finally:
+            os.kill(pid, signal.SIGCONT)
 
     async def asyncSetUp(self):
         # The debug mode records a stack for each of the thousands of calls.
@@ -183,7 +164,7 @@ class Case(unittest.IsolatedAsyncioTestCase):
         self.addAsyncCleanup(asyncio.sleep, 0.2)
 
     def connect(self, node=1, options=()):
-        channel = grpc.aio.insecure_channel(f"127.0.0.1:{ETCD_PORT + node}", list(dict([*OPTIONS, *options]).items()))
+        channel = grpc.aio.insecure_channel(f"127.0.0.1:{self.cluster.etcd_port(node)}", list(dict([*OPTIONS, *options]).items()))
         self.addAsyncCleanup(channel.close)
         return channel
 
@@ -215,7 +196,7 @@ class OneNode(Case):
         channel = self.connect()
         watch = begin(channel, WATCH)
         await exchange(watch, create(b"pause"))
-        with paused(1):
+        with self.paused(1):
             await asyncio.gather(*(ask(channel, RANGE, message(b"a"), timeout=0.5) for _ in range(200)), return_exceptions=True)
         await ask(channel, PUT, message(b"pause"))
         self.assertTrue(parse(await watch.read())[EVENTS])
@@ -226,7 +207,7 @@ class OneNode(Case):
             await ask(channel, GRANT, message(lease * 10, lease))
         call, asked = begin(channel, RENEW), [101, 102, 102, 103] * 1000
         await exchange(call, message(101))
-        with paused(1):
+        with self.paused(1):
             for lease in asked:
                 await call.write(message(lease))
         await call.done_writing()
@@ -236,12 +217,12 @@ class OneNode(Case):
 
     async def test_the_renewals_of_a_call_share_log_entries(self):
         def index():
-            return int(request(PORT + 1, "GET", "/v1/cluster")[1]["applied_index"])
+            return int(request(self.url, "GET", "/v1/cluster")[1]["applied_index"])
 
         channel, leases = self.connect(), range(1000, 1300)
         await asyncio.gather(*(ask(channel, GRANT, message(600, lease)) for lease in leases))
         call, before = begin(channel, RENEW), index()
-        with paused(1):
+        with self.paused(1):
             for lease in leases:
                 await call.write(message(lease))
         self.assertEqual([parse(await call.read())[TTL] for _ in leases], [[600]] * len(leases))
@@ -279,7 +260,7 @@ class OneNode(Case):
         found = await ask(channel, RANGE, message(b"long/", b"long0", 70))
         self.assertTrue([parse(row)[5][0] for row in found[KEYS]] == values[:70])
         self.assertEqual((found[MORE], found[COUNT]), ([1], [100]))
-        with closing(http.client.HTTPConnection("127.0.0.1", ETCD_PORT + 1, timeout=PATIENCE)) as connection:
+        with closing(http.client.HTTPConnection("127.0.0.1", self.etcd_port, timeout=PATIENCE)) as connection:
             connection.request("POST", "/v3/kv/range", json.dumps({"key": "bG9uZy8=", "range_end": "bG9uZzA="}))
             unread = connection.getresponse()
             changed = await ask(channel, PUT, message(b"long/99", bytes(200_000)))
@@ -302,7 +283,7 @@ class OneNode(Case):
         watch = begin(channel, WATCH)
         await exchange(watch, create(b"never written"))
         # With the regular notices alone, the call would reach its deadline.
-        for _ in range(40):
+        for _ in range(160):
             written = await ask(channel, PUT, message(b"elsewhere"))
             self.assertEqual(revision(await exchange(watch, field(3, b""))), revision(written))
 
@@ -336,9 +317,7 @@ class OneNode(Case):
 
     async def test_an_error_leaves_the_call_to_the_policy_of_retries(self):
         def refused():
-            with closing(http.client.HTTPConnection("127.0.0.1", PORT + 1, timeout=PATIENCE)) as connection:
-                connection.request("GET", "/metrics")
-                lines = connection.getresponse().read().decode().splitlines()
+            lines = testbed.request(self.url, "GET", "/metrics").decode().splitlines()
             return sum(int(line.split()[-1]) for line in lines if "/v3/kv/range" in line and "4xx" in line)
 
         pauses = {"initialBackoff": "0.01s", "maxBackoff": "0.01s", "backoffMultiplier": 1}
@@ -374,7 +353,7 @@ class ShortTimeout(Case):
     async def test_a_call_with_a_deadline_outlasts_the_timeout_of_the_node(self):
         channel = self.connect()
         await ask(channel, RANGE, message(b"a"))
-        with paused(2), paused(3):
+        with self.paused(2), self.paused(3):
             patient = asyncio.ensure_future(ask(channel, RANGE, message(b"a")))
             for _ in range(2):
                 await self.assert_ends(channel.unary_stream(RANGE)(message(b"a")), StatusCode.UNAVAILABLE)
@@ -388,7 +367,7 @@ class FullCall(Case):
 
 
 class Limits(Case):
-    FLAGS = "--require-tokens --bodies-bytes-max 1MiB --batch-body-bytes-max 1MiB --page-bytes-max 1MiB --idle-timeout 2s"
+    FLAGS = "--require-tokens --bodies-bytes-max 1MiB --batch-body-bytes-max 1MiB --page-bytes-max 1MiB --idle-timeout 8s"
 
     async def test_calls_are_limited_for_a_connection_a_token_and_the_node(self):
         one, other, held = self.token("calls-1"), self.token("calls-2"), []
@@ -411,9 +390,9 @@ class Limits(Case):
             text = f"watches of this {limit} have reached their limit of {count}"
             self.assertEqual([text in refusal for refusal in refusals], [True])
         for target in ("/v1/kv-watch", "/v1/feed"):
-            status, problem = request(PORT + 1, "GET", target, headers=[*other, ("accept", "text/event-stream")])
+            status, problem = request(self.url, "GET", target, headers=[*other, ("accept", "text/event-stream")])
             self.assertEqual((problem["code"], problem["limit"]), ("overloaded", 128))
-        status, error = request(ETCD_PORT + 1, "POST", "/v3/watch", {"create_request": {"key": "YQ=="}}, other)
+        status, error = request(local_url(self.etcd_port), "POST", "/v3/watch", {"create_request": {"key": "YQ=="}}, other)
         self.assertEqual((status, text in error["error"]), (429, True))
         channel = self.connect()
         await ask(channel, PUT, message(b"quiet"), other)
@@ -488,8 +467,8 @@ class FullListener(Case):
 
     def tearDown(self):
         # A connection of this test could otherwise end during the next one, and make room there.
-        cluster("kill", 1)
-        cluster("restart", 1, flags=self.FLAGS)
+        self.cluster.do("kill", 1)
+        self.cluster.do("restart", 1)
 
     async def test_silent_calls_make_room_in_a_full_listener(self):
         watch = begin(self.connect(), WATCH, self.admin)
@@ -501,12 +480,15 @@ class FullListener(Case):
 
     async def test_silent_connections_make_room_in_a_full_listener(self):
         for _ in range(6):
-            self.enterContext(socket.create_connection(("127.0.0.1", ETCD_PORT + 1)))
+            self.enterContext(socket.create_connection(("127.0.0.1", self.etcd_port)))
         await eventually(lambda: ask(self.connect(), RANGE, message(b"room"), self.admin))
 
 
 class LostLeader(Case):
     SIZE = 3
+    # A renewal without a leader ends at the deadline of the node.
+    FLAGS = "--timeout-default 10s"
+    NEEDS_ELECTIONS = True
 
     async def test_only_a_stream_that_asks_for_a_leader_hears_that_there_is_none(self):
         async def streams(node, metadata):
@@ -519,8 +501,8 @@ class LostLeader(Case):
             return [watch, renewals, observer]
 
         stopped, strict, patient = await streams(3, HAS_LEADER), await streams(1, HAS_LEADER), await streams(1, ())
-        await asyncio.to_thread(cluster, "stop", 3)
-        cluster("kill", 2)
+        await asyncio.to_thread(self.cluster.do, "stop", 3)
+        self.cluster.do("kill", 2)
         await patient[1].write(message(1))
         for call in strict:
             await self.assert_ends(call, StatusCode.UNAVAILABLE, "etcdserver: no leader")
@@ -532,10 +514,13 @@ class LostLeader(Case):
 
 class Leases(Case):
     SIZE = 3
+    # In the short form, no lease can end, however slow the machine is.
+    LEASE_SECONDS, PAUSE, DURATION = (10, 10 / 3, 60) if IS_RELEASE else (3600, 1, 3)
 
-    def test_one_call_at_a_follower_keeps_2000_leases_of_10_seconds_for_a_minute(self):
-        follower = request(PORT + 1, "GET", "/v1/cluster")[1]["leader"]["id"] % 3 + 1
-        channel = self.enterContext(grpc.insecure_channel(f"127.0.0.1:{ETCD_PORT + follower}", OPTIONS))
+    def test_one_call_at_a_follower_keeps_2000_leases(self):
+        follower = self.cluster.leader() % 3 + 1
+        channel = self.enterContext(grpc.insecure_channel(f"127.0.0.1:{self.cluster.etcd_port(follower)}", OPTIONS))
+        renewed = set()
         due, unanswered, done = {}, queue.SimpleQueue(), threading.Event()
         self.addCleanup(done.set)
 
@@ -551,21 +536,23 @@ class Leases(Case):
             try:
                 for first in range(1, 2001, 100):
                     leases = range(first, first + 100)
-                    for grant in [channel.unary_unary(GRANT).future(message(10, lease), timeout=PATIENCE) for lease in leases]:
+                    for grant in [channel.unary_unary(GRANT).future(message(self.LEASE_SECONDS, lease), timeout=PATIENCE) for lease in leases]:
                         grant.result()
                     due.update(dict.fromkeys(leases, 0))
-                done.wait(60)
+                wait_for("a renewal of each lease", lambda: len(renewed) == 2000 or done.is_set())
+                done.wait(self.DURATION)
             finally:
                 done.set()
 
         threading.Thread(target=grant_and_wait).start()
-        for answer in map(parse, channel.stream_stream(RENEW)(renewals(), metadata=HAS_LEADER, timeout=180)):
+        for answer in map(parse, channel.stream_stream(RENEW)(renewals(), metadata=HAS_LEADER, timeout=5 * PATIENCE)):
             lease = unanswered.get_nowait()
-            self.assertEqual((answer[ID], answer[TTL]), ([lease], [10]))
-            due[lease] = time.monotonic() + 10 / 3
-        self.assertTrue(unanswered.empty())
+            self.assertEqual((answer[ID], answer[TTL]), ([lease], [self.LEASE_SECONDS]))
+            renewed.add(lease)
+            due[lease] = time.monotonic() + self.PAUSE
+        self.assertEqual((len(renewed), unanswered.qsize()), (2000, 0))
         self.assertEqual(len(parse(channel.unary_unary(LEASES)(b"", timeout=PATIENCE))[2]), 2000)
 
 
 if __name__ == "__main__":
-    unittest.main()
+    testbed.main()

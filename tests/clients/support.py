@@ -1,6 +1,5 @@
 """Clusters, proxies that misbehave on purpose, and the clients under test. tests/clients/client-check.sh sets the environment."""
 
-import http.client
 import itertools
 import json
 import os
@@ -10,89 +9,34 @@ import threading
 import time
 import unittest
 from concurrent.futures import Future
-from contextlib import closing, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
+import testbed
+from testbed import PATIENCE, Cluster, send, spare_port
+
 HERE = Path(__file__).parent
-ROOT = HERE.parent.parent
 # The folder in which both packages are installed.
 WORK = Path(os.environ["WORK"])
 PYTHON = WORK / "venv/bin/python"
-BIN = os.environ["QUORATE_BIN"]
-PORT = int(os.environ["QUORATE_CLIENTS_PORT"])
-SPARE_PORTS = itertools.count(PORT + 400)
 NUMBERS = itertools.count(1)
-PATIENCE = 60
+# The time to live of a lease that must end, or be renewed, during a test.
+SHORT_TTL = 4
+# No lease of this time is renewed or ends before a wait counts as hanging.
+LONG_TTL = 10 * PATIENCE
 
 
 def run(*command, **options):
     """Returns the output of a command that must succeed."""
-    done = subprocess.run(command, capture_output=True, text=True, timeout=120, cwd=WORK, **options)
-    assert done.returncode == 0, f"{command} failed:\n{done.stdout}{done.stderr}"
-    return done.stdout
+    return testbed.run(*command, cwd=WORK, **options).stdout
 
 
 def fields(rows, *names):
     return [tuple(row[name] for name in names) for row in rows]
 
 
-def wait_until(condition):
-    deadline = time.monotonic() + PATIENCE
-    while not (result := condition()):
-        assert time.monotonic() < deadline, "the condition did not come true"
-        time.sleep(0.02)
-    return result
-
-
-def send(url, method, target, body=None, headers={}, meanwhile=lambda: None):
-    """Returns the status, the headers and the body of an answer. No client under test takes part."""
-    with closing(http.client.HTTPConnection(url.removeprefix("http://"), timeout=PATIENCE)) as connection:
-        connection.request(method, target, body, headers)
-        meanwhile()
-        answer = connection.getresponse()
-        return answer.status, dict(answer.getheaders()), answer.read()
-
-
-class Cluster:
-    """Nodes of scripts/cluster.sh."""
-
-    def __init__(self, size, port):
-        self.urls = [f"http://127.0.0.1:{port + node}" for node in range(1, size + 1)]
-        self.env = {**os.environ, "QUORATE_DIR": str(WORK / f"cluster-{port}"), "QUORATE_PORT": str(port)}
-
-    def __enter__(self):
-        self.do("up", len(self.urls))
-        return self
-
-    def __exit__(self, *_):
-        self.do("wipe")
-
-    def do(self, *args):
-        run(ROOT / "scripts/cluster.sh", *map(str, args), env=self.env)
-
-    def signal(self, node, number):
-        os.kill(int(Path(self.env["QUORATE_DIR"], f"node{node}.pid").read_text()), number)
-
-    def ask(self, method, target, body=None):
-        body = json.dumps(body) if isinstance(body, dict) else body
-        status, _, answer = send(self.urls[0], method, target, body, {"content-type": "application/json"})
-        assert status < 300, answer
-        return json.loads(answer)
-
-    def rows(self, target):
-        page = self.ask("GET", f"{target}&limit=1000")
-        rows = page["data"]
-        while page["next_cursor"]:
-            page = self.ask("GET", f"{target}&limit=1000&cursor={page['next_cursor']}")
-            rows += page["data"]
-        return rows
-
-    def leader(self):
-        return wait_until(lambda: self.ask("GET", "/v1/cluster")["leader"])["id"]
-
-
-CLUSTER = Cluster(3, PORT)
+CLUSTER = Cluster(3)
 
 
 class Proxy(ThreadingHTTPServer):
@@ -104,7 +48,7 @@ class Proxy(ThreadingHTTPServer):
     request_queue_size = 256
 
     def __init__(self, script, picks):
-        super().__init__(("127.0.0.1", next(SPARE_PORTS)), Request)
+        super().__init__(("127.0.0.1", spare_port()), Request)
         self.url, self.script, self.picks, self.picked = f"http://127.0.0.1:{self.server_port}", list(script), picks, []
         self.ended = threading.Event()
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
@@ -225,9 +169,12 @@ class Case(unittest.TestCase):
         cls.addClassCleanup(cls.driver.stop)
 
     def setUp(self):
+        self.open_books(CLUSTER)
+
+    def open_books(self, cluster):
         self.name = f"n{next(NUMBERS)}"
         self.bank, self.wallet, self.tid = f"{self.name}:bank", f"{self.name}:wallet", f"{self.name}.t"
-        self.q = self.connect(",".join(CLUSTER.urls))
+        self.q = self.connect(",".join(cluster.urls))
         self.q.create_ledger(self.name, "USD", 2)
         self.q.create_account(self.bank, self.name)
         self.q.create_account(self.wallet, self.name, debits_must_not_exceed_credits=True)
@@ -235,7 +182,7 @@ class Case(unittest.TestCase):
 
     def connect(self, *endpoints, **options):
         urls = [getattr(endpoint, "url", endpoint) for endpoint in endpoints]
-        return Remote(self.driver).connect(urls[0] if len(urls) == 1 else urls, **options)
+        return Remote(self.driver).connect(urls[0] if len(urls) == 1 else urls, **{"timeout": PATIENCE // 2, **options})
 
     def proxy(self, *script, picks=lambda request: request.command != "GET"):
         proxy = Proxy(script, picks)
@@ -246,7 +193,7 @@ class Case(unittest.TestCase):
         """Returns a URL that refuses connections."""
         reserved = self.enterContext(socket.socket())
         reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        reserved.bind(("127.0.0.1", next(SPARE_PORTS)))
+        reserved.bind(("127.0.0.1", spare_port()))
         return f"http://127.0.0.1:{reserved.getsockname()[1]}"
 
     def pay(self, client, amount="1.00"):

@@ -9,12 +9,11 @@
 #
 #   QUORATE_REPLACE_STATE_GIB  size of the state that each new node receives (default 1.5; at least 1 GiB must come as a snapshot)
 #   QUORATE_REPLACE_CLIENTS    number of concurrent clients (default 2)
-#   QUORATE_REPLACE_PORT       first of the ports (default 18400)
 #
 # The script needs free space in TMPDIR for about ten times the state.
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 # shellcheck source=tests/cluster/posting.sh
 source "$ROOT/tests/cluster/posting.sh"
 help_if_asked "$@"
@@ -22,7 +21,6 @@ watch_itself 330 "$@"
 
 STATE_GIB=${QUORATE_REPLACE_STATE_GIB:-1.5}
 CLIENTS=${QUORATE_REPLACE_CLIENTS:-2}
-PORT=${QUORATE_REPLACE_PORT:-18400}
 MIB=$((1 << 20))
 # What must have come as a snapshot, in MiB.
 SNAPSHOT_MIN=1024
@@ -39,11 +37,11 @@ PATIENCE=600
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-replace.XXXXXX")
 JOINED=()
 
-build_binary
-BIN=$(realpath "$(binary)")
+prepare_nodes 200
+BIN=$QUORATE_BIN
 
 cluster() {
-  QUORATE_DIR="$WORK/cluster" QUORATE_PORT=$PORT QUORATE_BIN=$BIN QUORATE_FLAGS=$FLAGS "$ROOT/scripts/cluster.sh" "$@"
+  QUORATE_DIR="$WORK/cluster" QUORATE_FLAGS=$FLAGS "$ROOT/scripts/cluster.sh" "$@"
 }
 
 cleanup() {

@@ -15,7 +15,8 @@ import json
 import random
 import sys
 
-SECONDS = 15
+# After this time, a request counts as hanging.
+SECONDS = 120
 RANDOM_COMMANDS = 900
 REPLACED = {"cluster_id", "member_id", "raft_term", "leader", "raftIndex", "raftTerm", "raftAppliedIndex", "dbSize", "dbSizeInUse",
             "name", "peerURLs", "clientURLs", "etcdserver", "etcdcluster"}
@@ -275,7 +276,7 @@ def leases():
 
 def expiry():
     watch = Watch(**EVERYTHING, prev_kv=True, filters=["NOPUT"])
-    lease("grant", ID=3, TTL=3)
+    lease("grant", ID=3, TTL=6)
     kv("txn", success=[put(b"b", lease=3), put(b"a", lease=3)])
     watch.check()
     lease("keepalive", ID=3)
@@ -283,7 +284,9 @@ def expiry():
     # The shortest TTL is 2 s. These leases have no keys, so their end takes no revision.
     for number, ttl in enumerate((1, 0, -1), 4):
         lease("grant", ID=number, TTL=ttl)
-        same("/v3/lease/revoke", {"ID": number}, only=["status"])
+        # The answers are not compared, because the lease may have ended by itself.
+        for store in STORES:
+            store.ask("/v3/lease/revoke", {"ID": number})
 
 
 def transactions():

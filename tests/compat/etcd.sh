@@ -6,25 +6,23 @@
 #
 #   ETCD          the program of etcd 3.4 or 3.5 (default: etcd; Debian's etcd-server is installed if it is missing)
 #   SEED          seed of the random requests (default 1)
-#   QUORATE_PORT  as in cluster.sh (default here 8600)
 #   QUORATE_BIN   a built binary to run instead of building one
 #
 # tests/compat/etcd.py has the requests, and says which parts of an answer may differ.
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 # shellcheck source=benches/compare/peers.sh
 source "$ROOT/benches/compare/peers.sh"
 help_if_asked "$@"
 
-[[ -n ${ETCD:-} ]] || install_etcd
+[[ -n ${ETCD:-} ]] || need etcd-server
 ETCD=${ETCD:-etcd}
 has "$ETCD" || die "ETCD=$ETCD is not a program"
-build_binary
+prepare_nodes 200
+tolerate_load
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-etcd.XXXXXX")
-QUORATE_BIN=$(binary)
-export QUORATE_BIN QUORATE_DIR=$WORK/quorate QUORATE_PORT=${QUORATE_PORT:-8600}
-export QUORATE_ETCD_PORT=$((QUORATE_PORT + 10))
+export QUORATE_DIR=$WORK/quorate QUORATE_ETCD_PORT=$((QUORATE_PORT + 10))
 url() { printf 'http://127.0.0.1:%d' "$((QUORATE_PORT + $1))"; }
 
 clean_up() {

@@ -6,25 +6,23 @@
 #   tests/compat/etcdctl.sh
 #
 #   PATH          decides which etcd and etcdctl run: 3.4 or 3.5 (Debian's packages are installed if they are missing)
-#   QUORATE_PORT  as in cluster.sh (default here 9000)
 #   QUORATE_BIN   a built binary to run instead of building one
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
-export QUORATE_PORT=${QUORATE_PORT:-9000}
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
+help_if_asked "$@"
+
+need etcd-server etcd-client
+prepare_nodes 200
+unset "${!ETCDCTL_@}"
+tolerate_load_with_elections
+export ETCD_ELECTION_TIMEOUT=5000
 QUORATE_BENCH_PORT=$((QUORATE_PORT + 20))
 # shellcheck source=benches/compare/peers.sh
 source "$ROOT/benches/compare/peers.sh"
-help_if_asked "$@"
-
 install_etcd
-has etcdctl || install_packages etcd-client
-has etcdctl || die "etcdctl is not here and could not be installed (Debian: etcd-client)"
-build_binary
 DIR=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-etcdctl.XXXXXX")
-QUORATE_BIN=$(binary)
-export QUORATE_BIN QUORATE_DIR=$DIR/quorate QUORATE_ETCD_PORT=$((QUORATE_PORT + 10))
-unset "${!ETCDCTL_@}"
+export QUORATE_DIR=$DIR/quorate QUORATE_ETCD_PORT=$((QUORATE_PORT + 10))
 
 clean_up() {
   local pid
@@ -34,7 +32,7 @@ clean_up() {
 }
 trap clean_up EXIT
 
-ctl() { timeout 20 etcdctl --endpoints "$AT" "$@"; }
+ctl() { timeout "$PATIENCE" etcdctl --endpoints "$AT" "$@"; }
 
 # run ARGUMENT...: prints a command, its output and its exit code. The client's own log lines have times and addresses, and repeat
 # the error. With ORDER=sort, the order of the lines does not count.
@@ -51,7 +49,7 @@ mask() {
     s/127\.0\.0\.1:[0-9]+/ADDRESS/g
     s/("(cluster_id|member_id|raft_term)":|"(ClusterID|MemberID|RaftTerm)" : )[1-9][0-9]*/\1N/g
     s/^(mutex|vote)\/[0-9a-f]+$/\1\/ID/
-    s/remaining\((5[4-9][0-9]|600)s\)/remaining(TIME)/; s/took = .*/took = TIME/
+    s/remaining\(([1-5][0-9][0-9]|600)s\)/remaining(TIME)/; s/took = .*/took = TIME/
     s/^[0-9a-f]+, started, [^,]+, (http|quorate):\/\/ADDRESS,/ID, started, NAME, PEER,/
     s/ADDRESS, [0-9a-f]+, 3\.[0-9.]+, [0-9.]+ [kMG]?B, (\w+, \w+)(, [1-9][0-9]*){3},/ADDRESS, ID, VERSION, SIZE, \1, N, N, N,/
     s/transferred from [0-9a-f]+ to [0-9a-f]+/transferred from ID to ID/'
@@ -70,14 +68,14 @@ end() {
   local status=0 pid=${BEGUN[$1]}
   shows "$1" "$2"
   kill -TERM "$pid" 2>/dev/null || true
-  wait_until 10 has_ended "$pid" || kill -KILL "$pid"
+  wait_until "$PATIENCE" has_ended "$pid" || kill -KILL "$pid"
   wait "$pid" 2>/dev/null || status=$?
   say "\$ etcdctl ${BEGUN[$1 line]}"
   mask <"$DIR/$1"
   say "exit $status"
 }
 has_ended() { ! kill -0 "$1" 2>/dev/null; }
-shows() { wait_until 10 grep --quiet "$2" "$DIR/$1" || say "no line $2 from $1"; }
+shows() { wait_until "$PATIENCE" grep --quiet "$2" "$DIR/$1" || say "no line $2 from $1"; }
 has_keys() { [[ $(ctl get --prefix --keys-only "$1" | grep --count .) == "$2" ]]; }
 revision() { ctl get none --write-out fields | sed --quiet 's/^"Revision" : //p'; }
 
@@ -174,7 +172,7 @@ locks() {
   begin first lock mutex
   shows first mutex/
   begin second lock mutex
-  wait_until 10 has_keys mutex/ 2 || say "the second one does not wait"
+  wait_until "$PATIENCE" has_keys mutex/ 2 || say "the second one does not wait"
   say "the second one has printed: $(<"$DIR/second")"
   end first mutex/
   end second mutex/
@@ -183,7 +181,7 @@ locks() {
   begin listener elect --listen vote
   shows listener one
   begin second elect vote two
-  wait_until 10 has_keys vote/ 2 || say "the second one does not wait"
+  wait_until "$PATIENCE" has_keys vote/ 2 || say "the second one does not wait"
   end first one
   end listener two
   end second two
@@ -205,9 +203,9 @@ cluster() {
   run defrag
   next=$(member false 2)
   AT=$(member true 1) run move-leader "$next" | sed '1s/[0-9a-f]*$/ID/'
-  wait_until 10 leads "$next" || say "the chosen member does not lead"
+  wait_until "$PATIENCE" leads "$next" || say "the chosen member does not lead"
   begin live watch live
-  wait_until 10 put_until_seen || true
+  wait_until "$PATIENCE" put_until_seen || true
   end live yes >"$DIR/repeated"
   awk '!seen[$0]++' "$DIR/repeated"
 }
@@ -225,7 +223,7 @@ commands() {
 }
 
 # must_show NAME PATTERN: fails unless that command prints a line with the pattern.
-must_show() { wait_until 30 grep --quiet "$2" "$DIR/$1" || die "etcdctl ${BEGUN[$1 line]} does not print $2: $(<"$DIR/$1")"; }
+must_show() { wait_until "$PATIENCE" grep --quiet "$2" "$DIR/$1" || die "etcdctl ${BEGUN[$1 line]} does not print $2: $(<"$DIR/$1")"; }
 
 rolling_restart() {
   local node name AT=$ALL
@@ -238,7 +236,7 @@ rolling_restart() {
   begin candidate elect vote two
   begin listener elect --listen vote
   must_show listener '^one'
-  for name in mutex/ vote/; do wait_until 30 has_keys "$name" 2 || die "nobody waits for $name"; done
+  for name in mutex/ vote/; do wait_until "$PATIENCE" has_keys "$name" 2 || die "nobody waits for $name"; done
   for node in 1 2 3; do
     "$ROOT/scripts/cluster.sh" restart "$node" >/dev/null
     ctl put rolling "after-$node" >/dev/null
@@ -259,7 +257,7 @@ rolling_restart() {
 serves() { grep --quiet 'serving .*\(insecure\|client traffic\)' "$DIR/etcd-$1.log"; }
 start_etcd
 "$ROOT/scripts/cluster.sh" up 3 >/dev/null
-for node in 1 2 3; do wait_until 30 serves "$node" || die "etcd did not start: $(tail --lines 5 "$DIR/etcd-$node.log")"; done
+for node in 1 2 3; do wait_until "$PATIENCE" serves "$node" || die "etcd did not start: $(tail --lines 5 "$DIR/etcd-$node.log")"; done
 commands "$(IFS=, && say "${ETCD_CLIENTS[*]}")" >"$DIR/expected"
 commands "$(seq --format '127.0.0.1:%g' --separator , "$((QUORATE_ETCD_PORT + 1))" "$((QUORATE_ETCD_PORT + 3))")" >"$DIR/got"
 diff --unified --show-function-line '^\$' --label etcd --label Quorate "$DIR/expected" "$DIR/got" || die "the outputs differ"

@@ -21,40 +21,28 @@
 # Each run has a network namespace of its own, so several can run at once. The test is skipped if it
 # gets no such namespace or no Kubernetes. A failed run keeps its logs.
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
-# shellcheck source=benches/compare/peers.sh
-source "$ROOT/benches/compare/peers.sh"
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 case ${1:-} in
   checks | control | lists | soak | move) ;;
   help | --help | -h) usage && exit ;;
   *) die "a command is missing; see --help" ;;
 esac
 
-KUBERNETES_VERSION=1.34
 ISOLATED=(unshare --map-root-user --net)
 
-has ip || install_packages iproute2
+need iproute2
 "${ISOLATED[@]}" ip link set lo up || skip "this user cannot create a network namespace"
-if [[ -z ${KUBE_BIN:-} ]]; then
-  prefix=$CACHE/kubernetes-$KUBERNETES_VERSION
-  KUBE_BIN=$prefix/bin
-  if [[ ! -f $prefix/complete ]]; then
-    has micromamba || skip "Kubernetes is missing; set KUBE_BIN, or install micromamba"
-    progress "installing Kubernetes" 60 micromamba create --yes --quiet --prefix "$prefix" --channel conda-forge \
-      "kubernetes-server=$KUBERNETES_VERSION" || skip "Kubernetes cannot be installed from conda-forge"
-    touch "$prefix/complete"
-  fi
-fi
+[[ -n ${KUBE_BIN:-} ]] || KUBE_BIN=$(kubernetes_folder) || skip "KUBE_BIN is not set, and micromamba cannot install Kubernetes"
 for program in kubeadm kube-{apiserver,controller-manager,scheduler}; do
   [[ -x $KUBE_BIN/$program ]] || die "KUBE_BIN=$KUBE_BIN has no $program"
 done
 if [[ $1 == @(control|lists|move) ]]; then
-  [[ -n ${ETCD:-} ]] || install_etcd
+  [[ -n ${ETCD:-} ]] || need etcd-server
   has "${ETCD:=etcd}" || die "ETCD=$ETCD is not a program"
   ETCD=$(realpath "$(command -v "$ETCD")")
 fi
-[[ $1 != move ]] || has etcdctl || install_packages etcd-client
+[[ $1 != move ]] || need etcd-client
 [[ $1 == control ]] || build_binary
 
 QUORATE_BIN=$(realpath --canonicalize-missing "$(binary)")

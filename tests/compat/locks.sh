@@ -13,21 +13,18 @@
 #   --clocks N      times that clocks are set by an hour: the leader's forward, the leader's back, all forward (default 9)
 #   --steal         delete the keys of holders behind their backs. The run must then fail with two holders
 #
-#   QUORATE_PORT  as in cluster.sh (default here 9200)
-#   QUORATE_BIN   a built binary to run instead of building one
+#   QUORATE_BIN  a built binary to run instead of building one
 #
 # The run fails if two clients hold the lock at once, if a lease ends while its holder renews it, or if the lock of a dead holder is
 # not free after the time to live and 3 s. A client that gives up its lock during a fault is counted, but is no failure. A failed
 # run keeps its logs. The script needs a C compiler. Missing Debian packages are installed.
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 case ${1:-} in help | --help | -h) usage && exit ;; esac
 
-has etcdctl || install_packages etcd-client || die "etcdctl cannot be installed (Debian: etcd-client)"
-faketime_library() { compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1'; }
-faketime_library >/dev/null || install_packages libfaketime || die "libfaketime cannot be installed"
-build_binary
+need etcd-client libfaketime protobuf-compiler libprotobuf-dev
+prepare_nodes 200
 build_crowds
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-locks.XXXXXX")
 
@@ -43,5 +40,5 @@ trap 'exit 130' INT TERM
 cc -shared -fPIC -O1 -o "$WORK/errors.so" "$ROOT/tests/faults/harness/errors.c" -ldl
 unset "${!ETCDCTL_@}"
 # In the background, because the shell handles a signal only after the command in the foreground has ended.
-python3 -u "$ROOT/tests/compat/locks.py" "$(realpath "$WORK")" "$(binary)" "$(crowds)" "${QUORATE_PORT:-9200}" "$(faketime_library | sed --quiet 1p)" "$@" &
+python3 -u "$ROOT/tests/compat/locks.py" "$(realpath "$WORK")" "$(binary)" "$(crowds)" "$PORT" "$(faketime_library)" "$@" &
 wait "$!"

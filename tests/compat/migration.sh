@@ -4,19 +4,17 @@
 #
 #   tests/compat/migration.sh
 #
-#   QUORATE_PORT  as in cluster.sh (default here 9800)
-#   QUORATE_BIN   a built binary to run instead of building one
+#   QUORATE_BIN  a built binary to run instead of building one
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 help_if_asked "$@"
 
-has etcd || install_packages etcd-server
-has etcdctl || install_packages etcd-client
-build_binary
+need etcd-server etcd-client
+prepare_nodes 200
+tolerate_load_with_elections
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-migration.XXXXXX")
-QUORATE_BIN=$(realpath "$(binary)")
-export QUORATE_BIN QUORATE_DIR=$WORK/quorate QUORATE_PORT=${QUORATE_PORT:-9800}
+export QUORATE_DIR=$WORK/quorate
 url() { printf '%s://127.0.0.1:%d' "${2:-http}" "$((QUORATE_PORT + $1))"; }
 cluster() { QUORATE_ETCD_PORT=$((QUORATE_PORT + 10)) "$ROOT/scripts/cluster.sh" "$@" >/dev/null; }
 NODES=$(url 1),$(url 2),$(url 3) LISTENERS=$(url 11),$(url 12),$(url 13) OLD=$(url 21) NEW=$(url 22 https)
@@ -45,7 +43,7 @@ start_etcd() {
   etcd "${MEMBER[@]}" --listen-peer-urls "$(url 121)" --heartbeat-interval 10 --election-timeout 100 --bcrypt-cost 4 \
     --data-dir "$1" --listen-client-urls "$2" --advertise-client-urls "$2" "${@:3}" >>etcd.log 2>&1 &
   etcd_pid=$!
-  wait_until 30 grep --quiet 'ready to serve client requests' etcd.log || die "etcd did not start: $(tail --lines 5 etcd.log)"
+  wait_until "$PATIENCE" grep --quiet 'ready to serve client requests' etcd.log || die "etcd did not start: $(tail --lines 5 etcd.log)"
 }
 start_old() { start_etcd old "$OLD" --max-request-bytes 3000000; }
 start_new() {
@@ -105,7 +103,7 @@ expect() {
   said "$2"
 }
 said() { grep --quiet --fixed-strings -- "$1" out.log || die "expected '$1' in: $(<out.log)"; }
-eventually() { wait_until 30 "$@" || die "never true: $*: $(<copy.log)"; }
+eventually() { wait_until "$PATIENCE" "$@" || die "never true: $*: $(<copy.log)"; }
 logs() { eventually grep --quiet "$1" copy.log; }
 
 follow() {
@@ -182,14 +180,14 @@ logs 'compacted before'
 eventually has_key ours after-compaction
 
 say "a lease lives as long as its original"
-short=$(grant old 2)
+short=$(grant old 6)
 etcdctl --endpoints "$OLD" --user root:secret lease keep-alive "$short" >/dev/null 2>&1 &
 renewer_pid=$!
 quietly old put leased/short value --lease "$short"
 eventually has_key ours leased/short
 created=$(ours get leased/short --write-out fields | grep CreateRevision)
 # This lease is younger than the copy, and nobody renews it.
-eventually has_expired ours "$(grant ours 2)"
+eventually has_expired ours "$(grant ours 6)"
 [[ $(ours get leased/short --write-out fields) == *"$created"* ]] || die "the copy of a renewed lease has expired: $(<copy.log)"
 quietly ours lease revoke "$short"
 logs 'has lost lease'
@@ -215,14 +213,14 @@ say "a source that still changes is no success, and a second command ends the fi
 expect 4 --resume "${IMPORT[@]}"
 follow "${IMPORT[@]}" --resume
 write_steadily old
-expect 10 'the source still changes' "${IMPORT[@]}" --resume --settle 1s
+expect 10 'the source still changes' "${IMPORT[@]}" --resume --settle 5s
 stop_writing
 expect 10 'another command has taken over' switch
 
 say "a resumed import succeeds, although a lease ends during the comparison"
 ending=$(grant old 600)
 quietly old put leased/ending value --lease "$ending"
-follow "${IMPORT[@]}" --resume --settle 2s --output json
+follow "${IMPORT[@]}" --resume --settle 6s --output json
 touch switch
 logs '^comparing'
 quietly old lease revoke "$ending"

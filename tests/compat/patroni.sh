@@ -11,14 +11,13 @@
 #   --split             at the end, promote a standby behind Patroni's back. The run must then fail with two primaries
 #
 #   ETCD          the program of etcd (default: etcd)
-#   QUORATE_PORT  as in cluster.sh (default here 8800)
 #   QUORATE_BIN   a built binary to run instead of building one
 #
 # The run fails if two primaries accept writes at the same time, or if part one demotes the primary or loses an acknowledged row.
 # A failed run keeps its logs. Patroni comes unmodified from PyPI. Missing Debian packages are installed.
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 # shellcheck source=benches/compare/peers.sh
 source "$ROOT/benches/compare/peers.sh"
 
@@ -38,18 +37,20 @@ done
 [[ $leader_kills =~ ^[0-9]+$ && $primary_kills =~ ^[0-9]+$ ]] || die "the numbers of kills must be whole numbers"
 case $store in
   quorate) build_binary ;;
-  etcd) [[ -n ${ETCD:-} ]] || install_etcd ;;
+  etcd) [[ -n ${ETCD:-} ]] || need etcd-server ;;
   *) die "the store is quorate or etcd" ;;
 esac
+need postgresql
 install_postgres
 # Root runs Patroni as the user `postgres`. That user may be unable to read the checkout, or a Python in a home directory. Hence
 # the Python of the system, and an environment in the temporary directory.
-/usr/bin/python3 -c 'import ensurepip' 2>/dev/null || install_packages python3-venv
+/usr/bin/python3 -c 'import ensurepip' 2>/dev/null || install_packages python3-venv || skip "python3-venv cannot be installed"
+reserve_ports 200
 umask 022
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-patroni.XXXXXX")
 chmod 755 "$WORK"
 QUORATE_BIN=$(realpath --canonicalize-missing "$(binary)")
-export QUORATE_BIN QUORATE_PORT=${QUORATE_PORT:-8800} ETCD=${ETCD:-etcd} PG_BIN
+export QUORATE_BIN QUORATE_PORT=$PORT ETCD=${ETCD:-etcd} PG_BIN
 
 clean_up() {
   local status=$? judge
@@ -63,7 +64,7 @@ trap 'exit 130' INT TERM
 /usr/bin/python3 -m venv "$WORK/python"
 progress "installing Patroni $PATRONI_VERSION" 15 \
   "$WORK/python/bin/pip" install --quiet --disable-pip-version-check --use-pep517 "patroni[etcd3,psycopg3]==$PATRONI_VERSION" ||
-  die "Patroni cannot be installed from PyPI"
+  skip "Patroni cannot be installed from PyPI"
 say "Patroni $PATRONI_VERSION, ${VERSIONS[postgres]}, store: $store"
 # In the background, because the shell handles a signal only after the command in the foreground has ended.
 "$WORK/python/bin/python" -u "$ROOT/tests/compat/patroni-judge.py" "$WORK" "$store" "$leader_kills" "$primary_kills" "$split" &

@@ -2,35 +2,35 @@
 # Tests a running cluster of three nodes against its API description (/openapi.json) with thousands of generated requests, valid
 # and invalid. Every answer must match the description: no undescribed status, header, media type or body, and no 5xx.
 #
-#   tests/compat/schemathesis.sh          the full test: about 4,000 requests in a few minutes
-#   tests/compat/schemathesis.sh short    a few hundred requests in less than a minute; a part of scripts/test.sh
+#   tests/compat/schemathesis.sh          a few hundred requests
+#   tests/compat/schemathesis.sh release  about 4,000 requests
 #
-#   SEED          seed of the run to repeat (default: 1 for `short`, else random); a failed run prints its seed
-#   QUORATE_PORT  as in cluster.sh (default here 7600)
+#   SEED          seed of the run to repeat (default: random for `release`, else 1); a failed run prints its seed
 #   QUORATE_BIN   a built binary to run instead of building one
 #
 # The requests go to a follower, which also tests forwarding. Deadlines keep their default, because 504 is a correct answer to a
 # deadline of a millisecond. Leadership is not transferred, because for a moment afterwards 503 is a correct answer to any
 # request. tests/api covers the transfer.
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 
-case ${1:-full} in
-  full) examples=120 ;;
-  short) examples=4 SEED=${SEED:-1} ;;
+case ${1:-} in
+  '') examples=4 SEED=${SEED:-1} ;;
+  release) examples=120 ;;
+  help | --help | -h) usage && exit ;;
   *)
     usage >&2
     exit 2
     ;;
 esac
 
-tool=$(schemathesis)/bin/schemathesis
-[[ -x $tool ]] || die "schemathesis is missing: scripts/setup.sh tests"
-target=$(realpath --canonicalize-missing "${CARGO_TARGET_DIR:-$ROOT/target}")
-# A directory of its own, whatever the environment says: it is wiped.
-export QUORATE_DIR=$target/schemathesis-cluster QUORATE_PORT=${QUORATE_PORT:-7600}
-report=$target/schemathesis-report
+need_python_tools
+prepare_nodes 200
+tolerate_load
+WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-schemathesis.XXXXXX")
+export QUORATE_DIR=$WORK/cluster
+report=$WORK/report
 cluster() { "$ROOT/scripts/cluster.sh" "$@"; }
 base() { printf 'http://127.0.0.1:%d' "$((QUORATE_PORT + $1))"; }
 
@@ -63,8 +63,13 @@ seed_state() {
   curl --silent --fail --output /dev/null --request PUT --data 'value' "$url/v1/kv/some/key" || die "PUT failed"
 }
 
-trap 'cluster down' EXIT
-cluster wipe
+# A failed run keeps its logs.
+clean_up() {
+  local status=$?
+  cluster down
+  ((status != 0)) || rm --recursive --force "$WORK"
+}
+trap clean_up EXIT
 cluster up 3
 url=$(follower) || die "no node follows"
 seed_state
@@ -75,8 +80,9 @@ export QUORATE_SESSION SCHEMATHESIS_HOOKS=$ROOT/tests/compat/schemathesis.py
 # The tool keeps what it found where it runs.
 cd "$report"
 status=0
-"$tool" --config-file "$ROOT/tests/compat/schemathesis.toml" run "$url/openapi.json" \
+"$PYTHON_TOOLS/schemathesis" --config-file "$ROOT/tests/compat/schemathesis.toml" run "$url/openapi.json" \
   --max-examples "$examples" --phases examples,coverage,fuzzing --workers 1 --continue-on-failure \
+  --request-timeout "$PATIENCE" --suppress-health-check too_slow \
   --exclude-operation-id transferLeader \
   --exclude-operation-id moveMember --exclude-operation-id removeMember \
   --exclude-operation-id demoteMember --exclude-operation-id replaceMember \

@@ -8,21 +8,13 @@
 # Each host is a network namespace with its own sshd, host key, host name and files. The files of this machine appear there, but
 # changes stay in memory. Nothing remains after the script. It needs root, and is skipped without.
 #
-#   QUORATE_BIN       a built binary to package instead of building one
-#   CARGO_TARGET_DIR  the folder to use instead of target/
-#
-# The script builds the Debian package only if the binary is newer.
+#   QUORATE_BIN  a built binary to package instead of building one
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 
 NETWORK=10.77.0
 HOSTS=5
-SSHD_SECONDS=20
-VOTE_SECONDS=20
-
-# package: the Debian package with the present binary, if it is built.
-package() { find "${CARGO_TARGET_DIR:-$ROOT/target}/packages" -name '*.deb' -newer "$(binary)" 2>/dev/null || true; }
 
 # can_isolate: whether the system permits the namespaces and mounts that the hosts need. Some containers do not.
 can_isolate() {
@@ -36,20 +28,26 @@ can_isolate() {
 
 if [[ ${1:-} != inside ]]; then
   help_if_asked "$@"
-  if ! can_isolate; then
-    say "skipped: only root can create hosts in network namespaces, and some systems do not permit them"
-    exit
-  fi
-  has sshd || install_packages openssh-server
+  need iproute2
+  can_isolate || skip "only root can create hosts in network namespaces, and some systems do not permit them"
+  need openssh-server
   build_binary
-  [[ -n $(package) ]] || "$ROOT/scripts/package.sh"
+  QUORATE_BIN=$(realpath "$(binary)")
+  export QUORATE_BIN
+  # A folder of its own, because other tests replace the packages in target/.
+  BUILT=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-bootstrap-package.XXXXXX")
+  trap 'rm --recursive --force "$BUILT"' EXIT
+  CARGO_TARGET_DIR=$BUILT "$ROOT/scripts/package.sh"
+  # The hosts see the files of this machine.
+  reserve_system
   # All processes, mounts and network devices of the test end with this process.
-  exec unshare --net --mount --pid --fork --kill-child --mount-proc "$0" inside
+  unshare --net --mount --pid --fork --kill-child --mount-proc "$0" inside "$BUILT"/packages/*.deb
+  exit
 fi
 
 # ---- The machine of the operator, and the hosts
 
-PACKAGE=$(package)
+PACKAGE=$2
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-bootstrap.XXXXXX")
 trap 'umount --recursive --lazy "$WORK"; rmdir "$WORK"' EXIT
 mount -t tmpfs -o size=8g tmpfs "$WORK"
@@ -93,7 +91,7 @@ on() { $CONNECT "$NETWORK.$1" "$2"; }
 
 for host in $(seq "$HOSTS"); do add_host "$host"; done
 for host in $(seq "$HOSTS"); do
-  wait_until "$SSHD_SECONDS" on "$host" true 2>/dev/null || die "host $host has no sshd: $(<"$WORK/sshd$host.log")"
+  wait_until "$PATIENCE" on "$host" true 2>/dev/null || die "host $host has no sshd: $(<"$WORK/sshd$host.log")"
 done
 
 # shellcheck disable=SC2016
@@ -128,7 +126,7 @@ are_voters() { [[ $(voters) == "$*" ]]; }
 
 # expect_voters ID...: fails unless exactly these nodes get a vote, and the cluster still has its data.
 expect_voters() {
-  wait_until "$VOTE_SECONDS" are_voters "$@" || die "nodes $(voters) have a vote, not $*: $(ask node list --output csv)"
+  wait_until "$PATIENCE" are_voters "$@" || die "nodes $(voters) have a vote, not $*: $(ask node list --output csv)"
   [[ $(ask kv get sign) == "$SIGN" ]] || die "the cluster lost a value"
 }
 
@@ -154,7 +152,7 @@ expect_payments() {
   local before
   before=$(<"$WORK/count")
   has_paid() { (($(<"$WORK/count") > before + 3)) 2>/dev/null; }
-  wait_until 30 has_paid || die "a payment failed: $(<"$WORK/paid")"
+  wait_until "$PATIENCE" has_paid || die "a payment failed: $(<"$WORK/paid")"
 }
 
 # valid_days HOST: prints for how many days the certificate of the node is valid.
@@ -192,7 +190,7 @@ PAYING=$!
 say "host 1 gets a new certificate"
 "$(binary)" certs --dir "$WORK/cluster/certs" --days 40 "1=$NETWORK.1" >/dev/null
 bootstrap "$NETWORK.1"
-wait_until "$VOTE_SECONDS" is_renewed || die "the node does not use its new certificate"
+wait_until "$PATIENCE" is_renewed || die "the node does not use its new certificate"
 expect_payments
 
 # The hosts forget which package they have, so it is installed again.

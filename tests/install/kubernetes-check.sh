@@ -4,29 +4,19 @@
 #
 #   tests/install/kubernetes-check.sh
 #
-#   QUORATE_BIN       a built binary to use instead of building one
-#   CARGO_TARGET_DIR  the folder to use instead of target/
+#   QUORATE_BIN  a built binary to use instead of building one
 #
 # The schemas come with the validator, which is installed once from PyPI.
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 help_if_asked "$@"
 
-VALIDATOR_VERSION=1.37.0
 FILE=$ROOT/scripts/package/kubernetes.yaml
-TOOLS=${CARGO_TARGET_DIR:-$ROOT/target}/kubernetes-validate-$VALIDATOR_VERSION
-
-install_validator() {
-  rm --recursive --force "$TOOLS"
-  python3 -m venv "$TOOLS"
-  "$TOOLS/bin/pip" install --quiet --disable-pip-version-check "kubernetes-validate==$VALIDATOR_VERSION" ||
-    { rm --recursive --force "$TOOLS" && return 1; }
-}
 
 # settings: the environment of the first node, a line for each variable.
 settings() {
-  "$TOOLS/bin/python" - "$FILE" <<'PYTHON'
+  "$PYTHON_TOOLS/python" - "$FILE" <<'PYTHON'
 import sys, yaml
 
 for resource in yaml.safe_load_all(open(sys.argv[1])):
@@ -41,8 +31,8 @@ PYTHON
 }
 
 build_binary
-[[ -x $TOOLS/bin/kubernetes-validate ]] || progress "installing kubernetes-validate $VALIDATOR_VERSION" 15 install_validator
-"$TOOLS/bin/kubernetes-validate" --strict --quiet "$FILE"
+need_python_tools
+"$PYTHON_TOOLS/kubernetes-validate" --strict --quiet "$FILE"
 listed=$(settings) || die "$(basename "$FILE") is wrong"
 mapfile -t environment <<<"$listed"
 shown=$(env --ignore-environment "${environment[@]}" "$(binary)" config show) || die "the nodes do not accept their settings"

@@ -3,20 +3,41 @@
 # one does not do what the text says. A line that ends with "# refused: ..." must fail; every other
 # command must succeed. Tables in the text must have the columns that the commands print.
 #
-#   tests/install/manual.sh [FILE...]
+#   tests/install/manual.sh [FILE...]          a link to the binary stands for `cargo install`. scripts/demo.sh is left out, because
+#                                              tests/install/demo-check.sh runs it
+#   tests/install/manual.sh release [FILE...]  also runs these two. `cargo install` installs into a temporary directory
 #
-# Needs the ports 7001 to 7003 and 7101 to 7103. `cargo install` installs into a temporary directory. scripts/test.sh is
-# left out, because it runs this script.
+#   QUORATE_BIN  a built binary to run instead of building one
+#
+# The manual names the ports 7001 to 7003 and 7101 to 7103, so the test is skipped if they stay in use. scripts/test.sh is left out,
+# because it runs this script.
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
-case ${1:-} in help | --help | -h) usage && exit ;; esac
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
+IS_RELEASE=
+case ${1:-} in
+  help | --help | -h) usage && exit ;;
+  release) IS_RELEASE=yes && shift ;;
+esac
+need_python_tools
+[[ -n $IS_RELEASE ]] || build_binary
+BIN=$(realpath --canonicalize-missing "$(binary)")
 cd "$ROOT"
+# The commands must not reach a node of the developer. The reservation also keeps two runs from sharing the folder tour-data.
+wait_until "$PATIENCE" take_ports 7000 200 || skip "the manual needs the ports from 7000 to 7199, and one of them is in use"
 
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-manual.XXXXXX")
 export CARGO_INSTALL_ROOT=$WORK/installed WORK
 export PATH=$CARGO_INSTALL_ROOT/bin:$PATH
 for name in "${!QUORATE_@}"; do unset "$name"; done
+tolerate_load_with_elections
+if [[ -n $IS_RELEASE ]]; then
+  reserve_ports 200
+  export QUORATE_DEMO_PORT=$PORT
+else
+  mkdir --parents "$CARGO_INSTALL_ROOT/bin"
+  ln --symbolic "$BIN" "$CARGO_INSTALL_ROOT/bin/quorate"
+fi
 
 cleanup() {
   local pid
@@ -29,21 +50,27 @@ trap cleanup EXIT
 
 # A reader installs the Python client with its dependencies. The copy keeps the files of the build out of the checkout.
 cp --recursive src/client/python "$WORK/client"
-install_python "$WORK/python" "$WORK/client" || die "the Python client cannot be installed"
+python3 -m venv --without-pip "$WORK/python"
+"$PYTHON_TOOLS/pip" --python "$WORK/python/bin/python" install --quiet --disable-pip-version-check "$WORK/client" ||
+  die "the Python client cannot be installed"
 PATH=$WORK/python/bin:$PATH
 
 # commands FILE: prints the blocks marked `sh` or `python` as a script. All other lines are empty, so that line numbers
 # match those of the file.
 commands() {
-  awk '
+  awk -v is_release="$IS_RELEASE" -v patience="$PATIENCE" '
     /^```sh$/ { inside = 1; print ""; next }
     /^```python$/ { python = 1; print "python3 -B - <<\"PYTHON\""; next }
     python && /^```/ { python = 0; print "PYTHON"; next }
     python { print; next }
     /^```/ { inside = 0 }
     !inside || /^scripts\/test\.sh/ { print ""; next }
+    !is_release && /^(cargo install|scripts\/demo\.sh)/ { print ""; next }
     # The next command needs the cluster, which a reader sees become ready.
-    /^quorate dev.*&$/ { print $0 " echo $! >>\"$WORK/started\"; until quorate status >/dev/null 2>&1; do sleep 0.1; done"; next }
+    /^quorate dev.*&$/ {
+      print $0 " echo $! >>\"$WORK/started\"; timeout " patience " sh -c \"until quorate status; do sleep 0.1; done\" >/dev/null 2>&1"
+      next
+    }
     { print }' "$1"
 }
 

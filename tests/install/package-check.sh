@@ -1,21 +1,22 @@
 #!/usr/bin/env bash
 # Checks the packages as a first user would: it builds them, installs Quorate in two ways, and moves money with each installation.
 #
-#   tests/install/package-check.sh
+#   tests/install/package-check.sh          the first way
+#   tests/install/package-check.sh release  both ways
 #
 # 1. From the package. As root on Debian, Ubuntu and similar systems, dpkg installs the .deb and removes it at the end. On other
 #    systems, and if Quorate is already installed, the script uses the .tar.gz in a temporary folder.
 # 2. From the source, with `cargo install --git`. The source is that of the last commit, without later changes.
 #
-#   QUORATE_BIN       a built binary to package; with it, nothing is compiled, so the script leaves out the second way
+#   QUORATE_BIN       a built binary to package; with it, the first way compiles nothing
 #   CARGO_TARGET_DIR  the folder to use instead of target/
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
-help_if_asked "$@"
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
+[[ $* == release ]] || help_if_asked "$@"
 
 TARGET=$(realpath --canonicalize-missing "${CARGO_TARGET_DIR:-$ROOT/target}")
-SECONDS_MAX=60
+SECONDS_MAX=$PATIENCE
 reserve_ports 200
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-check.XXXXXX")
 mkdir "$WORK/tmp"
@@ -147,19 +148,19 @@ why_not_deb() {
 install_deb() {
   getent passwd quorate >/dev/null || HAS_USER=yes
   HAS_DEB=yes
-  progress "installing the .deb" 10 dpkg --install "$TARGET"/packages/quorate_*.deb
+  progress "installing the .deb" 10 one_installation dpkg --install "$TARGET"/packages/quorate_*.deb
 }
 
 # remove_deb: removes the package, and the system user if the installation created it. The package itself keeps the user as the
 # owner of the data.
 remove_deb() {
-  dpkg --purge quorate
+  one_installation dpkg --purge quorate
   [[ -z $HAS_USER ]] || ! getent passwd quorate >/dev/null || userdel quorate
 }
 
 # check_unit: checks the systemd unit. This requires systemd-analyze, but no running systemd.
 check_unit() {
-  has systemd-analyze || return 0
+  has systemd-analyze || { say "skipped: the check of the unit, because systemd-analyze is missing" && return; }
   systemd-analyze verify --man=no quorate.service >"$WORK/unit.log" 2>&1 || fail unit "the systemd unit is wrong"
   systemd-analyze security --offline=yes --threshold=15 quorate.service >"$WORK/unit.log" 2>&1 || fail unit "the unit protects too little"
 }
@@ -200,12 +201,13 @@ check_package() {
   QUORATE_BIN=$(binary) "$ROOT/scripts/package.sh"
   (cd "$TARGET/packages" && sha256sum --check --strict --quiet SHA256SUMS)
   check_versions
+  reserve_system
   reason=$(why_not_deb)
   if [[ -z $reason ]]; then
     install_deb
     check_unit
   else
-    say "$reason, so the .tar.gz is checked"
+    say "skipped: the installation of the .deb, because $reason; the .tar.gz is checked"
     tar --extract --directory "$WORK" --file "$TARGET"/packages/quorate-*.tar.gz
     root=$(echo "$WORK"/quorate-*)
   fi
@@ -229,7 +231,7 @@ check_source() {
   local target=$TARGET/package-check.$$ library
   # Cargo does not check the file times of source that comes from a repository. In a shared folder,
   # it could therefore install a binary of other source.
-  progress "copying compiled crates" 15 copy_crates "$TARGET/release" "$target/release"
+  [[ ! -d $TARGET/release/deps ]] || progress "copying compiled crates" 15 copy_crates "$TARGET/release" "$target/release"
   # Cargo reads no .cargo/config.toml during an installation.
   library=$(sed --quiet 's/^ROCKSDB_LIB_DIR = { value = "\(.*\)", relative = true }$/\1/p' "$ROOT/.cargo/config.toml" 2>/dev/null || true)
   [[ -z $library ]] || export ROCKSDB_LIB_DIR=$ROOT/$library
@@ -243,9 +245,5 @@ check_source() {
 }
 
 check_package
-if [[ -n ${QUORATE_BIN:-} ]]; then
-  say "QUORATE_BIN is set: the installation from source is not checked"
-else
-  check_source
-fi
+[[ $* != release ]] || check_source
 say "the packages are right"

@@ -1,6 +1,6 @@
 """Difficult imports and exports, each on a new node, with hledger, ledger and beancount as judges. tests/journals/journals.sh starts this program.
 
-usage: cases.py QUORATE PORT FOLDER BEANCOUNT [TEST...]    (files are written to FOLDER; BEANCOUNT has the programs of beancount 3)
+usage: cases.py FOLDER BEANCOUNT [TEST...]    (files are written to FOLDER; BEANCOUNT has the programs of beancount 3)
 """
 
 import collections
@@ -9,22 +9,22 @@ import io
 import json
 import os
 import pathlib
-import subprocess
 import sys
-import time
 import unittest
 from decimal import Decimal
 
-QUORATE, PORT, FOLDER, BEANCOUNT = sys.argv[1], sys.argv[2], pathlib.Path(sys.argv[3]), pathlib.Path(sys.argv[4])
+import testbed
+from testbed import BINARY as QUORATE
+
+FOLDER, BEANCOUNT = map(pathlib.Path, sys.argv[1:3])
 JOURNALS = pathlib.Path(__file__).parent
-ENVIRONMENT = {**os.environ, "QUORATE_ENDPOINTS": f"http://127.0.0.1:{PORT}", "LC_ALL": "C.UTF-8"}
+ENVIRONMENT = {**os.environ, "LC_ALL": "C.UTF-8"}
 QUERY = "select id, date, description, tags, links, account, str(number) as amount, currency"
 
 
 def run(*command, text="", code=0):
-    done = subprocess.run(command, input=text, capture_output=True, text=True, env=ENVIRONMENT, timeout=300, check=False)
-    assert code in (None, done.returncode), f"{command} ended with {done.returncode}: {done.stderr}{done.stdout}"
-    return done
+    patience = ["--timeout", "2m"] if command[0] == QUORATE else []
+    return testbed.run(*command, *patience, status=code, input=text, env=ENVIRONMENT)
 
 
 def saved(name, text):
@@ -102,13 +102,7 @@ def peak_mib(*arguments):
 
 class Cases(unittest.TestCase):
     def setUp(self):
-        node = subprocess.Popen([QUORATE, "dev", "--port", PORT], env=ENVIRONMENT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        self.addCleanup(node.wait)
-        self.addCleanup(node.terminate)
-        end = time.monotonic() + 60
-        while run(QUORATE, "status", code=None).returncode != 0:
-            assert node.poll() is None and time.monotonic() < end, "the node does not start"
-            time.sleep(0.05)
+        ENVIRONMENT["QUORATE_ENDPOINTS"] = self.enterContext(testbed.Node()).start().form().url
 
     def test_a_payment_before_the_period_does_not_hide_an_edit(self):
         journal = "".join(paid(f"2025-0{month}-01", "rent", "rent", "500.00 EUR") for month in (1, 2, 3))
@@ -310,4 +304,4 @@ class Cases(unittest.TestCase):
         assert heads == [f"{date(number)} * ({number})" for number in sorted(range(24000), key=date)], "the order is wrong"
 
 
-unittest.main(argv=[sys.argv[0], *sys.argv[5:]])
+testbed.main(sys.argv[3:])

@@ -1,7 +1,7 @@
 """Imports each journal of this folder and a large generated one into a new node, and exports it again. Every account must have the same
 balance in every commodity in hledger, ledger, beancount and Quorate. tests/journals/journals.sh starts this program.
 
-usage: check.py QUORATE PORT FOLDER    (files are written to the folder)
+usage: check.py FOLDER    (files are written to the folder)
 """
 
 import collections
@@ -12,14 +12,15 @@ import json
 import os
 import pathlib
 import re
-import subprocess
 import sys
 import time
-import urllib.request
 
-QUORATE, PORT, FOLDER = sys.argv[1], sys.argv[2], pathlib.Path(sys.argv[3])
+import testbed
+from testbed import BINARY as QUORATE
+
+FOLDER = pathlib.Path(sys.argv[1])
 JOURNALS = pathlib.Path(__file__).parent
-ENVIRONMENT = {**os.environ, "QUORATE_ENDPOINTS": f"http://127.0.0.1:{PORT}", "LC_ALL": "C.UTF-8"}
+ENVIRONMENT = {**os.environ, "LC_ALL": "C.UTF-8"}
 # Number of transactions in the generated journal. Each has three postings.
 LARGE = 8000
 # The assets of commodities whose names are no asset codes, or that beancount writes in capital letters.
@@ -28,14 +29,11 @@ CODES = {"$": "USD", "card-7": "CARD-7"}
 
 def run(*command, text=None):
     """Runs a command with `text` as its input, and returns its output."""
-    # An import takes a few seconds, but other programs may use the processors too.
-    done = subprocess.run(command, input=text, capture_output=True, text=True, env=ENVIRONMENT, timeout=120)
-    assert done.returncode == 0, f"{command} failed with {done.returncode}: {done.stderr or done.stdout}"
-    return done.stdout
+    return testbed.run(*command, input=text, env=ENVIRONMENT).stdout
 
 
 def quorate(*arguments, text=None):
-    return run(QUORATE, "journal", *arguments, text=text)
+    return run(QUORATE, "journal", *arguments, "--timeout", "2m", text=text)
 
 
 def balances(rows):
@@ -84,9 +82,7 @@ def compare(name, found, wanted):
 
 
 def get(target, media="application/json"):
-    request = urllib.request.Request(f"http://127.0.0.1:{PORT}/v1/{target}&timeout=1m", headers={"Accept": media})
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=120) as answer:
-        return answer.read().decode()
+    return testbed.request(ENVIRONMENT["QUORATE_ENDPOINTS"], "GET", f"/v1/{target}", headers={"accept": media}).decode()
 
 
 def compare_months(name, journal):
@@ -121,12 +117,8 @@ def large():
 
 def check(name, journal, judges, options):
     """Checks one journal, which hledger reads, on a node of its own. `judges` has the balances that other programs found."""
-    node = subprocess.Popen([QUORATE, "dev", "--port", PORT], env=ENVIRONMENT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    try:
-        end = time.monotonic() + 60
-        while subprocess.run([QUORATE, "status"], env=ENVIRONMENT, capture_output=True, check=False).returncode != 0:
-            assert node.poll() is None and time.monotonic() < end, "the node does not start"
-            time.sleep(0.1)
+    with testbed.Node() as node:
+        ENVIRONMENT["QUORATE_ENDPOINTS"] = node.start().form().url
         wanted = of_hledger(journal)
         for judge, found in judges.items():
             compare(f"{name} in {judge}", found, wanted)
@@ -150,9 +142,6 @@ def check(name, journal, judges, options):
         again = json.loads(quorate("import", "-", "-o", "json", text=table))["summary"]
         assert again == second, f"{name}: the import of the export gives {again}"
         print(f"{name}: {first['created']} transactions, {len(wanted)} balances, {table.count(chr(10)) - 1} postings, {took:.1f} s")
-    finally:
-        node.terminate()
-        node.wait()
 
 
 def main():

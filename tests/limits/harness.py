@@ -2,18 +2,16 @@
 
 import http.client
 import json
-import os
 import resource
-import subprocess
-import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import grpc
+import testbed
+from testbed import PATIENCE
 
 KIB, MIB = 1 << 10, 1 << 20
 MEMORY_BUDGET = 1856 * MIB
-PATIENCE = 120
 
 
 @dataclass
@@ -90,50 +88,34 @@ def proto(*fields):
     )
 
 
-class Node:
-    def __init__(self, binary, port, folder, slowdown):
-        self.port, self.etcd_port, self.token = port, port + 2, None
-        self.log = Path(folder, "log")
-        settings = {
-            "node-id": 1,
-            "data-dir": f"{folder}/data",
-            "listen": f"127.0.0.1:{port}",
-            "peer-listen": f"127.0.0.1:{port + 1}",
-            "etcd-listen": f"127.0.0.1:{self.etcd_port}",
-            "timeout-default": f"{min(5 * slowdown, 60)}s",
-        }
-        command = [binary, "serve", "--require-tokens", *(f"--{name}={value}" for name, value in settings.items())]
-        environment = {name: value for name, value in os.environ.items() if not name.startswith("QUORATE_")}
-        with self.log.open("w") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, env=environment)
-        resource.prlimit(self.process.pid, resource.RLIMIT_DATA, (MEMORY_BUDGET, MEMORY_BUDGET))
-        resource.prlimit(self.process.pid, resource.RLIMIT_CORE, (0, 0))
+class Node(testbed.Node):
+    token = None
 
     def form(self):
-        member = {"id": 1, "peer_addr": f"127.0.0.1:{self.port + 1}", "client_url": f"http://127.0.0.1:{self.port}"}
+        self.start("--require-tokens", "--etcd-listen", f"127.0.0.1:{self.etcd_port}")
+        resource.prlimit(self.process.pid, resource.RLIMIT_DATA, (MEMORY_BUDGET, MEMORY_BUDGET))
+        resource.prlimit(self.process.pid, resource.RLIMIT_CORE, (0, 0))
+        member = {"id": 1, "peer_addr": self.peer, "client_url": self.url}
         self.must("POST", "/v1/cluster/init", {"members": [member]})
         self.token = self.must("POST", "/v1/tokens", {"name": "admin", "scopes": ["admin"]})["secret"]
         self.revision()
 
     def must(self, method, path, body=None):
         """Repeats a request during passing faults, and returns its JSON."""
-        request, deadline = Http(method, path, body), time.monotonic() + PATIENCE
-        while (reply := request.send(self, kept=None)).status not in (200, 201, 202):
-            is_passing = reply.status in ("no answer", 429, 503, 504) and self.is_alive() and time.monotonic() < deadline
-            assert is_passing, f"{method} {path}: {reply.status} {reply.text[:500]}"
-            time.sleep(0.05)
-        return json.loads(reply.text)
+        request = Http(method, path, body)
+
+        def success():
+            reply = request.send(self, kept=None)
+            if reply.status in (200, 201, 202):
+                return reply
+            assert reply.status in ("no answer", 429, 503, 504) and self.is_alive(), f"{method} {path}: {reply.status} {reply.text[:500]}"
+            return None
+
+        return json.loads(testbed.wait_for(f"a success of {method} {path}", success).text)
 
     def revision(self):
         return int(self.must("POST", "/v3/kv/range", {"key": "eA=="})["header"]["revision"])
 
-    def is_alive(self):
-        return self.process.poll() is None
-
     def peak_memory(self):
         lines = Path(f"/proc/{self.process.pid}/status").read_text().splitlines()
         return next((int(line.split()[1]) * KIB for line in lines if line.startswith("VmHWM")), 0)
-
-    def stop(self):
-        self.process.kill()
-        self.process.wait()

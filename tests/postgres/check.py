@@ -1,6 +1,5 @@
-"""Tests of the copy in PostgreSQL: `check.py BINARY PORT POSTGRES-FOLDER`. tests/postgres/postgres.sh runs them."""
+"""Tests of the copy in PostgreSQL: `check.py POSTGRES-FOLDER`. tests/postgres/postgres.sh runs them."""
 
-import http.client
 import itertools
 import json
 import os
@@ -10,51 +9,34 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
-from contextlib import closing, contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 
-BINARY, PORT, POSTGRES = sys.argv[1], int(sys.argv[2]), sys.argv[3]
+import testbed
+from testbed import BINARY, PATIENCE, wait_for
+
+POSTGRES = sys.argv[1]
 HERE = Path(__file__).parent
 MANUAL = (HERE.parent.parent / "docs/changes.md").read_text()
 OPTIONS, SCHEMA, LINE = re.search(r"## Into PostgreSQL\n\n```sh\n(.*?)```", MANUAL, re.DOTALL)[1].splitlines()
 RECIPE = f"{OPTIONS}; {LINE}"
 RELEASED_RECIPE = """quorate feed --sql --since "$(psql -Atc 'select position from quorate_feed')" | psql --quiet"""
-URL, PEER = f"http://127.0.0.1:{PORT}", f"127.0.0.1:{PORT + 100}"
+NODE = unittest.enterModuleContext(testbed.Node())
 NUMBERS = itertools.count()
 WORK = Path(unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="quorate-postgres.")))
 ENV = {
-    "PATH": f"{WORK}:{POSTGRES}:{os.environ['PATH']}", "QUORATE_ENDPOINTS": URL,
+    "PATH": f"{WORK}:{POSTGRES}:{os.environ['PATH']}", "QUORATE_ENDPOINTS": NODE.url,
     "PGHOST": str(WORK / "postgres"), "PGUSER": "postgres", "PGDATABASE": "postgres", "PSQLRC": "/dev/null",
 }
 
 
 def run(*command, env=ENV, **options):
-    done = subprocess.run(command, capture_output=True, text=True, timeout=120, cwd=WORK, env=env, **options)
-    assert done.returncode == 0, f"{command} failed:\n{done.stdout}{done.stderr}"
-    return done.stdout.strip()
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline, "the condition did not come true"
-        time.sleep(0.05)
+    return testbed.run(*command, cwd=WORK, env=env, **options).stdout.strip()
 
 
 def ask(method, target, **body):
-    with closing(http.client.HTTPConnection("127.0.0.1", PORT, timeout=60)) as node:
-        node.request(method, target, json.dumps(body) if body else None, {"content-type": "application/json"})
-        answer = node.getresponse()
-        text = answer.read()
-    assert answer.status < 300, text
-    return json.loads(text) if target.startswith("/v1/") else True
-
-
-def answers(target):
-    with suppress(OSError, AssertionError):
-        return ask("GET", target)
+    return testbed.ask(NODE.url, method, target, body or None)
 
 
 def post(ledger="usd", **metadata):
@@ -64,20 +46,6 @@ def post(ledger="usd", **metadata):
 
 def log_index():
     return int(ask("GET", "/v1/ledgers")["index"])
-
-
-class Node:
-    def start(self, folder):
-        flags = ["--node-id", "1", "--data-dir", folder, "--listen", f"127.0.0.1:{PORT}", "--peer-listen", PEER, "--log", "error"]
-        self.process = subprocess.Popen([BINARY, "serve", *flags], cwd=WORK)
-        wait_until(lambda: answers("/livez"))
-
-    def stop(self):
-        self.process.kill()
-        self.process.wait()
-
-
-NODE = Node()
 
 
 def setUpModule():
@@ -90,12 +58,9 @@ def setUpModule():
         WORK.chmod(0o755)
         shutil.chown(data, user)
     run("initdb", "--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", data, user=user)
-    run("pg_ctl", "start", "-D", data, "-l", data / "log", "-o", f"-F -h '' -k '{data}'", user=user)
+    run("pg_ctl", "start", "-t", PATIENCE, "-D", data, "-l", data / "log", "-o", f"-F -h '' -k '{data}'", user=user)
     unittest.addModuleCleanup(run, "pg_ctl", "stop", "-D", data, "--mode=immediate", user=user)
-    unittest.addModuleCleanup(NODE.stop)
-    NODE.start("first")
-    run("quorate", "init", "--member", f"1={PEER},{URL}")
-    wait_until(lambda: answers("/readyz"))
+    NODE.start().form()
     for ledger in ("usd", "eur"):
         ask("POST", "/v1/ledgers", id=ledger, asset=ledger.upper(), scale=2)
         for side in "ab":
@@ -139,7 +104,7 @@ class Copy:
         post("usd")
         goal = log_index()
         with self.feeding(flags) as pipe:
-            wait_until(lambda: "ERROR" in pipe.errors() or pipe.poll() is not None or self.reaches(goal))
+            wait_for("the feed", lambda: "ERROR" in pipe.errors() or pipe.poll() is not None or self.reaches(goal))
             return pipe.errors()
 
     def content(self):
@@ -237,7 +202,7 @@ class Feed(unittest.TestCase):
     def test_one_of_two_filters_that_begin_together_is_refused(self):
         copy = new_copy()
         with copy.feeding("--ledger usd") as usd, copy.feeding("--ledger eur") as eur:
-            wait_until(lambda: "another filter" in usd.errors() + eur.errors() and copy.reaches(1))
+            wait_for("a refusal", lambda: "another filter" in usd.errors() + eur.errors() and copy.reaches(1))
         self.assertEqual(copy.sql("select distinct ledger from quorate_transfers"), copy.sql("select ledger from quorate_feed"))
 
     def test_a_gap_is_refused(self):
@@ -251,7 +216,7 @@ class Feed(unittest.TestCase):
         copy = new_copy()
         for copy.recipe, ledger in [(RECIPE, "nope"), (RELEASED_RECIPE, '"\\$\\$\'"')]:
             with copy.feeding(f"--ledger {ledger}") as pipe:
-                self.assertNotEqual(pipe.wait(60), 0)
+                self.assertNotEqual(pipe.wait(PATIENCE), 0)
                 self.assertNotIn("syntax", pipe.errors())
         self.assert_continues(copy)
 
@@ -278,16 +243,15 @@ class Feed(unittest.TestCase):
         self.assert_continues(current)
         end = log_index()
         with upgraded.feeding() as running:
-            wait_until(lambda: upgraded.reaches(end))
-            NODE.stop()
-            run("quorate", "restore", "backup.tar", "--data-dir", "restored", "--member", f"1={PEER},{URL}")
-            NODE.start("restored")
-            wait_until(lambda: answers("/readyz"))
+            wait_for("the feed", lambda: upgraded.reaches(end))
+            NODE.kill()
+            run("quorate", "restore", "backup.tar", "--data-dir", "restored", "--member", NODE.member)
+            NODE.start(data=WORK / "restored").wait_for("/readyz")
             with self.subTest("a running feed"):
-                self.assertNotEqual(running.wait(60), 0)
+                self.assertNotEqual(running.wait(PATIENCE), 0)
                 self.assertIn("another history", running.errors())
         with self.subTest("the position is ahead of the log"), current.feeding() as pipe:
-            wait_until(pipe.errors)
+            wait_for("an error", pipe.errors)
             self.assertIn("another history", pipe.errors())
         while log_index() <= end:
             post()
@@ -300,8 +264,4 @@ class Feed(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    try:
-        unittest.main(argv=[sys.argv[0], "--verbose"])
-    finally:
-        # After Ctrl-C, unittest would leave PostgreSQL running.
-        unittest.doModuleCleanups()
+    testbed.main(sys.argv[2:])

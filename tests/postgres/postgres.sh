@@ -4,14 +4,13 @@
 #
 #   tests/postgres/postgres.sh
 #
-#   QUORATE_PORT  port of the node (default 7820); the peer port is 100 higher
-#   QUORATE_BIN   a built binary to run instead of building one
+#   QUORATE_BIN  a built binary to run instead of building one
 set -euo pipefail
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 help_if_asked "$@"
 
-PG_BIN=$(postgres_folder)
-build_binary
-for name in "${!QUORATE_@}"; do [[ $name == QUORATE_BIN || $name == QUORATE_PORT ]] || unset "$name"; done
-python3 -B "$ROOT/tests/postgres/check.py" "$(realpath "$(binary)")" "${QUORATE_PORT:-7820}" "$PG_BIN"
+need postgresql
+prepare_nodes 200
+tolerate_load
+python3 "$ROOT/tests/postgres/check.py" "$(postgres_folder)"
