@@ -19,6 +19,7 @@
 #   QUORATE_BIN   a built binary to run instead of building one
 #   QUORATE_FLAGS more flags for `quorate serve`
 #   QUORATE_ETCD_PORT  if set, node N also serves clients of etcd on QUORATE_ETCD_PORT + N
+#   QUORATE_PATIENCE   seconds to wait for a node to become ready (default 60) and to stop (default 20)
 set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
@@ -26,8 +27,8 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 DIR=$(realpath --canonicalize-missing "${QUORATE_DIR:-$ROOT/.quorate}")
 PORT=${QUORATE_PORT:-7000}
 NODES_MAX=99
-READY_SECONDS=60
-STOP_SECONDS=20
+READY_SECONDS=${QUORATE_PATIENCE:-60}
+STOP_SECONDS=${QUORATE_PATIENCE:-20}
 JOIN_SECONDS=300
 
 client_addr() { printf '127.0.0.1:%d' "$((PORT + $1))"; }
@@ -196,7 +197,7 @@ start_node() {
     </dev/null >>"$DIR/node$node.log" 2>&1 &
   printf '%s\n' "$!" >"$DIR/node$node.pid"
   # Until the new process has its arguments, it is not recognised.
-  wait_until 5 running "$node" || give_up "$node" "did not start"
+  wait_until "$STOP_SECONDS" running "$node" || give_up "$node" "did not start"
 }
 
 give_up() {
@@ -277,7 +278,7 @@ ask() {
 
 # members: the ids of the members, one per line.
 members() {
-  ask node list --output csv | awk -F, 'NR == 1 { for (i = 1; i <= NF; i++) if ($i == "id") column = i } NR > 1 { print $column }'
+  ask node list --output csv --timeout "${READY_SECONDS}s" | awk -F, 'NR == 1 { for (i = 1; i <= NF; i++) if ($i == "id") column = i } NR > 1 { print $column }'
 }
 
 # ---- Commands
@@ -313,7 +314,7 @@ up() {
       ! stopped "$node" || give_up "$node" "stopped"
       flags+=(--member "$(member "$node")")
     done
-    "$(binary)" init --endpoint "$(client_url "${started[0]}")" "${flags[@]}" >/dev/null
+    "$(binary)" init --endpoint "$(client_url "${started[0]}")" "${flags[@]}" --timeout "${READY_SECONDS}s" >/dev/null
   fi
   wait_until "$READY_SECONDS" any_settled "${started[@]}" || give_up "${started[0]}" "was not ready after $READY_SECONDS s"
   all=$(members)
