@@ -58,8 +58,8 @@ pub struct Expect {
     pub promises: Vec<String>,
     /// Kinds of operation, each with an answer: `write`, `read/lease`.
     pub operations: Vec<String>,
-    /// Answered operations a second, over the whole run.
-    pub rate_min: f64,
+    /// Answered operations in all.
+    pub answers_min: usize,
     /// By class, how often a fault was installed at least.
     pub faults: BTreeMap<String, Installs>,
     /// Share, in percent, of lease reads in the phase without faults that a lease served.
@@ -176,6 +176,7 @@ impl Evidence {
         let mut evidence = Evidence {
             plan,
             history: History::load(&dir.join("history.jsonl"))?,
+            output: output_of_nodes(dir)?,
             ..Evidence::default()
         };
         let finals = dir.join("final.json");
@@ -188,22 +189,48 @@ impl Evidence {
             evidence.damage = lines.lines().map(str::to_owned).collect();
         }
         for path in files(&dir.join("logs"))? {
-            let name = path
-                .file_name()
-                .and_then(|name| name.to_str())
-                .unwrap_or_default()
-                .to_owned();
-            if let Some(node) = applied_log_of(&name) {
+            if let Some(node) = applied_log_of(name_of(&path)) {
                 evidence.logs.push(NodeLog::load(node, &path)?);
-            } else if name.ends_with(".log") {
-                let bytes = fs::read(&path).with_context(|| path.display().to_string())?;
-                evidence
-                    .output
-                    .insert(name, String::from_utf8_lossy(&bytes).into_owned());
             }
         }
         Ok(evidence)
     }
+
+    /// Reads the history and the output of a run in progress, which has no plan yet.
+    pub fn so_far(dir: &Path, expect: Expect) -> anyhow::Result<Evidence> {
+        let path = dir.join("history.jsonl");
+        let text = text_file(&path)?;
+        // The last line may be written only in part.
+        let complete = text.rfind('\n').map_or("", |end| &text[..=end]);
+        Ok(Evidence {
+            plan: Plan {
+                expect,
+                ..Plan::default()
+            },
+            history: History::parse(&path.display().to_string(), complete)?,
+            output: output_of_nodes(dir)?,
+            ..Evidence::default()
+        })
+    }
+}
+
+/// What the nodes have printed, by file name.
+fn output_of_nodes(dir: &Path) -> anyhow::Result<BTreeMap<String, String>> {
+    let paths = files(&dir.join("logs"))?;
+    let logs = paths.iter().filter(|path| name_of(path).ends_with(".log"));
+    logs.map(|path| Ok((name_of(path).to_owned(), text_file(path)?)))
+        .collect()
+}
+
+fn name_of(path: &Path) -> &str {
+    let name = path.file_name().and_then(|name| name.to_str());
+    name.unwrap_or_default()
+}
+
+/// The text of a file that may end within a character.
+fn text_file(path: &Path) -> anyhow::Result<String> {
+    let bytes = fs::read(path).with_context(|| path.display().to_string())?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// The node whose applied log, or a piece of it, has this name: 3 of `n3.applied.jsonl` and of `n3-1.applied.jsonl`.

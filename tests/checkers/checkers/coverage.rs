@@ -10,7 +10,7 @@ use crate::history::{Answer, Call, Happening, Level, Operation};
 use crate::run::Evidence;
 use crate::statistics;
 
-use super::{Checker, Fact, Judgement, Limits, Verdict};
+use super::{Checker, Fact, Limits, Verdict};
 
 /// Enough happened.
 pub(crate) const CHECKER: Checker = Checker {
@@ -25,13 +25,14 @@ const BANK: &str = "the bank";
 /// A function that returns the missing things.
 type Rule = fn(&Evidence) -> Vec<String>;
 
-/// Rules that a correct cluster can miss, by chance or on a busy machine. Each has its description.
+/// Rules that a correct cluster meets later by chance, or on a busy machine. Each has its description.
 const OF_CHANCE: &[(&str, Rule)] = &[
     (
         "each fault was installed, and met the leader, as often as planned",
         installs,
     ),
     ("each kind of operation was answered", answered),
+    ("enough operations were answered", answers),
     ("snapshots were made and installed as planned", snapshots),
     (
         "every node sealed its state as often as planned",
@@ -46,7 +47,6 @@ const STRICT: &[(&str, Rule)] = &[
         "nobody is in doubt whether a fault was in force",
         indeterminate,
     ),
-    ("operations were answered at the least rate", rate),
     (
         "leases served enough of the lease reads while nothing was broken",
         lease_share,
@@ -60,13 +60,22 @@ const STRICT: &[(&str, Rule)] = &[
 /// The number of rules.
 pub(crate) const RULES: usize = OF_CHANCE.len() + STRICT.len();
 
-/// Returns whether a run is red only because too little happened. Such a run proves nothing, and another one may take its place.
-pub(crate) fn is_too_little(evidence: &Evidence, judgements: &[Judgement]) -> bool {
-    let red = judgements.iter().filter(|one| !one.verdict.is_green());
-    red.map(|one| one.promise).eq([CHECKER.name])
-        && STRICT
-            .iter()
-            .all(|(_, missing)| missing(evidence).is_empty())
+/// So many writes fill the journal of a fault run for an index flush, with room to spare.
+const WRITES_PER_INDEX_FLUSH: u64 = 200;
+
+/// Returns whether a run in progress must go on, because too little has happened so far.
+pub fn needs_more_time(so_far: &Evidence) -> bool {
+    // The index flushes are known only after the nodes have stopped, so the writes stand for them.
+    let operations = so_far.history.operations.iter();
+    let writes = operations.filter(|one| one.call.is_write() && one.answer().is_some());
+    let lacks_writes = (writes.count() as u64) < so_far.plan.expect.seals * WRITES_PER_INDEX_FLUSH;
+    let mut rules = OF_CHANCE.iter();
+    lacks_writes || rules.any(|(_, missing)| !missing(so_far).is_empty())
+}
+
+/// Returns whether the phase without faults must go on, because leases have served too few reads.
+pub fn needs_more_calm(so_far: &Evidence) -> bool {
+    !lease_share(so_far).is_empty()
 }
 
 fn check(evidence: &Evidence, _: &Limits) -> Verdict {
@@ -134,23 +143,11 @@ fn answered(evidence: &Evidence) -> Vec<String> {
         .collect()
 }
 
-fn rate(evidence: &Evidence) -> Vec<String> {
-    let history = &evidence.history;
-    let answered = history
-        .operations
-        .iter()
-        .filter(|operation| operation.answer().is_some())
-        .count();
-    let seconds = history.end_time() as f64 / 1e9;
-    let (rate, due) = (
-        answered as f64 / seconds.max(1e-9),
-        evidence.plan.expect.rate_min,
-    );
-    let is_short = rate < due;
-    is_short
-        .then(|| format!("{rate:.1} answers a second, due are {due:.1}"))
-        .into_iter()
-        .collect()
+fn answers(evidence: &Evidence) -> Vec<String> {
+    let operations = evidence.history.operations.iter();
+    let seen = operations.filter(|one| one.answer().is_some()).count();
+    let due = evidence.plan.expect.answers_min;
+    Vec::from_iter((seen < due).then(|| format!("{seen} answers of {due}")))
 }
 
 fn lease_share(evidence: &Evidence) -> Vec<String> {

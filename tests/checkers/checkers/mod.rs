@@ -6,7 +6,7 @@
 //! although the plan expects something. Such a verdict makes the run red, like a violation.
 
 pub(crate) mod bank;
-pub(crate) mod coverage;
+pub mod coverage;
 pub mod crash;
 pub(crate) mod digests;
 pub(crate) mod durable;

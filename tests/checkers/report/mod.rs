@@ -9,7 +9,7 @@ use std::path::Path;
 use anyhow::Context as _;
 use serde::Serialize;
 
-use crate::checkers::{Judgement, Limits, coverage, is_green, judge};
+use crate::checkers::{Judgement, Limits, is_green, judge};
 use crate::history::History;
 use crate::history::event::NEMESIS;
 use crate::run::{Evidence, Plan};
@@ -62,9 +62,6 @@ pub fn check(dir: &Path, out: &Path, limits: &Limits, say: impl Fn(&str)) -> any
     let report = Report::new(&evidence, judge(&evidence, limits));
     report.write(&evidence, out)?;
     say(&summary::markdown(&report));
-    if coverage::is_too_little(&evidence, &report.promises) {
-        say("TOO LITTLE happened in this run, but no promise of the nodes was broken");
-    }
     Ok(report.verdict == "green")
 }
 

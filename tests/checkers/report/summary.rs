@@ -149,7 +149,7 @@ fn next_steps(out: &mut String, report: &Report) {
     if let Some(mutant) = report.plan.about.get("mutant") {
         let _ = writeln!(
             out,
-            "- the program had a known bug: `scripts/faults.sh mutants {mutant}`"
+            "- the program had an injected bug: `scripts/faults.sh mutants {mutant}`"
         );
     }
 }

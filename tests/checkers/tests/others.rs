@@ -285,7 +285,7 @@ fn planned(script: &str) -> Evidence {
     expect.faults.insert("kill".to_owned(), once);
     expect.final_phase = true;
     expect.lease_served_min_percent = 50.0;
-    expect.rate_min = 100.0;
+    expect.answers_min = 2;
     run
 }
 
@@ -318,8 +318,8 @@ fn each_rule_of_coverage_can_fail() {
         run
     };
     assert_green("coverage", &flushed(2));
-    let mut slow = of(&script);
-    slow.plan.expect.rate_min = 1e6;
+    let mut short = of(&script);
+    short.plan.expect.answers_min = 1000;
     let cases = [
         (of(&format!("{script}\n-1 failure disk")), "disk"),
         (
@@ -340,7 +340,7 @@ fn each_rule_of_coverage_can_fail() {
                 .replace("0 > read k lease\n0 ok =1", "7 > read k lease\n7 ok =1")),
             "no write was answered",
         ),
-        (slow, "answers a second, due are 1000000.0"),
+        (short, "answers of 1000"),
         (
             with_snapshots(said, due(2, 1, false)),
             "1 snapshots made of 2",
@@ -368,19 +368,11 @@ fn each_rule_of_coverage_can_fail() {
         assert_red("coverage", run, words);
     }
     assert!(cases.len() > coverage::RULES + 2, "a rule without a case");
-    // Only a run in which nothing else is wrong may be repeated.
-    let is_too_little = |run: &Evidence, red: &[&'static str]| {
-        let judgement = |&promise| Judgement {
-            promise,
-            says: "",
-            verdict: Verdict::unknown("red"),
-            took_ms: 0,
-        };
-        coverage::is_too_little(run, &red.iter().map(judgement).collect::<Vec<_>>())
-    };
-    assert!(is_too_little(&flushed(3), &["coverage"]));
-    assert!(!is_too_little(&flushed(3), &["bank", "coverage"]));
-    assert!(!is_too_little(&cases[0].0, &["coverage"]));
+    // More time helps against too few events, but not against a failure of the harness.
+    assert!(coverage::needs_more_time(&cases[1].0), "{}", cases[1].1);
+    assert!(coverage::needs_more_time(&flushed(1)), "too few writes");
+    assert!(!coverage::needs_more_time(&flushed(0)));
+    assert!(!coverage::needs_more_time(&cases[0].0));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use crate::report::summary::markdown;
 use crate::report::{Report, check};
 use crate::run::Evidence;
 
-/// A recorded run of real nodes: `real`, or `mutant` with the known bug `read-anywhere`.
+/// A recorded run of real nodes: `real`, or `mutant` with the injected bug `read-anywhere`.
 fn sample(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("sample")

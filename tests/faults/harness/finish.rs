@@ -18,6 +18,7 @@ use quorate_test_support::random::Random;
 use quorate_test_support::wait::try_wait_for;
 use serde_json::{Value, json};
 
+use crate::PATIENCE;
 use crate::api::{self, Told};
 use crate::applied;
 use crate::client::Client;
@@ -27,16 +28,8 @@ use crate::operator::membership;
 use crate::workloads::{Planned, bank, ledger};
 use crate::world::World;
 
-/// How long a healed cluster may take to be ready.
-const HEALED: Duration = Duration::from_secs(30);
-/// How long one operation of the final phase may take, all its attempts together.
-const ANSWERED: Duration = Duration::from_secs(15);
 /// How long a removed node may take to end: up to 27 s for its leadership, its clients and its disk (the settings `stop_*`), and to hear of it.
 const GONE: Duration = Duration::from_secs(45);
-/// The longest time until every node knows the members.
-const TOLD: Duration = Duration::from_secs(5);
-/// How long stopping may take.
-const STOPPED: Duration = Duration::from_secs(60);
 
 /// Heals all faults and waits until the cluster is ready. Returns the time that this took.
 pub(crate) fn heal(nodes: &mut Nodes) -> anyhow::Result<Duration> {
@@ -64,7 +57,7 @@ pub(crate) fn farewell(nodes: &mut Nodes) -> anyhow::Result<()> {
 pub(crate) fn wait_ready(nodes: &Nodes) -> anyhow::Result<()> {
     let glance = Duration::from_millis(500);
     let is_ready = |id: &u64| Endpoint::with_timeout(nodes.addr(*id), glance).is_ready();
-    try_wait_for("all nodes ready, and one leads", HEALED, || {
+    try_wait_for("all nodes ready, and one leads", PATIENCE, || {
         let are_ready = nodes.ids().iter().all(is_ready) && nodes.leader().is_some();
         Ok(are_ready.then_some(()))
     })
@@ -73,7 +66,7 @@ pub(crate) fn wait_ready(nodes: &Nodes) -> anyhow::Result<()> {
 /// Waits until every node has applied at least `index`.
 pub(crate) fn wait_applied(nodes: &Nodes, index: u64) -> anyhow::Result<()> {
     let has_applied = |id: &u64| applied_by(nodes, *id).is_some_and(|applied| applied >= index);
-    try_wait_for(&format!("everybody has applied {index}"), HEALED, || {
+    try_wait_for(&format!("everybody has applied {index}"), PATIENCE, || {
         Ok(nodes.ids().iter().all(has_applied).then_some(()))
     })
 }
@@ -91,7 +84,7 @@ pub(crate) fn set_retention(nodes: &Nodes, age: &str) -> anyhow::Result<()> {
         );
         response.ok()?.json()["index"].as_str()?.parse().ok()
     };
-    let index = try_wait_for("the window is set", HEALED, || {
+    let index = try_wait_for("the window is set", PATIENCE, || {
         Ok(nodes.ids().iter().find_map(set))
     })?;
     wait_applied(nodes, index)
@@ -109,7 +102,7 @@ pub(crate) fn converge(nodes: &Nodes) -> anyhow::Result<()> {
         }
         let waited = start.elapsed();
         anyhow::ensure!(
-            waited < HEALED,
+            waited < PATIENCE,
             "the nodes have applied {applied:?} after {waited:?}"
         );
         std::thread::sleep(Duration::from_millis(20));
@@ -130,7 +123,7 @@ pub(crate) fn members(world: &World, nodes: &Nodes) {
     for node in nodes.ids() {
         let mut told = said(node);
         let is_so = |told: &Membership| nodes.membership().fits(told);
-        while !told.as_ref().is_some_and(is_so) && start.elapsed() < TOLD {
+        while !told.as_ref().is_some_and(is_so) && start.elapsed() < PATIENCE {
             std::thread::sleep(Duration::from_millis(20));
             told = said(node);
         }
@@ -189,7 +182,7 @@ fn answered(
         if let Some(told) = client.perform(planned.clone(), None) {
             return Some(told);
         }
-        if start.elapsed() > ANSWERED {
+        if start.elapsed() > PATIENCE {
             world.fail(format!("{PHASE} {planned:?} is not answered"));
             return None;
         }
@@ -214,7 +207,7 @@ pub(crate) fn collect(
     earlier: Collected,
     has_truncations: bool,
 ) -> anyhow::Result<()> {
-    nodes.stop_all(STOPPED)?;
+    nodes.stop_all(PATIENCE)?;
     let mut damage = different_periods(nodes)?;
     let collected = collect_sound(nodes, dir, binary, earlier, has_truncations, &mut damage);
     leave(dir, &damage)?;

@@ -15,7 +15,7 @@
 //! | a workload | its file in `workloads/`, its line in `workloads::ALL` |
 //! | a fault | its row and its function in `faults/`, its line in `faults::ALL` |
 //! | a scenario | its row and its function in `scenarios/`, its line in `scenarios::ALL` |
-//! | a known bug | its line in `src/machine/mutants.rs`, where it is broken, its line in `mutants::CASES` |
+//! | an injected bug | its line in `src/machine/mutants.rs`, where it is broken, its line in `mutants::CASES` |
 //! | a kind of outage under load | [`outages`] |
 //! | a kind of corruption | [`corruption`] |
 //! | an operation | `history::operation` or `history::books`, and how the API spells it in [`api`] and [`applied`] |
@@ -54,12 +54,14 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
-use quorate_checkers::checkers::{self, Limits};
+use quorate_checkers::checkers::{self, Limits, coverage};
 use quorate_checkers::history::Happening;
 use quorate_checkers::report;
+use quorate_checkers::run::Evidence;
 use quorate_test_support::endpoint::Endpoint;
 use quorate_test_support::http::{self, Response};
 use quorate_test_support::random::Random;
+use quorate_test_support::wait::try_wait_for;
 use quorate_test_support::{process, secure};
 use serde_json::json;
 
@@ -73,8 +75,10 @@ use self::watch::Watch;
 use self::workloads::{Workload, bank};
 use self::world::World;
 
-/// How long the cluster is left alone before the first fault.
+/// How long the cluster is left alone before the first fault, at least.
 const CALM: Duration = Duration::from_secs(2);
+/// Ends a wait for something that a correct cluster always does. It is no bound on speed.
+const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Options of every run on real processes.
 #[derive(Clone, Debug, clap::Args)]
@@ -126,7 +130,7 @@ impl Common {
     }
 }
 
-/// Prints the workloads, faults, scenarios, checkers and known bugs.
+/// Prints the workloads, faults, scenarios, checkers and injected bugs.
 pub fn list(say: impl Fn(&str)) {
     for workload in workloads::ALL {
         say(&format!(
@@ -189,7 +193,7 @@ fn record(options: &Options, say: impl Fn(&str)) -> anyhow::Result<PathBuf> {
     let collectors = (options.snapshots || options.truncations)
         .then(|| Collectors::start(&world, options.truncations));
     match begin(&mut nodes, options, has_bank) {
-        Ok(()) => work(options, seed, &world, &mut nodes, &workloads, &faults),
+        Ok(()) => work(options, seed, &dir, &world, &mut nodes, &workloads, &faults),
         Err(error) => world.fail(format!("the cluster does not form: {error:#}")),
     }
     let collected = collectors
@@ -217,17 +221,19 @@ fn equip(
     if faults.iter().any(|fault| fault.needs(Need::Disks))
         && let Err(error) = nodes.make_disks(disks::SIZE)
     {
-        say(&format!("NO DISKS {error:#}"));
+        say(&format!(
+            "skipped: faults that need disks of their own: {error:#}"
+        ));
     }
     if faults.iter().any(|fault| fault.needs(Need::Clocks))
         && let Err(error) = nodes.make_clocks()
     {
-        say(&format!("NO CLOCKS {error:#}"));
+        say(&format!("skipped: faults of clocks: {error:#}"));
     }
     if faults.iter().any(|fault| fault.needs(Need::Errors))
         && let Err(error) = nodes.make_errors()
     {
-        say(&format!("DISKS DO NOT FAIL {error:#}"));
+        say(&format!("skipped: errors of disks: {error:#}"));
     }
     if options.snapshots {
         nodes.make_snapshots();
@@ -255,14 +261,13 @@ fn insist(
     what: &str,
     request: impl Fn(Endpoint) -> io::Result<Response>,
 ) -> anyhow::Result<u64> {
-    let patience = Duration::from_secs(10);
     let start = Instant::now();
     loop {
-        match request(Endpoint::with_timeout(nodes.addr(1), patience)) {
+        match request(Endpoint::with_timeout(nodes.addr(1), PATIENCE)) {
             Ok(response) if (200..300).contains(&response.status) => {
                 return Ok(response.number("quorate-index").unwrap_or_default());
             }
-            other if start.elapsed() > patience => anyhow::bail!("{what}: {other:?}"),
+            other if start.elapsed() > PATIENCE => anyhow::bail!("{what}: {other:?}"),
             _ => thread::sleep(Duration::from_millis(50)),
         }
     }
@@ -306,9 +311,13 @@ fn begin(nodes: &mut Nodes, options: &Options, has_bank: bool) -> anyhow::Result
 /// Creates the first token, which needs none, and has all clients use it.
 fn first_token(nodes: &Nodes) -> anyhow::Result<()> {
     let body = json!({ "name": "clients", "scopes": ["admin"] }).to_string();
-    let patience = Duration::from_secs(10);
-    let response = http::ask(nodes.addr(1), "POST", "/v1/tokens", &body, patience);
-    let response = response.map_err(|lost| anyhow::anyhow!("no first token: {lost:?}"))?;
+    let path = "/v1/tokens?timeout=60s";
+    let response = try_wait_for("the first token", PATIENCE, || {
+        let response = http::ask(nodes.addr(1), "POST", path, &body, PATIENCE);
+        let response = response.map_err(|lost| anyhow::anyhow!("no first token: {lost:?}"))?;
+        // During an election, the request is refused and has no effect.
+        Ok((response.status != 503).then_some(response))
+    })?;
     anyhow::ensure!(response.status == 201, "no first token: {response:?}");
     secure::use_token(response.field("secret"));
     Ok(())
@@ -318,6 +327,7 @@ fn first_token(nodes: &Nodes) -> anyhow::Result<()> {
 fn work(
     options: &Options,
     seed: u64,
+    dir: &Path,
     world: &Arc<World>,
     nodes: &mut Nodes,
     workloads: &[&'static dyn Workload],
@@ -331,14 +341,22 @@ fn work(
     world.say(&Happening::Phase("calm".to_owned()));
     let watch = Watch::start(Arc::clone(world));
     let clients = start_clients(options, world, workloads, &mut random);
+    let expect = plan::expect(options, nodes, workloads, faults);
+    let overtime = Duration::from_secs(options.overtime);
+    // The checkers report a history that cannot be read, so the run need not go on for it.
+    let so_far = || Evidence::so_far(dir, expect.clone());
+    let calm = Instant::now();
     thread::sleep(CALM);
+    while calm.elapsed() < overtime && so_far().is_ok_and(|run| coverage::needs_more_calm(&run)) {
+        thread::sleep(CALM);
+    }
     world.say(&Happening::Phase("faults".to_owned()));
     let every = Duration::from_millis(options.every_ms);
     let overlap = options.overlap;
-    let due = plan::installs(options, &plan::possible(nodes, faults));
-    let turns = Turns::new(faults, due);
+    let turns = Turns::new(faults, expect.faults.clone());
     let mut nemesis = Nemesis::new(Arc::clone(world), turns, random.next_u64(), overlap, every);
-    nemesis.run(nodes, options.faulty());
+    let needs_more_time = || so_far().is_ok_and(|run| coverage::needs_more_time(&run));
+    nemesis.run(nodes, options.faulty(), overtime, needs_more_time);
     world.say(&Happening::Phase("heal".to_owned()));
     let healed = finish::heal(nodes);
     if let Err(error) = &healed {

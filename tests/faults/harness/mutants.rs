@@ -1,4 +1,4 @@
-//! Proves that the tests find each known bug. Its test is repeated with new seeds until an expected
+//! Proves that the tests find each injected bug. Its test is repeated with new seeds until an expected
 //! checker is red or the time is up.
 //!
 //! A run can also be red for other reasons, such as a failure of the harness. Only the findings in
@@ -64,14 +64,14 @@ struct Outcome {
     took: Duration,
 }
 
-/// Returns the known bugs without a case.
+/// Returns the injected bugs without a case.
 pub fn forgotten() -> Vec<&'static str> {
     let has_case = |mutant: &Mutant| CASES.iter().any(|case| case.mutant == *mutant);
     let without = Mutant::ALL.iter().filter(|mutant| !has_case(mutant));
     without.map(|mutant| mutant.name()).collect()
 }
 
-/// Returns one line for each known bug: its name, its description, and its tests with their
+/// Returns one line for each injected bug: its name, its description, and its tests with their
 /// expected findings.
 pub(crate) fn list() -> impl Iterator<Item = String> {
     Mutant::ALL.iter().map(|mutant| {
@@ -86,7 +86,7 @@ pub(crate) fn list() -> impl Iterator<Item = String> {
     })
 }
 
-/// Tests the known bugs. Returns true if each was found and `none` was green.
+/// Tests the injected bugs. Returns true if each was found and `none` was green.
 pub fn hunt(options: &Options, say: impl Fn(&str) + Sync) -> anyhow::Result<bool> {
     let known = |name: &String| {
         name == mutants::NONE || CASES.iter().any(|case| case.mutant.name() == name)
@@ -268,7 +268,7 @@ fn run(
         .stdin(Stdio::null())
         .stdout(Stdio::null());
     let status = command.status().context("a run of its own")?;
-    // With a known bug, RocksDB can crash on damaged files. That proves nothing, so the next seed
+    // With an injected bug, RocksDB can crash on damaged files. That proves nothing, so the next seed
     // gets its turn.
     if let Some(signal) = status.signal() {
         return Ok(vec![format!("(signal {signal})")]);
@@ -291,6 +291,8 @@ fn arguments(by: &By, seed: u64, left: u64) -> Vec<String> {
             };
             words.extend(["--workload", workload, "--faults", faults]);
             words.extend(["--seconds", &numbers[0], "--lease-ms", lease]);
+            // A bug can keep an expected response from ever occurring.
+            words.extend(["--overtime", &numbers[0]]);
             words.extend(faults.contains("away").then_some("--snapshots"));
             "run"
         }

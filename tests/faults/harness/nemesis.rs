@@ -1,8 +1,8 @@
 //! The scheduler of faults. It draws their classes, nodes and times from the seed.
 //!
 //! Faults of different classes overlap. Classes come by turns, see [`Turns`]; within a class every second install is aimed at the
-//! leader, the first one included, and the others may hit it by chance. When the time is up before all that the run demands was
-//! installed, as on a busy machine, the rest is made up for. Each install and each heal is written down with its outcome.
+//! leader, the first one included, and the others may hit it by chance. If the time is up before all that the run demands has
+//! happened, as on a busy machine, the run goes on. Each install and each heal is written down with its outcome.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,6 +22,9 @@ const LOOK: Duration = Duration::from_millis(5);
 
 /// The longest time that a fault waits for a leader. Faults in force remain meanwhile.
 const LEADERLESS: Duration = Duration::from_secs(4);
+
+/// The time between two looks at the history of a run that goes on after its planned time.
+const LOOK_AT_HISTORY: Duration = Duration::from_secs(2);
 
 /// Longer than any run.
 const FOREVER: Duration = Duration::from_secs(3600);
@@ -73,21 +76,31 @@ impl Nemesis {
         }
     }
 
-    /// Installs faults for `length`, or up to twice as long if required faults are missing. Then
-    /// heals all of them.
-    pub(crate) fn run(&mut self, nodes: &mut Nodes, length: Duration) {
+    /// Installs faults for `length`, and for up to `overtime` longer while required faults are
+    /// missing or `needs_more_time` says so. Then heals all of them.
+    pub(crate) fn run(
+        &mut self,
+        nodes: &mut Nodes,
+        length: Duration,
+        overtime: Duration,
+        needs_more_time: impl Fn() -> bool,
+    ) {
         let start = Instant::now();
         let mut next = start;
-        while !self.world.is_stopped() {
-            let is_time_up = start.elapsed() >= length;
-            if is_time_up && (!self.turns.is_short() || start.elapsed() >= length * 2) {
-                break;
+        let mut next_look = start + length;
+        while !self.world.is_stopped() && start.elapsed() < length + overtime {
+            let only_missing = start.elapsed() >= length && self.turns.is_short();
+            if !only_missing && Instant::now() >= next_look {
+                if !needs_more_time() {
+                    break;
+                }
+                next_look = Instant::now() + LOOK_AT_HISTORY;
             }
             self.heal_due(nodes, Instant::now());
             self.look_for_dead(nodes);
             let in_force = self.active.iter().filter(|active| !active.is_beside);
             if Instant::now() >= next && in_force.count() < self.overlap {
-                next = Instant::now() + self.install(nodes, is_time_up);
+                next = Instant::now() + self.install(nodes, only_missing);
             }
             std::thread::sleep(LOOK);
         }
@@ -111,9 +124,9 @@ impl Nemesis {
     }
 
     /// Installs the next fault, if one can be; says how long to wait for the one after.
-    fn install(&mut self, nodes: &mut Nodes, is_time_up: bool) -> Duration {
+    fn install(&mut self, nodes: &mut Nodes, only_missing: bool) -> Duration {
         let in_force: Vec<&str> = self.active.iter().map(|active| active.fault).collect();
-        let next = self.turns.next(&in_force, is_time_up, &mut self.random);
+        let next = self.turns.next(&in_force, only_missing, &mut self.random);
         let Some(fault) = next else {
             return Duration::ZERO;
         };
@@ -265,7 +278,7 @@ fn step(id: u64, outcome: Done, reason: Option<String>) -> Step {
 // but not on a clock.
 //
 // Each turn has all classes in a new order. A fault that another one prevents is postponed. After
-// the planned time, only classes below their required counts are installed.
+// the planned time, classes below their required counts come first.
 
 /// How often a fault that is not possible is put off: another that is in force may be over then.
 const PUT_OFF_MAX: u32 = 8;
@@ -299,11 +312,11 @@ impl Turns {
     pub(crate) fn next(
         &mut self,
         in_force: &[&str],
-        is_time_up: bool,
+        only_missing: bool,
         random: &mut Random,
     ) -> Option<&'static Fault> {
         let is_free = |fault: &Fault| !in_force.contains(&fault.name);
-        if is_time_up {
+        if only_missing {
             let faults = self.faults.iter().copied();
             self.left = faults.filter(|fault| self.is_short_of(fault)).collect();
         } else if self

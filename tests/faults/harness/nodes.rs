@@ -481,7 +481,7 @@ impl Nodes {
 const LONGEST: Duration = Duration::from_secs(30);
 
 /// The largest part of a run for which a node may be paused at once.
-const PART: u32 = 8;
+const PART: u32 = 4;
 
 impl Nodes {
     /// Freezes a node (SIGSTOP), or lets one go on.

@@ -55,10 +55,12 @@ pub struct Options {
     /// How many clients.
     #[arg(long, default_value_t = 14)]
     pub(crate) clients: u64,
-    /// How long faults are installed, in seconds; before it comes a calm phase of two. If by then not all were that must be, up to
-    /// twice as long.
+    /// How long faults are installed, in seconds; before it comes a calm phase of two.
     #[arg(long, default_value_t = 20)]
     pub(crate) seconds: u64,
+    /// How much longer faults are installed at most, while too little has happened to prove something.
+    #[arg(long, value_name = "SECONDS", default_value_t = 180)]
+    pub(crate) overtime: u64,
     /// Faults that may be in force at once.
     #[arg(long, default_value_t = 2)]
     pub(crate) overlap: usize,

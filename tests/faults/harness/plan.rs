@@ -13,8 +13,8 @@ use super::nodes::Nodes;
 use super::options::Options;
 use super::workloads::Workload;
 
-/// Answered operations a second that a run must have had at least.
-const RATE_MIN: f64 = 5.0;
+/// Answered operations that a run must have for each planned second. A slow machine takes longer.
+const ANSWERS_PER_SECOND: u64 = 10;
 /// Of lease reads without faults, the share that a lease must have served at least, in percent.
 const LEASE_MIN: f64 = 20.0;
 /// Seconds in which each class of faults must have been installed once.
@@ -45,12 +45,7 @@ pub(crate) fn write(
         nodes: nodes.first_ids(),
         members: nodes.ids(),
         about,
-        expect: expect(
-            options,
-            workloads,
-            &possible(nodes, faults),
-            crash::expected(nodes.has_errors(), nodes.rotted()),
-        ),
+        expect: expect(options, nodes, workloads, faults),
         exits: nodes.exits().to_vec(),
     };
     let text = serde_json::to_string_pretty(&plan)? + "\n";
@@ -59,17 +54,19 @@ pub(crate) fn write(
 }
 
 /// Faults that can be installed here; the others are skipped, which the report says.
-pub(crate) fn possible(nodes: &Nodes, faults: &[&'static Fault]) -> Vec<&'static Fault> {
+fn possible(nodes: &Nodes, faults: &[&'static Fault]) -> Vec<&'static Fault> {
     let possible = faults.iter().copied();
     possible.filter(|fault| fault.is_possible(nodes)).collect()
 }
 
-fn expect(
+/// The least that must happen in a run.
+pub(crate) fn expect(
     options: &Options,
+    nodes: &Nodes,
     workloads: &[&'static dyn Workload],
     faults: &[&'static Fault],
-    crash_lines: Vec<String>,
 ) -> Expect {
+    let faults = &possible(nodes, faults);
     let mut promises: Vec<String> = Vec::new();
     let mut operations = Vec::new();
     for workload in workloads {
@@ -85,10 +82,11 @@ fn expect(
         list.dedup();
     }
     let is_idle = workloads.iter().all(|workload| workload.name() == "idle");
+    let per_second = if is_idle { 2 } else { ANSWERS_PER_SECOND };
     Expect {
         promises,
         operations,
-        rate_min: if is_idle { 1.0 } else { RATE_MIN },
+        answers_min: usize::try_from(options.seconds * per_second).unwrap_or(usize::MAX),
         faults: installs(options, faults),
         lease_served_min_percent: if is_idle { 0.0 } else { LEASE_MIN },
         snapshots: snapshots(options, faults),
@@ -98,12 +96,12 @@ fn expect(
             0
         },
         final_phase: true,
-        crash_lines,
+        crash_lines: crash::expected(nodes.has_errors(), nodes.rotted()),
     }
 }
 
 /// By class, how often each of these faults must be installed, and meet the leader. The scheduler sees to it.
-pub(crate) fn installs(options: &Options, faults: &[&'static Fault]) -> BTreeMap<String, Installs> {
+fn installs(options: &Options, faults: &[&'static Fault]) -> BTreeMap<String, Installs> {
     // Classes come by turns, and a turn of many takes longer.
     let turn = SECONDS_IN_A_TURN * faults.len() as u64;
     let each = match faults.iter().any(|fault| fault.is_beside) {

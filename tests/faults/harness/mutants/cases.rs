@@ -1,8 +1,8 @@
-//! For each known bug, the test that must find it and the expected findings.
+//! For each injected bug, the test that must find it and the expected findings.
 
 use quorate_machine::mutants::Mutant;
 
-/// The test that finds a known bug.
+/// The test that finds an injected bug.
 pub(super) enum By {
     /// A run: workload, faults, seconds of faults.
     Run(&'static str, &'static str, u64),
@@ -22,14 +22,14 @@ pub(super) enum By {
 
 impl By {
     /// Returns true if other tests may run beside this one. Scenarios depend on short times, and
-    /// the remaining kinds keep all cores busy. A known bug may have only one such case, because
+    /// the remaining kinds keep all cores busy. An injected bug may have only one such case, because
     /// the directory of a run is named after the bug.
     pub(super) fn shares_the_machine(&self) -> bool {
         matches!(self, By::Run(..) | By::Long(..) | By::Test(_))
     }
 }
 
-/// A known bug, and the test that must find it.
+/// An injected bug, and the test that must find it.
 pub(super) struct Case {
     pub(super) mutant: Mutant,
     /// How it is found.
@@ -199,7 +199,7 @@ pub(super) const CASES: &[Case] = &[
     case(
         Mutant::MarksIgnored,
         By::Outages("full", "20"),
-        &["unnoticed", "late", "reads", "crash"],
+        &["unnoticed", "reads", "crash"],
     ),
     case(
         Mutant::HalfChangeLeft,

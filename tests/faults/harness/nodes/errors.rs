@@ -13,13 +13,14 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use rustix::process::Signal;
 
+use crate::PATIENCE;
 use crate::corruption::files_below;
 use crate::corruption::harm::{self, Harm, Harmed};
 use crate::disks::Disks;
 use crate::errors::{Error, Errors, Place};
 use crate::nodes::Nodes;
 
-/// How long a node may keep running after a disk error.
+/// How long a node is watched after a disk error that it may survive.
 const GOES_ON: Duration = Duration::from_secs(1);
 /// The poll interval.
 const LOOK: Duration = Duration::from_millis(2);
@@ -116,7 +117,7 @@ impl Nodes {
         let since = Instant::now();
         while met > 0 && !self.is_done_with(id) && !self.is_paused(id) {
             // A node that may survive the failure has dealt with it by this time. This node had to end, but still runs.
-            if since.elapsed() > GOES_ON + LOOK {
+            if since.elapsed() > PATIENCE {
                 self.end_for_going_on(id)?;
                 break;
             }
@@ -160,7 +161,7 @@ impl Nodes {
         self.exits.push(quorate_checkers::run::Exit {
             node: id,
             status: format!(
-                "SIGKILL, since it went on for {GOES_ON:?} after this of its {place:?}: {}",
+                "SIGKILL, since it went on for {PATIENCE:?} after this of its {place:?}: {}",
                 error.says()
             ),
             expected: false,

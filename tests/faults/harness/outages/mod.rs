@@ -118,7 +118,7 @@ const SMALL: &[&str] = &[
 /// A violation, or a failure of the harness.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Finding {
-    /// `lost`, `doubled`, `books`, `crash`, `late`, `reads`, `unnoticed`, `coverage`, or `failure`, which is one of the harness.
+    /// `lost`, `doubled`, `books`, `crash`, `reads`, `unnoticed`, `coverage`, or `failure`, which is one of the harness.
     pub(crate) kind: &'static str,
     /// A description for reports.
     pub(crate) what: String,
@@ -193,10 +193,10 @@ pub fn play(outage: Outage, options: &Options, say: impl Fn(&str)) -> anyhow::Re
         let without =
             format!("no disks of the nodes' own ({error:#}); that takes root and loop devices");
         if outage != Outage::Point {
-            say(&format!("SKIPPED {command}: {without}"));
+            say(&format!("skipped: {command}: {without}"));
             return Ok(true);
         }
-        say(&format!("NO POWER is lost: {without}"));
+        say(&format!("skipped: power cuts at crash points: {without}"));
     }
     let start = Instant::now();
     let (told, findings) = under_load(outage, options, seed, aim, &mut nodes, &binary, &say);

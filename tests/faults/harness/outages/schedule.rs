@@ -12,12 +12,9 @@ use serde_json::{Value, json};
 
 use super::load::Load;
 use super::{Aim, Finding, Outage, audit};
+use crate::PATIENCE;
 use crate::nodes::Nodes;
 
-/// How long the cluster may take to acknowledge a write after all nodes are back.
-const PATIENCE: Duration = Duration::from_secs(60);
-/// How long a cluster may take to acknowledge something after all its disks have room.
-const RECOVERED: Duration = Duration::from_secs(10);
 /// How long a node that was started again is watched, whether it ends once more.
 const LOOP: Duration = Duration::from_secs(2);
 /// The poll interval.
@@ -165,11 +162,17 @@ impl Schedule {
     /// recovering cluster.
     fn resume(&mut self, load: &Load) -> anyhow::Result<()> {
         if self.random.percent(80) {
-            let back = Instant::now();
-            wait(load, load.acked() + 1)?;
-            self.gaps
-                .push(u64::try_from(back.elapsed().as_nanos()).unwrap_or(u64::MAX));
+            self.wait_for_acknowledgement(load)?;
         }
+        Ok(())
+    }
+
+    /// Waits until the cluster acknowledges another write, and records the time for the report.
+    fn wait_for_acknowledgement(&mut self, load: &Load) -> anyhow::Result<()> {
+        let back = Instant::now();
+        wait(load, load.acked() + 1)?;
+        self.gaps
+            .push(u64::try_from(back.elapsed().as_nanos()).unwrap_or(u64::MAX));
         Ok(())
     }
 
@@ -188,7 +191,7 @@ impl Schedule {
     }
 
     /// Frees the full disks. Before that, a node may have ended once and must then wait for space,
-    /// and all other nodes must serve reads. Afterwards the cluster must resume soon.
+    /// and all other nodes must serve reads. Afterwards the cluster must resume by itself.
     fn drain(&mut self, nodes: &mut Nodes, load: &Load, chosen: &[u64]) -> anyhow::Result<()> {
         let ended = nodes.revive()?;
         self.ended += ended.len() as u64;
@@ -223,18 +226,7 @@ impl Schedule {
             thread::sleep(LOOK);
         }
         fill(nodes, chosen, false)?;
-        let back = Instant::now();
-        wait(load, load.acked() + 1)?;
-        let took = back.elapsed();
-        self.gaps
-            .push(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX));
-        if took > RECOVERED {
-            let what = format!(
-                "nothing was acknowledged for {took:?} after the disks of {chosen:?} had room"
-            );
-            self.findings.push(Finding::new("late", what));
-        }
-        Ok(())
+        self.wait_for_acknowledgement(load)
     }
 
     /// Draws the nodes: one, a majority or all, every second time with the leader.

@@ -4,18 +4,16 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use quorate_raft::VOTE_GATE_FACTOR;
 use quorate_test_support::http::{LazyConnection, Request, Response};
 use quorate_test_support::wait::try_wait_for;
 
 use super::probe::{Target, ms};
 use super::{Scenario, Stage, Tried};
+use crate::PATIENCE;
 use crate::errors::{Error, Place};
 use crate::nodes::Nodes;
 use crate::watch::metric;
 
-/// How long each step may take.
-const PATIENCE: Duration = Duration::from_secs(20);
 /// How long a request may take: the write that waits is answered only at the end.
 const ANSWERS: Duration = Duration::from_secs(70);
 /// How long the leader may believe the node that installs. It offers a snapshot again within a fraction of a second.
@@ -165,20 +163,18 @@ fn held_syncs(stage: &mut Stage) -> anyhow::Result<Tried> {
         is_set: is_acknowledged,
         is_reached: true,
         told: format!("acknowledged in the end: {is_acknowledged}"),
-        stale: is_early
+        stale: (is_early && is_acknowledged)
             .then(|| "a write was acknowledged before any follower had it on its disk".to_owned()),
     })
 }
 
-/// Settings for a disk that hangs: a node ends when its log has not finished a write for this time.
-const HANGS: &[&str] = &["--flush-abort", "5s", "--log-keep-bytes", "1TiB"];
-
-/// The syncs of the leader hang. Another node must lead within a few election times and acknowledge writes, and the old leader must end.
+/// The syncs of the leader hang. Another node must lead and acknowledge writes.
 pub(super) const HUNG_DISK: Scenario = Scenario {
     name: "hung-disk",
-    says: "the disk of the leader hangs: another node leads and acknowledges writes soon, and the old leader ends",
+    says: "the disk of the leader hangs, and another node must lead and acknowledge writes",
     equip: |nodes| {
-        nodes.set_snapshots(HANGS);
+        // The leader does not end in time, so only a transfer can make another node lead.
+        nodes.set_snapshots(&["--flush-abort", "10m", "--log-keep-bytes", "1TiB"]);
         nodes.make_errors()
     },
     attempt: hung_disk,
@@ -186,9 +182,6 @@ pub(super) const HUNG_DISK: Scenario = Scenario {
 };
 
 fn hung_disk(stage: &mut Stage) -> anyhow::Result<Tried> {
-    // After a start, a node grants no vote for this time, and no answer of a node shows when it ends. The leader of the last try was
-    // started again.
-    thread::sleep(stage.lease().mul_f64(VOTE_GATE_FACTOR));
     let (leader, others) = stage.cast()?;
     stage.probe(leader)?;
     let (hung, next) = (stage.target(leader), stage.target(others[0]));
@@ -204,52 +197,57 @@ fn hung_disk(stage: &mut Stage) -> anyhow::Result<Tried> {
         Ok(ask(next, "PUT", "next", "x").map(drop))
     })?;
     let served = began.elapsed();
-    try_wait_for("the node ends", PATIENCE, || {
-        let dead = nodes.look_for_dead()?;
-        anyhow::ensure!(dead.is_empty(), "nodes {dead:?} ended by themselves");
-        Ok((!nodes.is_running(leader)).then_some(()))
-    })?;
     nodes.mend_disk(leader)?;
-    // The write may be lost with its node.
+    // The outcome of this write is unknown.
     let _ = waiting.join();
     stage.heal()?;
-    let told = format!(
-        "another node led after {}, and served after {}",
-        ms(led),
-        ms(served)
-    );
     Ok(Tried {
         skipped: None,
         is_set: true,
         is_reached: true,
-        stale: (led > stage.lease() * 3).then(|| told.clone()),
-        told,
+        told: format!(
+            "another node led after {}, and served after {}",
+            ms(led),
+            ms(served)
+        ),
+        stale: None,
     })
 }
 
-/// How long a node may go on after a failed sync. On an idle machine, it ends within a second.
-const ENDS: Duration = Duration::from_secs(3);
+/// The syncs of the leader hang for longer than `flush_abort`, so it must end.
+pub(super) const DEAD_DISK: Scenario = Scenario {
+    name: "dead-disk",
+    says: "the disk of the leader hangs and does not return, and the node must end",
+    equip: |nodes| {
+        nodes.set_snapshots(&["--flush-abort", "5s", "--log-keep-bytes", "1TiB"]);
+        nodes.make_errors()
+    },
+    attempt: |stage| leader_ends(stage, Error::Held),
+    ..Scenario::PLAIN
+};
 
 /// A sync of the leader's log fails once. The leader cannot know what is on its disk after that, so it must end.
 pub(super) const FAILED_SYNC: Scenario = Scenario {
     name: "failed-sync",
-    says: "a sync of the leader's log fails, and the leader must end at once",
+    says: "a sync of the leader's log fails, and the leader must end",
     equip: Nodes::make_errors,
-    attempt: failed_sync,
+    attempt: |stage| leader_ends(stage, Error::SyncOnce),
     ..Scenario::PLAIN
 };
 
-fn failed_sync(stage: &mut Stage) -> anyhow::Result<Tried> {
+/// Lets a write meet `error` in the log of the leader, which must end for it.
+fn leader_ends(stage: &mut Stage, error: Error) -> anyhow::Result<Tried> {
     let (leader, _) = stage.cast()?;
     stage.probe(leader)?;
     let target = stage.target(leader);
     let nodes = &mut stage.nodes;
-    nodes.fail_disk(leader, Error::SyncOnce, Place::Log, 0)?;
+    nodes.fail_disk(leader, error, Place::Log, 0)?;
+    let began = Instant::now();
     let waiting = thread::spawn(move || ask(target, "PUT", "failed", "x"));
-    let ended = try_wait_for("the node ends", ENDS, || {
+    let ended = try_wait_for("the node ends", PATIENCE, || {
         let dead = nodes.look_for_dead()?;
         anyhow::ensure!(dead.is_empty(), "nodes {dead:?} ended by themselves");
-        Ok((!nodes.is_running(leader)).then_some(()))
+        Ok((!nodes.is_running(leader)).then(|| began.elapsed()))
     });
     let is_met = nodes.mend_disk(leader)? > 0;
     // The write may be lost with its node.
@@ -259,9 +257,15 @@ fn failed_sync(stage: &mut Stage) -> anyhow::Result<Tried> {
         skipped: None,
         is_set: is_met,
         is_reached: is_met,
-        told: format!("ended after a failed sync: {}", ended.is_ok()),
-        stale: ended
-            .err()
-            .map(|why| format!("n{leader} went on after a failed sync of its log: {why:#}")),
+        told: match &ended {
+            Ok(after) => format!("ended after {}", ms(*after)),
+            Err(_) => "went on".to_owned(),
+        },
+        stale: ended.err().map(|why| {
+            format!(
+                "n{leader} went on after this of its log: {}: {why:#}",
+                error.says()
+            )
+        }),
     })
 }

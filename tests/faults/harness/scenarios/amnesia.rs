@@ -12,12 +12,11 @@ use quorate_test_support::wait::try_wait_for;
 
 use super::probe::{Probe, ms};
 use super::{Scenario, Stage, Tried};
+use crate::PATIENCE;
 use crate::corruption::harm::Harm;
 
 /// Values that the third node does not get.
 const WRITES: usize = 30;
-/// How long two nodes may take to refuse or to serve.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Only one voter and the leader have the newest writes. A bit flips in the log of that voter, and
 /// the leader is isolated.

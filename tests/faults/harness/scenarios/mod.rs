@@ -16,7 +16,6 @@ mod stage;
 
 use std::fs;
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -56,13 +55,14 @@ impl Scenario {
 }
 
 /// Every scenario.
-static ALL: [Scenario; 8] = [
+static ALL: [Scenario; 9] = [
     leases::PAUSED_LEADER,
     leases::FAST_FOLLOWERS,
     amnesia::AMNESIA,
     acknowledged::SNAPSHOT_CUT,
     acknowledged::HELD_SYNCS,
     acknowledged::HUNG_DISK,
+    acknowledged::DEAD_DISK,
     acknowledged::FAILED_SYNC,
     members::HALF_CHANGE,
 ];
@@ -100,12 +100,12 @@ impl Tried {
 pub struct Options {
     /// Which: a name.
     name: String,
-    /// How often.
+    /// How many tries must take their steps in time. Others prove nothing, and do not count.
     #[arg(long, default_value_t = 20)]
-    tries: u64,
+    tries: usize,
     /// On how many clusters at once: a try is mostly waiting.
     #[arg(long, value_name = "CLUSTERS", default_value_t = 2)]
-    side_by_side: u64,
+    side_by_side: usize,
     /// No more tries once a read was stale.
     #[arg(long)]
     until_red: bool,
@@ -119,9 +119,30 @@ pub struct Options {
 /// The results of all clusters together.
 #[derive(Debug, Default)]
 struct Found {
+    /// The number of tries that have begun.
+    begun: usize,
     tried: Vec<Tried>,
     failures: Vec<String>,
 }
+
+impl Found {
+    /// Returns the number of the next try, unless those that count and those in progress suffice.
+    fn begin(&mut self, options: &Options) -> Option<usize> {
+        let number = self.begun;
+        let late = self.tried.iter().filter(|one| !one.is_set).count();
+        let is_enough = number - late >= options.tries;
+        let is_hopeless = number >= options.tries * TRIES_PER_GOOD_ONE_MAX;
+        let is_red = self.tried.iter().any(|one| one.stale.is_some());
+        if is_enough || is_hopeless || (is_red && options.until_red) {
+            return None;
+        }
+        self.begun += 1;
+        Some(number)
+    }
+}
+
+/// Ends a scenario whose steps never succeed.
+const TRIES_PER_GOOD_ONE_MAX: usize = 10;
 
 /// Name and sentence of every scenario.
 pub(crate) fn list() -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -138,20 +159,20 @@ pub fn play(options: &Options, say: impl Fn(&str) + Sync) -> anyhow::Result<bool
     if !scenario.rates.is_empty() && !super::clocks::are_possible() {
         let name = scenario.name;
         say(&format!(
-            "SKIPPED {name}: libfaketime is not installed, so no clock runs wrong"
+            "skipped: {name}: libfaketime is not installed, so no clock runs wrong"
         ));
         return Ok(true);
     }
     let (seed, dir) = options.common.begin(&format!("{}-", scenario.name))?;
     say(&format!("SEED {seed}\nRUN {}", dir.display()));
     let start = Instant::now();
-    let (found, next) = (Mutex::new(Found::default()), AtomicU64::new(0));
+    let found = Mutex::new(Found::default());
     thread::scope(|scope| {
         for side in 0..options.side_by_side.clamp(1, options.tries.max(1)) {
-            let (found, next, say, dir) = (&found, &next, &say, dir.join(format!("side{side}")));
+            let (found, say, dir) = (&found, &say, dir.join(format!("side{side}")));
             scope.spawn(move || {
-                let random = Random::new(seed.wrapping_add(side << 32));
-                let played = side_of(options, scenario, &dir, random, next, found, say);
+                let random = Random::new(seed.wrapping_add((side as u64) << 32));
+                let played = side_of(options, scenario, &dir, random, found, say);
                 if let Err(error) = played {
                     say(&format!("FAILURE side {side}: {error:#}"));
                     lock(found).failures.push(format!("{error:#}"));
@@ -160,7 +181,7 @@ pub fn play(options: &Options, say: impl Fn(&str) + Sync) -> anyhow::Result<bool
         }
     });
     let found = found.into_inner().unwrap_or_else(PoisonError::into_inner);
-    conclude(scenario, &found, start.elapsed(), &dir, say)
+    conclude(scenario, options.tries, &found, start.elapsed(), &dir, say)
 }
 
 /// Plays on one cluster until there were enough tries. The cluster belongs to this thread.
@@ -169,7 +190,6 @@ fn side_of(
     scenario: &Scenario,
     dir: &Path,
     random: Random,
-    next: &AtomicU64,
     found: &Mutex<Found>,
     say: impl Fn(&str),
 ) -> anyhow::Result<()> {
@@ -187,11 +207,9 @@ fn side_of(
     super::form(&mut nodes)?;
     let mut stage = Stage::new(nodes, random);
     loop {
-        let number = next.fetch_add(1, Ordering::Relaxed);
-        let is_over = options.until_red && lock(found).tried.iter().any(|one| one.stale.is_some());
-        if number >= options.tries || is_over {
+        let Some(number) = lock(found).begin(options) else {
             return Ok(());
-        }
+        };
         let tried = (scenario.attempt)(&mut stage)?;
         let stale = tried.stale.as_deref().map(|what| format!("; STALE {what}"));
         say(&format!(
@@ -208,6 +226,7 @@ fn side_of(
 /// Prints the results and writes them into `dir`. Removes the nodes' data after a green run. Returns whether it was green.
 fn conclude(
     scenario: &Scenario,
+    tries: usize,
     found: &Found,
     took: Duration,
     dir: &Path,
@@ -217,7 +236,7 @@ fn conclude(
     let played = count(|one| one.skipped.is_none());
     let (set, reached) = (count(|one| one.is_set), count(|one| one.is_reached));
     let stale = count(|one| one.stale.is_some());
-    let is_green = stale == 0 && found.failures.is_empty() && is_enough(played, set);
+    let is_green = stale == 0 && found.failures.is_empty() && set >= tries.max(1);
     say(&format!(
         "{} {}: {played} tries, {set} in time, {reached} reached the danger, {stale} with a stale read, {} failures; {:.0} s",
         if is_green { "GREEN" } else { "RED" },
@@ -243,11 +262,6 @@ fn conclude(
         }
     }
     Ok(is_green)
-}
-
-/// Returns true if at least one try, and a quarter of all, took its steps in time.
-fn is_enough(played: usize, in_time: usize) -> bool {
-    in_time >= (played / 4).max(1)
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {

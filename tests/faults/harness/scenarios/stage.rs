@@ -8,11 +8,9 @@ use quorate_test_support::http::{self, LazyConnection};
 use quorate_test_support::random::Random;
 
 use super::probe::{Probe, Target};
+use crate::PATIENCE;
 use crate::nodes::Nodes;
 use crate::{finish, net};
-
-/// How long the cluster may take to elect, to answer or to catch up.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A cluster with the steps that scenarios share.
 pub(crate) struct Stage {
