@@ -5,14 +5,18 @@
 #
 #   scripts/faults.sh run [OPTION...]      one run; `run --help` lists the options, workloads and faults
 #   scripts/faults.sh short [SEED]         three runs side by side from fixed seeds, or from SEED on: half a minute
-#   scripts/faults.sh ci [SEED]            every workload under faults of processes, network, clients and members, every scenario,
-#                                          and 50 seeds of four scenarios each in the simulation: a quarter of an hour
+#   scripts/faults.sh ci [SEED]            `runs`, `scenarios` and `simulations`, one after the other
+#   scripts/faults.sh runs [SEED [SECONDS]]
+#                                          every workload under faults of processes, network, clients and members, for SECONDS each
+#                                          (default 40), and under all faults at once for twice as long
+#   scripts/faults.sh scenarios [TRIES]    every scenario, TRIES times (default 9)
+#   scripts/faults.sh simulations          the simulation with 50 seeds by chance, 50 for each of its scenarios, and those that were red
 #   scripts/faults.sh soak [HOURS]         runs drawn from seeds until the time is up (default 1; 0.5 is valid), then the totals
 #   scripts/faults.sh totals               the sum over all runs whose directories are still there
 #   scripts/faults.sh check DIR            checks the history of the run in DIR again
 #   scripts/faults.sh scenario NAME [--tries N] [--side-by-side CLUSTERS]
-#                                          repeats one fixed sequence of steps and looks for a stale read; red if fewer than a quarter
-#                                          of the tries took their steps in time
+#                                          repeats one fixed sequence of steps and looks for a stale read. A try whose steps
+#                                          were not in time does not count
 #   scripts/faults.sh kills [OPTION...]    kills nodes while clients post batches: 1,000 kills and 1,000,000 transfers unless
 #                                          --hits and --transfers say otherwise; then compares the books with all transfers
 #   scripts/faults.sh cuts [OPTION...]     the same with power cuts: 300 (needs root, skipped without)
@@ -29,10 +33,10 @@
 #   scripts/faults.sh flips [--flips N] [--seed S]
 #                                          damages one file of a node at a time, 40,000 single bits among others, opens the files as
 #                                          a node does, and looks for damage that goes unnoticed
-#   scripts/faults.sh lint                 lints the code that only the fault tests and the fuzzer build
-#   scripts/faults.sh mutants [NAME...]    builds the program with one known bug at a time; each must be found: an hour for all. Some
+#   scripts/faults.sh lint                 lints the code that only the simulation, the injected bugs and the fuzzer build
+#   scripts/faults.sh mutants [NAME...]    builds the program with one injected bug at a time; each must be found: an hour for all. Some
 #                                          bugs need up to three runs. With --side-by-side 3, three runs take place at once
-#   scripts/faults.sh list                 lists workloads, faults, scenarios, promises, and the test that finds each known bug. A bug
+#   scripts/faults.sh list                 lists workloads, faults, scenarios, promises, and the test that finds each injected bug. A bug
 #                                          that breaks the promise `crash` is often found by a check inside the node, which then ends
 #   scripts/faults.sh clean                ends nodes that a harness left behind, and removes the data of finished runs
 #
@@ -46,8 +50,8 @@
 #
 #   QUORATE_FAULTS_DIR       where run directories are created (default target/faults)
 #   QUORATE_FAULTS_SEED      the first seed of a soak (default: random)
-#   QUORATE_FAULTS_TOGETHER  number of concurrent runs in `soak` and `ci` (default 3)
-#   QUORATE_MUTANT           a known bug (src/machine/mutants.rs) for `sim`, `points` and `flips`
+#   QUORATE_FAULTS_TOGETHER  number of concurrent runs in `soak` and `runs` (default 3)
+#   QUORATE_MUTANT           an injected bug (src/machine/mutants.rs) for `sim`, `points` and `flips`
 #   QUORATE_SIM_TRACE        a file for all events of a simulation, if only one seed is run
 #   QUORATE_BIN              an existing binary to use instead of building one
 #
@@ -56,7 +60,7 @@ set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 
-RUNS=${QUORATE_FAULTS_DIR:-${CARGO_TARGET_DIR:-$ROOT/target}/faults}
+RUNS=${QUORATE_FAULTS_DIR:-$BUILD_DIR/faults}
 HARNESS=
 
 # Drops the two lines that cargo prints after every build, even if there was nothing to do.
@@ -73,23 +77,45 @@ build_tests() {
     sed --quiet 's|.*"executable":"\([^"]*/deps/[^"/]*\)".*|\1|p'
 }
 
-# build_harness [OPTION...]: builds the harness and the binary, and stores the harness's path in HARNESS.
+# build_harness: builds the harness and the binary, and stores the harness's path in HARNESS.
 build_harness() {
-  [[ -n $HARNESS ]] || "$ROOT/scripts/setup.sh"
-  HARNESS=$(build_tests "building the fault tests" 300 --test faults "$@") || die "the harness does not build"
+  "$ROOT/scripts/setup.sh"
+  HARNESS=$(build_tests "building the fault tests" 300 --test faults) || die "the harness does not build"
 }
 
-# build_mutant_harness FEATURES: builds a harness that contains the product with the known bugs, none of which is active unless
-# QUORATE_MUTANT names one. The optimizer would take longer than the usual runs. Cargo also builds the binary with these bugs, so
-# the function builds the binary again without them.
+# with_mutants COMMAND...: runs a build that contains the injected bugs, none of which is active unless QUORATE_MUTANT names one. Such builds
+# have a folder of their own, so that they never replace the program that other tests use.
+with_mutants() {
+  PROFILE=mutants/release "$ROOT/scripts/lib/cache.sh" crates release
+  CARGO_TARGET_DIR=$BUILD_DIR/mutants "$@" || return
+  PROFILE=mutants/release "$ROOT/scripts/lib/cache.sh" keep-crates
+}
+
+# build_mutant_harness FEATURES: builds a harness that contains the product. The optimizer would take longer than the usual runs.
 build_mutant_harness() {
-  build_harness "${UNOPTIMIZED[@]}" --features "$1"
-  (cd "$ROOT" && cargo build "${BUILD[@]}" --quiet)
+  "$ROOT/scripts/setup.sh"
+  HARNESS=$(with_mutants build_tests "building the simulation" 300 --test faults "${UNOPTIMIZED[@]}" --features "$1") ||
+    die "the harness does not build"
 }
 
 sim() {
   build_mutant_harness simulation,mutants
-  QUORATE_MUTANT=${QUORATE_MUTANT:-none} "$HARNESS" sim --root "$RUNS" "$@"
+  simulate "$@"
+}
+simulate() { QUORATE_MUTANT=${QUORATE_MUTANT:-none} "$HARNESS" sim --root "$RUNS" "$@"; }
+
+simulations() {
+  local name verdict=0 status=0
+  build_mutant_harness simulation,mutants
+  simulate --seeds 50 --twice 10 || verdict=1
+  simulate --regressions || verdict=1
+  for name in bridge-restart late-answers deaf-transfer clocks-in-turn; do
+    simulate --seeds 50 --scenario "$name" || verdict=1
+  done
+  # A simulation that finds nothing would pass all of the above.
+  QUORATE_MUTANT=no-vote-gate simulate --scenario bridge-restart --seeds 20 >/dev/null || status=$?
+  ((status == 1)) || die "the simulation has not found the injected bug no-vote-gate"
+  return "$verdict"
 }
 
 flips() {
@@ -99,7 +125,7 @@ flips() {
 
 # lint: Clippy also checks every member of the workspace that these targets depend on.
 lint() {
-  (cd "$ROOT" && cargo clippy "${BUILD[@]}" --quiet --lib --bins --test faults --example fuzzer \
+  (cd "$ROOT" && cargo clippy --locked --package quorate --quiet --lib --bins --test faults --example fuzzer \
     --features simulation,mutants,fuzzing -- --deny warnings)
 }
 
@@ -109,11 +135,14 @@ run() { "$HARNESS" run --root "$RUNS" "$@"; }
 TOGETHER=${QUORATE_FAULTS_TOGETHER:-3}
 RUNNING=0 MADE=0 RED=0
 
-# one OPTION...: runs one fault test. Prints one line if it is green, otherwise its complete output. A run that broke no promise but met
-# too few faults or kinds of answers is repeated once.
+# skips TEXT: prints the lines of a green test that say what it had to leave out.
+skips() { sed --quiet '/^skipped: /p' <<<"$1"; }
+
+# one OPTION...: runs one fault test. Prints one line if it is green, otherwise its complete output.
 one() {
   local told began=$SECONDS
-  if told=$(run "$@" 2>&1) || { grep --quiet '^TOO LITTLE' <<<"$told" && say "too little happened: $*" && told=$(run "$@" 2>&1); }; then
+  if told=$(run "$@" 2>&1); then
+    skips "$told"
     say "green: $* ($((SECONDS - began)) s, $(sed --quiet 's/^- \([0-9]* operations\) in.*/\1/p' <<<"$told"))"
   else
     say "RED: $*"
@@ -155,18 +184,17 @@ kills() { "$HARNESS" kills --root "$RUNS" "$@"; }
 cuts() { "$HARNESS" cuts --root "$RUNS" "$@"; }
 full() { "$HARNESS" full --root "$RUNS" "$@"; }
 
-# build_mutants: builds the program with the known bugs and the crash points of src/machine/mutants.rs, and copies it to MUTANTS. Building
-# the harness afterwards restores the normal binary.
+# build_mutants: builds the harness, and as MUTANTS the program with the injected bugs and the crash points of src/machine/mutants.rs. It is a
+# copy, because the simulation is built in the same place.
 MUTANTS=$RUNS-mutants/quorate
 build_mutants() {
-  [[ -n $HARNESS ]] || "$ROOT/scripts/setup.sh"
-  cargo_step "building with known bugs" 200 build "${BUILD[@]}" --bin quorate --features mutants | without_verdict >&2
-  mkdir --parents "$RUNS" "$(dirname "$MUTANTS")"
-  cp --force "${CARGO_TARGET_DIR:-$ROOT/target}/release/quorate" "$MUTANTS"
   build_harness
+  with_mutants cargo_step "building with injected bugs" 200 build "${BUILD[@]}" --bin quorate --features mutants | without_verdict >&2
+  mkdir --parents "$RUNS" "$(dirname "$MUTANTS")"
+  cp --force "$BUILD_DIR/mutants/release/quorate" "$MUTANTS"
 }
 
-# mutants: checks that the fault tests find each known bug. Some bugs are found by unit tests, and some by `flips` and `sim`, which
+# mutants: checks that the fault tests find each injected bug. Some bugs are found by unit tests, and some by `flips` and `sim`, which
 # run inside a harness. For the latter, the function uses the build of `sim`.
 mutants() {
   local built units
@@ -174,14 +202,14 @@ mutants() {
   mkdir --parents "$(dirname "$MUTANTS")"
   cp --force "$HARNESS" "$MUTANTS-harness"
   # With the package quorate among them, the dependencies keep their features and are not compiled again.
-  built=$(build_tests "building the unit tests with known bugs" 200 --lib --package=quorate-{machine,storage,raft} \
+  built=$(with_mutants build_tests "building the unit tests with injected bugs" 200 --lib --package=quorate-{machine,storage,raft} \
     --features quorate/mutants "${UNOPTIMIZED[@]}") || die "the unit tests do not build"
   mapfile -t units <<<"$built"
   build_mutants
   "$HARNESS" mutants --root "$RUNS" --binary "$MUTANTS" --harness "$MUTANTS-harness" "${units[@]/#/--units=}" "$@"
 }
 
-# points: tests the crash points, with the known bug that QUORATE_MUTANT names, if any.
+# points: tests the crash points, with the injected bug that QUORATE_MUTANT names, if any.
 points() {
   build_mutants
   QUORATE_MUTANT=${QUORATE_MUTANT:-none} "$HARNESS" points --root "$RUNS" --binary "$MUTANTS" "$@"
@@ -197,34 +225,28 @@ short() {
   all_green
 }
 
-# steps NAME: repeats a scenario a few times. Prints one line if it is green, otherwise its complete output. Scenarios depend on
-# short times, so no other runs may take place meanwhile.
-steps() {
-  local told
-  if told=$(scenario "$1" --tries 9 --side-by-side 3 2>&1); then
-    say "$(tail -1 <<<"$told")"
-  else
-    say "$told"
-    return 1
-  fi
+# scenarios: repeats each scenario. Prints one line for a green one, otherwise its complete output.
+scenarios() {
+  local name names told verdict=0
+  names=$("$HARNESS" list | sed --quiet 's/^scenario \([^ ]*\) .*/\1/p')
+  [[ -n $names ]] || die "the harness lists no scenarios"
+  for name in $names; do
+    if told=$(scenario "$name" --tries "${1:-9}" --side-by-side 3 2>&1); then
+      tail -1 <<<"$told"
+    else
+      say "$told"
+      verdict=1
+    fi
+  done
+  return "$verdict"
 }
 
-# ci: runs each workload under process faults and under network faults, and then under all faults at once. Most runs keep short
-# logs, so that a node that was away needs a snapshot. The other runs keep the complete log. The runs under process
-# faults also truncate the journal.
-ci() {
-  local seed=${1:-101} workload faults nodes options all=kill,pause,partition,slow,moves,bridge,away,line
-  for workload in register bank ledger set shop session idle,register; do
-    beside --seed "$seed" --seconds 40 --workload "$workload" --faults kill,pause,moves,away --snapshots --cuts
-    faults=partition,slow,bridge,line,odd
-    case $workload in
-      # Holds end by log time, so the clocks must be wrong.
-      shop) beside --seed "$((seed + 1))" --seconds 40 --workload shop --faults kill,disk,jumps ;;
-      register | bank | session) beside --seed "$((seed + 1))" --seconds 40 --workload "$workload" --faults "$faults" ;;
-      *) beside --seed "$((seed + 1))" --seconds 40 --workload "$workload" --faults "$faults,away" --snapshots ;;
-    esac
-    seed=$((seed + 2))
-  done
+# runs: runs each workload under all faults at once, under process faults, and under network faults. Most runs keep short logs, so that a
+# node that was away needs a snapshot. The other runs keep the complete log. The runs under process faults also truncate the journal.
+runs() {
+  local first=${1:-101} seconds=${2:-40} seed workload faults nodes options all=kill,pause,partition,slow,moves,bridge,away,line
+  # The longest runs begin first, so that none of them is alone at the end.
+  seed=$((first + 14))
   for workload in register,set ledger,session bank,idle; do
     for nodes in 3 5; do
       faults=$all
@@ -233,19 +255,31 @@ ci() {
       case $workload-$nodes in ledger,session-3) options+=(--secure) ;; esac
       # Two of these runs also change the members, one on 3 nodes and one on 5.
       case $workload-$nodes in register,set-3 | ledger,session-5) faults=$all,members ;; esac
-      beside --seed "$seed" --seconds 75 --nodes "$nodes" --workload "$workload" --faults "$faults" "${options[@]}"
+      beside --seed "$seed" --seconds "$((seconds * 2))" --nodes "$nodes" --workload "$workload" --faults "$faults" "${options[@]}"
       seed=$((seed + 1))
     done
   done
-  local verdict=0 name
-  all_green || verdict=1
-  for name in $("$HARNESS" list | sed --quiet 's/^scenario \([^ ]*\) .*/\1/p'); do
-    steps "$name" || verdict=1
+  seed=$first
+  for workload in register bank ledger set shop session idle,register; do
+    beside --seed "$seed" --seconds "$seconds" --workload "$workload" --faults kill,pause,moves,away --snapshots --cuts
+    faults=partition,slow,bridge,line,odd
+    case $workload in
+      # Holds end by log time, so the clocks must be wrong.
+      shop) options=(--faults 'kill,disk,jumps') ;;
+      register | bank | session) options=(--faults "$faults") ;;
+      *) options=(--faults "$faults,away" --snapshots) ;;
+    esac
+    beside --seed "$((seed + 1))" --seconds "$seconds" --workload "$workload" "${options[@]}"
+    seed=$((seed + 2))
   done
-  # In a subshell, because sim builds another harness and sets HARNESS.
-  for name in bridge-restart late-answers deaf-transfer clocks-in-turn; do
-    (sim --seeds 50 --scenario "$name") || verdict=1
-  done
+  all_green
+}
+
+ci() {
+  local verdict=0
+  runs "$@" || verdict=1
+  scenarios 9 || verdict=1
+  simulations || verdict=1
   return "$verdict"
 }
 
@@ -384,7 +418,7 @@ case $COMMAND in
   check)
     [[ -f ${1:-}/plan.json ]] || die "$COMMAND takes the directory of a run, and '${1:-}' is none: it has no plan.json"
     ;;&
-  run | short | ci | soak | scenario | kills | cuts | full)
+  run | short | ci | runs | soak | scenario | scenarios | kills | cuts | full)
     build_harness
     trap end_runs EXIT
     "$COMMAND" "$@"
@@ -393,7 +427,7 @@ case $COMMAND in
     build_harness
     "$HARNESS" "$COMMAND" "$@"
     ;;
-  mutants | points | sim | flips | lint) "$COMMAND" "$@" ;;
+  mutants | points | sim | simulations | flips | lint) "$COMMAND" "$@" ;;
   clean | totals) "$COMMAND" ;;
   help | --help | -h) usage ;;
   *) die "no command $COMMAND; see scripts/faults.sh --help" ;;

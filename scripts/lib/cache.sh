@@ -2,20 +2,21 @@
 # Shares build results between the checkouts of one user. A second checkout of the same source compiles nothing, and a checkout of
 # different source compiles only Quorate.
 #
-#   scripts/lib/cache.sh crates    before the first build of a checkout: copies the compiled dependencies into it. Cargo decides which
-#                                  of them it can use: it compares versions, features, flags and the compiler
-#   scripts/lib/cache.sh binary    copies the binary of the same source to its place; fails if there is none
-#   scripts/lib/cache.sh keep SUM  after a build: keeps the binary and the dependencies. SUM is the output of `sum` before the build
-#   scripts/lib/cache.sh sum       prints a checksum of everything that the binary depends on
+#   scripts/lib/cache.sh crates [OTHER]  before the first build of a checkout: copies the compiled dependencies into it, or else those of its
+#                                        folder OTHER. Cargo decides which of them it can use: it compares versions, features and flags
+#   scripts/lib/cache.sh keep-crates     after a build: keeps the dependencies
+#   scripts/lib/cache.sh binary          copies the binary of the same source to its place; fails if there is none
+#   scripts/lib/cache.sh keep SUM        after a build: keeps the binary and the dependencies. SUM is the output of `sum` before the build
+#   scripts/lib/cache.sh sum             prints a checksum of everything that the binary depends on
 #
-#   PROFILE  the folder of the build below target/: release (default) or debug
+#   PROFILE  the folder of the build below target/, such as release (default), debug or lints/debug
 set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 cd "$ROOT"
 
 PROFILE=${PROFILE:-release}
-BUILT=${CARGO_TARGET_DIR:-target}/$PROFILE
+BUILT=$BUILD_DIR/$PROFILE
 # Binaries of this many sources are kept.
 BINARIES_MAX=5
 
@@ -49,26 +50,50 @@ copy_file() {
 }
 
 keep() {
-  local crates
   # A different checksum after the build means that the source changed during the build.
   [[ $(sum) == "$1" ]] || return 0
   copy_file "$BUILT/quorate" "$CACHE/$PROFILE/binaries/$1"
   find "$CACHE/$PROFILE/binaries" -type f -printf '%T@ %p\n' | sort --numeric-sort --reverse | tail --lines "+$((BINARIES_MAX + 1))" |
     cut --delimiter=' ' --fields=2- | xargs --no-run-if-empty --delimiter='\n' rm --force
-  crates=$CACHE/$PROFILE/crates/$( (rustc --verbose --version && manifests) | sha256sum | cut --characters=1-12)
+  keep_crates
+}
+
+short_sum() { sha256sum | cut --characters=1-12; }
+
+# crates_prefix: how the paths of dependencies in the cache begin. Those of another compiler are useless.
+crates_prefix() { printf '%s' "$CACHE/$PROFILE/crates/$(rustc --verbose --version | short_sum)"; }
+
+# The copies hold a lock, because a newer copy deletes the older one.
+lock_crates() {
+  mkdir --parents "$CACHE/$PROFILE"
+  exec {lock}>"$CACHE/$PROFILE/crates.lock"
+  flock "$lock"
+}
+
+# keep_crates: a later build in the same folder can add dependencies, so the name of the copy has a checksum of their list.
+keep_crates() {
+  local crates
+  lock_crates
+  crates=$(crates_prefix)-$(cd "$BUILT/.fingerprint" && find . -type f -not -path '*quorate*' | sort | short_sum)
   [[ ! -d $crates ]] || return 0
   rm --recursive --force "$CACHE/$PROFILE/crates"
   copy_crates "$BUILT" "$crates"
 }
 
+restore_crates() {
+  local crates
+  [[ ! -d $BUILT/deps ]] || return 0
+  lock_crates
+  for crates in "$(crates_prefix)"-???????????? ${1:+"$BUILD_DIR/$1"}; do
+    [[ -d $BUILT/deps || ! -d $crates/deps ]] || copy_crates "$crates" "$BUILT"
+  done
+}
+
 case ${1:-} in
   sum) sum ;;
   keep) keep "$2" ;;
-  crates)
-    for crates in "$CACHE/$PROFILE"/crates/????????????/; do
-      [[ -d $BUILT/deps || ! -d $crates/deps ]] || copy_crates "$crates" "$BUILT"
-    done
-    ;;
+  keep-crates) keep_crates ;;
+  crates) restore_crates "${2:-}" ;;
   binary)
     kept=$CACHE/$PROFILE/binaries/$(sum)
     [[ -f $kept ]] || exit 1

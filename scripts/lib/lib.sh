@@ -6,6 +6,7 @@
 #   QUORATE_PGO       `no` builds packages and benchmarks without profile-guided optimization, in half the time
 
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+BUILD_DIR=${CARGO_TARGET_DIR:-$ROOT/target}
 
 # Files that all checkouts of one user share: compiled code, and how long each step took.
 CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/quorate
@@ -44,7 +45,7 @@ help_if_asked() {
 }
 
 # binary: the path of the binary: QUORATE_BIN, or the file that `cargo build --release` creates.
-binary() { printf '%s' "${QUORATE_BIN:-${CARGO_TARGET_DIR:-$ROOT/target}/release/quorate}"; }
+binary() { printf '%s' "${QUORATE_BIN:-$BUILD_DIR/release/quorate}"; }
 
 # duration SECONDS: prints a duration in words, such as "1 min 20 s".
 duration() {
@@ -218,7 +219,7 @@ build_first_binary() {
   else
     PROFILE=debug "$ROOT/scripts/lib/cache.sh" crates
     PROFILE=debug "$ROOT/scripts/lib/cache.sh" binary || build_profile debug 200
-    QUORATE_BIN=${CARGO_TARGET_DIR:-$ROOT/target}/debug/quorate
+    QUORATE_BIN=$BUILD_DIR/debug/quorate
   fi
 }
 
@@ -232,14 +233,14 @@ build_fast_binary() {
   if [[ ${QUORATE_PGO:-} != no ]]; then
     if "$ROOT/scripts/lib/pgo.sh" tool >/dev/null; then
       "$ROOT/scripts/lib/pgo.sh" build >&2
-      export QUORATE_BIN=${CARGO_TARGET_DIR:-$ROOT/target}/pgo/quorate
+      export QUORATE_BIN=$BUILD_DIR/pgo/quorate
       return
     fi
     say "building without profile-guided optimization, which needs: rustup component add llvm-tools" >&2
   fi
   PROFILE=dist "$ROOT/scripts/lib/cache.sh" crates
   PROFILE=dist "$ROOT/scripts/lib/cache.sh" binary || build_profile dist 700 --profile dist
-  export QUORATE_BIN=${CARGO_TARGET_DIR:-$ROOT/target}/dist/quorate
+  export QUORATE_BIN=$BUILD_DIR/dist/quorate
 }
 
 # install_protoc: provides the compiler for Protocol Buffers and its standard definitions, which the clients of benches/compare/etcd need.
@@ -301,7 +302,7 @@ copy_crates() {
 # copy_debug_crates TARGET: gives a new target directory the dependencies that this checkout has
 # compiled in the debug profile, if there are any.
 copy_debug_crates() {
-  local built=${CARGO_TARGET_DIR:-$ROOT/target}/debug
+  local built=$BUILD_DIR/debug
   [[ ! -d $built/deps ]] || copy_crates "$built" "$1/debug"
 }
 

@@ -1,136 +1,175 @@
 # shellcheck shell=bash
-# Runs a list of named steps. A failed step does not end the run: steps that do not need it go on. A table at the end shows the result
-# and the time of each step. A script that sources this file describes its steps with `step` and then calls `run_steps`.
+# Runs named steps side by side. A failed step does not end the run: steps that do not need it go on. A table at the end shows the result
+# and the times of each step. A script that sources this file describes its steps with `step` and `computing_step`, and then calls
+# `run_steps`.
+#
+#   QUORATE_TEST_LANES  how many clusters may run at once (default: two for each core)
+#   CI                  if it is set, a skipped step makes the run fail
 
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 # The output of each step, one file per step.
-LOGS=${CARGO_TARGET_DIR:-$ROOT/target}/test
+LOGS=$BUILD_DIR/test
+
+# The steps of a queue begin in their order, as soon as it has room. A cluster mostly waits, so there are more lanes than cores. A
+# computation uses all cores for most of its time, and a second one fills its gaps.
+declare -A ROOM=([waiting]=${QUORATE_TEST_LANES:-$((2 * $(nproc)))} [computing]=2)
+[[ ${ROOM[waiting]} =~ ^[1-9][0-9]*$ ]] || die "QUORATE_TEST_LANES must be a number from 1 on"
+
+# Clients under test use all CPU time that they get, and end after a fixed time. At the lowest priority, builds would wait for them.
+COMPUTING_NICENESS=10
 
 # The names in their order, then the parts of each step by its name.
 STEPS=()
-declare -A ABOUT=() EXPECTED=() NEEDS=() COMMAND=() CHOSEN=() RESULT=() TOOK=() NOTE=() IN_BACKGROUND=() ALONE=() JOB=()
+declare -A ABOUT=() QUEUE=() WIDTH=() NEEDS=() COMMAND=()
+# A chosen step is pending, then has a job, and then a result. It has succeeded if its command has, although it may have skipped a part.
+declare -A CHOSEN=() PENDING=() JOB=() BEGAN=() RESULT=() SUCCEEDED=() WALL=() CPU=() NOTE=()
 INTERRUPTED=
 
-# step NAME SECONDS 'NEEDS' ABOUT COMMAND: adds a step. NEEDS are the names of earlier steps that must succeed first. SECONDS is the
-# expected duration on two cores. A shell of its own runs COMMAND, which ends at the first error.
+# step NAME LANES 'NEEDS' ABOUT COMMAND: adds a step that keeps about as many clusters busy as LANES says; `all` for one that shares
+# something with other steps. NEEDS are the names of earlier steps that must succeed first. A shell of its own runs COMMAND, which ends at
+# the first error. A command that cannot run a test prints the line `skipped: REASON`.
 step() {
+  local lanes=${2/all/${ROOM[waiting]}}
   STEPS+=("$1")
-  EXPECTED[$1]=$2 NEEDS[$1]=$3 ABOUT[$1]=$4 COMMAND[$1]=$5
+  QUEUE[$1]=waiting WIDTH[$1]=$((lanes < ROOM[waiting] ? lanes : ROOM[waiting])) NEEDS[$1]=$3 ABOUT[$1]=$4 COMMAND[$1]=$5
 }
 
-# background_step NAME ...: adds a step that runs beside the following ones, with the CPU time that they leave. It suits a step that
-# only compiles, beside tests that mostly wait. One such step runs at a time.
-background_step() {
-  step "$@"
-  IN_BACKGROUND[$1]=yes
-}
-
-# exclusive_step NAME ...: adds a step that depends on short times. It begins when the steps in the background have ended.
-exclusive_step() {
-  step "$@"
-  ALONE[$1]=yes
+# computing_step NAME 'NEEDS' ABOUT COMMAND: adds a step without timers, such as a build. It has a lower priority.
+computing_step() {
+  step "$1" 1 "${@:2}"
+  QUEUE[$1]=computing
 }
 
 check_name() { [[ " ${STEPS[*]} " == *" $1 "* && -n $1 ]] || die "no step is called '$1'. The steps are: ${STEPS[*]}"; }
 
 list_steps() {
   local name
+  for name in "${STEPS[@]}"; do printf '%-18s %s\n' "$name" "${ABOUT[$name]}"; done
+}
+
+# choose_range FIRST LAST
+choose_range() {
+  local name is_reached=
+  check_name "$1"
+  check_name "$2"
   for name in "${STEPS[@]}"; do
-    printf '%-14s %12s   %s\n' "$name" "$(duration "$(expected "$name" "${EXPECTED[$name]}")")" "${ABOUT[$name]}"
+    [[ $name != "$1" ]] || is_reached=yes
+    [[ -z $is_reached ]] || CHOSEN[$name]=yes
+    [[ $name != "$2" ]] || break
+  done
+  [[ -n $is_reached ]] || die "$1 comes after $2. The steps are: ${STEPS[*]}"
+}
+
+# choose_named NAME,...
+choose_named() {
+  local name names
+  IFS=, read -r -a names <<<"$1"
+  for name in "${names[@]:-}"; do
+    check_name "$name"
+    CHOSEN[$name]=yes
   done
 }
 
-# choose ['only' NAME,... | 'from' NAME]: chooses steps, and those that they need. Chooses all steps if there is no argument.
-choose() {
-  local name names=() place is_reached=
-  IFS=, read -r -a names <<<"${2:-}"
-  (($# == 0)) || ((${#names[@]} > 0)) || die "--$1 needs the name of a step. The steps are: ${STEPS[*]}"
-  for name in "${names[@]}"; do check_name "$name"; done
-  for name in "${STEPS[@]}"; do
-    [[ " ${names[*]} " != *" $name "* ]] || is_reached=yes
-    case ${1:-all} in
-      only) [[ " ${names[*]} " != *" $name "* ]] || CHOSEN[$name]=yes ;;
-      from) [[ -z $is_reached ]] || CHOSEN[$name]=yes ;;
-      all) CHOSEN[$name]=yes ;;
-    esac
-  done
-  # A step needs only earlier steps, so one pass from the last to the first finds all.
+# choose_needed: a step needs only earlier steps, so one pass from the last to the first finds all.
+choose_needed() {
+  local place name
   for ((place = ${#STEPS[@]} - 1; place >= 0; place--)); do
     [[ -n ${CHOSEN[${STEPS[place]}]:-} ]] || continue
-    for name in ${NEEDS[${STEPS[place]}]}; do CHOSEN[$name]=yes; done
+    for name in ${NEEDS[${STEPS[place]}]}; do
+      [[ " ${STEPS[*]:0:place} " == *" $name "* ]] || die "${STEPS[place]} needs $name, which is no earlier step"
+      CHOSEN[$name]=yes
+    done
   done
 }
 
-# obstacle NAME: prints the reason if the step cannot run.
-obstacle() {
-  local need
-  if [[ -n $INTERRUPTED ]]; then
-    say "interrupted"
-    return
-  fi
-  for need in ${NEEDS[$1]}; do
-    [[ ${RESULT[$need]} == passed ]] || { say "needs $need" && return; }
+# begin NAME: starts the command in a session of its own, so that one signal ends all of it. Linux can share the CPU between sessions
+# first, so the session needs the priority too.
+begin() {
+  local name=$1 niceness=0
+  [[ ${QUEUE[$name]} == waiting ]] || niceness=$COMPUTING_NICENESS
+  rm --force "$LOGS/$name.cpu"
+  # shellcheck disable=SC2016
+  PROGRESS=yes setsid nice -n "$niceness" bash -c '
+    trap : TERM
+    { echo "$0" >/proc/self/autogroup; } 2>/dev/null
+    TIMEFORMAT="%0U + %0S"
+    { time bash -euo pipefail -c "$1" &>"$2.log"; } 2>"$2.cpu"' "$niceness" "${COMMAND[$name]}" "$LOGS/$name" </dev/null &
+  JOB[$name]=$! BEGAN[$name]=$SECONDS
+  ROOM[${QUEUE[$name]}]=$((ROOM[${QUEUE[$name]}] - WIDTH[$name]))
+  unset "PENDING[$name]"
+  say "== $name: ${ABOUT[$name]}"
+}
+
+# skip_step NAME REASON
+skip_step() {
+  RESULT[$1]=skipped NOTE[$1]=$2
+  unset "PENDING[$1]"
+}
+
+# begin_ready: begins the steps whose needs have succeeded, and skips those that can no longer run.
+begin_ready() {
+  local name need is_ready
+  local -A is_blocked=()
+  for name in "${STEPS[@]}"; do
+    [[ -z $INTERRUPTED || -z ${PENDING[$name]:-} ]] || skip_step "$name" interrupted
+    [[ -n ${PENDING[$name]:-} ]] || continue
+    is_ready=yes
+    for need in ${NEEDS[$name]}; do
+      [[ -z ${SUCCEEDED[$need]:-} ]] || continue
+      is_ready=
+      [[ -z ${RESULT[$need]:-} ]] || skip_step "$name" "needs $need"
+    done
+    [[ -n $is_ready && -z ${is_blocked[${QUEUE[$name]}]:-} ]] || continue
+    # Later steps wait too, or a wide step would never find room.
+    if ((WIDTH[$name] <= ROOM[${QUEUE[$name]}])); then begin "$name"; else is_blocked[${QUEUE[$name]}]=yes; fi
   done
 }
 
-run_step() {
-  local name=$1 began status=0 need
-  [[ -z ${ALONE[$name]:-} ]] || await_all
-  for need in ${NEEDS[$name]}; do await "$need"; done
-  NOTE[$name]=$(obstacle "$name")
-  if [[ -n ${NOTE[$name]} ]]; then
-    RESULT[$name]=skipped
-    return
+# finish NAME: records the result of a step whose command has ended.
+finish() {
+  local name=$1 log=$LOGS/$1.log status=0 cpu
+  wait "${JOB[$name]}" || status=$?
+  unset "JOB[$name]"
+  ROOM[${QUEUE[$name]}]=$((ROOM[${QUEUE[$name]}] + WIDTH[$name]))
+  cpu=$(grep --no-messages --line-regexp '[0-9]* + [0-9]*' "$LOGS/$name.cpu" || say 0)
+  WALL[$name]=$(duration "$((SECONDS - BEGAN[$name]))") CPU[$name]=$(duration "$((cpu))")
+  if ((status != 0)); then
+    RESULT[$name]=failed NOTE[$name]=${INTERRUPTED:+interrupted, }$log
+  else
+    SUCCEEDED[$name]=yes
+    # Test programs print a dot for each test without ending the line.
+    NOTE[$name]=$(sed --quiet 's/^\.*skipped: //p' "$log" | awk '!seen[$0]++ { printf "%s%s", count++ ? "; " : "", $0 }')
+    if [[ -n ${NOTE[$name]} ]]; then RESULT[$name]=skipped; else RESULT[$name]=passed; fi
   fi
-  printf '\n== %s: %s\n' "$name" "${ABOUT[$name]}${IN_BACKGROUND[$name]:+ (in the background)}"
-  if [[ -n ${IN_BACKGROUND[$name]:-} ]]; then
-    # Linux can share the CPU between sessions first, so the step needs a session of its own, with the lowest priority too.
-    setsid flock "$LOGS/background.lock" nice -n 19 bash -euo pipefail -c "{ echo 19 >/proc/self/autogroup; } 2>/dev/null || true
-      ${COMMAND[$name]}" </dev/null &>"$LOGS/$name.log" &
-    JOB[$name]=$!
-    return
-  fi
-  began=$SECONDS
-  # After Ctrl-C, the log and the screen still get the last lines of the command.
-  progress "$name" "${EXPECTED[$name]}" bash -euo pipefail -c "${COMMAND[$name]}" | tee --ignore-interrupts "$LOGS/$name.log" || status=$?
-  TOOK[$name]=$(duration "$((SECONDS - began))")
-  judge "$name" "$status"
+  say "== $name: ${RESULT[$name]} after ${WALL[$name]}${NOTE[$name]:+: ${NOTE[$name]}}"
 }
 
-# await NAME: waits for a step if it runs in the background. The table shows only this wait as its time.
-await() {
-  local began=$SECONDS status=0
-  [[ -n ${JOB[$1]:-} ]] || return 0
-  progress "waiting for $1" "${EXPECTED[$1]}" tail --pid "${JOB[$1]}" --sleep-interval 0.1 --follow /dev/null || true
-  wait "${JOB[$1]}" || status=$?
-  unset "JOB[$1]"
-  TOOK[$1]=$(duration "$((SECONDS - began))")
-  judge "$1" "$status"
-}
-
-await_all() {
-  local name
-  for name in "${STEPS[@]}"; do await "$name"; done
-}
-
-# end_jobs: ends the steps in the background, which Ctrl-C does not reach.
+# end_jobs: ends the running steps, which Ctrl-C does not reach.
 end_jobs() {
   local job
   for job in "${JOB[@]}"; do kill -- "-$job" 2>/dev/null || true; done
 }
 
-# judge NAME STATUS: records the result of a step whose command has ended with this exit code.
-judge() {
-  local name=$1 status=$2 log=$LOGS/$1.log
-  if ((status != 0)); then
-    RESULT[$name]=failed NOTE[$name]=${INTERRUPTED:+interrupted, }$log
-    return
-  fi
-  # A command that lacks something on this machine says `skipped: REASON`.
-  NOTE[$name]=$(sed --quiet '/^skipped:* /I { s///p; q }' "$log")
-  if [[ -n ${NOTE[$name]} ]]; then RESULT[$name]=skipped; else RESULT[$name]=passed; fi
+# run_chosen: returns when every chosen step has a result.
+run_chosen() {
+  local name reported=$SECONDS
+  for name in "${!CHOSEN[@]}"; do PENDING[$name]=yes; done
+  begin_ready
+  while ((${#JOB[@]} > 0)); do
+    # Ctrl-C also ends the pause.
+    sleep 0.2 || true
+    for name in "${!JOB[@]}"; do
+      ! kill -0 "${JOB[$name]}" 2>/dev/null || continue
+      finish "$name"
+      begin_ready
+    done
+    if ((SECONDS - reported >= 30)); then
+      reported=$SECONDS
+      say "   $(duration "$SECONDS"): ${#RESULT[@]} of ${#CHOSEN[@]} steps have ended; running: ${!JOB[*]}"
+    fi
+  done
 }
 
 # excerpt NAME: prints the lines of a failed step that report a failure, or else its last lines. A service that runs the tests may keep
@@ -146,41 +185,55 @@ excerpt() {
 
 # report: prints the failures and the table. Fails if a step has failed.
 report() {
-  local name
+  local name row='%-18s %-8s %12s %12s   %s\n'
   local -A count=([passed]=0 [failed]=0 [skipped]=0)
   for name in "${STEPS[@]}"; do
     [[ ${RESULT[$name]:-} != failed || -n $INTERRUPTED ]] || excerpt "$name"
   done
-  printf '\n%-14s %-8s %12s   %s\n' STEP RESULT TIME NOTE
-  for name in "${STEPS[@]}"; do
-    [[ -n ${CHOSEN[$name]:-} ]] || continue
-    printf '%-14s %-8s %12s   %s\n' "$name" "${RESULT[$name]}" "${TOOK[$name]:-}" "${NOTE[$name]}" | sed 's/ *$//'
-    count[${RESULT[$name]}]=$((count[${RESULT[$name]}] + 1))
-  done
+  # shellcheck disable=SC2059
+  {
+    printf "\n$row" STEP RESULT TIME CPU NOTE
+    for name in "${STEPS[@]}"; do
+      [[ -z ${CHOSEN[$name]:-} ]] || printf "$row" "$name" "${RESULT[$name]}" "${WALL[$name]:-}" "${CPU[$name]:-}" "${NOTE[$name]}"
+    done
+    printf "$row" total '' "$(duration "$SECONDS")" '' ''
+  } | sed 's/ *$//'
+  for name in "${!RESULT[@]}"; do count[${RESULT[$name]}]=$((count[${RESULT[$name]}] + 1)); done
+  [[ -z ${CI:-} ]] || ((count[skipped] == 0)) || say "CI is set, so a skipped step makes the run fail."
   printf '%d passed, %d failed, %d skipped\n' "${count[passed]}" "${count[failed]}" "${count[skipped]}"
-  ((count[failed] == 0))
+  ((count[failed] == 0)) && [[ -z ${CI:-} || ${count[skipped]} == 0 ]]
 }
 
-# run_steps [--list | --only NAME,... | --from NAME]: runs the chosen steps in their order. The exit code is 1 if one has failed, and 130
-# after Ctrl-C.
+# run_steps [--list | --only NAME,... | [--from NAME] [--to NAME]]: runs the chosen steps, and those that they need. The exit code is 1 if
+# one has failed, and 130 after Ctrl-C.
 run_steps() {
-  local name status=0
+  local status=0 first=${STEPS[0]} last=${STEPS[-1]}
   case ${1:-} in
-    '') choose ;;
     --list) list_steps && return ;;
-    --only | --from) choose "${1#--}" "${2:-}" ;;
     help | --help | -h) usage && return ;;
-    *) die "$1 is not an option; see --help" ;;
+    --only)
+      (($# <= 2)) || die "$3 is one argument too many; see --help"
+      choose_named "${2:-}"
+      ;;
+    *)
+      while (($# > 0)); do
+        case $1 in
+          --from) first=${2:-} ;;
+          --to) last=${2:-} ;;
+          *) die "$1 is not an option; see --help" ;;
+        esac
+        shift 2 || break
+      done
+      choose_range "$first" "$last"
+      ;;
   esac
-  (($# <= 2)) || die "$3 is one argument too many; see --help"
+  choose_needed
   mkdir --parents "$LOGS"
   cd "$ROOT" || exit
+  say "The output of each step is in $LOGS."
   trap 'INTERRUPTED=yes; end_jobs' INT
   trap end_jobs EXIT
-  for name in "${STEPS[@]}"; do
-    [[ -z ${CHOSEN[$name]:-} ]] || run_step "$name"
-  done
-  await_all
+  run_chosen
   report || status=1
   [[ -z $INTERRUPTED ]] || status=130
   exit "$status"

@@ -48,7 +48,7 @@ enum Command {
     Full(Box<outages::Options>),
     /// The same with nodes that end at crash points, in a build that has them.
     Points(Box<outages::Options>),
-    /// List the workloads, faults, scenarios, promises and known bugs.
+    /// List the workloads, faults, scenarios, promises and injected bugs.
     List,
     /// Judge a run directory again, and write its report anew.
     Check {

@@ -7,6 +7,7 @@
 # - A decoded value is encoded again, and the result is another value.
 # - The next layer cannot process an accepted input. For example, an accepted transfer must fit into a log entry.
 #
+#   tests/fuzz/fuzz.sh examples                             each reader with its example inputs, in the build of `cargo test`
 #   tests/fuzz/fuzz.sh ci                                   each reader with 5,000 inputs from a fixed seed. QUORATE_SEED selects another
 #                                                           seed (default: 1)
 #   tests/fuzz/fuzz.sh [READER...] [--quiet-for DURATION]   the given readers, or all of them. Each reader runs until it has found no new
@@ -19,7 +20,7 @@
 # target/fuzz/failed, and its path is printed.
 #
 # The example inputs of a reader are in tests/fuzz/corpus. Each line is one input, in hexadecimal digits.
-# `ci` fails if a reader has none.
+# `examples` and `ci` fail if a reader has none.
 set -euo pipefail
 
 # Cargo runs this script instead of the compiler for the crates of this project. Only their code is observed by the fuzzer, so the
@@ -40,8 +41,8 @@ fi
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
 
-FUZZER=${CARGO_TARGET_DIR:-$ROOT/target}/release/examples/fuzzer
-WORK=${CARGO_TARGET_DIR:-$ROOT/target}/fuzz
+FUZZER=$BUILD_DIR/release/examples/fuzzer
+WORK=$BUILD_DIR/fuzz
 CORPUS=$ROOT/tests/fuzz/corpus
 # Example inputs of one reader may have this many bytes in total.
 EXAMPLES_BYTES_MAX=6000
@@ -114,14 +115,36 @@ briefly() {
   return "$status"
 }
 
-ci() {
-  local reader running=0 features=0
-  # With 0, libFuzzer would choose a seed itself.
-  [[ $SEED =~ ^[1-9][0-9]{0,8}$ ]] || die "QUORATE_SEED must be a number from 1 to 999999999"
+require_examples() {
+  local reader
   [[ -n $(readers) ]] || die "the fuzzer lists no readers"
   while read -r reader; do
     grep --quiet --no-messages . "$CORPUS/$reader" || die "$reader has no example inputs in tests/fuzz/corpus"
   done < <(readers)
+}
+
+# examples: reading given inputs needs no observed code, so the build of the other tests serves.
+examples() {
+  local reader inputs=0
+  "$ROOT/scripts/setup.sh"
+  cargo_step "building the tests" 300 test --locked --quiet --features fuzzing --no-run
+  FUZZER=$BUILD_DIR/debug/examples/fuzzer
+  require_examples
+  rm --recursive --force "$WORK/examples"
+  while read -r reader; do
+    unpack "$reader" "$WORK/examples/$reader"
+    fuzz "$reader" "$WORK/examples/$reader"/* || FAILED=1
+    inputs=$((inputs + $(grep --count '^Executed ' "$WORK/logs/$reader" || true)))
+  done < <(readers)
+  ((FAILED == 0)) || die "a reader has failed"
+  say "fuzz: $(readers | wc --lines) readers accepted their $inputs example inputs"
+}
+
+ci() {
+  local reader running=0 features=0
+  # With 0, libFuzzer would choose a seed itself.
+  [[ $SEED =~ ^[1-9][0-9]{0,8}$ ]] || die "QUORATE_SEED must be a number from 1 to 999999999"
+  require_examples
   mkdir --parents "$WORK"
   cc -shared -fPIC -o "$WORK/random.so" "$ROOT/tests/fuzz/random.c"
   while read -r reader; do
@@ -256,6 +279,7 @@ done
 set -- "${ARGUMENTS[@]}"
 
 case ${1:-} in
+  examples) examples ;;
   ci) build 0 && ci ;;
   list) build 0 && readers ;;
   keep) build 0 && choose "${@:2}" && keep ;;

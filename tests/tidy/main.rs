@@ -120,7 +120,7 @@ fn machine_purity(sources: &[Source]) -> Vec<String> {
     let mut complaints = Vec::new();
     for source in sources.iter().filter(|s| s.layer() == Some("machine")) {
         for path in paths(&source.code) {
-            // Unit tests choose a known bug by a variable. No bug is in the released program.
+            // Unit tests choose an injected bug by a variable. No bug is in the released program.
             let is_choice = source.path == mutants::HOME && path[1] == "env";
             if path[0] == "std" && effects.contains(&path[1].as_str()) && !is_choice {
                 let named = path.join("::");

@@ -1,9 +1,10 @@
 //! Tests of `scripts/lib/steps.sh`, which runs the test steps: the selection of steps, failures, Ctrl-C, and the table at the end.
 
-use std::io::{BufRead, BufReader, Read};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
+use quorate_test_support::wait::try_wait_for;
 use rustix::process::{Pid, Signal, kill_process_group};
 
 use super::source::root;
@@ -15,23 +16,22 @@ step build 1 '' 'a step that others need' 'true'
 step broken 1 build 'a failure' 'echo RED: the cause; seq 100; false; echo not reached'
 step after 1 broken 'a step that needs the broken one' 'true'
 step later 1 after 'a step that needs it indirectly' 'true'
-step poor 1 '' 'a step without its tool' 'echo "skipped: no browser"'
-step slow 1 '' 'a step that is interrupted' 'echo begun; [[ -z $WAIT ]] || sleep 1000'
-step last 1 '' 'a step that needs nothing' 'true'
+step poor 1 '' 'a step without its tools' 'printf "skipped: %s\n" "no browser" "no browser"; echo "..skipped: no S3"'
+step slow all poor 'a step that is interrupted' '[[ -z $WAIT ]] || { touch "$CARGO_TARGET_DIR/begun"; sleep 1000; }'
+step last 1 poor 'a step that needs one with a skipped part' 'true'
 run_steps "$@"
 "#;
 
-/// The first step ends only after the second one, so it must run in the background.
-const BACKGROUND_STEPS: &str = r#"
+/// Each of the first three steps ends only after the others have begun. The fourth needs all lanes.
+const SIDE_BY_SIDE: &str = r#"
 source "$ROOT/scripts/lib/steps.sh"
-background_step early 1 '' 'waits' 'touch "$CARGO_TARGET_DIR/early"; source scripts/lib/lib.sh
-  wait_until 30 test -e "$CARGO_TARGET_DIR/go" || [[ -n $WAIT ]]'
-step go 1 '' 'lets it end' 'source scripts/lib/lib.sh; wait_until 60 test -e "$CARGO_TARGET_DIR/early"
-  echo begun; [[ -z $WAIT ]] || sleep 1000; touch "$CARGO_TARGET_DIR/go"'
-step after 1 early 'needs it' 'true'
-background_step busy 1 '' 'works' 'seq 300000 | sort >/dev/null; touch "$CARGO_TARGET_DIR/idle"'
-exclusive_step alone 1 '' 'begins after it' 'test -e "$CARGO_TARGET_DIR/idle"'
-background_step broken 1 '' 'a failure that no step waits for' 'false; true'
+meet='source scripts/lib/lib.sh; cd "$CARGO_TARGET_DIR"; touch "$name"
+  wait_until 120 test -e left -a -e right -a -e compile; touch "$name.ended"'
+step left 1 '' 'waits for the others' "name=left; $meet"
+step right 1 '' 'waits for the others' "name=right; $meet"
+computing_step compile '' 'has a lower priority' "name=compile; $meet; test \$(nice) -gt $(nice) -o $(nice) = 19"
+step alone all '' 'begins after the first two' 'cd "$CARGO_TARGET_DIR"; ls left.ended right.ended; touch alone'
+step late 1 '' 'does not pass the wide step' 'ls "$CARGO_TARGET_DIR/alone"'
 run_steps
 "#;
 
@@ -49,6 +49,8 @@ fn script(text: &str, args: &[&str], is_slow: bool, logs: &tempfile::TempDir) ->
         .env("ROOT", root())
         .env("WAIT", if is_slow { "yes" } else { "" })
         .env("CARGO_TARGET_DIR", logs.path())
+        .env("QUORATE_TEST_LANES", "3")
+        .env_remove("CI")
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());
     command
@@ -84,7 +86,7 @@ fn a_failed_step_stops_only_the_steps_that_need_it() {
         text.contains("broken has failed:\nRED: the cause\n"),
         "{text}"
     );
-    assert!(text.contains("   no browser\n"), "{text}");
+    assert!(text.contains("   no browser; no S3\n"), "{text}");
     assert!(
         text.ends_with("\n3 passed, 1 failed, 3 skipped\n"),
         "{text}"
@@ -96,16 +98,22 @@ fn a_failed_step_stops_only_the_steps_that_need_it() {
 fn chosen_steps_run_with_the_steps_that_they_need() {
     let logs = tempfile::tempdir().expect("a temporary directory");
     for (args, expected, code) in [
-        (["--only", "last"], &["last"][..], 0),
-        (["--only", "last,broken"], &["build", "broken", "last"], 1),
-        (["--from", "slow"], &["slow", "last"], 0),
+        (&["--only", "build"][..], &["build"][..], 0),
         (
-            ["--from", "later"],
+            &["--only", "last,broken"],
+            &["build", "broken", "poor", "last"],
+            1,
+        ),
+        (&["--from", "slow"], &["poor", "slow", "last"], 0),
+        (&["--to", "broken"], &["build", "broken"], 1),
+        (&["--from", "poor", "--to", "slow"], &["poor", "slow"], 0),
+        (
+            &["--from", "later"],
             &["build", "broken", "after", "later", "poor", "slow", "last"],
             1,
         ),
     ] {
-        let output = steps(&args, false, &logs).output().expect("bash runs");
+        let output = steps(args, false, &logs).output().expect("bash runs");
         let text = String::from_utf8_lossy(&output.stdout);
         let names: Vec<&str> = table(&text).iter().map(|(name, _)| *name).collect();
         assert_eq!(names, expected, "{args:?}");
@@ -122,6 +130,8 @@ fn a_wrong_selection_names_the_steps_and_runs_nothing() {
         &["--only", "last,gone"],
         &["--only", ""],
         &["--only"],
+        &["--to"],
+        &["--from", "last", "--to", "build"],
     ] {
         let output = steps(args, false, &logs).output().expect("bash runs");
         let text = String::from_utf8_lossy(&output.stderr);
@@ -134,51 +144,43 @@ fn a_wrong_selection_names_the_steps_and_runs_nothing() {
     }
 }
 
-/// Sends Ctrl-C when a step has begun, and returns the output.
-fn interrupt(mut command: Command) -> String {
-    // Ctrl-C reaches all processes of the group.
-    let mut child = command.process_group(0).spawn().expect("bash runs");
-    let mut output = BufReader::new(child.stdout.take().expect("a pipe"));
-    let mut text = String::new();
-    while !text.ends_with("begun\n") {
-        assert!(output.read_line(&mut text).expect("text") > 0, "{text}");
+#[test]
+fn a_skipped_step_makes_the_run_fail_only_in_ci() {
+    let logs = tempfile::tempdir().expect("a temporary directory");
+    for (ci, code) in [("", 0), ("true", 1)] {
+        let mut command = steps(&["--only", "poor"], false, &logs);
+        let output = command.env("CI", ci).output().expect("bash runs");
+        let text = String::from_utf8_lossy(&output.stdout);
+        assert_eq!(table(&text), [("poor", "skipped")]);
+        assert_eq!(output.status.code(), Some(code), "{text}");
     }
-    let group = Pid::from_child(&child);
-    kill_process_group(group, Signal::INT).expect("the group exists");
-    output.read_to_string(&mut text).expect("text");
-    assert_eq!(child.wait().expect("an end").code(), Some(130), "{text}");
-    text
 }
 
 #[test]
 fn ctrl_c_ends_the_running_step_and_shows_the_table() {
     let logs = tempfile::tempdir().expect("a temporary directory");
-    let text = interrupt(steps(&["--from", "poor"], true, &logs));
+    let mut command = steps(&["--from", "poor"], true, &logs);
+    // Ctrl-C reaches all processes of the group.
+    let child = command.process_group(0).spawn().expect("bash runs");
+    let begun = logs.path().join("begun");
+    try_wait_for("the step begins", Duration::from_secs(120), || {
+        Ok(begun.exists().then_some(()))
+    })
+    .expect("the step begins");
+    kill_process_group(Pid::from_child(&child), Signal::INT).expect("the group exists");
+    let output = child.wait_with_output().expect("an end");
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(130), "{text}");
     let expected = [("poor", "skipped"), ("slow", "failed"), ("last", "skipped")];
     assert_eq!(table(&text), expected);
 }
 
 #[test]
-fn steps_in_the_background_count_like_others() {
+fn steps_run_side_by_side_as_far_as_the_lanes_allow() {
     let logs = tempfile::tempdir().expect("a temporary directory");
-    let mut command = script(BACKGROUND_STEPS, &[], false, &logs);
+    let mut command = script(SIDE_BY_SIDE, &[], false, &logs);
     let output = command.output().expect("bash runs");
     let text = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(output.status.code(), Some(1), "{text}");
-    let expected = [
-        ("early", "passed"),
-        ("go", "passed"),
-        ("after", "passed"),
-        ("busy", "passed"),
-        ("alone", "passed"),
-        ("broken", "failed"),
-    ];
-    assert_eq!(table(&text), expected);
-}
-
-#[test]
-fn ctrl_c_ends_a_step_in_the_background() {
-    let logs = tempfile::tempdir().expect("a temporary directory");
-    let text = interrupt(script(BACKGROUND_STEPS, &[], true, &logs));
-    assert_eq!(table(&text)[0], ("early", "failed"));
+    let expected = ["left", "right", "compile", "alone", "late"].map(|name| (name, "passed"));
+    assert_eq!(table(&text), expected, "{text}");
 }

@@ -156,7 +156,7 @@ pub(crate) fn play(options: &Options, say: fn(&str)) -> anyhow::Result<bool> {
     Ok(is_green)
 }
 
-/// The known bug that the environment names, if it names one.
+/// The injected bug that the environment names, if it names one.
 fn mutant() -> Option<String> {
     let named = std::env::var(quorate_machine::mutants::VARIABLE).ok();
     named.filter(|name| name != quorate_machine::mutants::NONE)
