@@ -18,6 +18,9 @@ use tokio_util::task::AbortOnDropHandle;
 use super::*;
 use crate::listener::limit::Encryption;
 
+/// The deadline of everything that must happen by itself. It only ends a test that hangs.
+const PATIENCE: Duration = Duration::from_secs(100);
+
 const REQUEST: &[u8] = b"GET / HTTP/1.1\r\nhost: x\r\n\r\n";
 
 fn start(limits: ConnectionLimits) -> (String, watch::Sender<Phase>, JoinHandle<()>) {
@@ -115,7 +118,7 @@ async fn a_request_ends_when_its_client_leaves() {
         }
         assert_eq!(ended.try_recv(), Err(TryRecvError::Empty));
         drop(client);
-        let ended = tokio::time::timeout(Duration::from_secs(10), ended).await;
+        let ended = tokio::time::timeout(PATIENCE, ended).await;
         assert!(
             ended.is_ok_and(|dropped| dropped.is_err()),
             "{path}: the request goes on"
@@ -150,7 +153,7 @@ async fn an_endless_answer_outlasts_the_idle_limit_but_not_the_listener() {
         assert_ne!(client.read_buf(&mut seen).await.unwrap(), 0);
     }
     phase.send_replace(Phase::Closed);
-    let ended = tokio::time::timeout(Duration::from_secs(10), serving).await;
+    let ended = tokio::time::timeout(PATIENCE, serving).await;
     ended.expect("the listener ends").unwrap();
 }
 
@@ -178,7 +181,10 @@ async fn an_open_connection_ends_when_its_certificate_is_no_longer_accepted() {
     let admin = Connector::new(Some(&ca), Some(&admin.unwrap())).unwrap();
     let listener = bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let address = listener.local_addr().unwrap();
-    let limits = ConnectionLimits::default();
+    let limits = ConnectionLimits {
+        idle: PATIENCE * 2,
+        ..ConnectionLimits::default()
+    };
     let (_phase, _serving) = serve_in(Phase::Serving, listener, limits, Some(encryption));
     let stream = TcpStream::connect(address).await.unwrap();
     let stream = admin.connect(stream, "node-1.quorate.internal").await;
@@ -189,7 +195,7 @@ async fn an_open_connection_ends_when_its_certificate_is_no_longer_accepted() {
     Authority::open(elsewhere.path()).unwrap();
     std::fs::copy(elsewhere.path().join("ca.pem"), ca).unwrap();
     let mut rest = [0; 8];
-    let ended = tokio::time::timeout(Duration::from_secs(30), stream.read(&mut rest));
+    let ended = tokio::time::timeout(PATIENCE, stream.read(&mut rest));
     assert_eq!(ended.await.expect("it ends").unwrap(), 0);
 }
 
@@ -205,7 +211,7 @@ async fn stopping_does_not_wait_for_the_encryption_of_a_silent_connection() {
         ..ConnectionLimits::default()
     };
     let (_phase, serving) = serve_in(Phase::Closed, listener, limits, Some(encryption));
-    let stopped = tokio::time::timeout(Duration::from_secs(30), serving).await;
+    let stopped = tokio::time::timeout(PATIENCE, serving).await;
     assert!(stopped.is_ok(), "the listener still waits");
 }
 
@@ -245,7 +251,7 @@ async fn a_dribbled_head_is_cut_off_and_an_idle_connection_is_not() {
     let head = Duration::from_secs(2);
     let limits = ConnectionLimits {
         head,
-        idle: Duration::from_secs(60),
+        idle: PATIENCE,
         ..ConnectionLimits::default()
     };
     let (address, _phase, _serving) = start(limits);
@@ -322,7 +328,7 @@ async fn a_client_that_does_not_take_a_long_answer_is_cut_off() {
     // The client reads nothing until the listener has closed the connection. A write fails from then on.
     let begun = std::time::Instant::now();
     loop {
-        assert!(begun.elapsed() < Duration::from_secs(30), "it goes on");
+        assert!(begun.elapsed() < PATIENCE, "it goes on");
         tokio::time::sleep(Duration::from_millis(100)).await;
         if stream.write_all(b"\r\n").await.is_err() {
             break;

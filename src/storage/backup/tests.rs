@@ -104,10 +104,8 @@ fn any_tar_program_lists_it() {
     let listed = std::process::Command::new("tar")
         .arg("-tf")
         .arg(&file)
-        .output();
-    let Ok(listed) = listed else {
-        return; // there is none on this machine
-    };
+        .output()
+        .expect("tar is installed");
     assert!(
         listed.status.success() && listed.stderr.is_empty(),
         "{listed:?}"

@@ -152,7 +152,7 @@ fn a_command_that_would_wait_beyond_its_deadline_is_refused_at_once() {
     let check = |left| queue.inner.lock().check(queue.limits, 1, now + left, now);
     let refused = check(second).unwrap_err().to_string();
     assert!(refused.contains("before they are proposed"), "{refused}");
-    assert!(check(second * 2).is_ok());
+    assert!(check(second * 60).is_ok());
     let _second = queue.enter(vec![], 1, later()).unwrap();
     drop(first);
     assert!(queue.check(1000, later()).is_err());

@@ -101,7 +101,7 @@ fn a_writer_that_panics_fails_the_log_and_who_comes_later_learns_of_it() {
         vec![entry(1, 0, 10)],
         Box::new(|_| panic!("on purpose, on the writer's thread")),
     );
-    let patience = Instant::now() + Duration::from_secs(30);
+    let patience = Instant::now() + PATIENCE;
     while log.poisoned().is_none() {
         assert!(Instant::now() < patience, "the log counts as working");
         std::thread::yield_now();

@@ -17,6 +17,9 @@ use super::writer::LogWriter;
 use super::{Log, shape};
 use crate::{Kind, LogEntry, LogId, Vote};
 
+/// The deadline of everything that must happen by itself. It only ends a test that hangs.
+const PATIENCE: Duration = Duration::from_secs(100);
+
 mod cache;
 mod chores;
 mod crash;

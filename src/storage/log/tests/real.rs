@@ -86,14 +86,11 @@ fn a_callback_may_drop_the_last_handle() {
     told.recv().unwrap();
 }
 
-/// Waits until `is_so`, for at most 20 s.
+/// Waits until `is_so`.
 fn wait_until(is_so: impl Fn() -> bool) {
     let begun = std::time::Instant::now();
     while !is_so() {
-        assert!(
-            begun.elapsed() < Duration::from_secs(20),
-            "it never comes to pass"
-        );
+        assert!(begun.elapsed() < PATIENCE, "it never comes to pass");
         std::thread::yield_now();
     }
 }

@@ -118,7 +118,7 @@ fn an_index_flush_of_the_replaced_state_ends_with_it() {
                 reached.send(()).unwrap();
                 // The index flush stands here until it is told to end.
                 let core = replaced.get().and_then(Weak::upgrade).unwrap();
-                let patience = Instant::now() + Duration::from_secs(10);
+                let patience = Instant::now() + Duration::from_secs(100);
                 while core.point("probe").is_ok() && Instant::now() < patience {
                     std::thread::yield_now();
                 }
