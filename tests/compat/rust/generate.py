@@ -1,8 +1,10 @@
 """Writes Rust code that uses every public item of a release, with its signature, fields and traits.
 
-Run this in a checkout of the release, and then `generate.py target/doc/quorate.json FOLDER`:
+Run this in a checkout of the release, and then `generate.py target/doc FOLDER`:
 
-    RUSTC_BOOTSTRAP=1 cargo rustdoc --lib -- -Z unstable-options --output-format json
+    RUSTC_BOOTSTRAP=1 RUSTDOCFLAGS='-Z unstable-options --output-format json' cargo doc --lib --no-deps
+
+FOLDER is a new folder beside this file. It gets only the statements that no earlier release has.
 """
 
 import json
@@ -10,7 +12,8 @@ import sys
 from collections import defaultdict
 from pathlib import Path
 
-CRATE = json.loads(Path(sys.argv[1]).read_text())
+# The fields of rustdoc's JSON whose numbers are ids of items.
+ID_FIELDS = {"id", "items", "fields", "variants", "impls", "tuple"}
 # Public paths of foreign items for which the rule of `foreign_path` is wrong.
 FOREIGN = {
     "serde_core::ser::Serialize": "serde::Serialize",
@@ -24,6 +27,7 @@ FOREIGN = {
     "core::sync::atomic::AtomicU64": "std::sync::atomic::AtomicU64",
     "http_body::Body": "hyper::body::Body",
     "futures_core::future::BoxFuture": "futures_util::future::BoxFuture",
+    "futures_core::stream::Stream": "futures_util::Stream",
     "rustls_pki_types::UnixTime": "tokio_rustls::rustls::pki_types::UnixTime",
     "rustls_pki_types::CertificateDer": "tokio_rustls::rustls::pki_types::CertificateDer",
     "hyper::body::incoming::Incoming": "hyper::body::Incoming",
@@ -37,6 +41,37 @@ PATHS = {}
 
 class UnnameableError(Exception):
     """The generated code has no name for a type."""
+
+
+def with_global_ids(crate, name):
+    """Returns the items and the paths of a crate. Each crate numbers the items itself, so an id becomes the path of its item."""
+
+    def global_id(number):
+        known = crate["paths"].get(str(number))
+        return f"{known['kind']} {'::'.join(known['path'])}" if known else f"{name} {number}"
+
+    def convert(value, field=None):
+        if isinstance(value, dict):
+            return {key: convert(inner, key) for key, inner in value.items()}
+        if isinstance(value, list):
+            return [convert(inner, field) for inner in value]
+        return global_id(value) if field in ID_FIELDS and isinstance(value, int) else value
+
+    index = {global_id(number): convert(found) for number, found in crate["index"].items() if found["crate_id"] == 0}
+    return index, {global_id(number): path for number, path in crate["paths"].items()}
+
+
+def load(folder):
+    """Returns the crates of the workspace as one."""
+    merged = {"index": {}, "paths": {}, "root": "module quorate"}
+    for file in sorted(folder.glob("quorate*.json")):
+        index, paths = with_global_ids(json.loads(file.read_text()), file.stem)
+        merged["index"] |= index
+        merged["paths"] |= paths
+    return merged
+
+
+CRATE = load(Path(sys.argv[1]))
 
 
 def item(number):
@@ -257,6 +292,19 @@ def uses(found):
         yield (lambda: f"{{ fn is() where {path}: {' + '.join(plain_traits)} {{}} }}",)
 
 
+def write_modules(folder, lines):
+    earlier = {line.strip() for file in Path(__file__).parent.rglob("*.rs") for line in file.read_text().splitlines()}
+    folder.mkdir()
+    modules = ""
+    for module, statements in sorted(lines.items()):
+        body = "".join(f"    {statement}\n" for statement in dict.fromkeys(statements) if statement not in earlier)
+        if body:
+            head = "// Written by generate.py.\n\nuse quorate::*;\n\n#[rustfmt::skip]\n"
+            (folder / f"{module}.rs").write_text(f"{head}fn uses() {{\n{body}}}\n")
+            modules += f"mod {module};\n"
+    (folder / "mod.rs").write_text(f"//! Written by generate.py.\n\n{modules}")
+
+
 def main():
     lines = defaultdict(list)
     for path, found in list(walk(item(CRATE["root"]), "quorate"))[1:]:
@@ -271,10 +319,7 @@ def main():
                 lines[path.split("::")[0]].append(write(*arguments))
             except UnnameableError as error:
                 print(f"{path}: no check of a signature with {error}")
-    for module, statements in lines.items():
-        body = "".join(f"    {statement}\n" for statement in dict.fromkeys(statements))
-        head = "// Written by generate.py.\n\nuse quorate::*;\n\n#[rustfmt::skip]\n"
-        Path(sys.argv[2], f"{module}.rs").write_text(f"{head}fn uses() {{\n{body}}}\n")
+    write_modules(Path(sys.argv[2]), lines)
 
 
 main()

@@ -1,11 +1,13 @@
-//! Uses every public item of the library in release 2746b46: its paths, its signature, its fields
-//! and its traits. The compiler gives the verdict, so nothing here runs.
+//! Uses every public item of the released libraries: its paths, its signature, its fields and its
+//! traits. The compiler gives the verdict, so nothing here runs.
 //!
-//! `generate.py` wrote the modules from that release. They never change with the source: if one does
-//! not compile, a program that was written against the release does not either.
+//! `generate.py` wrote the files of this folder from release 0.1.3, and each folder below from what
+//! a later release added. They never change with the source: if one does not compile, a program
+//! that was written against the release does not either.
 
 #![allow(
     warnings,
+    deprecated,
     clippy::all,
     reason = "generated code that uses deprecated names"
 )]
@@ -33,5 +35,6 @@ mod machine;
 mod mutants;
 mod node;
 mod raft;
+mod release_0_1_4;
 mod storage;
 mod tls;

@@ -1,0 +1,6 @@
+//! Written by generate.py.
+
+mod client;
+mod config;
+mod node;
+mod tls;
