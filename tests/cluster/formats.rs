@@ -1,6 +1,7 @@
 //! The files of every release stay readable. `tests/formats` has a data directory and a backup of
 //! each state format, with the responses of the release that wrote them. A node must give the same
-//! responses on a copy of the directory, and after a restore of the backup.
+//! responses on a copy of the directory, and after a restore of the backup. From format 5 on, there
+//! is a target of continuous backups too.
 //!
 //! `QUORATE_RENEW=1` adds a folder with the name in `QUORATE_FORMATS`. `QUORATE_BIN` selects the
 //! release that writes it. A folder is never written again: that would only prove that a version
@@ -54,10 +55,23 @@ const QUESTIONS: &[&str] = &[
     "/v1/kv",
     "/v1/kv-history/changed",
     "/v1/periods",
+    "/v1/accounts/borrower",
+    "/v1/transfers/archived-hold",
+    "/v1/transfers/archived-refund/steps",
+    "/v1/transfers/archived-sweep",
+    "/v1/transactions/archived-capture",
+    "/v1/transfers/recent-hold",
+    "/v1/transfers/recent-refund/steps",
+    "/v1/transfers/recent-sweep",
+    "/v1/transactions/recent-capture",
+    "/v1/transfers?metadata.order=archived&steps=true",
 ];
 
 /// The name of the backup beside its directory.
 const BACKUP: &str = "backup.tar";
+
+/// The name of the target of continuous backups beside the directory.
+const TARGET: &str = "continuous";
 
 /// Where the directories are kept.
 fn kept() -> PathBuf {
@@ -104,9 +118,9 @@ fn verified(dir: &Path) -> Value {
         .expect("JSON")
 }
 
-/// The output of `quorate backup verify` for the backup in a folder.
-fn verified_backup(dir: &Path) -> Value {
-    let output = quorate(&["backup", "verify", "--output", "json"], &dir.join(BACKUP));
+/// The output of `quorate backup verify` for a backup or a target.
+fn verified_backup(source: &Path) -> Value {
+    let output = quorate(&["backup", "verify", "--output", "json"], source);
     serde_json::from_str(&output).expect("JSON")
 }
 
@@ -165,6 +179,39 @@ fn add_auxiliary_rows(cluster: &Cluster) -> String {
     format!("/v1/leases/{lease}")
 }
 
+/// Adds what cluster version 4 has: a payment on credit with all kinds of steps, whose hold stays
+/// open, and a transfer of all that is available. The ids begin with `name`.
+fn add_payment_on_credit(cluster: &Cluster, name: &str, credit_limit: &str) {
+    let write = |method: &str, path: &str, body: Value| {
+        write_until_done(cluster, method, path, &body.to_string())
+    };
+    let id = |step: &str| format!("{name}-{step}");
+    let limit = json!({ "credit_limit": credit_limit });
+    write("PATCH", "/v1/accounts/borrower", limit);
+    let hold = json!({ "id": id("hold"), "kind": "hold", "debit_account": "borrower", "credit_account": "shop", "amount": "1000", "expires_in": CENTURY, "metadata": { "order": name } });
+    write("POST", "/v1/transfers", hold);
+    let fee = json!({ "account": "bank", "share": "2.9%", "amount": "30" });
+    let capture =
+        json!({ "kind": "capture", "of": id("hold"), "amount": "600", "keep": true, "fee": fee });
+    let capture = json!({ "id": id("capture"), "postings": [capture] });
+    write("POST", "/v1/transactions", capture);
+    let path = format!("/v1/transactions/{}", id("capture"));
+    write("PATCH", &path, json!({ "metadata": { "parcel": "1" } }));
+    let refund =
+        json!({ "id": id("refund"), "kind": "refund", "of": id("capture/1"), "amount": "100" });
+    write("POST", "/v1/transfers", refund);
+    let sweep = json!({ "id": id("sweep"), "debit_account": "shop", "credit_account": "bank", "amount": "available" });
+    write("POST", "/v1/transfers", sweep);
+}
+
+/// Waits until the target has a full backup and every applied entry.
+fn wait_backed_up(cluster: &Cluster) {
+    wait_for("the continuous backups", PATIENCE, || {
+        let view = cluster.ask(1, "GET", "/v1/cluster", "").ok()?.json();
+        (view["backup"]["restorable_index"] == view["applied_index"]).then_some(())
+    });
+}
+
 /// Moves all transfers to period files. The retention then becomes unlimited, so that later entries
 /// stay in the journal on any date.
 fn archive(cluster: &Cluster) {
@@ -219,7 +266,21 @@ fn make(name: &str) {
     assert_eq!(answer.status, 422, "{}", answer.text());
     assert_eq!(once(&cluster, "key-1", "/v1/kv/deleted").status, 201);
     let lease = add_auxiliary_rows(&cluster);
+    post(
+        "/v1/accounts",
+        json!({ "id": "borrower", "ledger": "usd", "credit_limit": "100" }),
+    );
+    post("/v1/accounts", json!({ "id": "shop", "ledger": "usd" }));
+    add_payment_on_credit(&cluster, "archived", "1500");
     archive(&cluster);
+    // The full backup then has the period file, and all later writes are in the uploaded log.
+    let target = tempfile::tempdir().expect("a temporary directory");
+    let setting = target.path().display().to_string();
+    cluster.set(1, vec![("QUORATE_BACKUP_TARGET", setting)]);
+    assert!(cluster.terminate(1).success());
+    cluster.start(1);
+    cluster.wait_ready(1);
+    wait_backed_up(&cluster);
     wait_for("a snapshot", PATIENCE, || {
         metric(&cluster, 1, "quorate_snapshot_index").filter(|index| *index > 25.0)
     });
@@ -242,6 +303,8 @@ fn make(name: &str) {
     for value in ["first", "second"] {
         write_until_done(&cluster, "PUT", "/v1/kv/changed", value);
     }
+    add_payment_on_credit(&cluster, "recent", "2000");
+    wait_backed_up(&cluster);
     let paths = QUESTIONS.iter().copied().chain([lease.as_str()]);
     let answers: Vec<Value> = paths.map(|path| response(&cluster, path)).collect();
     let to = kept().join(name);
@@ -252,11 +315,12 @@ fn make(name: &str) {
     quorate(&["backup", "save", "--endpoint", &endpoint], &backup);
     cluster.kill(1);
     copy(&cluster.data_dir(1), &to.join("node"));
+    copy(target.path(), &to.join(TARGET));
     cluster.start(1);
     cluster.wait_ready(1);
     assert!(cluster.terminate(1).success());
     let state = verified(&cluster.data_dir(1))["state"].clone();
-    let expected = json!({ "answers": answers, "transfers": state["transfers"], "keys": state["keys"], "backup": verified_backup(&to) });
+    let expected = json!({ "answers": answers, "transfers": state["transfers"], "keys": state["keys"], "backup": verified_backup(&backup), "target": verified_backup(&to.join(TARGET)) });
     let text = serde_json::to_string_pretty(&expected).expect("JSON");
     fs::write(to.join("expected.json"), text + "\n").expect("written");
 }
@@ -288,24 +352,22 @@ fn check_responses(cluster: &Cluster, dir: &Path, expected: &Value) {
     }
 }
 
-/// Verifies the backup of an earlier version, restores it, and starts a node on the result.
-fn check_backup(dir: &Path, expected: &Value) {
-    let mut found = verified_backup(dir);
+/// Verifies a backup or a target of an earlier version, restores it, and starts a node on the
+/// result. `summary` is the output of the verification by that version.
+fn check_backup(source: &Path, summary: Option<&Value>, expected: &Value) {
+    let mut found = verified_backup(source);
     // The folder of format 3 has no summary of its backup.
-    if let Some(earlier) = expected.get("backup") {
+    if let Some(earlier) = summary {
         remove_new(&mut found, earlier);
-        assert_eq!(&found, earlier, "{}", dir.display());
+        assert_eq!(&found, earlier, "{}", source.display());
     }
     let mut cluster = Cluster::empty();
     let own = cluster.data_dir(1);
     let (to, member) = (own.to_str().expect("UTF-8"), cluster.member(1));
-    quorate(
-        &["restore", "--data-dir", to, "--member", &member],
-        &dir.join(BACKUP),
-    );
+    quorate(&["restore", "--data-dir", to, "--member", &member], source);
     cluster.join(1);
     cluster.wait_ready(1);
-    check_responses(&cluster, dir, expected);
+    check_responses(&cluster, source, expected);
     assert!(cluster.terminate(1).success());
     verified(&own);
 }
@@ -331,14 +393,46 @@ fn check_directory(dir: &Path, expected: &Value) {
     cluster.wait_ready(1);
     if dir.ends_with("3") {
         check_search(&cluster);
-    } else {
+    } else if dir.ends_with("4") {
         check_old_steps(&cluster);
         write_until_done(&cluster, "POST", "/v1/cluster/upgrade", "{}");
         check_responses(&cluster, dir, expected);
         check_old_steps(&cluster);
+    } else {
+        check_open_promises(&cluster, expected);
     }
     assert!(cluster.terminate(1).success());
     verified(&own);
+}
+
+/// The credit limit, the open holds and the lease of the earlier version still have their effects.
+fn check_open_promises(cluster: &Cluster, expected: &Value) {
+    let post = |body: Value| {
+        let response = cluster.ask(1, "POST", "/v1/transfers", &body.to_string());
+        response.expect("a response")
+    };
+    let spend = |id: &str, amount: &str| {
+        post(
+            json!({ "id": id, "debit_account": "borrower", "credit_account": "shop", "amount": amount }),
+        )
+    };
+    // Of the limit of 2,000, each of the two payments has spent 500 and still holds 400.
+    assert_eq!(spend("too-much", "201").field("code"), "exceeds_credits");
+    assert_eq!(spend("the-rest", "200").status, 201);
+    for name in ["archived", "recent"] {
+        let (id, hold) = (format!("{name}-rest"), format!("{name}-hold"));
+        let capture = post(json!({ "id": id, "kind": "capture", "of": hold }));
+        assert_eq!(capture.field("amount"), "400", "{}", capture.text());
+        let steps = response(cluster, &format!("/v1/transfers/{hold}/steps"));
+        let steps = steps["body"]["data"].as_array().expect("steps");
+        assert_eq!(steps.len(), 5, "hold, capture, fee, refund and the rest");
+    }
+    let answers = expected["answers"].as_array().expect("responses").iter();
+    let mut paths = answers.filter_map(|answer| answer["path"].as_str());
+    let lease = paths.find(|path| path.starts_with("/v1/leases/"));
+    assert_eq!(response(cluster, "/v1/kv/leased")["status"], 200);
+    write_until_done(cluster, "DELETE", lease.expect("a lease"), "");
+    assert_eq!(response(cluster, "/v1/kv/leased")["status"], 404);
 }
 
 /// Format 4 has no lists of steps. An answer says so if a step can be missing.
@@ -405,6 +499,9 @@ fn data_of_earlier_versions_can_be_read() {
         let expected = fs::read_to_string(dir.join("expected.json")).expect("what to expect");
         let expected: Value = serde_json::from_str(&expected).expect("JSON");
         check_directory(&dir, &expected);
-        check_backup(&dir, &expected);
+        check_backup(&dir.join(BACKUP), expected.get("backup"), &expected);
+        if let Some(summary) = expected.get("target") {
+            check_backup(&dir.join(TARGET), Some(summary), &expected);
+        }
     }
 }
