@@ -391,7 +391,7 @@ mod tests {
         );
         assert_eq!(
             line("heartbeat"),
-            "heartbeat 200ms derived, because election_max differs from its default"
+            "heartbeat 200ms derived, because election_max is set"
         );
         assert_eq!(line("node_id"), "node_id (must be set) default");
         assert_eq!(line("queue_bytes_max"), "queue_bytes_max 64MiB default");

@@ -42,7 +42,7 @@ pub const FILE_ENV: &str = "QUORATE_CONFIG";
 const TYPO_MAX: usize = 2;
 
 /// The times that must fit together, each with the value that it gets if it is not set and another
-/// one differs from its default. These are the defaults of the first release, for which a file that
+/// one is. These are the defaults of the first release, for which a file that
 /// sets only some of them may have been written.
 const ELECTION_TIMES: [(&str, &str); 3] = [
     ("heartbeat", "200ms"),
@@ -318,11 +318,12 @@ impl Given {
         let place_of = |name| find(name).expect("it is in the table");
         let is_unset = |place: Place| self.origins[place] == Origin::Default;
         let (mut config, mut derivations) = (self.config.clone(), Vec::new());
-        let changed = ELECTION_TIMES.iter().find(|(name, _)| {
-            let setting = &SETTINGS[place_of(name)];
-            setting.value(&self.config) != setting.default()
-        });
-        if let Some((cause, _)) = changed {
+        // A time that is set to its default counts too. Older nodes derive the same values from
+        // it, and their leases would outlast shorter ones during an upgrade.
+        let set = ELECTION_TIMES
+            .iter()
+            .find(|(name, _)| !is_unset(place_of(name)));
+        if let Some((cause, _)) = set {
             for (name, value) in ELECTION_TIMES {
                 let place = place_of(name);
                 if is_unset(place) {
@@ -331,7 +332,7 @@ impl Given {
                     derivations.push(Derivation {
                         place,
                         value: value.to_owned(),
-                        reason: format!("{cause} differs from its default"),
+                        reason: format!("{cause} is set"),
                     });
                 }
             }

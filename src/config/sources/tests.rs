@@ -212,21 +212,20 @@ fn certificates_for_etcd_require_tokens_and_encrypted_nodes() {
 }
 
 #[test]
-fn a_setting_at_its_default_changes_no_other_one() {
+fn no_setting_changes_another_one_without_a_reason() {
     let values = |given: &Given| Vec::from_iter(given.rows().into_iter().map(|row| row.1));
+    let usual = values(&Given::default());
     for setting in SETTINGS {
         let Some(default) = setting.default() else {
             continue;
         };
         let mut given = Given::default();
         flag(&mut given, setting.name, &default);
-        assert_eq!(
-            values(&given),
-            values(&Given::default()),
-            "{}",
-            setting.name
-        );
-        assert_eq!(given.derivations(), []);
+        let values = values(&given);
+        let changed = (0..usual.len()).filter(|&place| values[place] != usual[place]);
+        let mut derived = Vec::from_iter(given.derivations().iter().map(|one| one.place));
+        derived.sort_unstable();
+        assert_eq!(Vec::from_iter(changed), derived, "{}", setting.name);
     }
 }
 
@@ -236,11 +235,11 @@ fn a_derived_value_has_its_reason_also_in_a_refusal() {
     assert_eq!(
         Vec::from_iter(derivations.iter().map(Derivation::to_string)),
         [
-            "election_max is not set, and is 2s because heartbeat differs from its default",
+            "election_max is not set, and is 2s because heartbeat is set",
             "quorum_loss_probe is not set, and is 4s because it is twice election_max"
         ]
     );
     let refused = file("election_max = \"900ms\"").check().unwrap_err();
-    let note = "\nelection_min is not set, and is 1s because election_max differs from its default";
+    let note = "\nelection_min is not set, and is 1s because election_max is set";
     assert!(refused.ends_with(note), "{refused}");
 }
