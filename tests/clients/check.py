@@ -284,7 +284,7 @@ class Retries:
         run(BINARY, "certs", "--dir", folder, "1=localhost,127.0.0.1")
         run(BINARY, "certs", "--dir", folder, "--user", "admin")
         node.start("--require-tokens", "--tls-cert", folder / "node-1.pem", "--tls-key", folder / "node-1.key", "--tls-ca", ca)
-        admin = (BINARY, "--endpoint", url, "--ca", ca, "--cert", folder / "user-admin.pem")
+        admin = (BINARY, "--endpoint", url, "--ca", ca, "--cert", folder / "user-admin.pem", "--timeout", f"{PATIENCE}s")
         client = self.connect(url, ca=ca, token=run(*admin, "init", "--member", f"1={node.peer},{url}"))
         client.create_ledger("usd", "USD", 2)
         accounts = [client.create_account(id, "usd")["id"] for id in ("shop:a", "shop:b", "other")]
@@ -297,8 +297,14 @@ class Retries:
         self.assertEqual(fields(client.key_history("k")["changes"], "author"), [("deploy",)])
         with self.fails("Refused", "token"):
             self.connect(url, ca=ca).get("k")
-        with self.fails("Unavailable", "certificate"):
-            self.connect(url, timeout=2).put("k", "v")
+
+        def reason():
+            with self.fails("Unavailable") as caught:
+                self.connect(url, timeout=0.5).put("k", "v")
+            return caught.exception.message
+
+        # The message is that of the last attempt, which can end before the handshake.
+        wait_for("an error that names the certificate", lambda: "certificate" in reason())
 
 
 class Locks:
