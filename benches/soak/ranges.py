@@ -1,6 +1,5 @@
 """The client of benches/soak/ranges.sh, which sets the environment."""
 
-import atexit
 import os
 import sys
 from pathlib import Path
@@ -22,9 +21,8 @@ REQUEST_PUT = 2
 
 
 class Node:
-    def __init__(self) -> None:
-        self.cluster = Cluster(1).__enter__()
-        atexit.register(self.cluster.__exit__)
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
         self.channel = grpc.insecure_channel(f"127.0.0.1:{self.cluster.etcd_port(1)}", [*OPTIONS, ("grpc.max_receive_message_length", -1)])
 
     def call(self, method: str, request: bytes) -> bytes:
@@ -103,5 +101,6 @@ def large(node: Node, megabytes: int) -> bool:
 
 if __name__ == "__main__":
     measure = {"paging": paging, "large": large}[sys.argv[1]]
-    if not measure(Node(), int(sys.argv[2])):
-        sys.exit("FAILED: the ratio is beyond its bound")
+    with Cluster(1) as nodes:
+        if not measure(Node(nodes), int(sys.argv[2])):
+            sys.exit("FAILED: the ratio is beyond its bound")

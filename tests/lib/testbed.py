@@ -3,6 +3,7 @@
 `prepare_nodes` of tests/lib/testbed.sh sets the environment.
 """
 
+import atexit
 import http.client
 import json
 import os
@@ -101,9 +102,12 @@ class Node:
         self.log = self.folder / "log"
 
     def __enter__(self):
+        # After Ctrl-C, unittest runs no clean-ups of tests and classes.
+        atexit.register(self.__exit__)
         return self
 
     def __exit__(self, *_):
+        atexit.unregister(self.__exit__)
         self.kill()
         shutil.rmtree(self.folder)
         _free_slots.append(self.slot)
@@ -149,14 +153,13 @@ class Cluster:
 
     def __enter__(self):
         self.folder = Path(tempfile.mkdtemp(prefix="quorate-cluster."))
-        try:
-            self.do("up", self.size)
-        except BaseException:
-            self.__exit__()
-            raise
+        # After Ctrl-C, unittest runs no clean-ups of tests and classes. This also covers a failed start.
+        atexit.register(self.__exit__)
+        self.do("up", self.size)
         return self
 
     def __exit__(self, *_):
+        atexit.unregister(self.__exit__)
         self.kill_all()
         shutil.rmtree(self.folder, ignore_errors=True)
         _free_slots.append(self.slot)
