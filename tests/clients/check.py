@@ -439,12 +439,25 @@ class Kills:
             self.fail(f"{args} stays unknown")
 
         def work(worker):
-            client, count, account = clients[worker % 3], counts[worker], f"{self.name}:{worker}"
+            count, account = counts[worker], f"{self.name}:{worker}"
+
+            def transfer(*args):
+                """Each failure doubles the timeout for the rest of the round, so that a slow machine makes progress too."""
+                nonlocal client, timeout
+                try:
+                    return client.transfer(*args)
+                except Failure as failure:
+                    if failure.error in ("Unknown", "Unavailable"):
+                        timeout = min(2 * timeout, PATIENCE // 2)
+                        client = self.connect(*cluster.urls, timeout=timeout, consistency="follower", session=client.session())
+                    raise
+
             self.q.create_account(account, self.name)
             ids, seen = (f"{account}.{number}" for number in itertools.count()), 0
             for done in range(1, total // workers + 1):
                 permits.acquire()
-                while not ended.is_set() and not settle(count, client.transfer, id := next(ids), self.bank, account, "1"):
+                client, timeout = clients[worker % 3], 0.5
+                while not ended.is_set() and not settle(count, transfer, id := next(ids), self.bank, account, "1"):
                     pass
                 if ended.is_set():
                     return
@@ -460,7 +473,7 @@ class Kills:
                     seen = -float(bank["balance"])
                 if done % 10 == 0:
                     try:
-                        self.assertIsNone(settle(count, client.transfer, next(ids), self.wallet, account, "500"))
+                        self.assertIsNone(settle(count, transfer, next(ids), self.wallet, account, "500"))
                     except Failure as failure:
                         self.assertEqual(failure.code, "exceeds_credits")
 
