@@ -84,9 +84,10 @@ fn copy(from: &Path, to: &Path) {
     for entry in fs::read_dir(from).expect("a directory") {
         let entry = entry.expect("an entry");
         let target = to.join(entry.file_name());
+        let name = entry.file_name().to_string_lossy().into_owned();
         if entry.file_type().expect("a type").is_dir() {
             copy(&entry.path(), &target);
-        } else if !["lock", "LOCK", "LOG"].contains(&&*entry.file_name().to_string_lossy()) {
+        } else if !name.eq_ignore_ascii_case("lock") && !name.starts_with("LOG") {
             fs::copy(entry.path(), target).expect("a copy");
         }
     }
