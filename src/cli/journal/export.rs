@@ -97,14 +97,14 @@ impl Export {
                 writer.remark("have a date that is not a day such as 2026-01-31: they get the day of posting, and the tag original-date", &chain[0].id);
             }
             let entry = writer.entry(&chain[0].id, &chain[0].metadata, &changes)?;
-            spool.add(&date, entry).map_err(at(&temporary))?;
+            spool.add(&date, &entry).map_err(at(&temporary))?;
         }
         if let Some(date) = self.opening_date(transactions.gap.as_ref(), &spool)? {
             for (ledger, accounts) in openings.0.iter().rev() {
                 let balances = balances(ledger, accounts)?;
                 if !balances.is_empty() {
                     let entry = writer.opening(ledger, &date, &balances)?;
-                    spool.add(&date, entry).map_err(at(&temporary))?;
+                    spool.add(&date, &entry).map_err(at(&temporary))?;
                 }
             }
         }

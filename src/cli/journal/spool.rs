@@ -25,28 +25,32 @@ pub struct Spool {
 struct Day {
     /// Offset and length of each part in the file.
     parts: Vec<(u64, usize)>,
-    entries: Vec<String>,
+    /// The entries in memory. A string for each would fragment the heap to many times their size.
+    text: String,
+    /// The offset of each entry in `text`.
+    starts: Vec<usize>,
 }
 
 impl Day {
     /// Removes the entries from memory, and returns them in the order of posting.
     fn take(&mut self) -> String {
-        std::mem::take(&mut self.entries)
-            .into_iter()
-            .rev()
-            .collect()
+        let text = std::mem::take(&mut self.text);
+        let (mut reversed, mut end) = (String::with_capacity(text.len()), text.len());
+        for start in std::mem::take(&mut self.starts).into_iter().rev() {
+            reversed.push_str(&text[start..end]);
+            end = start;
+        }
+        reversed
     }
 }
 
 impl Spool {
     /// Adds an entry before the others of its date.
-    pub fn add(&mut self, date: &str, entry: String) -> io::Result<()> {
+    pub fn add(&mut self, date: &str, entry: &str) -> io::Result<()> {
         self.buffered += entry.len();
-        self.days
-            .entry(date.to_owned())
-            .or_default()
-            .entries
-            .push(entry);
+        let day = self.days.entry(date.to_owned()).or_default();
+        day.starts.push(day.text.len());
+        day.text.push_str(entry);
         if self.buffered < BUFFER_BYTES {
             return Ok(());
         }
@@ -54,7 +58,7 @@ impl Spool {
             Some(file) => file,
             empty => empty.insert(tempfile::tempfile()?),
         };
-        for day in self.days.values_mut().filter(|day| !day.entries.is_empty()) {
+        for day in self.days.values_mut().filter(|day| !day.starts.is_empty()) {
             let text = day.take();
             file.write_all(text.as_bytes())?;
             day.parts.push((self.written, text.len()));
