@@ -192,7 +192,13 @@ def test_live_keys(browser):
     expect(page.locator("#editor")).to_contain_text("left of a time to live of 3600s")
     expect(page.locator("#keys")).to_contain_text("first")
     page.locator("#editor textarea").fill("second")
-    put("live/b", "from outside")
+
+    def end_before_a_change(route):
+        put("live/b", "from outside")
+        [since] = urllib.parse.parse_qs(urllib.parse.urlsplit(route.request.url).query)["since"]
+        route.fulfill(json={"events": [], "since": since, "has_more": True})
+
+    page.route("**/v1/kv-watch?*", end_before_a_change, times=1)
     expect(page.locator("#changes")).to_contain_text("from outside")
     expect(page.locator("#keys")).to_contain_text("from outside")
     page.get_by_role("button", name="Save").click()

@@ -43,9 +43,10 @@ function useChanges(prefix, list, isPaged, changed) {
       if (page.code === 'history_compacted' || (page.events?.length && !isPaged)) changed();
       const newest = page.events?.slice(-CHANGES).reverse() ?? [];
       if (newest.length) setEvents((old) => [...newest, ...old.filter(({ id }) => !newest.some((one) => one.id === id))].slice(0, CHANGES));
-      // A busy cluster changes more than a page can show.
-      since = page.has_more ? '' : page.since ?? since;
-      timer = setTimeout(poll, POLL_MS);
+      // A busy cluster changes more than a page can show. A short response can have more behind it too, which must not be lost.
+      const skipsAhead = page.has_more && newest.length === CHANGES;
+      since = skipsAhead ? '' : page.since ?? since;
+      timer = setTimeout(poll, page.has_more && !skipsAhead ? 0 : POLL_MS);
     };
     if (list) timer = setTimeout(poll, POLL_MS);
     return () => {
