@@ -426,7 +426,7 @@ pub(crate) fn certify(config: &mut Config, dir: &Path, days: u32) {
         ca: dir.join("ca.pem"),
     };
     config.tls_accept_plain = true;
-    // A connection between nodes must open within a heartbeat, and a handshake is slow in this build.
+    // A heartbeat that takes longer than its interval fails, and encryption is slow in this build.
     config.raft.heartbeat = Duration::from_millis(500);
 }
 

@@ -17,6 +17,7 @@
 //! A leader contacts each peer several times a second, on several connections. A failure is logged only if it lasts, because a
 //! peer that restarts or is busy refuses or drops connections for a moment.
 
+mod attempts;
 mod commit_notices;
 pub mod connect;
 pub mod link;
