@@ -57,6 +57,9 @@ pub struct Global {
     /// Time for all attempts together [default: 10s, init and etcd 60s, node 5m, backup 10m].
     #[arg(long, global = true, hide_short_help = true, value_parser = duration)]
     timeout: Option<Duration>,
+    /// Time for the first attempt, after which the request is repeated. It doubles with each attempt [default: 2s].
+    #[arg(long, global = true, hide_short_help = true, env = "QUORATE_ATTEMPT_TIMEOUT", value_name = "TIMEOUT", value_parser = duration)]
+    attempt_timeout: Option<Duration>,
     /// Read level [default: leader].
     #[arg(
         short,
@@ -139,10 +142,12 @@ fn set(path: Option<&PathBuf>) -> Option<&Path> {
 impl Global {
     /// Returns the client options for this command line. `timeout` applies if the user did not set `--timeout`.
     pub fn options(&self, timeout: Duration) -> Options {
+        let default = Options::default();
         Options {
             timeout: self.timeout.unwrap_or(timeout),
+            attempt: self.attempt_timeout.unwrap_or(default.attempt),
             level: self.level(),
-            ..Options::default()
+            ..default
         }
     }
 

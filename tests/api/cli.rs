@@ -42,11 +42,19 @@ impl Ran {
     }
 }
 
-/// Runs a command on a thread of its own: nodes of this process answer it.
-pub(crate) async fn quorate(endpoints: &str, args: &[&str]) -> Ran {
+/// Returns the program with a long first attempt. A slow node would otherwise get a write twice, and report that it exists.
+pub(crate) fn program(endpoints: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
     command
         .env("QUORATE_ENDPOINTS", endpoints)
+        .env("QUORATE_ATTEMPT_TIMEOUT", "1h");
+    command
+}
+
+/// Runs a command on a thread of its own: nodes of this process answer it.
+pub(crate) async fn quorate(endpoints: &str, args: &[&str]) -> Ran {
+    let mut command = program(endpoints);
+    command
         .env("QUORATE_LOG", "error")
         .args(args)
         .stdin(Stdio::null());

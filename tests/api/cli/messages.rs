@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use super::{BRIEF, nobody, overheard, prepared, quorate, silent};
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::net::TcpListener;
+
+use super::{BRIEF, nobody, overheard, prepared, program, quorate, silent};
 use crate::nodes::{Nodes, run, short_timers};
 
 #[test]
@@ -227,6 +230,27 @@ fn a_frozen_first_endpoint_delays_no_command() {
             assert!(is_probe, "{request}");
         }
         nodes.end().await;
+    });
+}
+
+#[test]
+fn the_first_attempt_gets_the_time_that_the_user_chooses() {
+    run(async {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let args = "kv get a --timeout 1h --attempt-timeout 10m".split(' ');
+        let mut command = program(&url).args(args).spawn().unwrap();
+        let mut request = BufReader::new(listener.accept().await.unwrap().0).lines();
+        let header = loop {
+            let line = request.next_line().await.unwrap().unwrap();
+            if line.is_empty() || line.starts_with("quorate-timeout") {
+                break line;
+            }
+        };
+        command.kill().unwrap();
+        command.wait().unwrap();
+        // No node grants more than a minute.
+        assert_eq!(header, "quorate-timeout: 60000ms");
     });
 }
 

@@ -3,9 +3,9 @@
 use std::fs;
 use std::io::Write as _;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
-use super::{file, prepared, quorate};
+use super::{file, prepared, program, quorate};
 use crate::nodes::run;
 
 /// More rows than a page of a list has.
@@ -13,9 +13,8 @@ const ROWS: usize = 1100;
 
 /// Runs a command in the directory `dir` with `input` on standard input.
 async fn piped(url: &str, dir: &Path, args: &[&str], input: Vec<u8>) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    let mut command = program(url);
     command
-        .env("QUORATE_ENDPOINTS", url)
         .args(args)
         .current_dir(dir)
         .stdin(Stdio::piped())
