@@ -103,7 +103,9 @@ fn installs(evidence: &Evidence) -> Vec<String> {
         let of_fault = || windows.iter().filter(|window| window.fault == *fault);
         let times = of_fault().count();
         if times < due.times {
-            missing.push(format!("{fault}: installed {times} times of {}", due.times));
+            let why = why_skipped(evidence, fault);
+            let due = due.times;
+            missing.push(format!("{fault}: installed {times} times of {due}{why}"));
         }
         let times = of_fault().filter(|window| window.on_leader).count();
         if times < due.on_leader {
@@ -114,6 +116,23 @@ fn installs(evidence: &Evidence) -> Vec<String> {
         }
     }
     missing
+}
+
+/// Returns the end of a sentence with the reasons for which `fault` was skipped, or nothing if there are none.
+fn why_skipped(evidence: &Evidence, fault: &str) -> String {
+    let moments = evidence.history.moments.iter();
+    let reasons: BTreeSet<&str> = moments
+        .filter_map(|moment| match &moment.what {
+            Happening::Install(name, step) if name == fault && step.outcome == Done::Skipped => {
+                step.reason.as_deref()
+            }
+            _ => None,
+        })
+        .collect();
+    if reasons.is_empty() {
+        return String::new();
+    }
+    format!(", skipped for: {}", Vec::from_iter(reasons).join("; "))
 }
 
 fn indeterminate(evidence: &Evidence) -> Vec<String> {

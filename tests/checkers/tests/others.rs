@@ -323,8 +323,8 @@ fn each_rule_of_coverage_can_fail() {
     let cases = [
         (of(&format!("{script}\n-1 failure disk")), "disk"),
         (
-            of(&script.replace("installed", "skipped")),
-            "kill: installed 0 times of 1",
+            of(&script.replace("installed", "skipped\",\"reason\":\"asleep")),
+            "kill: installed 0 times of 1, skipped for: asleep",
         ),
         (
             of(&script.replace("\"on_leader\":true", "\"on_leader\":false")),
