@@ -416,7 +416,12 @@ fn the_hash_of_a_revision_is_the_same_on_all_nodes() {
 #[test]
 fn the_election_service_elects_one_candidate_at_a_time() {
     run(async {
-        let nodes = Nodes::formed_with(3, listen).await;
+        let nodes = Nodes::formed_with(3, |config| {
+            listen(config);
+            // A candidate leaves in the background. At the end, the leader would wait for that write without a majority.
+            config.stop.shutdown = Duration::ZERO;
+        })
+        .await;
         upgraded(&nodes, None).await;
         let at = nodes.etcd_address(2);
         let election = async |method: &str, message: &[u8]| {

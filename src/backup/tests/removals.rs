@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::cleanup::clean_up;
+use crate::full_upload::is_unfinished;
 
 /// Returns a node and its full backups, which are at the indexes 1, 3, 5 and 7.
 fn backed_up() -> (Node, [Point; 4]) {
@@ -53,6 +54,9 @@ fn a_failed_read_of_a_marker_ends_the_clean_up() {
     let before = files(&node.folder());
     let cleaned = clean_up(&node.repository(), 0, 7);
     assert!(matches!(cleaned, Err(Error::Target(_))), "{cleaned:?}");
+    // The list of the markers has failed already, so the clean-up has not read this one.
+    let read = is_unfinished(&node.repository(), full);
+    assert!(matches!(read, Err(Error::Target(_))), "{read:?}");
     assert_eq!(files(&node.folder()), before);
 }
 
