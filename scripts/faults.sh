@@ -67,7 +67,7 @@ HARNESS=
 without_verdict() { sed '/^ *\(Finished\|Executable\) /d'; }
 
 # Without --package, cargo would build all members. The features that their unit tests need would then reach the program.
-BUILD=(--release --locked --package quorate)
+BUILD=(--profile tested --locked --package quorate)
 
 # build_tests NAME SECONDS OPTION...: builds test programs, and prints their paths.
 build_tests() {
@@ -80,21 +80,24 @@ build_tests() {
 # build_harness: builds the harness and the binary, and stores the harness's path in HARNESS.
 build_harness() {
   "$ROOT/scripts/setup.sh"
+  PROFILE=tested "$ROOT/scripts/lib/cache.sh" crates
   HARNESS=$(build_tests "building the fault tests" 300 --test faults) || die "the harness does not build"
 }
 
 # with_mutants COMMAND...: runs a build that contains the injected bugs, none of which is active unless QUORATE_MUTANT names one. Such builds
 # have a folder of their own, so that they never replace the program that other tests use.
 with_mutants() {
-  PROFILE=mutants/release "$ROOT/scripts/lib/cache.sh" crates release
+  PROFILE=mutants/tested "$ROOT/scripts/lib/cache.sh" crates tested
   CARGO_TARGET_DIR=$BUILD_DIR/mutants "$@" || return
-  PROFILE=mutants/release "$ROOT/scripts/lib/cache.sh" keep-crates
+  PROFILE=mutants/tested "$ROOT/scripts/lib/cache.sh" keep-crates
 }
 
-# build_mutant_harness FEATURES: builds a harness that contains the product. The optimizer would take longer than the usual runs.
+# build_mutant_harness FEATURES: builds a harness that contains the product. The simulation spends its time in quorate-raft. For the other
+# crates, the optimizer would take longer than the usual runs.
 build_mutant_harness() {
+  local levels=("${UNOPTIMIZED[@]}" --config profile.release.package.quorate-raft.opt-level=1)
   "$ROOT/scripts/setup.sh"
-  HARNESS=$(with_mutants build_tests "building the simulation" 300 --test faults "${UNOPTIMIZED[@]}" --features "$1") ||
+  HARNESS=$(with_mutants build_tests "building the simulation" 300 --test faults "${levels[@]}" --features "$1") ||
     die "the harness does not build"
 }
 
@@ -191,7 +194,7 @@ build_mutants() {
   build_harness
   with_mutants cargo_step "building with injected bugs" 200 build "${BUILD[@]}" --bin quorate --features mutants | without_verdict >&2
   mkdir --parents "$RUNS" "$(dirname "$MUTANTS")"
-  cp --force "$BUILD_DIR/mutants/release/quorate" "$MUTANTS"
+  cp --force "$BUILD_DIR/mutants/tested/quorate" "$MUTANTS"
 }
 
 # mutants: checks that the fault tests find each injected bug. Some bugs are found by unit tests, and some by `flips` and `sim`, which

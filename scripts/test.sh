@@ -29,7 +29,7 @@ QUICK=format,scripts,lints,units,demo
 # readers of the fuzzer.
 UNITS="--features fuzzing --locked"
 # Without the names of the packages, the features that only unit tests need would reach the program.
-OPTIMIZED="--release --locked --package quorate"
+OPTIMIZED="--profile tested --locked --package quorate"
 MODELS="$OPTIMIZED --package quorate-machine --test machine --test model"
 # The tests use a copy of the optimized program, because later builds can replace the original.
 PROGRAM=$LOGS/bin/quorate
@@ -50,12 +50,12 @@ builds() {
   step test-tools 1 setup "the tools that only tests need, such as a browser" \
     'scripts/setup.sh tests'
   computing_step build setup "the optimized program" \
-    "source scripts/lib/lib.sh; build_binary; $(printf 'install -D %q %q' "$(binary)" "$PROGRAM")"
+    "source scripts/lib/lib.sh; build_tested_binary; install -D \"\$(binary)\" $(printf %q "$PROGRAM")"
   computing_step unit-build setup "the build of cargo test" \
     "$(cached debug "cargo test $UNITS --no-run")"
   # No later step compiles in this folder, because the others would wait for its lock.
   computing_step test-build build "the optimized build of the fault tests, the cluster tests and the models" \
-    "$(cached release "cargo test $OPTIMIZED --no-run --test faults --test cluster --test tidy; cargo test $MODELS --no-run")"
+    "$(cached tested "cargo test $OPTIMIZED --no-run --test faults --test cluster --test tidy; cargo test $MODELS --no-run")"
   computing_step releases unit-build "the programs of the releases, which are compiled once per machine" \
     'tests/cluster/upgrade.sh build'
 }

@@ -11,8 +11,8 @@ BUILD_DIR=${CARGO_TARGET_DIR:-$ROOT/target}
 # Files that all checkouts of one user share: compiled code, and how long each step took.
 CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/quorate
 
-# The crates of the program, and the flags with which cargo does not optimize them in the release
-# profile. For many tests the optimizer takes longer than they run. The fault harness is compiled
+# The crates of the program, and the flags with which cargo does not optimize them in the profiles
+# `release` and `tested`. For many tests the optimizer takes longer than they run. The fault harness is compiled
 # again with these crates, because it depends on them.
 CRATES=(quorate quorate-{backup,client,etcd,interchange,machine,net,raft,server,storage})
 UNOPTIMIZED=()
@@ -221,6 +221,18 @@ build_first_binary() {
     PROFILE=debug "$ROOT/scripts/lib/cache.sh" binary || build_profile debug 200
     QUORATE_BIN=$BUILD_DIR/debug/quorate
   fi
+}
+
+# build_tested_binary: provides the binary of the profile `tested`. Sets QUORATE_BIN.
+build_tested_binary() {
+  if [[ -n ${QUORATE_BIN:-} ]]; then
+    build_binary
+    return
+  fi
+  "$ROOT/scripts/setup.sh"
+  PROFILE=tested "$ROOT/scripts/lib/cache.sh" crates
+  PROFILE=tested "$ROOT/scripts/lib/cache.sh" binary || build_profile tested 300 --profile tested
+  QUORATE_BIN=$BUILD_DIR/tested/quorate
 }
 
 # build_fast_binary: provides the binary that the packages contain. Its build takes the longest. Sets QUORATE_BIN.

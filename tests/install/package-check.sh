@@ -198,7 +198,8 @@ check_package() {
   local reason root=
   # The check needs no fast binary, and the build of one takes long.
   build_binary
-  QUORATE_BIN=$(binary) "$ROOT/scripts/package.sh"
+  # The usual compression would take longer than all the rest.
+  DPKG_DEB_COMPRESSOR_LEVEL=0 QUORATE_BIN=$(binary) "$ROOT/scripts/package.sh"
   (cd "$TARGET/packages" && sha256sum --check --strict --quiet SHA256SUMS)
   check_versions
   reserve_system
@@ -229,6 +230,7 @@ check_package() {
 
 check_source() {
   local target=$TARGET/package-check.$$ library
+  "$ROOT/scripts/lib/cache.sh" crates
   # Cargo does not check the file times of source that comes from a repository. In a shared folder,
   # it could therefore install a binary of other source.
   [[ ! -d $TARGET/release/deps ]] || progress "copying compiled crates" 15 copy_crates "$TARGET/release" "$target/release"
