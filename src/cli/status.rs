@@ -266,7 +266,7 @@ async fn ask_members(view: &View, client: &Client) -> BTreeMap<u64, Result<Repor
     asked.collect().await
 }
 
-/// What a member says about itself. It is empty if the member refuses the request.
+/// The report of a member about itself. It is empty if the member refuses the request.
 #[derive(Debug, Default)]
 struct Report {
     warnings: Vec<String>,

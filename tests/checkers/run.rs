@@ -214,7 +214,7 @@ impl Evidence {
     }
 }
 
-/// What the nodes have printed, by file name.
+/// Returns the output of the nodes, by file name.
 fn output_of_nodes(dir: &Path) -> anyhow::Result<BTreeMap<String, String>> {
     let paths = files(&dir.join("logs"))?;
     let logs = paths.iter().filter(|path| name_of(path).ends_with(".log"));

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What the test scripts share: their tools, and nodes that bear a busy machine. tests/lib/testbed.py is the counterpart for Python.
+# Shared parts of the test scripts: their tools, and nodes that bear a busy machine. tests/lib/testbed.py is the counterpart for Python.
 
 # shellcheck source=scripts/lib/tools.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/tools.sh"

@@ -29,7 +29,7 @@ impl<B: HttpBody> Payload<B> {
     }
 }
 
-/// What an admitted request holds while it is served.
+/// The resources of an admitted request while it is served.
 pub struct Admitted<'a> {
     /// The turn in which a large request is parsed.
     pub turn: Option<Turn>,

@@ -6,7 +6,7 @@ use crate::core::{MemberError, Options};
 use crate::start::Guards;
 use crate::tests::cluster::{Cluster, patient, soon};
 
-/// Whoever leads afterwards was chosen by the leader before.
+/// With these options, each leader was chosen by the one before it.
 fn without_elections() -> Options {
     Options {
         level: Options::default().level,
