@@ -179,6 +179,7 @@ mod tests {
         let address = listener.local_addr().unwrap().to_string();
         let open = async || connect.only_to(2).connect(&address, Lane::Unary).await;
         let (first, _) = tokio::select! {
+            biased;
             accepted = listener.accept() => accepted.unwrap(),
             _ = open() => panic!("the peer has not answered yet"),
         };
