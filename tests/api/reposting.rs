@@ -91,6 +91,9 @@ fn a_step_after_the_first_page_keeps_its_kind_in_csv() {
             nodes.post(1, "/v1/transfers/batch", &batch).await.status,
             200
         );
+        // The command line of 0.1.2 refuses a file with further columns.
+        let ordinary = download(nodes, "/v1/transfers?ledger=usd", "text/csv").await;
+        assert!(ordinary.lines().next().unwrap().ends_with(",seq,status"));
         expect(url, 0, "transfer refund t0 --id back").await;
         for text in [
             expect(url, 0, "transfer list --ledger usd -o csv")

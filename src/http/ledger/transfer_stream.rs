@@ -46,6 +46,9 @@ const COLUMNS: [&str; 16] = [
 /// Columns that follow [`COLUMNS`] if a list may have a capture or a refund.
 const STEP_COLUMNS: [&str; 2] = ["kind", "of"];
 
+/// A longer list is not searched for steps to its end, because its response would begin too late.
+const SEARCHED_ROWS_MAX: usize = 100_000;
+
 /// Returns the text of some transfers that a scan has found. It may wait for the disk.
 type Lines = dyn Fn(&Scan, Vec<TransferRow>) -> Result<String, Fault> + Send + Sync;
 
@@ -74,9 +77,7 @@ impl Layout {
     /// Returns the layout for programs as CSV, and the scan that fits it. A list that is short enough
     /// to be checked and has no steps lacks [`STEP_COLUMNS`], which some released programs refuse.
     pub async fn of_csv(scan: Scan) -> Result<(Scan, Layout)> {
-        let (ahead, found) = step(scan.clone(), ROWS).await?;
-        let found = found.unwrap_or_default();
-        let has_steps = found.more.is_some() || found.rows.iter().any(|row| kind(row).is_some());
+        let (ahead, has_steps) = may_have_steps(scan.clone()).await?;
         let more = if has_steps { &STEP_COLUMNS[..] } else { &[] };
         let layout = Layout {
             media: CSV,
@@ -104,6 +105,20 @@ impl Layout {
             end: String::new(),
         }
     }
+}
+
+/// Reads a list up to its first step. Returns the scan at that place, and false if the list certainly has no step.
+async fn may_have_steps(mut scan: Scan) -> Result<(Scan, bool)> {
+    for _ in 0..SEARCHED_ROWS_MAX / ROWS {
+        let (next, found) = step(scan, ROWS).await?;
+        let found = found.unwrap_or_default();
+        let has_step = found.rows.iter().any(|row| kind(row).is_some());
+        if has_step || found.more.is_none() {
+            return Ok((next, has_step));
+        }
+        scan = next;
+    }
+    Ok((scan, true))
 }
 
 /// Reads the beginning of a list for the names in its metadata.
