@@ -57,7 +57,6 @@ build() {
   # Cargo builds the crates of the tests for every example, although the fuzzer calls none of them.
   for crate in quorate-{checkers,fault-harness,test-support}; do levels+=(--config "profile.release.package.$crate.opt-level=0"); done
   "$ROOT/scripts/setup.sh"
-  "$ROOT/scripts/lib/cache.sh" crates
   RUSTC_WORKSPACE_WRAPPER=$ROOT/tests/fuzz/fuzz.sh cargo_step "building the fuzzer" 120 build --release --locked \
     --package quorate --features fuzzing --example fuzzer "${levels[@]}"
 }

@@ -230,7 +230,6 @@ check_package() {
 
 check_source() {
   local target=$TARGET/package-check.$$ library
-  "$ROOT/scripts/lib/cache.sh" crates
   # Cargo does not check the file times of source that comes from a repository. In a shared folder,
   # it could therefore install a binary of other source.
   [[ ! -d $TARGET/release/deps ]] || progress "copying compiled crates" 15 copy_crates "$TARGET/release" "$target/release"
