@@ -261,6 +261,16 @@ impl Fate {
         }
     }
 
+    /// Gives an attempt that the end of the call has cut short the cause of the earlier ones. It may have had only milliseconds, so its
+    /// own timeout would hide a cause such as an expired certificate.
+    pub fn keep_cause(&self, attempt: &mut Attempt) {
+        if let (Attempt::NotNow(short), Some(earlier)) = (attempt, &self.last)
+            && short.problem.is_none()
+        {
+            short.why.clone_from(&earlier.why);
+        }
+    }
+
     /// Returns the error to report when no time is left for another attempt.
     pub fn end(&self, ask: &Ask) -> Error {
         if let Some(doubt) = &self.doubt {

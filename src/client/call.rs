@@ -70,7 +70,10 @@ impl Client {
             };
             let sent = self.send(&address, asked, until, streams).await?;
             let leader = sent.as_ref().ok().map(leader_url);
-            let attempt = judge(asked, &address, sent);
+            let mut attempt = judge(asked, &address, sent);
+            if Instant::now() >= deadline && deadline < begun + share {
+                fate.keep_cause(&mut attempt);
+            }
             if Instant::now() >= until {
                 share = share.saturating_mul(2);
             }

@@ -160,6 +160,14 @@ async fn an_endpoint_that_refuses_connections_is_passed_over() {
 }
 
 #[tokio::test]
+async fn a_last_attempt_with_too_little_time_does_not_hide_the_cause() {
+    let node = Node::start(vec![Act::HangUp, Act::Silence]).await;
+    let failed = hasty(&[&node.url]).get("a").await.unwrap_err().to_string();
+    assert!(failed.contains("broke"), "{failed}");
+    assert_eq!(node.count(), 2);
+}
+
+#[tokio::test]
 async fn all_attempts_of_a_write_carry_one_key_and_two_writes_carry_two() {
     let node = Node::start(vec![busy(), Act::HangUp, stored()]).await;
     let client = client(&[&node.url]);
