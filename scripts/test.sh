@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the tests in steps, several at once. A failed step does not end the run: the other steps go on. A table at the end shows the result
-# and the times of each step, and the file with the output of a failed one. docs/testing.md says how long the runs take.
+# and the times of each step, and the file with the output of a failed one. docs/testing.md says how long a run takes.
 #
 #   scripts/test.sh          the merge check: everything that must succeed before a change is merged
 #   scripts/test.sh release  the release run: the merge check, and everything that takes long

@@ -11,9 +11,8 @@ BUILD_DIR=${CARGO_TARGET_DIR:-$ROOT/target}
 # Files that all checkouts of one user share: compiled code, and how long each step took.
 CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/quorate
 
-# The crates of the program, and the flags with which cargo does not optimize them in the profiles
-# `release` and `tested`. For many tests the optimizer takes longer than they run. The fault harness is compiled
-# again with these crates, because it depends on them.
+# The crates of the program, and the flags with which cargo does not optimize them in the profiles `release` and `tested`. For many tests
+# the optimizer takes longer than they run. The fault harness is compiled again with these crates, because it depends on them.
 CRATES=(quorate quorate-{backup,client,etcd,interchange,machine,net,raft,server,storage})
 UNOPTIMIZED=()
 for crate in "${CRATES[@]}" quorate-fault-harness; do UNOPTIMIZED+=(--config "profile.release.package.$crate.opt-level=0"); done
