@@ -18,6 +18,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 pub use crate::faults::{Faults, LinkState, NodeProcess, Preset, PresetInfo, ProcessState};
+use crate::names;
 
 /// Maximum time for the response to an order.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -142,7 +143,7 @@ impl Laboratory {
         let mut stream = self.open(&message).await?;
         match stream.read_u8().await? {
             reply if reply == Reply::Connected as u8 => Ok(stream),
-            reply if reply == Reply::Unknown as u8 => TcpStream::connect(addr).await,
+            reply if reply == Reply::Unknown as u8 => names::connect(addr).await,
             _ => Err(io::ErrorKind::ConnectionRefused.into()),
         }
     }
@@ -164,7 +165,7 @@ impl Laboratory {
 /// If the other node accepts no connection.
 pub async fn connect(laboratory: Option<&Laboratory>, addr: &str) -> io::Result<TcpStream> {
     let stream = match laboratory {
-        None => TcpStream::connect(addr).await?,
+        None => names::connect(addr).await?,
         Some(laboratory) => laboratory.connect(addr).await?,
     };
     stream.set_nodelay(true)?;
