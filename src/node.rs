@@ -238,7 +238,7 @@ impl Node {
     pub async fn start_with(config: NodeConfig, clients: &Handle) -> anyhow::Result<Node> {
         config.check()?;
         let tls = config.load_tls()?;
-        let access = config.access_rules();
+        let (access, profile) = (config.access_rules(), config.profile());
         config.backup.check_environment()?;
         let (backup, config) = (config.backup, config.base);
         // The addresses are bound before storage is opened, because an address in use is the most frequent mistake and
@@ -293,6 +293,7 @@ impl Node {
             &stage,
         )
         .await?;
+        raft.set_profile(profile);
         let backups = quorate_backup::Service::start(BackupSource::new(raft.clone()), backup)?;
 
         let refused = Arc::new(SetOnce::new());

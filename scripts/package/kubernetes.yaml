@@ -74,6 +74,14 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app: quorate}
+      # With fewer than three zones, one of them has a majority, and `quorate status` warns of it.
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          # A cluster without zones must be able to run the pods, too.
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: quorate}
       containers:
         - name: quorate
           image: quorate:0.1.5
@@ -82,6 +90,10 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            # Empty unless Kubernetes copies this label from the machine to its pods.
+            - name: QUORATE_ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
             # The ordinals count from 0, and the node ids from 1: quorate-0 is node 1.
             - {name: QUORATE_JOIN, value: "quorate-0.quorate-nodes,quorate-1.quorate-nodes,quorate-2.quorate-nodes"}
             - {name: QUORATE_DATA_DIR, value: /var/lib/quorate}

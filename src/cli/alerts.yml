@@ -24,6 +24,33 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} leads and has not heard from a majority for {{ $value }} s."
           action: "Start nodes until a majority answers. If that is impossible, see `quorate recover --help`."
+      - alert: QuorateNoProgress
+        expr: quorate_problems{cause=~"disk_hangs|apply_stalls|commit_stalls|replication_stalls|forwarding_fails"} == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} answers, but serves no writes: {{ $labels.cause }}."
+          action: "Run `quorate status`, which describes the problem. Check the disk, the firewall and the MTU of that machine."
+      - alert: QuorateZoneCritical
+        expr: quorate_zone_critical == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The loss of zone {{ $labels.zone }} would stop writes."
+          action: "Run `quorate status`. Repair the failed voters, or move voters to other zones."
+      - alert: QuorateSettingsDiffer
+        expr: quorate_alarms{kind="settings_differ"} == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "The members of the cluster of {{ $labels.instance }} differ in a setting that should be equal."
+          action: "Run `quorate status`, which names the setting and its values."
+      - alert: QuorateLogLinesLost
+        expr: increase(quorate_log_lines_lost_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The standard error of {{ $labels.instance }} does not accept all lines of its log."
+          action: "Check the program or the disk that takes the log."
       - alert: QuoratePeerSilent
         expr: quorate_replication_last_ack_age_seconds > 30
         for: 2m
@@ -82,7 +109,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "The disk of {{ $labels.instance }} has little room: a leader on it takes no writes but deletes."
+          summary: "The disk of {{ $labels.instance }} has little room. If no voter has more, only deletes are accepted."
           action: "Free some space, or enlarge the disk. Deleted keys free their space after a few minutes."
       - alert: QuorateDiskFull
         expr: quorate_disk_room{room="full"} == 1

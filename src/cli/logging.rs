@@ -3,8 +3,10 @@
 //! The target of a line is the path of its module. Filters may also use the released paths, which
 //! all begin with `quorate::`.
 
-use std::io::IsTerminal as _;
+use std::backtrace::{Backtrace, BacktraceStatus};
+use std::io::{IsTerminal as _, Write as _};
 
+use quorate_raft::LogOutput;
 use tracing_subscriber::EnvFilter;
 
 use crate::config::LogFormat;
@@ -35,7 +37,7 @@ pub fn start(level: &str, format: LogFormat) -> Result<(), String> {
     let filter = EnvFilter::try_new(filter(level)).map_err(|error| error.to_string())?;
     let log = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(std::io::stderr);
+        .with_writer(LogOutput::default);
     match format {
         LogFormat::Text => log
             .compact()
@@ -48,6 +50,29 @@ pub fn start(level: &str, format: LogFormat) -> Result<(), String> {
             .with_span_list(false)
             .init(),
     }
+    Ok(())
+}
+
+/// Ensures that no later line of the log, and no message of a panic, blocks its thread.
+///
+/// # Errors
+/// If the thread for the output cannot be created.
+pub fn detach() -> std::io::Result<()> {
+    LogOutput::detach()?;
+    // A task whose panic waited for the output would never end, so the node would not notice its failure.
+    std::panic::set_hook(Box::new(|panic| {
+        let thread = std::thread::current();
+        let mut text = format!(
+            "\nthread '{}' {panic}\n",
+            thread.name().unwrap_or("<unnamed>")
+        );
+        let backtrace = Backtrace::capture();
+        if backtrace.status() == BacktraceStatus::Captured {
+            text += &format!("stack backtrace:\n{backtrace}");
+        }
+        let _ = LogOutput::default().write_all(text.as_bytes());
+        LogOutput::drain();
+    }));
     Ok(())
 }
 

@@ -201,9 +201,19 @@ pub fn main() -> ExitCode {
         output::complain(&format!("--log {level:?}: {error}"));
         return ExitCode::from(2);
     }
-    match output::ended(run(cli)) {
+    if matches!(cli.command, Command::Serve(_))
+        && let Err(error) = logging::detach()
+    {
+        output::complain(&format!("cannot start the thread for the log: {error}"));
+        return ExitCode::FAILURE;
+    }
+    let ended = output::ended(run(cli));
+    let has_output = quorate_raft::LogOutput::drain();
+    match ended {
         Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => failure.report(),
+        Err(failure) if has_output => failure.report(),
+        // The message would wait for ever, and the supervisor could not restart the node.
+        Err(_) => ExitCode::FAILURE,
     }
 }
 

@@ -9,7 +9,9 @@ use clap::Args;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use quorate_client::api::replication::{MemberLag, ReplicationBody};
-use quorate_client::api::status::{ClusterBody, IncomingSnapshot, MemberRole, NodeRole};
+use quorate_client::api::status::{
+    ClusterBody, IncomingSnapshot, MemberRole, NodeProblem, NodeRole,
+};
 use quorate_client::cluster::{Leader, Member, view_ask};
 use quorate_client::{Answer, Ask, Client, Error, Options, SendError, Unavailable, authority, url};
 use quorate_machine::units;
@@ -24,9 +26,11 @@ use super::{Global, output};
 pub const HELP: &str = "Example:
   quorate status
 
-Ends with 9 and names the reasons if the cluster is degraded: a node is unreachable, no leader answers, writes
-are refused, or an endpoint belongs to another cluster. A node is unreachable if the leader has no answer from it
-for twice election_max, or for half of election_max while the node also refuses connections.
+Ends with 9 and names the reasons if the cluster is degraded: a node is unreachable, no leader answers, a node
+makes no progress, writes are refused, or an endpoint belongs to another cluster. A node is unreachable if the leader
+has no answer from it for twice election_max, or for half of election_max while the node also refuses connections.
+Warnings do not change the exit code. They name, for example, a zone whose loss would stop writes, and each setting
+that should be equal on all nodes and is not.
 
 VERSION and COMMIT come from each node itself, and are - if it does not answer this command. All releases before
 0.1.5 call themselves 0.1.0, and do not know their commit.";
@@ -270,6 +274,8 @@ async fn ask_members(view: &View, client: &Client) -> BTreeMap<u64, Result<Repor
 #[derive(Debug, Default)]
 struct Report {
     warnings: Vec<String>,
+    /// The problems of the member itself.
+    problems: Vec<NodeProblem>,
     build: Option<Build>,
 }
 
@@ -308,6 +314,8 @@ struct WithLeader<'a> {
 struct Voters {
     /// Voters from which the node has heard recently.
     heard: u64,
+    /// Those of them without a problem that stops their writes.
+    healthy: u64,
     all: u64,
     quorum: u64,
 }
@@ -424,8 +432,11 @@ impl View {
     fn report_of(&self, member: &Member, body: ClusterBody) -> Report {
         // From this machine, the URL can lead to another node.
         let is_member = body.node == member.id && body.cluster_id == self.cluster.cluster_id;
+        let problems = body.problems.iter();
+        let own = problems.filter(|problem| is_member && problem.node == member.id);
         Report {
             build: is_member.then(|| Build::of(&body)),
+            problems: own.cloned().collect(),
             warnings: body.warnings,
         }
     }
@@ -488,6 +499,12 @@ impl View {
         if let Some(why) = &view.removed {
             found.push(why.to_owned());
         }
+        let stopping = self
+            .node_problems()
+            .into_iter()
+            .filter(|problem| self.degrades(problem));
+        let details = stopping.map(|problem| problem.detail.clone());
+        found.extend(details.filter(|detail| view.writes_refused.as_ref() != Some(detail)));
         if !self.leads() {
             found.push("no leader answers".to_owned());
             let silent = self.answers.iter().filter(|(_, answer)| answer.is_err());
@@ -513,6 +530,29 @@ impl View {
         found
     }
 
+    /// Returns the problems that the node or the members themselves have reported.
+    fn node_problems(&self) -> Vec<&NodeProblem> {
+        let reports = self.answers.values().flatten();
+        let of_members = reports.flat_map(|report| &report.problems);
+        let further = of_members.filter(|problem| !self.cluster.problems.contains(problem));
+        self.cluster.problems.iter().chain(further).collect()
+    }
+
+    /// Returns true if `problem` stops the writes of a node on which the cluster depends.
+    fn degrades(&self, problem: &NodeProblem) -> bool {
+        let member = self
+            .members()
+            .iter()
+            .find(|member| member.id == problem.node);
+        problem.stops_writes && member.map(MemberRole::of) != Some(MemberRole::Replica)
+    }
+
+    /// Returns the most serious problem of member `id` that stops its writes.
+    fn obstacle(&self, id: u64) -> Option<&NodeProblem> {
+        let mut problems = self.node_problems().into_iter();
+        problems.find(|problem| problem.node == id && problem.stops_writes)
+    }
+
     /// Describes member `id`, from which the leader or this command gets no answer.
     fn unreachable(&self, id: u64) -> String {
         match self.answers.get(&id) {
@@ -530,8 +570,14 @@ impl View {
         let others = self.answers.iter();
         let others = others.filter_map(|(id, answer)| Some((*id, &answer.as_ref().ok()?.warnings)));
         let nodes = std::iter::once(own).chain(others);
-        nodes
-            .flat_map(|(id, texts)| texts.iter().map(move |text| format!("n{id}: {text}")))
+        let warnings =
+            nodes.flat_map(|(id, texts)| texts.iter().map(move |text| format!("n{id}: {text}")));
+        let minor = self
+            .node_problems()
+            .into_iter()
+            .filter(|problem| !self.degrades(problem));
+        warnings
+            .chain(minor.map(|problem| problem.detail.clone()))
             .collect()
     }
 
@@ -546,7 +592,11 @@ impl View {
         let members = self.members().iter();
         let voters = members.filter(|member| MemberRole::of(member) == MemberRole::Voter);
         let heard = voters.clone().filter(|member| self.is_heard(member));
+        let healthy = heard
+            .clone()
+            .filter(|member| self.obstacle(member.id).is_none());
         Voters {
+            healthy: healthy.count() as u64,
             heard: heard.count() as u64,
             all: voters.count() as u64,
             quorum: self.cluster.quorum,
@@ -555,9 +605,15 @@ impl View {
 
     /// Describes how many voters the cluster can lose.
     pub fn tolerance(&self) -> String {
-        let Voters { heard, all, quorum } = self.voters();
-        match heard.checked_sub(quorum) {
+        let Voters {
+            heard,
+            healthy,
+            all,
+            quorum,
+        } = self.voters();
+        match healthy.checked_sub(quorum) {
             Some(spare) => format!("can lose {spare} more of {all}"),
+            None if heard >= quorum => format!("only {healthy} of {all} are healthy"),
             None => format!("no majority: {heard} of {all} answer, {quorum} are needed"),
         }
     }
@@ -575,6 +631,7 @@ impl View {
         };
         let word = match (self.leads(), own) {
             (true, false) if !self.is_heard(member) => "unreachable",
+            _ if let Some(problem) = self.obstacle(member.id) => &problem.cause,
             _ if let Some(percent) = snapshot => return format!("snapshot {percent}%"),
             (_, true) => "-",
             (false, _) => match self.answers.get(&member.id) {
@@ -616,13 +673,14 @@ impl View {
             .iter()
             .map(|member| self.row(member))
             .collect();
-        out += &table(
-            &[
-                "NODE", "ROLE", "STATE", "MATCHED", "LAG", "AGE", "LAST ACK", "URL", "VERSION",
-                "COMMIT",
-            ],
-            &rows,
-        );
+        let mut titles = vec![
+            "NODE", "ROLE", "STATE", "MATCHED", "LAG", "AGE", "LAST ACK", "URL", "VERSION",
+            "COMMIT",
+        ];
+        if !view.placements.is_empty() {
+            titles.extend(["ZONE", "PRIORITY"]);
+        }
+        out += &table(&titles, &rows);
         if let Some(backup) = &view.backup
             && let (Some(time), Some(age_ms)) = (&backup.restorable_at, backup.age_ms)
         {
@@ -649,7 +707,7 @@ impl View {
         };
         let age = self.ages.get(&member.id);
         let build = self.build(member.id);
-        vec![
+        let mut row = vec![
             format!("n{}", member.id),
             role,
             self.state(member),
@@ -660,7 +718,18 @@ impl View {
             member.client_url.clone(),
             or_dash(build.as_ref().map(|build| &build.version)),
             or_dash(build.as_ref().map(Build::short_commit)),
-        ]
+        ];
+        let placements = &self.cluster.placements;
+        if !placements.is_empty() {
+            let placement = placements
+                .iter()
+                .find(|placement| placement.node == member.id);
+            row.push(or_dash(
+                placement.and_then(|placement| placement.zone.as_ref()),
+            ));
+            row.push(or_dash(placement.map(|placement| placement.priority)));
+        }
+        row
     }
 }
 

@@ -6,6 +6,7 @@
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 pub mod join;
+mod profile;
 pub mod settings;
 pub mod sources;
 #[cfg(test)]
@@ -35,6 +36,10 @@ pub struct NodeConfig {
     pub etcd_tls: TlsFiles,
     /// Continuous backups.
     pub backup: BackupOptions,
+    /// Name of the group of machines that can fail together with this one. Empty if there is none.
+    pub zone: String,
+    /// The leader hands over to a healthy voter with a higher priority.
+    pub leader_priority: u64,
 }
 
 impl From<Config> for NodeConfig {
@@ -43,6 +48,8 @@ impl From<Config> for NodeConfig {
             base,
             etcd_tls: TlsFiles::default(),
             backup: BackupOptions::default(),
+            zone: String::new(),
+            leader_priority: 0,
         }
     }
 }

@@ -201,6 +201,10 @@ settings! {
         "Base URL of the client listener for other machines"
     NODE: advertise_peer, Text("HOST:PORT"), base.advertise_peer, unset "same as peer_listen";
         "Address of the peer listener for other nodes"
+    NODE: zone, Text("NAME"), zone, unset "no zone";
+        "Group of machines that can fail together, such as a data center; `quorate status` warns if the loss of one would stop writes"
+    NODE: leader_priority, Count("", 0, 100), leader_priority;
+        "The leader hands over to a voter with a higher priority once that voter has been healthy for a while"
     NODE: tls_cert, Text("FILE"), base.tls.cert, unset "no encryption";
         "File with the certificate of this node; `quorate certs` creates one"
     NODE: tls_key, Text("FILE"), base.tls.key, unset "no encryption";
@@ -231,7 +235,7 @@ settings! {
     CONSENSUS: quorum_loss_probe, Time(100, 600 * SEC), base.raft.quorum_loss_probe, unset "twice election_max";
         "Without a quorum, a leader stops and resumes heartbeats at this interval, so others can win; at least twice election_max"
     CONSENSUS: flush_abort, Time(SEC, 600 * SEC), base.raft.flush_abort;
-        "Maximum time for a write to the log; a node whose disk hangs for longer stops, so that another node can lead"
+        "Maximum time for a write to the log; a node whose disk hangs for longer stops"
     CONSENSUS: clock_tolerance, Time(10, 3600 * SEC), base.raft.clock_tolerance;
         "Maximum difference between clocks that agree; unless the clocks of a majority of voters agree, nothing expires"
 
@@ -268,7 +272,7 @@ settings! {
         "Minimum time between two cuts of the journal for its age; `quorate history` sets the window"
 
     STORAGE: disk_low_bytes, Bytes(0, 1024 * GIB), base.raft.space.low_bytes;
-        "Free disk space below which a leader accepts only deletes; at most 15 per cent of the disk, 0B for never"
+        "Free disk space below which a leader hands over to a voter with more, or else accepts only deletes; at most 15 per cent of the disk, 0B for never"
     STORAGE: disk_full_bytes, Bytes(0, 1024 * GIB), base.raft.space.full_bytes;
         "Free disk space below which a node accepts no data and gives up leadership; at most 5 per cent of the disk, 0B for never"
     STORAGE: scrub_every, Time(SEC, 30 * 24 * 3600 * SEC), base.raft.scrub.every;
@@ -406,6 +410,7 @@ fn sample(name: &str) -> &'static str {
         "peer_listen" | "advertise_peer" => "\"127.0.0.1:7101\"",
         "etcd_listen" => "\"127.0.0.1:2379\"",
         "advertise_client_url" => "\"https://127.0.0.1:7001\"",
+        "zone" => "\"eu-west-1a\"",
         "history_dirs" => "\"/mnt/archive/quorate\"",
         "backup_target" => "\"s3://backups/quorate\"",
         "quorum_loss_probe" => "\"4s\"",
@@ -625,6 +630,23 @@ impl Field for Option<String> {
             check_visible(text)?;
         }
         Ok(Some(text.to_owned()))
+    }
+}
+
+/// A name, such as that of a zone. It may be empty, because Kubernetes passes a missing label so.
+impl Field for String {
+    fn show(&self, _: &Kind) -> Option<String> {
+        (!self.is_empty()).then(|| self.clone())
+    }
+
+    fn read(_: &Kind, text: &str) -> Result<String, String> {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+        if text.len() > 63 || !text.bytes().all(is_allowed) {
+            return Err(
+                "must have at most 63 letters, digits, hyphens, underscores and points".to_owned(),
+            );
+        }
+        Ok(text.to_owned())
     }
 }
 

@@ -10,6 +10,7 @@ mod forward;
 mod gate;
 mod listener_errors;
 mod overload;
+mod probe;
 pub mod request_log;
 pub mod site;
 pub mod spend;
@@ -87,7 +88,10 @@ impl ClientService {
         let description = LazyLock::new(Box::new(describe) as Box<dyn FnOnce() -> _ + Send>);
         let connector = app.tls.as_ref().map(|tls| tls.connector().clone());
         let needs_encryption = app.tls.as_ref().is_some_and(|tls| !tls.accepts_plain());
-        let peers = Pool::between_nodes(connector, needs_encryption, app.laboratory.clone());
+        let pool =
+            || Pool::between_nodes(connector.clone(), needs_encryption, app.laboratory.clone());
+        let peers = pool();
+        app.raft.set_client_probe(probe::over(pool()));
         let app = Arc::new(Served {
             budget: Budget::new(app.limits.bodies_bytes_max),
             watches: Quota::new("watches", &app.limits),
@@ -186,7 +190,8 @@ impl ClientService {
 
     /// Begins the log line of `call`, if the node logs requests.
     fn line(&self, call: &ClientRequest) -> Option<Box<Line>> {
-        self.app.request_log.then(|| Box::new(Line::new(call)))
+        let is_logged = self.app.request_log && !probe::is_probe(call);
+        is_logged.then(|| Box::new(Line::new(call)))
     }
 
     /// Admits and answers the request `call`, whose `body` is not read yet.

@@ -63,7 +63,7 @@ mutants! {
     VoteNotSynced "vote-not-synced" "A vote is given before it is on the disk."
     VoteGrantedTwice "vote-granted-twice" "Every candidate gets this node's vote, whomever it promised it to."
     NoVoteGate "no-vote-gate" "A restarted node votes at once, though it has forgotten whose lease it promised to keep."
-    LeaderRestored "leader-restored" "A leader that restarts leads on without an election."
+    LeaderRestored "leader-restored" "Has no effect: openraft never lets a restarted leader lead on without an election."
     LeaseUnchecked "lease-unchecked" "A leader answers lease reads however old its lease is."
     LeaseWithoutMargin "lease-without-margin" "A leader answers lease reads for the whole of its lease, as if all clocks ran alike."
     LeaseFromReceiveTime "lease-from-receive-time" "A leader counts its lease from when an answer came, not from when it asked."
@@ -118,6 +118,9 @@ mutants! {
     LeaseEndsEarly "lease-ends-early" "A lease ends after half of its time to live."
     OldCreditLimit "old-credit-limit" "An account still uses its first credit limit after the limit was lowered."
     SweepTakesHeld "sweep-takes-held" "A transfer of all that is available also takes held money."
+    FailedLeaderStays "failed-leader-stays" "A leader that cannot serve writes keeps the leadership."
+    ContactIsProgress "contact-is-progress" "A leader counts as healthy while a majority answers its heartbeats."
+    IdleDiskTrusted "idle-disk-trusted" "An idle node does not notice that its disk hangs."
 }
 
 /// Places in the code where a test can make the process end or sleep. They lie between the steps that make data

@@ -36,6 +36,8 @@ pub enum FaultKind<'a> {
     Corrupt,
     /// Only this read fails, because it needs a missing period file. The node continues.
     Archived(&'a Archived),
+    /// Only this read fails, because a period file cannot be read at the moment. A retry may succeed.
+    Unavailable(&'a Archived),
 }
 
 /// A period file that a node cannot reach.
@@ -59,7 +61,20 @@ impl From<Archived> for Fault {
     }
 }
 
+/// Beginning of the description of a [`FaultKind::Unavailable`]. [`Fault`] is released with all its fields, so
+/// it cannot get one for this kind.
+const UNAVAILABLE: &str = "cannot read period file";
+
 impl Fault {
+    /// Creates the fault for a period file that may exist, but cannot be read because of `error`.
+    #[doc(hidden)]
+    pub fn unavailable(archived: Archived, error: impl std::fmt::Display) -> Fault {
+        Fault {
+            what: format!("{UNAVAILABLE} {}: {error}", archived.file),
+            ..Fault::from(archived)
+        }
+    }
+
     /// Creates a fault with the description `what`, which begins in lower case and has no full stop at the end.
     pub fn new(what: impl Into<String>) -> Fault {
         Fault {
@@ -83,9 +98,11 @@ impl Fault {
         if self.is_damage {
             return FaultKind::Corrupt;
         }
-        self.archived
-            .as_deref()
-            .map_or(FaultKind::Fatal, FaultKind::Archived)
+        match self.archived.as_deref() {
+            Some(file) if self.what.starts_with(UNAVAILABLE) => FaultKind::Unavailable(file),
+            Some(file) => FaultKind::Archived(file),
+            None => FaultKind::Fatal,
+        }
     }
 }
 

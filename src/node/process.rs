@@ -101,6 +101,7 @@ pub fn on_signals(react: impl Fn(SignalKind) + Send + 'static) -> anyhow::Result
 /// Kills this process at once, so that no blocked disk access can delay its end.
 fn end(name: &str) -> ! {
     tracing::warn!("{name}: second signal received, this process ends at once");
+    quorate_raft::LogOutput::drain();
     if let Err(error) = kill_process(getpid(), Signal::KILL) {
         tracing::error!(%error, "cannot kill this process");
     }

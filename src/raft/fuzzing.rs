@@ -8,10 +8,10 @@ use tokio_util::codec::Decoder;
 
 use crate::core::{RaftStoredMembership, convert};
 use crate::wire::{
-    AdoptRequest, AdoptResponse, Append, Call, Cursor, FetchReply, FetchRequest, Header,
-    HelloRequest, HelloResponse, PeerResponse, ReadIndexAsked, ReadIndexGiven, Readiness, Segments,
-    SnapshotMessage, SnapshotReply, TransferAsked, TransferGiven, VoteAsked, VoteGiven, codec,
-    rare, translate,
+    AdoptRequest, AdoptResponse, Append, Call, Candidacy, Cursor, FetchReply, FetchRequest, Header,
+    HelloRequest, HelloResponse, LeaderReport, PeerResponse, ReadIndexAsked, ReadIndexGiven,
+    Readiness, Segments, SnapshotMessage, SnapshotReply, TransferAsked, TransferGiven, VoteAsked,
+    VoteGiven, codec, rare, translate,
 };
 
 /// The fuzz targets of this crate.
@@ -95,6 +95,7 @@ fn response(bytes: &[u8]) {
         plain::<VoteGiven>(given);
         plain::<TransferGiven>(given);
         plain::<Readiness>(given);
+        drop((Candidacy::decode(given), LeaderReport::decode(given)));
         plain::<ReadIndexGiven>(given);
         plain::<SnapshotReply>(given);
         plain::<FetchReply>(given);

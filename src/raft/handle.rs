@@ -17,16 +17,19 @@ use quorate_storage::{export, now, state, watch};
 use tokio::time::timeout_at;
 
 use crate::core::{
-    BackupStatus, Changed, Consistency, Faults, Initialized, Lineage, Member, MemberChange,
-    MemberError, MemberStatus, Permit, RaftMetrics, ReadError, ReadLevel, ReadTerms, Role,
-    SharedBackupStatus, Standing, Status, Transferred, Types, WriteError, Written, blocking, epoch,
-    next_id,
+    BackupStatus, Changed, Consistency, Faults, Health, Initialized, Lineage, Member, MemberChange,
+    MemberError, MemberStatus, Permit, Problem, Profile, RaftMetrics, ReadError, ReadLevel,
+    ReadTerms, Role, SharedBackupStatus, Standing, Status, Transferred, Types, WriteError, Written,
+    blocking, epoch, next_id,
 };
-use crate::health::{LastContact, PeerHealth, contact, leader, quorum_ack_age, role};
+use crate::health::forwarding::ClientProbe;
+use crate::health::{
+    LastContact, PeerContext, PeerHealth, contact, leader, overview, quorum_ack_age, role,
+};
 use crate::maintenance::consistency_check::Compared;
 use crate::maintenance::scrub::ScrubCounters;
 use crate::members::Members;
-use crate::members::leadership_transfer::HandOver;
+use crate::members::leadership_transfer::{HandOver, Reason};
 use crate::read::Barriers;
 use crate::store::{Raft, Snapshots, StateStore};
 use crate::wire;
@@ -57,6 +60,7 @@ impl<S> Clone for RaftHandle<S> {
 
 /// The parts of a running node.
 pub struct Node<S> {
+    pub context: Arc<PeerContext>,
     pub dir: Arc<DataDir>,
     pub raft: Raft,
     pub server: WatchReceiverOf<Types, RaftServerMetrics<Types>>,
@@ -294,6 +298,25 @@ impl<S: StateStore + Clone> RaftHandle<S> {
         }
     }
 
+    /// Returns the problems that this node knows of, by recent progress.
+    #[doc(hidden)]
+    pub fn health(&self) -> Health {
+        let seen = self.node.raft.metrics().borrow_watched().clone();
+        overview::health(&self.node.context, &seen)
+    }
+
+    /// Sets what this node tells its leader about its settings. Only the first call has an effect.
+    #[doc(hidden)]
+    pub fn set_profile(&self, profile: Profile) {
+        self.node.health.condition.profile.get_or_init(|| profile);
+    }
+
+    /// Sets the function with which this node tests the client URLs of others. Only the first call has an effect.
+    #[doc(hidden)]
+    pub fn set_client_probe(&self, probe: ClientProbe) {
+        self.node.health.forwarding.set(probe);
+    }
+
     /// Returns the summary of the status that is included in every response to a client.
     pub fn standing(&self) -> Standing {
         let node = &self.node;
@@ -337,8 +360,8 @@ impl<S: StateStore + Clone> RaftHandle<S> {
         self.node.hand_over.stop(deadline).await
     }
 
-    /// Transfers leadership to node `to`, and waits until another node leads. Without `to`, leadership goes to the other voter
-    /// with the longest log. The call is idempotent if `to` is given.
+    /// Transfers leadership to node `to`, and waits until another node leads. Without `to`, leadership goes to the most suitable
+    /// other voter. The new leader ignores the priorities of the others while it leads. The call is idempotent if `to` is given.
     ///
     /// # Errors
     /// If this node is not the leader, no suitable node can take over, or there is no result before `deadline`.
@@ -349,14 +372,17 @@ impl<S: StateStore + Clone> RaftHandle<S> {
     ) -> Result<Transferred, MemberError> {
         let node = &self.node;
         node.check_runs().map_err(MemberError::NotReady)?;
-        let transferred = node.hand_over.transfer(to, deadline).await?;
+        let transferred = node
+            .hand_over
+            .transfer(Reason::Request, to, deadline)
+            .await?;
         if transferred.moved {
             return Ok(transferred);
         }
         // The requested leader is this node itself, and it seems to be the leader already. A quorum must confirm that, because
         // another node may have replaced it.
         node.barriers.read(ReadLevel::Leader, deadline).await?;
-        node.hand_over.transfer(to, deadline).await
+        node.hand_over.transfer(Reason::Request, to, deadline).await
     }
 
     /// Changes the membership, and waits until the change is committed. Only the leader can do this. The call is idempotent.
@@ -517,7 +543,13 @@ impl<S: StateStore + Clone> Node<S> {
     fn refuses_writes(&self) -> Option<String> {
         self.check_may_write().ok()?;
         let checked = self.check_agrees().and_then(|()| self.check_space(None));
-        checked.err().map(|why| why.to_string())
+        if let Err(why) = checked {
+            return Some(why.to_string());
+        }
+        let facts = self.health.condition.lock();
+        let cause = *facts.causes.iter().find(|cause| cause.is_stall())?;
+        let node = self.server.borrow_watched().id;
+        Some(Problem { node, cause }.to_string())
     }
 
     /// Fails if the nodes have different states and no state is shared by a majority. The correct state is then unknown, so

@@ -8,10 +8,10 @@
 //! | `core` | settings, public types, times, counters, and small helpers |
 //! | `store` | log, state machine and snapshots, as openraft needs them |
 //! | `wire` | encoding of the messages between nodes |
-//! | `health` | facts about this node and its peers: clocks, disks, votes, contacts |
+//! | `health` | facts about this node and its peers: clocks, disks, votes, contacts, progress |
 //! | `network`, `peer` | requests to peers, and responses to their requests |
 //! | `write`, `read` | the path of a write into the log; the barriers that permit reads |
-//! | `members` | membership changes, leadership transfers, early elections and upgrades |
+//! | `members` | membership changes, the choice of the leader, early elections and upgrades |
 //! | `maintenance`, `recovery` | background tasks of a running node; repair, restore and other steps before consensus starts |
 //! | `sim` | whole clusters with simulated time, disks and network (feature `simulation`) |
 
@@ -47,10 +47,13 @@ pub use core::api::{
     Transferred, WriteError, WriteStages, Written,
 };
 pub use core::blocking::run as run_blocking;
+pub use core::log_output::LogOutput;
 pub use core::options::{Options, ScrubOptions, SnapshotOptions, SpaceOptions};
 pub use core::reads::{Permit, ReadError, ReadLevel, ReadTerms};
 pub use core::times::{LEASE_READ_FRACTION, VOTE_GATE_FACTOR, silence_max};
 pub use core::types;
+pub use core::{Cause, Health, Problem, Profile};
+pub use health::forwarding::ClientProbe;
 
 pub use peer::{Peer, PeerError};
 pub use store::state_store::StateStore;

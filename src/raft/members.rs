@@ -26,6 +26,9 @@ pub mod early_election;
 pub mod formats;
 pub mod leadership_transfer;
 pub mod plan;
+pub mod reports;
+pub mod succession;
+mod successor;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -49,7 +52,7 @@ use crate::core::{
 };
 use crate::health::{LastContact, PeerContext, contact, quorum_ack_age};
 use crate::members::bootstrap::{adopt, check_free, identify};
-use crate::members::leadership_transfer::HandOver;
+use crate::members::leadership_transfer::{HandOver, Reason};
 use crate::members::plan::{Plan, Proposal};
 use crate::network::ask;
 use crate::network::unary::UnaryCall;
@@ -84,7 +87,7 @@ impl Members {
         call: UnaryCall,
         hand_over: HandOver,
     ) -> Members {
-        let was_new = (context.pristine)();
+        let was_new = context.is_pristine();
         Members {
             lease: times::lease(&context.options),
             context,
@@ -181,7 +184,11 @@ impl Members {
     /// Transfers leadership to another voter, which can then make the change. The returned error tells the caller about the new
     /// leader, or why the transfer failed.
     async fn give_up_leadership(&self, deadline: Instant) -> MemberError {
-        match self.hand_over.transfer(None, deadline).await {
+        match self
+            .hand_over
+            .transfer(Reason::Leaving, None, deadline)
+            .await
+        {
             Ok(_) => MemberError::NotLeader(contact::leader(
                 &self.raft.metrics().borrow_watched().clone(),
             )),

@@ -3,6 +3,7 @@
 //! If this node does not know a value, the metric is absent instead of 0. For example, only the leader knows how much of the log the
 //! other nodes have.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_machine::Fault;
@@ -11,7 +12,10 @@ use quorate_storage::metrics::Metrics;
 use quorate_storage::state;
 use quorate_storage::state::State;
 
-use crate::core::{Agreement, Consistency, DiskLevel, MemberStatus, Progress, Role, Status};
+use crate::core::log_output::LogOutput;
+use crate::core::{
+    Agreement, Cause, Consistency, DiskLevel, Health, MemberStatus, Problem, Progress, Role, Status,
+};
 use crate::handle::RaftHandle;
 use crate::store::Snapshots;
 
@@ -45,8 +49,14 @@ impl RaftHandle {
             backups.show(&mut page);
         }
         let unbalanced = self.of_state(&mut page)?;
+        let health = self.health();
+        of_health(&mut page, &health, status.node);
+        let leads = status.role == Role::Leader;
         let alarms = Alarms {
             no_leader: status.leader_missing(silence_max).is_some(),
+            no_progress: health.obstacle.is_some(),
+            zone_critical: leads.then_some(!health.critical_zones.is_empty()),
+            settings_differ: leads.then_some(!health.unequal_settings.is_empty()),
             disk: self.of_disk(&mut page),
             state_disputed: seen.at.map(|_| seen.disputed.is_some()),
             state_damaged: self.of_damage(&mut page, &seen),
@@ -196,6 +206,9 @@ impl RaftHandle {
 /// The problems that need an operator. Other metrics contain the details. A problem is `None` if this node cannot know it.
 struct Alarms {
     no_leader: bool,
+    no_progress: bool,
+    zone_critical: Option<bool>,
+    settings_differ: Option<bool>,
     disk: DiskLevel,
     state_disputed: Option<bool>,
     state_damaged: Option<bool>,
@@ -207,6 +220,9 @@ impl Alarms {
     fn show(&self, page: &mut Metrics) {
         let alarms = [
             (["no_leader"], Some(self.no_leader)),
+            (["no_progress"], Some(self.no_progress)),
+            (["zone_critical"], self.zone_critical),
+            (["settings_differ"], self.settings_differ),
             (["disk_low"], Some(self.disk == DiskLevel::Low)),
             (["disk_full"], Some(self.disk == DiskLevel::Full)),
             (["state_disputed"], self.state_disputed),
@@ -260,6 +276,30 @@ impl Status {
         }
         peer.last_ack.map(|_| "replicating")
     }
+}
+
+fn of_health(page: &mut Metrics, health: &Health, node: u64) {
+    let has = |cause: Cause| health.problems.contains(&Problem { node, cause });
+    page.series(
+        "quorate_problems",
+        "1 for each cause that currently hinders this node in serving writes, else 0.",
+        ["cause"],
+        Cause::ALL.iter().map(|cause| ([cause.name()], has(*cause))),
+    );
+    let zones = health.profiles.values();
+    let zones: BTreeSet<&String> = zones.filter_map(|of| of.zone.as_ref()).collect();
+    let is_critical = |zone| health.critical_zones.contains(zone);
+    page.series(
+        "quorate_zone_critical",
+        "For each zone that this node knows, 1 if it leads and the loss of that zone would stop writes.",
+        ["zone"],
+        zones.into_iter().map(|zone| ([zone], is_critical(zone))),
+    );
+    page.value(
+        "quorate_log_lines_lost_total",
+        "Lines that were not logged, because standard error did not accept them.",
+        LogOutput::lost_lines(),
+    );
 }
 
 fn of_node(page: &mut Metrics, status: &Status, silence_max: Duration) {

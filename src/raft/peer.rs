@@ -7,6 +7,7 @@
 //! per peer and kind of problem.
 
 pub mod fence;
+mod report;
 pub mod snapshot;
 pub mod stream;
 #[cfg(test)]
@@ -32,7 +33,7 @@ use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::core::{ReportedProblems, Types, Waiter, blocking, convert, is_removed, reads, times};
-use crate::health::{PeerContext, Report, is_late_transfer, is_promised};
+use crate::health::{PeerContext, Report, is_promised};
 use crate::peer::fence::{Fence, Refusal, check_candidate, check_member, check_room};
 use crate::store::{Raft, SnapshotDir};
 use crate::wire;
@@ -230,7 +231,7 @@ impl Peer {
             Call::Append => self.append(header, cursor).await,
             Call::Vote | Call::PreVote => self.vote(header, cursor).await,
             Call::Transfer => self.transfer(header, cursor).await,
-            Call::CanLead => rare_response(&self.context.readiness()),
+            Call::CanLead => report::exchange(&self.context, header.from, cursor).await,
             Call::ReadIndex => self.read_index(header, cursor).await,
             Call::MembershipFormat => rare_response(&convert::MEMBERSHIP_FORMAT),
             Call::Level => rare_response(&self.context.options.level),
@@ -243,30 +244,22 @@ impl Peer {
 
     async fn append(&self, header: &Header, cursor: Cursor) -> Result<PeerResponse, Refusal> {
         let append = Append::decode(header, cursor)?;
-        let (prev, last) = (append.prev, append.last());
         check_room(&self.context.health.space, &append)?;
         let request = translate::raft_append(header.vote, append)
             .map_err(|reason| Refusal::new("malformed", reason))?;
         let response = self.raft()?.append_entries(request).await.map_err(failed)?;
-        Ok(translate::unary_response(&response, prev, last))
+        Ok(translate::append_response(&response))
     }
 
     async fn vote(&self, header: &Header, cursor: Cursor) -> Result<PeerResponse, Refusal> {
-        let mut asked: rare::VoteAsked = asked(cursor)?;
+        let asked: rare::VoteAsked = asked(cursor)?;
         self.gate()?;
         check_candidate(&self.metrics()?, header.from, asked.last)?;
-        if asked.leadership_transfer {
-            let is_late = is_late_transfer(self.raft()?, asked.last).await;
-            asked.leadership_transfer = !is_late.map_err(failed)?;
-        }
-        // If the leader transfers its leadership, the voters need not keep their promise to elect no other node.
-        let is_promised = !asked.leadership_transfer && {
-            let Peer { context, .. } = self;
-            let promised = is_promised(self.raft()?, &context.options, &context.health.heard).await;
-            promised.map_err(failed)?
-        };
         let request = translate::raft_vote(header.vote, asked);
-        let raft = self.raft()?;
+        let (raft, context) = (self.raft()?, &self.context);
+        let released_by = request.leadership_transfer_from;
+        let is_promised = is_promised(raft, &context.options, &context.health.heard, released_by);
+        let is_promised = is_promised.await.map_err(failed)?;
         let response = match header.call {
             Call::Vote if !is_promised => raft.vote(request).await,
             // A vote request that must be refused because of that promise is handled as a pre-vote, which changes no state of
@@ -359,7 +352,7 @@ pub fn answer_hello(
         node_id: identity.node_id,
         node_uuid: identity.node_uuid,
         cluster_id: identity.cluster_id,
-        pristine: (context.pristine)(),
+        pristine: context.is_pristine(),
         me: context.me.clone(),
         about_you,
     })
@@ -415,7 +408,7 @@ pub fn answer_adopt(context: &PeerContext, request: &AdoptRequest) -> AdoptRespo
     }
     match context
         .dir
-        .set_cluster_id(&request.cluster_id, (context.pristine)())
+        .set_cluster_id(&request.cluster_id, context.is_pristine())
     {
         Ok(()) => AdoptResponse::Adopted,
         Err(error) => AdoptResponse::Refused(error.to_string()),

@@ -10,11 +10,13 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::Context;
+use openraft::StorageHelper;
+use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::WaitError;
 use openraft::network::{NetSnapshot, RaftNetworkFactory};
-use openraft::{Config, StorageHelper};
 use quorate_machine::mutants;
 use quorate_machine::mutants::Mutant;
+use quorate_net::names;
 use quorate_net::tls::NodeTls;
 use quorate_storage::identity::DataDir;
 use quorate_storage::log::{Log, LogOptions};
@@ -22,7 +24,9 @@ use quorate_storage::state::{State, StateOptions};
 use quorate_storage::watch;
 use tokio::time::Instant;
 
-use crate::core::{FaultAction, Faults, Member, Options, RaftMetrics, Types, faults, times};
+use crate::core::{
+    FaultAction, Faults, Member, Options, RaftMetrics, RaftStoredMembership, Types, faults, times,
+};
 use crate::handle::{Node, RaftHandle};
 use crate::health::disk_space::wait_for_start;
 use crate::health::promise::Promises;
@@ -32,12 +36,15 @@ use crate::health::{
 };
 use crate::maintenance::consistency_check::{Compared, Comparer};
 use crate::maintenance::log_compactor::LogCompactor;
+use crate::maintenance::progress::ProgressWatch;
 use crate::maintenance::retention::ArchiveTask;
 use crate::maintenance::scrub::{ScrubCounters, Scrubber};
 use crate::maintenance::watchdog;
 use crate::members::Members;
 use crate::members::early_election::EarlyElection;
 use crate::members::leadership_transfer::HandOver;
+use crate::members::reports::Reporter;
+use crate::members::succession::Succession;
 use crate::network::connect::Tcp;
 use crate::network::unary::UnaryCall;
 use crate::network::{Network, call_limit, unary_calls};
@@ -104,6 +111,9 @@ pub async fn start(
     };
     let (handle, context) = assemble(parts, |context| net.knowing(&context)).await?;
     tend_database(&handle, options);
+    let node = &handle.node;
+    let resolving = resolve_members(node.raft.clone(), node.dir.clone());
+    node.faults.supervise("names", resolving);
     Ok((handle, Peer::new(context)))
 }
 
@@ -120,6 +130,28 @@ fn tend_database(handle: &RaftHandle, options: Options) {
     node.faults.supervise("closing", archiving.run());
     let probing = watchdog::probe_state(node.state.clone());
     node.faults.supervise("probing", probing);
+}
+
+/// Keeps the addresses behind the host names of the other members known. Followers do not connect to each other before an election,
+/// and the name server may have failed by then.
+async fn resolve_members(raft: Raft, dir: Arc<DataDir>) {
+    /// Time between two look-ups of all names while the members stay the same.
+    const EVERY: Duration = Duration::from_secs(30);
+
+    let mut resolved: Option<(Instant, Arc<RaftStoredMembership>)> = None;
+    loop {
+        let seen = raft.server_metrics().borrow_watched().clone();
+        let members = seen.membership_config;
+        let is_known = |(at, known): &(Instant, _)| at.elapsed() < EVERY && *known == members;
+        if !resolved.as_ref().is_some_and(is_known) {
+            for (&id, member) in members.nodes().filter(|(id, _)| **id != seen.id) {
+                names::renew(&dir.peer_addr(id, &member.peer_addr));
+                names::renew(member.client_url.rsplit("://").next().unwrap_or_default());
+            }
+            resolved = Some((Instant::now(), members));
+        }
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
 }
 
 /// Everything that is needed to assemble a node.
@@ -144,8 +176,6 @@ pub struct Parts<S = State> {
 /// that show why they are needed.
 #[derive(Clone, Copy, Debug)]
 pub struct Guards {
-    /// A restarted leader must win an election before it can lead again.
-    pub no_leader_restore: bool,
     /// A restarted voter grants no votes for some time. See [`crate::health::vote_gate`].
     pub vote_gate: bool,
     /// An entry is applied only once it is on the local disk. See [`crate::store::flush_gate`].
@@ -154,7 +184,6 @@ pub struct Guards {
 
 impl Guards {
     pub const ALL: Guards = Guards {
-        no_leader_restore: true,
         vote_gate: true,
         flush_gate: true,
     };
@@ -196,14 +225,14 @@ where
         options: parts.options.clone(),
         raft: OnceLock::new(),
         read_queue: OnceLock::new(),
-        pristine: pristine(&parts.log),
+        log: parts.log.clone(),
         marks,
         snapshots: snapshots.clone(),
     });
     let applied = machine.watch_applied();
     let raft = Raft::build(
         me,
-        Arc::new(checked_config(&parts)?),
+        Arc::new(parts.options.raft_config()?),
         network(context.clone()),
         log_store,
         machine,
@@ -255,11 +284,22 @@ where
     let watching = contact::watch_contact(raft.clone(), contact.clone(), options.clone());
     faults.supervise("contact", watching);
     let silence = health.silence.clone();
-    let silencing = silence.keep(raft.clone(), contact.clone(), options.clone());
+    let silencing = silence.keep(
+        raft.clone(),
+        contact.clone(),
+        health.condition.clone(),
+        options.clone(),
+    );
     faults.supervise("majority watching", silencing);
-    let heard = health.heard.clone();
-    let keeping = vote_gate::keep_promise(raft.clone(), context.gate, options.clone(), heard);
-    faults.supervise("promise", keeping);
+    let (heard, condition) = (health.heard.clone(), health.condition.clone());
+    let holding = vote_gate::hold_back(
+        raft.clone(),
+        context.gate,
+        options.clone(),
+        heard,
+        condition,
+    );
+    faults.supervise("promise", holding);
     let early = EarlyElection {
         context: context.clone(),
         raft: raft.clone(),
@@ -270,7 +310,7 @@ where
         context.clone(),
         raft.clone(),
         call.clone(),
-        applied,
+        applied.clone(),
         recovered.clone(),
     );
     faults.supervise("reading", reading);
@@ -287,17 +327,30 @@ where
         "state watching",
         watchdog::watch_state(fault, faults.clone()),
     );
-    let disk = watchdog::watch_disk(
-        log.clone(),
-        queue.clone(),
-        hand_over.clone(),
-        options.clone(),
-        faults.clone(),
-    );
-    faults.supervise("disk watching", disk);
-    let space = health.space.clone();
-    let space = watchdog::watch_space(space, raft.clone(), hand_over.clone(), faults.clone());
-    faults.supervise("disk space", space);
+    faults.supervise("disk space", watchdog::watch_space(health.space.clone()));
+
+    // These tasks measure progress, tell it to the other nodes, and choose the leader by it.
+    let compared = Compared::default();
+    let progress = ProgressWatch {
+        context: context.clone(),
+        raft: raft.clone(),
+        queue: queue.clone(),
+        applied,
+        contact: contact.clone(),
+        compared: compared.clone(),
+        faults: faults.clone(),
+    };
+    faults.supervise("progress", progress.run());
+    let (forwarding, condition) = (health.forwarding.clone(), health.condition.clone());
+    let probing = forwarding.watch(raft.clone(), contact.clone(), condition, options.clone());
+    faults.supervise("forwarding", probing);
+    let reporter = Reporter {
+        context: context.clone(),
+        call: call.clone(),
+    };
+    faults.supervise("reporting", reporter.run(raft.clone()));
+    let succession = Succession::new(context.clone(), raft.clone(), hand_over.clone());
+    faults.supervise("succession", succession.run());
 
     // These tasks shorten the log, check the files, and compare the state with the states of the other nodes.
     let backup_status = Arc::default();
@@ -321,7 +374,6 @@ where
         counters: scrubbed.clone(),
     };
     faults.supervise("scrubbing", scrubber.run());
-    let compared = Compared::default();
     let comparer = Comparer {
         context: context.clone(),
         raft: raft.clone(),
@@ -349,6 +401,7 @@ where
     faults.supervise("removal watching", watching);
 
     let node = Node {
+        context: context.clone(),
         dir: parts.dir,
         server: raft.server_metrics(),
         log,
@@ -398,30 +451,6 @@ fn machine<S: StateStore + Clone>(
         false => unreachable!("guards are only ever off in tests"),
     };
     StateMachine::new(parts.state.clone(), flushed, snapshots, marks)
-}
-
-fn checked_config<S>(parts: &Parts<S>) -> anyhow::Result<Config> {
-    let mut config = parts.options.raft_config()?;
-    let is_unguarded = cfg!(test) && !parts.guards.no_leader_restore;
-    if is_unguarded || mutants::on(Mutant::LeaderRestored) {
-        config.enable_leader_restore = Some(true);
-        return Ok(config);
-    }
-    assert_eq!(
-        config.enable_leader_restore,
-        Some(false),
-        "a restarted leader must not lead on without an election: it would hand out log ids twice"
-    );
-    Ok(config)
-}
-
-/// Returns a function that checks whether the log contains neither a vote nor an entry.
-fn pristine(log: &Log) -> Box<dyn Fn() -> bool + Send + Sync> {
-    let log = log.clone();
-    Box::new(move || {
-        let state = log.state();
-        state.vote.is_none() && state.last.is_none()
-    })
 }
 
 /// Returns the vote gate. It is closed after a restart, unless this node has never saved a vote or is the only voter.

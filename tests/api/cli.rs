@@ -5,6 +5,7 @@ mod builds;
 mod messages;
 mod payments;
 mod pipes;
+mod placement;
 mod refusals;
 
 use std::process::{Command, Stdio};

@@ -78,6 +78,7 @@ async fn with_all_metrics(dir: &std::path::Path) -> Nodes {
         certify(&mut config.base, dir, 99);
         config.backup.target = Some(quorate_backup::Location::Directory(dir.into()));
         config.backup.log_every = Duration::from_millis(100);
+        config.zone = "a".to_owned();
     })
     .await;
     let leader = nodes.leader().await;

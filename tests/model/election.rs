@@ -47,7 +47,10 @@ impl Cluster {
     pub(crate) fn poll(&self, state: &mut State, candidate: usize, voter: usize) -> Option<()> {
         let ballot = state.ballots[candidate].filter(|ballot| ballot.pending & bit(voter) != 0)?;
         let node = &mut state.nodes[voter];
-        let is_bound = self.flaw != Flaw::NoPromise && node.keeps_promise(&self.limits);
+        // The promise protects the leader, which has given up its lease if it stands itself.
+        let is_bound = self.flaw != Flaw::NoPromise
+            && node.keeps_promise(&self.limits)
+            && node.vote.node() != candidate;
         if node.is_gated(&self.limits)
             || is_bound && !ballot.by_transfer
             || ballot.last_id < node.log.last_id()

@@ -18,7 +18,7 @@
 //!
 //! The rules, each of which the product or openraft must keep:
 //! 1. A follower that heard its leader neither votes nor stands for one lease on its own clock. The promise is volatile;
-//!    a vote taken from elsewhere ends it, the leader's own transfer ends it.
+//!    a vote taken from elsewhere ends it, the leader's own transfer or candidacy ends it.
 //! 2. A leader serves lease reads for `LEASE_READ_FRACTION` of the lease on its own clock, from the *sending* of the
 //!    newest request that a quorum acknowledged, once its first own entry is applied.
 //! 3. From process start on a node refuses votes, pre-votes and transfers and does not stand, for `VOTE_GATE_FACTOR`
@@ -26,7 +26,7 @@
 //! 4. A leader that shall hand over first stops its lease reads: no check begins, those under way are waited for or
 //!    their result is thrown away, then the transfer is sent. Votes asked for by a transfer do not honour rule 1.
 //! 5. A leader that takes another vote stops its lease reads before that vote is saved.
-//! 6. A leader never leads on after a restart (`enable_leader_restore: Some(false)`).
+//! 6. A leader never leads on after a restart.
 //! 7. A vote is on disk before it is answered, an entry counts where it is on disk, and nothing is applied, and so
 //!    acknowledged, beyond the local flush.
 //!

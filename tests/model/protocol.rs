@@ -28,7 +28,7 @@ pub(crate) enum Flaw {
     ChecksNotDrained,
     /// The cached deadline stays when the leader takes another vote.
     CacheOutlivesStepDown,
-    /// `enable_leader_restore` is on: a restarted leader leads on, in the same term.
+    /// A restarted leader leads on, in the same term.
     LeaderRestore,
     /// The log completes a flush before the sync: a crash takes the last entry with it.
     FlushBeforeSync,

@@ -56,6 +56,8 @@ fn unused(sources: &[Source]) -> Vec<String> {
     let list = list.split("\nmutants! {").nth(1).unwrap_or_default();
     let names = list.lines().map_while(|line| match line {
         "}" => None,
+        // A released name stays when its bug has become impossible.
+        line if line.contains("\"Has no effect:") => Some(""),
         line => Some(line.split_whitespace().next().unwrap_or_default()),
     });
     let is_used = |name: &&str| {

@@ -30,6 +30,30 @@ fn a_silent_member_degrades_a_cluster() {
 }
 
 #[test]
+fn a_member_that_answers_without_progress_degrades_a_cluster_and_is_named() {
+    let with = |cause: &str, stops_writes| {
+        let mut view = view(Some(20));
+        view.cluster.problems.push(NodeProblem {
+            node: 3,
+            cause: cause.to_owned(),
+            detail: "node 3 is ill".to_owned(),
+            stops_writes,
+        });
+        view
+    };
+    let hung = with("disk_hangs", true);
+    assert_eq!(hung.problems(), ["node 3 is ill"]);
+    let shown = hung.render();
+    assert!(
+        shown.contains("can lose 0 more of 3") && shown.contains("disk_hangs"),
+        "{shown}"
+    );
+    let low = with("disk_low", false);
+    assert!(low.problems().is_empty());
+    assert_eq!(low.warnings(), ["node 3 is ill"]);
+}
+
+#[test]
 fn a_missing_replica_is_shown_and_does_not_degrade_a_cluster() {
     let mut view = view(None);
     view.cluster.members[2].role = "replica".to_owned();

@@ -64,7 +64,8 @@ pub struct ClusterBody<R = Member> {
     pub recovered: bool,
     /// The snapshot that this node is receiving; null if there is none.
     pub receiving_snapshot: Option<IncomingSnapshot>,
-    /// On the leader: the reason why it refuses all writes, or all that add data. A disk is full, or the nodes' states differ.
+    /// On the leader: the reason why it refuses all writes, or all that add data. A disk is full, the nodes' states differ, or
+    /// the leader makes no progress.
     pub writes_refused: Option<String>,
     /// How this node forms or joins a cluster by itself; null if it does not, or already belongs to one.
     pub joining: Option<Joining>,
@@ -73,10 +74,19 @@ pub struct ClusterBody<R = Member> {
     /// The reason why this node cannot continue; otherwise null.
     pub fault: Option<String>,
     /// Problems that will stop this node unless an operator solves them, such as a certificate that expires soon. On the leader,
-    /// also the reason why the cluster does not accept all requests of the new version after an upgrade.
+    /// also the reason why the cluster does not accept all requests of the new version after an upgrade, each zone whose loss
+    /// would stop writes, and each setting that should be equal on all nodes and is not.
     #[serde(default)]
     #[schema(required = true)]
     pub warnings: Vec<String>,
+    /// The current problems of this node and of its leader, and on the leader those of all members. The most serious one is first.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub problems: Vec<NodeProblem>,
+    /// The zone and the priority of this node, and on the leader those of all members that answer it. A node with neither is left out.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub placements: Vec<Placement>,
     /// The continuous backups. Absent if this node has no `backup_target`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -85,6 +95,28 @@ pub struct ClusterBody<R = Member> {
     #[schema(schema_with = schema::digits, required = true)]
     #[serde(default, with = "text")]
     pub index: u64,
+}
+
+/// A problem of one node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct NodeProblem {
+    /// The id of the node.
+    pub node: u64,
+    /// A name for programs, such as `disk_hangs`. Later versions can add names.
+    pub cause: String,
+    /// A description for people, which begins with the node.
+    pub detail: String,
+    /// Whether the problem keeps that node from serving writes.
+    pub stops_writes: bool,
+}
+
+/// The settings `zone` and `leader_priority` of one node.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Placement {
+    /// The id of the node.
+    pub node: u64,
+    pub zone: Option<String>,
+    pub priority: u64,
 }
 
 /// The continuous backups, as this node last saw them in the target.

@@ -24,6 +24,7 @@ use utoipa::ToSchema;
 use utoipa::openapi::Object;
 
 use crate::access::{CHANGE_CLUSTER, Need};
+use crate::admin::health;
 use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Code, Place, Problem, Repeat, Response, Result, Rules};
 use crate::input::fields::{Fields, describe};
@@ -154,6 +155,7 @@ fn cluster_body(app: &Shared, index: u64) -> ClusterBody {
     let status = app.raft.status();
     let voters = status.members.iter().filter(|member| member.voter).count();
     let last = status.last_log_index;
+    let health = app.raft.health();
     ClusterBody {
         cluster_id: status.cluster_id,
         epoch: Some(status.epoch).filter(|epoch| *epoch > 0),
@@ -201,7 +203,13 @@ fn cluster_body(app: &Shared, index: u64) -> ClusterBody {
         backup: None,
         removed: status.removed,
         fault: status.fault,
-        warnings: status.upgrade.into_iter().collect(),
+        warnings: status
+            .upgrade
+            .into_iter()
+            .chain(health::warnings(&health))
+            .collect(),
+        problems: health::problems(&health),
+        placements: health::placements(&health),
         index,
     }
 }

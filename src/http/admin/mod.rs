@@ -3,6 +3,7 @@
 pub mod backup;
 pub mod cluster;
 pub mod faults;
+mod health;
 pub mod pages;
 pub mod replication;
 pub mod retention;

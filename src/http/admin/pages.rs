@@ -92,11 +92,11 @@ pub fn routes() -> Routes {
             probe(about(
                 "getReadyz",
                 "Check whether this node can serve requests",
-                "The node serves requests itself or forwards them to a leader with which it is in contact.",
+                "The node serves requests itself or forwards them to a leader that it reaches, and both of them make progress.",
             ))
             .query(
                 "exclude",
-                "Checks to leave out, separated by commas. Leave out `leader` if only reads at level `follower` are needed.",
+                "Checks to leave out, separated by commas. Leave out `leader`, which implies `progress`, if only reads at level `follower` are needed.",
                 schema::pattern(&format!("^({0})(,({0}))*$", OPTIONAL.join("|"))),
             ),
         )
@@ -157,7 +157,7 @@ fn probe(operation: Operation) -> Operation {
 }
 
 /// The checks of `/readyz` that a client can exclude, in the order in which the answer lists them. The check `core` always runs.
-const OPTIONAL: [&str; 4] = ["serving", "member", "recovered", "leader"];
+const OPTIONAL: [&str; 5] = ["serving", "member", "recovered", "leader", "progress"];
 
 /// The result of a health check: the name of the check, and the reason if the check failed.
 pub type Check = (&'static str, Option<String>);
@@ -190,8 +190,12 @@ async fn livez(app: &Shared, call: &ClientRequest) -> Result {
 /// Reports whether this node can serve requests, either itself or through a leader that it is in contact with.
 async fn readyz(app: &Shared, call: &ClientRequest) -> Result {
     let mut params = call.params(&["exclude"]);
-    let excluded = excluded(&mut params);
+    let mut excluded = excluded(&mut params);
     params.problems.finish()?;
+    // A client that needs no leader needs no writes either.
+    if excluded.iter().any(|name| name == "leader") {
+        excluded.push("progress".to_owned());
+    }
     let status = app.raft.status();
     let counts = |name: &&str| !excluded.iter().any(|excluded| excluded == name);
     let mut checks = vec![("core", status.fault.clone())];
@@ -226,6 +230,13 @@ fn unready(check: &str, app: &App, status: &Status) -> Option<String> {
             "this node has not yet applied all entries that were committed before its start",
         ),
         "leader" => return status.leader_missing(app.silence_max),
+        "progress" => {
+            return app
+                .raft
+                .health()
+                .obstacle
+                .map(|problem| problem.to_string());
+        }
         _ => unreachable!("only listed checks are requested"),
     };
     fails.then(|| why.to_owned())

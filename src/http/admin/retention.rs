@@ -1,7 +1,6 @@
 //! The endpoints for the retention of the journal and for period files. Each node has its own
 //! copies of the files, so requests for them are never forwarded.
 
-use std::fs::File;
 use std::io::{self, Read as _};
 
 use axum::body::Body;
@@ -12,7 +11,7 @@ use quorate_client::api::retention::{PeriodFile, PeriodsBody, RetentionBody, age
 use quorate_client::api::schema;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::units::{self, Units};
-use quorate_machine::{Command, Fault, Window};
+use quorate_machine::{Command, Window};
 use quorate_storage::state::{Period, Retention};
 use serde_json::json;
 
@@ -182,19 +181,21 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
     let view = app.raft.view();
     let periods = blocking(move || {
-        let described = |period: Period| PeriodFile {
-            number: period.number,
-            file: period.name(),
-            hash: hex::encode(period.hash),
-            bytes: period.bytes,
-            transfers: period.transfers,
-            from: rfc3339(period.times_ns[0]),
-            to: rfc3339(period.times_ns[1] + 1),
-            path: view
-                .period_path(&period)
-                .map(|path| path.display().to_string()),
+        let described = |period: Period| {
+            Ok(PeriodFile {
+                number: period.number,
+                file: period.name(),
+                hash: hex::encode(period.hash),
+                bytes: period.bytes,
+                transfers: period.transfers,
+                from: rfc3339(period.times_ns[0]),
+                to: rfc3339(period.times_ns[1] + 1),
+                path: view
+                    .find_period(&period)?
+                    .map(|path| path.display().to_string()),
+            })
         };
-        Ok(view.periods().into_iter().map(described).collect())
+        view.periods().into_iter().map(described).collect()
     });
     let periods = periods.await?;
     Ok(Response::json(&PeriodsBody { periods }))
@@ -213,12 +214,7 @@ async fn send(app: &Shared, call: &ClientRequest) -> Result {
         )
     };
     let period = period.ok_or_else(absent)?;
-    let open = move || {
-        let file = view
-            .period_path(&period)
-            .and_then(|path| File::open(path).ok());
-        file.ok_or_else(|| Fault::from(period.archived()))
-    };
+    let open = move || view.open_period(&period);
     let pieces = stream::try_unfold(blocking(open).await?, |file| async move {
         let read = move || {
             let mut piece = Vec::new();

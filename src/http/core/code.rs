@@ -111,6 +111,10 @@ codes! {
         "The transfers are in a file that the node cannot reach"
         "The answer needs a period file that was deleted, moved or damaged. \"file\" and \"hash\" name it, and \"from\" and \"to\" are its times."
         "Ask for earlier or later times, ask another node, or put the file into a folder of the setting history_dirs.";
+    HistoryUnavailable "history_unavailable" SERVICE_UNAVAILABLE true
+        "A period file cannot be read at the moment"
+        "The answer needs a period file, and its folder hangs or fails. \"file\" names it, and the log of the node has the reason."
+        "Send the request again, or ask another node.";
     HistoryCompacted "history_compacted" GONE false
         "The node no longer has these changes of keys"
         "The changes have left the window of the journal. A watch or a read of the past needs \"oldest_index\" or a later index."
@@ -439,7 +443,8 @@ impl Code {
     /// Returns the outcome of the requested change if a request fails with this code.
     pub fn outcome(self) -> Outcome {
         match self {
-            Code::Internal | Code::CommitTimeout => Outcome::Unknown,
+            // A node reads a transfer for its response after it has applied the write.
+            Code::Internal | Code::CommitTimeout | Code::HistoryUnavailable => Outcome::Unknown,
             _ => Outcome::NotApplied,
         }
     }

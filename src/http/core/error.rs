@@ -357,6 +357,12 @@ impl From<Fault> for ApiError {
                 .with("hash", hex::encode(hash));
             return problem.with("from", from).with("to", to).into();
         }
+        if let FaultKind::Unavailable(Archived { file, .. }) = fault.kind() {
+            tracing::warn!("{fault}");
+            let detail = format!("this node cannot read the period file {file} at the moment");
+            let problem = Problem::new(Code::HistoryUnavailable, detail);
+            return problem.with("file", &file[..]).into();
+        }
         tracing::error!(%fault, "a read failed");
         // Only operators can use the cause, so it is logged and not sent to the client.
         ApiError::new(Code::Internal, "this node could not read its state")

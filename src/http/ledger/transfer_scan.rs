@@ -550,7 +550,14 @@ impl Scan {
         let reached = |balance: &Balance| total(balance) >= wanted;
         let entry = match self.view.entry_reaching(&self.filter.account, reached) {
             // The search has met a missing file, which this list may not need.
-            Err(fault) if matches!(fault.kind(), FaultKind::Archived(_)) => return Ok(true),
+            Err(fault)
+                if matches!(
+                    fault.kind(),
+                    FaultKind::Archived(_) | FaultKind::Unavailable(_)
+                ) =>
+            {
+                return Ok(true);
+            }
             entry => entry?,
         };
         let next = entry.and_then(|index| beside(order, index));

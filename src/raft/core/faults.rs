@@ -5,6 +5,8 @@ use std::sync::{Arc, OnceLock};
 
 use quorate_storage::watch;
 
+use crate::core::log_output::LogOutput;
+
 /// Action to take when a fault forces this node to stop. The argument describes the fault.
 pub type FaultAction = Arc<dyn Fn(&str) + Send + Sync>;
 
@@ -89,9 +91,10 @@ struct Inner {
 pub fn abort() -> FaultAction {
     Arc::new(|what| {
         tracing::error!("this node cannot go on: {what}");
-        // The message is also written directly to stderr, so that no log filter hides it. `eprintln` is not used, because a test
-        // harness would capture its output.
-        let _ = writeln!(std::io::stderr(), "quorate: this node cannot go on: {what}");
+        // The message is also written directly, so that no log filter hides it.
+        let line = format!("quorate: this node cannot go on: {what}\n");
+        let _ = LogOutput.write_all(line.as_bytes());
+        LogOutput::drain();
         std::process::abort();
     })
 }

@@ -107,9 +107,7 @@ impl Options {
             // After a restart, a node must not stand for election at once ([`crate::health::vote_gate`]). Elections are enabled
             // later.
             enable_elect: false,
-            // Openraft's default lets a restarted leader continue without an election. If the last entries had not reached its disk,
-            // the leader would assign their log ids to other entries. Acknowledged writes could be lost, and the replicas could
-            // diverge.
+            // By default, a restarted leader stands for election at once, although its vote gate is closed.
             enable_leader_restore: Some(false),
             allow_log_reversion: None,
             // This crate itself decides when to make a snapshot, purge the log, or step down. Its decisions take into account the

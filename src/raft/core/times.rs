@@ -12,7 +12,19 @@
 //! | [`vote_gate`] | 1.3 leases, or lease reads of the first release | refusal of votes after a restart |
 //! | [`silence_max`] | 2 leases | a node counts as unreachable |
 //! | [`forming_max`] | 10 leases and 1 s | the first election of a cluster |
-//! | [`flush_hang`] | 2 shortest election timeouts | a disk counts as hanging |
+//! | [`abstention`] | 3 leases | a node with a problem lets the others stand first |
+//!
+//! The times that judge progress are multiples of the shortest election timeout. By default, each of
+//! them leaves enough time to replace the leader within 5 s.
+//!
+//! | time | timeouts | use |
+//! |---|---|---|
+//! | [`flush_hang`] | 2 | a disk counts as hanging |
+//! | [`probe_every`] | 4 | an idle node tests its disk |
+//! | [`stall`] | 4 | commits, replication or forwarding count as stalled |
+//! | [`apply_stall`] | 6 | the state counts as stalled |
+//! | [`probation`] | 20 | a preferred voter must be healthy before it leads again |
+//! | [`rest`] | 120 | a leader that has failed is the last choice |
 
 use std::time::Duration;
 
@@ -81,6 +93,48 @@ pub fn forming_max(options: &Options) -> Duration {
 /// transfers leadership. Even a slow disk finishes a write sooner.
 pub fn flush_hang(options: &Options) -> Duration {
     options.election_min * 2
+}
+
+/// Returns the time between two tests of the disk. Without them, an idle node would not notice that its disk hangs.
+pub fn probe_every(options: &Options) -> Duration {
+    options.election_min * 4
+}
+
+/// Returns how long entries may wait for a commit or for a follower, and how long the leader may refuse forwarded requests. This
+/// is longer than [`flush_hang`], so that a disk that hangs is named as the cause.
+pub fn stall(options: &Options) -> Duration {
+    options.election_min * 4
+}
+
+/// Returns how long committed entries may wait for the state. It is the longest of the limits, because a single entry can be much work.
+pub fn apply_stall(options: &Options) -> Duration {
+    options.election_min * 6
+}
+
+/// Returns how long a cluster must be without a leader before a node with a problem stands for election. A healthy voter stands
+/// after at most two leases.
+pub fn abstention(options: &Options) -> Duration {
+    lease(options) * 3
+}
+
+/// Returns how long a voter with a higher priority must be healthy before the leader hands over to it.
+pub fn probation(options: &Options) -> Duration {
+    options.election_min * 20
+}
+
+/// Returns how long a node leaves the leadership to others after it has failed as the leader.
+pub fn rest(options: &Options) -> Duration {
+    options.election_min * 120
+}
+
+/// Returns the time between two exchanges of health reports.
+pub fn report_every(options: &Options) -> Duration {
+    options.heartbeat * 5
+}
+
+/// Returns the age at which a health report no longer counts.
+pub fn report_age_max(options: &Options) -> Duration {
+    report_every(options) + silence_max(options)
 }
 
 #[cfg(test)]

@@ -20,10 +20,14 @@
 //! can elect another leader. Then it sends messages again for the same time, because the connections may work again. It always
 //! continues to try followers that accept no connection.
 //!
-//! Openraft has a similar mechanism (`quorum_loss_probe_interval`), which does not suffice for two reasons. It stops only
-//! heartbeats, but log entries renew the lease as well. It also counts the time during which the process was suspended. After a
-//! suspension that is slightly shorter than the lease, the leader would send no heartbeats, although nothing is wrong with its
-//! connections, and the followers would elect another leader.
+//! Messages that are delayed by more than the silence would still renew the lease without a gap. The leader therefore resumes only
+//! if a majority promptly answers its health reports, which renew nothing.
+//!
+//! Openraft has a similar mechanism (`quorum_loss_probe_interval`), which does not suffice, because it counts the time during
+//! which the process was suspended. After a suspension that is slightly shorter than the lease, the leader would send no
+//! heartbeats, although nothing is wrong with its connections, and the followers would elect another leader.
+//!
+//! A leader also falls silent if it makes no progress and cannot hand over: see [`crate::members::succession`].
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -37,6 +41,7 @@ use quorate_storage::now;
 use tokio::time::MissedTickBehavior;
 
 use crate::core::{Member, Options, RaftMetrics, Role, is_quorum, times};
+use crate::health::condition::Condition;
 use crate::store::Raft;
 
 /// Time of the last contact with a leader, and time when this node itself became the leader. Clones share them.
@@ -76,27 +81,18 @@ struct Contact {
     leading: Option<(u64, Instant)>,
 }
 
-/// Regularly records when this node became the leader, and when it last had contact with a leader. Each contact renews the
-/// leader's vote on this node, and the core keeps the time of the last renewal. The metrics of the core do not contain that time,
-/// so this task reads it from the core's internal state. The core also sets the time when it starts, although there was no
-/// contact then. The first value that this task reads is therefore ignored.
+/// Regularly records when this node became the leader, and when it last had contact with a leader. The core forgets that
+/// time with each vote.
 pub async fn watch_contact(raft: Raft, contact: LastContact, options: Options) {
     let mut ticks = tokio::time::interval(options.heartbeat);
-    let mut before = None;
     loop {
         ticks.tick().await;
-        contact.note_leading(leads_in(&raft.metrics().borrow_watched()));
-        let heard = raft
-            .with_raft_state(|state| (state.vote_ref().committed, state.vote_last_modified()))
-            .await;
-        let Ok((is_leaders, renewed)) = heard else {
-            return std::future::pending().await;
-        };
-        let is_news = before.is_some() && before != Some(renewed);
-        if let (true, true, Some(renewed)) = (is_leaders, is_news, renewed) {
-            contact.set(now() - renewed.elapsed());
+        let metrics = raft.metrics();
+        let metrics = metrics.borrow_watched();
+        contact.note_leading(leads_in(&metrics));
+        if let Some(heard) = &metrics.last_leader_contact {
+            contact.set(now() - heard.elapsed());
         }
-        before = Some(renewed);
     }
 }
 
@@ -186,32 +182,73 @@ impl QuorumAcks {
 
 /// Set while this node must not send log entries or heartbeats. Clones share the value.
 #[derive(Clone, Default)]
-pub struct Silence(Arc<AtomicBool>);
+pub struct Silence {
+    is_on: Arc<AtomicBool>,
+    /// The term whose leadership this node has given up, and the end of the silence for it.
+    resigned: Arc<Mutex<Option<(u64, Instant)>>>,
+}
 
 impl Silence {
     /// Returns whether this node must not send log entries or heartbeats now.
     pub fn is_on(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
+        self.is_on.load(Ordering::Relaxed)
+    }
+
+    /// Silences this node as the leader of `term` for long enough that the others can elect another one.
+    pub fn resign(&self, term: u64, options: &Options) {
+        let until = now() + times::lease(options) + options.quorum_loss_probe;
+        *self.resigned.lock() = Some((term, until));
+        self.is_on.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether this node is silent because it has given up the leadership of `term`.
+    pub fn has_resigned(&self, term: u64) -> bool {
+        let resigned = *self.resigned.lock();
+        resigned.is_some_and(|(of, until)| of == term && now() < until)
     }
 
     /// Sets the value for the node with the core `raft`, for as long as the node runs. `contact` provides the time since the node
     /// became the leader.
-    pub async fn keep(self, raft: Raft, contact: LastContact, options: Options) {
+    pub async fn keep(
+        self,
+        raft: Raft,
+        contact: LastContact,
+        condition: Condition,
+        options: Options,
+    ) {
         let mut ticks = tokio::time::interval(options.heartbeat);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut majority = Majority::new(now(), &options);
         loop {
             ticks.tick().await;
-            let is_silent = majority.is_lost(now(), unconfirmed(&raft, &contact));
-            self.0.store(is_silent, Ordering::Relaxed);
+            let phase = majority.phase(now(), unconfirmed(&raft, &contact));
+            let seen = raft.server_metrics().borrow_watched().clone();
+            let is_prompt = |id| id == seen.id || condition.lock().is_prompt(id, &options);
+            let is_silent = match phase {
+                Phase::Confirmed => self.has_resigned(seen.vote.leader_id.term),
+                Phase::Silent => true,
+                Phase::Trying => !is_quorum(seen.membership_config.get_joint_config(), is_prompt),
+            };
+            self.is_on.store(is_silent, Ordering::Relaxed);
         }
     }
 
     /// Sets the value.
     #[cfg(test)]
     pub fn set(&self, is_on: bool) {
-        self.0.store(is_on, Ordering::Relaxed);
+        self.is_on.store(is_on, Ordering::Relaxed);
     }
+}
+
+/// What a leader does about its majority.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    /// It has a majority.
+    Confirmed,
+    /// It has lost its majority, and lets the others elect.
+    Silent,
+    /// It has lost its majority, and may try to get it back.
+    Trying,
 }
 
 /// Decides when a leader is silent.
@@ -233,12 +270,12 @@ impl Majority {
         }
     }
 
-    /// Returns whether the leader must be silent from `now` on. The caller must call this function once per heartbeat interval.
+    /// Returns the phase of the leader from `now` on. The caller must call this function once per heartbeat interval.
     /// `unconfirmed` is the time since the last acknowledgement by a majority.
-    fn is_lost(&mut self, now: Instant, unconfirmed: Duration) -> bool {
+    fn phase(&mut self, now: Instant, unconfirmed: Duration) -> Phase {
         self.suspensions.tick(now);
         let age = self.suspensions.awake(now, unconfirmed);
-        is_silent(age, self.lease, self.period)
+        phase(age, self.lease, self.period)
     }
 }
 
@@ -252,11 +289,14 @@ fn unconfirmed(raft: &Raft, contact: &LastContact) -> Duration {
     })
 }
 
-/// Returns whether a leader must be silent. `age` is the time since its last acknowledgement by a majority, without suspensions.
+/// Returns the phase of a leader. `age` is the time since its last acknowledgement by a majority, without suspensions.
 /// Once `age` exceeds `lease`, silent phases and other phases alternate. Each phase lasts for `period`.
-fn is_silent(age: Duration, lease: Duration, period: Duration) -> bool {
-    let lost = age.checked_sub(lease);
-    lost.is_some_and(|lost| (lost.as_nanos() / period.as_nanos()).is_multiple_of(2))
+fn phase(age: Duration, lease: Duration, period: Duration) -> Phase {
+    match age.checked_sub(lease) {
+        None => Phase::Confirmed,
+        Some(lost) if (lost.as_nanos() / period.as_nanos()).is_multiple_of(2) => Phase::Silent,
+        Some(_) => Phase::Trying,
+    }
 }
 
 /// Recent suspensions of the process. A suspension is detected when a timer tick comes much too late.
@@ -347,7 +387,7 @@ mod quorum_loss_tests {
     #[test]
     fn a_leader_without_a_majority_is_silent_half_of_the_time() {
         let ms = Duration::from_millis;
-        let silent = |age| is_silent(ms(age), ms(700), ms(1400));
+        let silent = |age| phase(ms(age), ms(700), ms(1400)) == Phase::Silent;
         assert!(!silent(0) && !silent(699));
         assert!(silent(700) && silent(2099));
         assert!(!silent(2100) && !silent(3499));
@@ -364,10 +404,10 @@ mod quorum_loss_tests {
         let wakes = start + options.heartbeat + lease - ms(20);
         let unconfirmed = wakes - start + options.heartbeat;
         assert!(unconfirmed > lease);
-        assert!(!majority.is_lost(wakes, unconfirmed));
+        assert_eq!(majority.phase(wakes, unconfirmed), Phase::Confirmed);
         // If no response arrives after the suspension, the majority is lost all the same.
         let mut now = wakes;
-        while !majority.is_lost(now, now - start + options.heartbeat) {
+        while majority.phase(now, now - start + options.heartbeat) != Phase::Silent {
             now += options.heartbeat;
             assert!(now < wakes + 2 * lease, "the leader never becomes silent");
         }

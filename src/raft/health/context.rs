@@ -9,9 +9,11 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use quorate_storage::Moment;
 use quorate_storage::identity::DataDir;
+use quorate_storage::log::Log;
 
 use crate::core::{Counters, Member, Options, ReadQueue};
-use crate::health::{BootHistory, Clocks, Gate, QuorumAcks, Silence, Space};
+use crate::health::forwarding::Forwarding;
+use crate::health::{BootHistory, Clocks, Condition, Gate, QuorumAcks, Silence, Space};
 use crate::store::{Marks, Raft, Snapshots};
 use crate::wire::{Readiness, ResponseMeta};
 
@@ -34,8 +36,8 @@ pub struct PeerContext {
     pub raft: OnceLock<Raft>,
     /// Queue of requests for the read index, set right after the core is built.
     pub read_queue: OnceLock<ReadQueue>,
-    /// Function that returns whether this node has an empty log and has never voted. Only then may its cluster id be replaced.
-    pub pristine: Box<dyn Fn() -> bool + Send + Sync>,
+    /// The log of this node.
+    pub log: Log,
     /// Digests of this node's state at certain log indexes. Other nodes ask for them to compare the states.
     pub marks: Marks,
     /// Snapshots of this node. The files of incoming snapshots are staged beside them.
@@ -48,6 +50,12 @@ impl PeerContext {
         self.raft
             .get()
             .ok_or_else(|| "this node is still starting".to_owned())
+    }
+
+    /// Returns whether this node has an empty log and has never voted. Only then may its cluster id be replaced.
+    pub fn is_pristine(&self) -> bool {
+        let state = self.log.state();
+        state.vote.is_none() && state.last.is_none()
     }
 
     /// Returns whether this node can take over leadership now.
@@ -85,8 +93,12 @@ pub struct PeerHealth {
     pub confirmed: QuorumAcks,
     /// The promise in the responses of this node: see [`crate::health::promise`]. It is set at the start.
     pub promise: Arc<OnceLock<Duration>>,
-    /// Set while this node must not send log entries or heartbeats, because it has lost its majority.
+    /// Set while this node must not send log entries or heartbeats, so that the others elect another leader.
     pub silence: Silence,
+    /// The progress of this node, and the health reports of the others.
+    pub condition: Condition,
+    /// Tests whether this node reaches the client listener of another one.
+    pub forwarding: Forwarding,
     /// Latest report of each other node about its progress.
     pub reports: Arc<Mutex<BTreeMap<u64, Report>>>,
     /// Counters of this node, for monitoring.
@@ -103,6 +115,8 @@ impl PeerHealth {
             confirmed: QuorumAcks::default(),
             promise: Arc::default(),
             silence: Silence::default(),
+            condition: Condition::default(),
+            forwarding: Forwarding::default(),
             reports: Arc::default(),
             counters: Arc::default(),
         }

@@ -3,8 +3,8 @@
 //! If a write to the log fails, openraft stops for good, and so must this node. Two thresholds of free space therefore ensure
 //! that the disk never fills up. Below [`SpaceOptions::low_bytes`], a leader refuses writes that add data. Reads and deletes
 //! continue, and the log is purged as far as possible. Below [`SpaceOptions::full_bytes`], a node accepts no client writes at
-//! all. A follower then refuses snapshots, and log entries with client writes. A leader transfers leadership to a voter with free
-//! space. The remaining space is reserved for background work, such as compactions of the database. The node accepts writes again
+//! all. A follower then refuses snapshots, and log entries with client writes. At both thresholds, a leader hands over to a voter
+//! with more free space. The remaining space is reserved for background work, such as compactions of the database. The node accepts writes again
 //! as soon as enough space is free.
 //!
 //! Every response to a leader contains the disk level of the answering node. If the disks of too many voters are full, the leader
@@ -23,7 +23,7 @@ use quorate_machine::mutants::Mutant;
 use quorate_storage::directory::FreeSpace;
 use quorate_storage::{directory, now};
 
-use crate::core::{DiskLevel, DiskSpace, SpaceOptions, blocking};
+use crate::core::{Cause, DiskLevel, DiskSpace, SpaceOptions, blocking};
 
 /// Time between two measurements of the free space.
 pub const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -32,6 +32,8 @@ const HEARD_WITHIN: Duration = Duration::from_secs(10);
 /// A starting node waits until at least `full_bytes / START_PART` bytes are free, because opening the log and the state needs
 /// that much space.
 const START_PART: u64 = 4;
+/// Number of free inodes that a start needs for the new files of the log and the state.
+const START_FILES: u64 = 32;
 /// Time between two log messages of a node that waits for disk space during its start.
 const SAY_EVERY: Duration = Duration::from_secs(60);
 /// Upper limits of the two thresholds, in percent of the disk's size.
@@ -124,12 +126,17 @@ impl Space {
 
     /// Measures the free space. Blocking.
     pub fn look(&self) -> io::Result<DiskSpace> {
+        self.measure()?;
+        Ok(self.get())
+    }
+
+    fn measure(&self) -> io::Result<FreeSpace> {
         let free = (self.inner.measure)()?;
         let room = room(&self.inner.options, &free, self.room());
         self.inner.free.store(free.bytes, Relaxed);
         self.inner.size.store(free.size, Relaxed);
         self.inner.room.store(room as u8, Relaxed);
-        Ok(self.get())
+        Ok(free)
     }
 
     /// Records the disk level that `peer` reported.
@@ -137,12 +144,16 @@ impl Space {
         self.inner.heard.lock().insert(peer, (room, now()));
     }
 
+    /// Returns the disk level that `peer` has recently reported. Without a report, it has enough.
+    pub fn heard_of(&self, peer: u64) -> DiskLevel {
+        let heard = self.inner.heard.lock().get(&peer).copied();
+        let recent = heard.filter(|(_, at)| now().saturating_duration_since(*at) < HEARD_WITHIN);
+        recent.map(|(room, _)| room).unwrap_or_default()
+    }
+
     /// Returns whether `peer` recently reported a full disk.
     pub fn is_full(&self, peer: u64) -> bool {
-        let heard = self.inner.heard.lock().get(&peer).copied();
-        heard.is_some_and(|(room, at)| {
-            room == DiskLevel::Full && now().saturating_duration_since(at) < HEARD_WITHIN
-        })
+        self.heard_of(peer) == DiskLevel::Full
     }
 
     /// Checks whether node `me`, as the leader, may write a log entry. There must be room for the entry on its own disk, and on the
@@ -185,6 +196,17 @@ impl Space {
     }
 }
 
+impl DiskLevel {
+    /// Returns the problem of a node with this level.
+    pub(crate) fn cause(self) -> Option<Cause> {
+        match self {
+            DiskLevel::Enough => None,
+            DiskLevel::Low => Some(Cause::DiskLow),
+            DiskLevel::Full => Some(Cause::DiskFull),
+        }
+    }
+}
+
 /// Returns the thresholds for a disk of `size` bytes. On a small disk, they are lower than the settings.
 pub fn marks(options: &SpaceOptions, size: u64) -> SpaceOptions {
     if mutants::on(Mutant::MarksIgnored) {
@@ -224,19 +246,20 @@ pub async fn wait_for_start(space: &Space) {
     let mut said: Option<Instant> = None;
     loop {
         let looking = space.clone();
-        let seen = blocking::io(move || looking.look()).await;
-        let Ok(DiskSpace { free, size, .. }) = seen else {
+        let seen = blocking::io(move || looking.measure()).await;
+        let Ok(FreeSpace { bytes, size, files }) = seen else {
             return; // Opening the log reports the problem.
         };
         let need = marks(&space.inner.options, size).full_bytes / START_PART;
-        if free >= need {
+        if bytes >= need && files >= START_FILES {
             return;
         }
         if said.is_none_or(|at| now().duration_since(at) >= SAY_EVERY) {
             said = Some(now());
             tracing::error!(
-                free,
+                free = bytes,
                 need,
+                free_inodes = files,
                 "the disk is too full to start: waiting for room"
             );
         }
@@ -348,5 +371,20 @@ mod tests {
         assert_eq!(space.check(true, 1, &four), Ok(()));
         space.hear(2, DiskLevel::Full);
         assert!(space.check(true, 1, &four).is_err(), "two of four are none");
+    }
+
+    #[tokio::test]
+    async fn a_start_waits_for_free_inodes() {
+        let files = Arc::new(AtomicU64::new(0));
+        let free = files.clone();
+        let measure = move || {
+            Ok(FreeSpace {
+                bytes: 1 << 40,
+                size: 1 << 40,
+                files: free.fetch_add(START_FILES, Relaxed),
+            })
+        };
+        wait_for_start(&Space::new(SpaceOptions::default(), Arc::new(measure))).await;
+        assert_eq!(files.load(Relaxed), 2 * START_FILES, "it measured twice");
     }
 }

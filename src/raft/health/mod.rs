@@ -2,17 +2,21 @@
 
 pub mod boot_history;
 pub mod clocks;
+pub mod condition;
 pub mod contact;
 pub mod context;
 pub mod disk_space;
+pub mod forwarding;
+pub mod overview;
 pub mod promise;
 pub mod vote_gate;
 
 pub use boot_history::BootHistory;
 pub use clocks::{Clocks, LogClock, Now};
+pub use condition::Condition;
 pub use contact::{
     Ack, LastContact, QuorumAcks, Silence, Suspensions, leader, quorum_ack_age, role,
 };
 pub use context::{PeerContext, PeerHealth, Report};
 pub use disk_space::Space;
-pub use vote_gate::{Gate, is_late_transfer, is_promised};
+pub use vote_gate::{Gate, is_promised};

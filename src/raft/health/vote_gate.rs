@@ -9,6 +9,8 @@
 //! promise, or of a longer one that it has [saved](crate::health::promise) before. In the meantime, the node accepts appends and
 //! follows an existing leader.
 //!
+//! The core also renews its promise at a start. That does not suffice, because it knows only the lease in the present settings.
+//!
 //! # Leaders of the first release
 //!
 //! While the process runs, the core keeps the promise of a voter for the lease in this node's settings. During an upgrade, the leader can be a node of the first
@@ -20,11 +22,10 @@ use std::time::Duration;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::Fatal;
-use quorate_storage::LogId;
 use tokio::time::Instant;
 
-use crate::core::{Options, Types, times};
-use crate::health::BootHistory;
+use crate::core::{Options, RaftVote, Types, times};
+use crate::health::{BootHistory, Condition};
 use crate::store::Raft;
 
 /// Gate that decides whether this node may help to elect a leader. All clones open at the same time.
@@ -77,11 +78,12 @@ impl Gate {
 }
 
 /// Returns whether this node, whose core is `raft`, must not help to elect another leader yet. `heard` tells which leaders certainly
-/// do not run the first release.
+/// do not run the first release. `released_by` is the vote of a leader that has handed over, which ends only the promise to that leader.
 pub async fn is_promised(
     raft: &Raft,
     options: &Options,
     heard: &BootHistory,
+    released_by: Option<RaftVote>,
 ) -> Result<bool, Fatal<Types>> {
     let promise = times::vote_promise(options);
     if promise <= times::lease(options) {
@@ -92,41 +94,32 @@ pub async fn is_promised(
         let (vote, renewed) = (state.vote_ref(), state.vote_last_modified());
         let is_recent = renewed.is_some_and(|renewed| renewed.elapsed() < promise);
         let leader = vote.leader_id.node_id;
-        vote.committed && is_recent && leader != me && !heard.is_newer(leader)
+        let is_given = vote.committed && is_recent && released_by != Some(*vote);
+        is_given && leader != me && !heard.is_newer(leader)
     })
     .await
 }
 
-/// Returns whether this node has voted for a newer leader than the one that handed its leadership to a candidate. A leader can give up
-/// only its own lease, but the core lets the vote request of a transfer override any lease.
-///
-/// The request does not name the leader that handed over. However, its successor stands only with that leader's whole log, so `last`,
-/// the last entry of the candidate, is an entry of that leader.
-///
-/// A newer leader can appear between this check and the vote. No read is stale even then: that leader serves reads only once a majority
-/// has its first entry, and this majority refuses the candidate for its older log.
-pub async fn is_late_transfer(raft: &Raft, last: Option<LogId>) -> Result<bool, Fatal<Types>> {
-    let handed_over = last.map(|last| (last.term, last.node));
-    raft.with_raft_state(move |state| {
-        let known = &state.vote_ref().leader_id;
-        Some((known.term, known.node_id)) > handed_over
-    })
-    .await
-}
-
-/// Keeps this node from standing for election while the promise holds. Runs as long as the core.
-pub async fn keep_promise(raft: Raft, gate: Gate, options: Options, heard: BootHistory) {
+/// Keeps this node from standing for election while the promise holds, and while it abstains. Runs as long as the core.
+pub async fn hold_back(
+    raft: Raft,
+    gate: Gate,
+    options: Options,
+    heard: BootHistory,
+    condition: Condition,
+) {
     let mut ticks = tokio::time::interval(options.heartbeat);
-    let mut was_given = false;
+    let mut was_held = false;
     loop {
         ticks.tick().await;
-        let Ok(is_given) = is_promised(&raft, &options, &heard).await else {
+        let Ok(is_given) = is_promised(&raft, &options, &heard, None).await else {
             return std::future::pending().await;
         };
-        if is_given || was_given {
-            let may_stand = !is_given && gate.check().is_ok();
-            raft.runtime_config().elect(may_stand);
+        let is_held = is_given || condition.lock().abstains;
+        if is_held || was_held {
+            raft.runtime_config()
+                .elect(!is_held && gate.check().is_ok());
         }
-        was_given = is_given;
+        was_held = is_held;
     }
 }

@@ -2,6 +2,7 @@
 
 pub mod consistency_check;
 pub mod log_compactor;
+pub mod progress;
 pub mod retention;
 pub mod scrub;
 pub mod watchdog;

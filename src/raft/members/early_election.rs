@@ -136,9 +136,10 @@ impl EarlyElection {
     /// own lease, but ignores that [`crate::health::vote_gate`] has disabled elections.
     async fn may_stand(&self) -> Result<bool, Fatal<Types>> {
         let context = &self.context;
-        let is_ready = matches!(context.readiness(), Readiness::Ready);
-        let is_bound = is_promised(&self.raft, &context.options, &context.health.heard).await?;
-        Ok(is_ready && !is_bound)
+        let abstains = context.health.condition.lock().abstains;
+        let is_ready = context.readiness() == Readiness::Ready && !abstains;
+        let is_bound = is_promised(&self.raft, &context.options, &context.health.heard, None);
+        Ok(is_ready && !is_bound.await?)
     }
 }
 

@@ -178,6 +178,9 @@ fn an_alarm_is_on_off_or_not_known() {
     };
     let mut alarms = Alarms {
         no_leader: false,
+        no_progress: false,
+        zone_critical: None,
+        settings_differ: None,
         disk: DiskLevel::Enough,
         state_disputed: None,
         state_damaged: None,
@@ -186,6 +189,7 @@ fn an_alarm_is_on_off_or_not_known() {
     };
     let quiet = [
         "\"no_leader\"} 0",
+        "\"no_progress\"} 0",
         "\"disk_low\"} 0",
         "\"disk_full\"} 0",
         "\"ledger_imbalance\"} 0",
@@ -197,6 +201,7 @@ fn an_alarm_is_on_off_or_not_known() {
     alarms.ledger_imbalance = true;
     let loud = [
         "\"no_leader\"} 0",
+        "\"no_progress\"} 0",
         "\"disk_low\"} 0",
         "\"disk_full\"} 1",
         "\"state_disputed\"} 1",

@@ -11,8 +11,8 @@ use openraft::errors::{
 use openraft::network::v2::RaftNetworkV2;
 use openraft::network::{Backoff, RPCOption, RPCTypes, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use quorate_storage::{Vote, now};
 use tokio_util::task::AbortOnDropHandle;
@@ -20,6 +20,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::core::{Member, RaftVote, Types, convert};
 use crate::health::Ack;
 use crate::network::connect::{Connect, Lane};
+use crate::network::idle_limit::IdleLimit;
 use crate::network::stream::{Session, StreamLink};
 use crate::network::unary::{CallError, Unary};
 use crate::network::window::check_held;
@@ -51,6 +52,7 @@ pub struct Link<C: Connect> {
     pub connect: C,
     /// Append stream that stays open after a replication session of openraft has ended. The next session uses it again.
     pub kept: Option<StreamLink<C::Io>>,
+    pub idle_limit: IdleLimit,
     /// Whether the last attempt to reach the peer ended without a connection, so that the peer received nothing.
     is_away: bool,
     /// Whether the peer is a permanent replica. This never changes for a member.
@@ -64,6 +66,7 @@ impl<C: Connect> Link<C> {
         let addr = shared.dir.peer_addr(target, &member.peer_addr);
         Link {
             connect: shared.connect.only_to(target),
+            idle_limit: IdleLimit::new(shared.heartbeat * 2),
             shared,
             target,
             addr,
@@ -169,7 +172,7 @@ impl<C: Connect> Link<C> {
     pub fn check_silence(&self) -> Result<(), RpcError> {
         match !self.is_away && self.shared.health.silence.is_on() {
             false => Ok(()),
-            true => Err(unreachable("this leader has lost its majority")),
+            true => Err(unreachable("this leader lets the others elect another one")),
         }
     }
 
@@ -219,10 +222,9 @@ impl<C: Connect> Link<C> {
         &mut self,
         request: AppendEntriesRequest<Types>,
         limit: Duration,
-    ) -> Result<AppendEntriesResponse<Types>, RpcError> {
+    ) -> Result<AppendResult<Types>, RpcError> {
         self.check_silence()?;
         let (vote, append) = translate::append(request);
-        let whole = append.last();
         // Only the first frame is sent. Openraft continues from the response, so the next request contains the remaining entries.
         let append = append.into_frames().map_err(unreachable)?.swap_remove(0);
         let (prev, last) = (append.prev, append.last());
@@ -240,21 +242,7 @@ impl<C: Connect> Link<C> {
             self.log_outcome(Lane::Unary, Some(&refused));
             return Err(unreachable(refused));
         }
-        match response {
-            PeerResponse::Matched(matched) if matched == whole => {
-                Ok(AppendEntriesResponse::Success)
-            }
-            PeerResponse::Matched(matched) => Ok(AppendEntriesResponse::PartialSuccess(
-                matched.map(convert::raft_log_id),
-            )),
-            PeerResponse::Conflict(_) => Ok(AppendEntriesResponse::Conflict),
-            PeerResponse::HigherVote(vote) => {
-                Ok(AppendEntriesResponse::HigherVote(convert::raft_vote(vote)))
-            }
-            other => Err(nonsense(format!(
-                "unexpected answer to an append: {other:?}"
-            ))),
-        }
+        translate::raft_append_result(response).map_err(nonsense)
     }
 
     async fn ask_vote(
@@ -300,7 +288,7 @@ impl<C: Connect> RaftNetworkV2<Types> for Link<C> {
         &mut self,
         request: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RpcError> {
+    ) -> Result<AppendResult<Types>, RpcError> {
         if !self.is_replica {
             return self.append(request, option.soft_ttl()).await;
         }
@@ -320,7 +308,7 @@ impl<C: Connect> RaftNetworkV2<Types> for Link<C> {
         &'s mut self,
         input: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<Types>, RpcError>>, RpcError>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<Types>, RpcError>>, RpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
@@ -417,7 +405,7 @@ pub fn nonsense(what: impl ToString) -> RpcError {
 pub const REPLICA_LIMIT: Duration = Duration::from_secs(5);
 
 /// Result of a heartbeat, with the link that has sent it.
-type Outcome<C> = (Link<C>, Result<AppendEntriesResponse<Types>, RpcError>);
+type Outcome<C> = (Link<C>, Result<AppendResult<Types>, RpcError>);
 
 /// Heartbeats to one replica, which may be far away. At most one of them waits for its response.
 ///
@@ -444,7 +432,7 @@ impl<C: Connect> DistantBeats<C> {
     pub async fn beat(
         &mut self,
         request: AppendEntriesRequest<Types>,
-    ) -> Result<AppendEntriesResponse<Types>, RpcError> {
+    ) -> Result<AppendResult<Types>, RpcError> {
         if let Some(mut link) = self.idle.take() {
             let beating = tokio::spawn(async move {
                 let response = link.append(request, REPLICA_LIMIT).await;

@@ -20,6 +20,7 @@
 mod attempts;
 mod commit_notices;
 pub mod connect;
+mod idle_limit;
 pub mod link;
 pub mod snapshot;
 pub mod stream;
@@ -30,6 +31,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use openraft::RaftNetworkFactory;
 use openraft::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
@@ -206,23 +208,24 @@ pub fn call_limit(options: &Options, call: Call) -> Duration {
 }
 
 /// Returns a function that sends unary calls over the connections that `connect` makes. `limit` returns the time limit of a call.
-/// A node asks for the read index many times a second, so these calls reuse one connection to each node.
+/// Nodes ask for the read index and for health reports several times a second, so these calls reuse their connections.
 pub fn unary_calls<C: Connect>(
     connect: C,
     limit: impl Fn(Call) -> Duration + Send + Sync + 'static,
 ) -> UnaryCall {
-    let kept = Arc::new(Mutex::new(HashMap::<Callee, Unary>::new()));
+    let kept = Arc::new(Mutex::new(HashMap::<(Callee, &str), Unary>::new()));
     Arc::new(move |callee, call, body| {
         let (connect, kept, limit) = (connect.only_to(callee.0), kept.clone(), limit(call));
         Box::pin(async move {
-            if call != Call::ReadIndex {
+            if !matches!(call, Call::ReadIndex | Call::CanLead) {
                 let mut once = Unary::default();
                 return once.call(&connect, &callee.1, call, body, limit).await;
             }
             let idle = || kept.lock();
-            let mut unary = idle().remove(&callee).unwrap_or_default();
+            let key = (callee.clone(), call.path());
+            let mut unary = idle().remove(&key).unwrap_or_default();
             let response = unary.call(&connect, &callee.1, call, body, limit).await;
-            idle().insert(callee, unary);
+            idle().insert(key, unary);
             response
         })
     })
@@ -241,6 +244,19 @@ pub async fn ask_member<G: DeserializeOwned>(
     member: &Member,
     body: &[u8],
 ) -> Result<G, CallError> {
+    let given = call_member(dir, over, call, id, member, body).await?;
+    Ok(rare::decode(&given)?)
+}
+
+/// Does the same as [`ask_member`], but does not decode the response.
+pub async fn call_member(
+    dir: &DataDir,
+    over: &UnaryCall,
+    call: Call,
+    id: u64,
+    member: &Member,
+    body: &[u8],
+) -> Result<Bytes, CallError> {
     // This request neither asks for a vote nor comes from a leader. The vote must still name the sender, because the receiver
     // checks that.
     let vote = Vote {
@@ -254,7 +270,7 @@ pub async fn ask_member<G: DeserializeOwned>(
     let addr = dir.peer_addr(id, &member.peer_addr);
     let response = over((id, addr), call, message.into_bytes()).await?;
     match PeerResponse::decode(response)?.response {
-        PeerResponse::Rare(given) => Ok(rare::decode(&given)?),
+        PeerResponse::Rare(given) => Ok(given),
         PeerResponse::Refused(why) => Err(CallError::Refused(why)),
         other => Err(CallError::Lost(format!("unexpected answer: {other:?}"))),
     }

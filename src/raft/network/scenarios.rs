@@ -22,7 +22,7 @@ use openraft::errors::RPCError;
 use openraft::metrics::RaftMetrics;
 use openraft::network::RPCOption;
 use openraft::network::v2::RaftNetworkV2;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest, VoteRequest};
 use openraft::{EntryPayload, RaftNetworkFactory};
 use quorate_storage::{LogId, Vote};
 use tokio::net::TcpListener;
@@ -87,7 +87,7 @@ pub(crate) fn append(from: u64, count: u64, len: usize) -> AppendEntriesRequest<
     }
 }
 
-fn entry(id: LogId, payload: EntryPayload<Commands, u64, Member>) -> RaftEntry {
+fn entry(id: LogId, payload: EntryPayload<Commands, RaftMembership>) -> RaftEntry {
     RaftEntry {
         log_id: convert::raft_log_id(id),
         payload,

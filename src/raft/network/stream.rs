@@ -6,7 +6,7 @@
 //!
 //! The amount of data in flight is limited ([`Window`]). While requests are in flight, the connection must make progress. If the
 //! peer has neither accepted a byte nor sent a response for twice the heartbeat interval, the connection is closed, and openraft
-//! is told that the peer is unreachable. Permanent replicas have more time.
+//! is told that the peer is unreachable. Permanent replicas have more time, and so has a peer after a timeout.
 //!
 //! Openraft polls the stream of responses. Writing the requests is part of that stream, not a task of its own. When openraft drops
 //! a session, its source of requests is therefore dropped immediately. This is necessary because openraft feeds the requests of
@@ -21,7 +21,7 @@ use http_body_util::Full;
 use hyper::header::{CONNECTION, HOST, UPGRADE};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 use quorate_storage::{Vote, now};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
@@ -39,7 +39,7 @@ use crate::wire::{
     translate,
 };
 
-type Item = Result<StreamAppendResult<Types>, RpcError>;
+type Item = Result<AppendResult<Types>, RpcError>;
 
 /// Append stream that is open between two sessions. No requests are in flight.
 pub struct StreamLink<Io> {
@@ -167,8 +167,8 @@ where
     async fn step(
         &mut self,
         mut running: Running<C::Io>,
-    ) -> Result<Option<StreamAppendResult<Types>>, CallError> {
-        let idle_max = self.link.limit(self.link.shared.heartbeat * 2);
+    ) -> Result<Option<AppendResult<Types>>, CallError> {
+        let idle_max = self.link.limit(self.link.idle_limit.get());
         loop {
             if running.window.is_empty()
                 && let Some(written) = running.written.take()
@@ -180,7 +180,10 @@ where
                 return Ok(None);
             }
             match running.event(idle_max).await {
-                Event::Stuck => return Err(CallError::Timeout(idle_max)),
+                Event::Stuck => {
+                    self.link.idle_limit.raise();
+                    return Err(CallError::Timeout(idle_max));
+                }
                 Event::Written(written) => {
                     // A peer that refuses a request closes the connection while this node is still writing. The peer's response can
                     // still be read, and explains more than the failed write.

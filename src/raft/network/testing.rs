@@ -104,7 +104,7 @@ impl Node {
             options: options(),
             raft: OnceLock::new(),
             read_queue: OnceLock::new(),
-            pristine: pristine(log.clone()),
+            log: log.clone(),
             marks,
             snapshots,
         });
@@ -186,10 +186,6 @@ pub(crate) fn member(addr: &str) -> Member {
         client_url: String::new(),
         ..Member::default()
     }
-}
-
-fn pristine(log: Log) -> Box<dyn Fn() -> bool + Send + Sync> {
-    Box::new(move || log.state().vote.is_none() && log.state().last.is_none())
 }
 
 fn config() -> Arc<Config> {

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use openraft::raft::{StreamAppendError, StreamAppendResult};
+use openraft::raft::AppendResult;
 use parking_lot::Mutex;
 use quorate_storage::{LogId, Vote, now};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::core::{Line, Types, convert};
+use crate::core::{Line, Types};
 use crate::health::{Ack, PeerHealth};
 use crate::network::unary::CallError;
-use crate::wire::{PeerResponse, check_response};
+use crate::wire::{PeerResponse, check_response, translate};
 
 /// Maximum number of frames in flight. Openraft accepts the same number of requests on the receiving side before it has answered
 /// the first one.
@@ -120,7 +120,7 @@ impl Window {
     pub fn answered(
         &self,
         frame: Option<Result<BytesMut, std::io::Error>>,
-    ) -> Result<StreamAppendResult<Types>, CallError> {
+    ) -> Result<AppendResult<Types>, CallError> {
         let lost = |what: String| CallError::Lost(what);
         let frame = frame.ok_or_else(|| lost("the peer closed the stream".to_owned()))??;
         let received = PeerResponse::decode(frame.freeze())?;
@@ -145,16 +145,7 @@ impl Window {
             promise: received.signs.promise,
         };
         check_held(&self.health, self.peer, asked.vote, ack, &response)?;
-        match response {
-            PeerResponse::Matched(matched) => Ok(Ok(matched.map(convert::raft_log_id))),
-            PeerResponse::Conflict(Some(at)) => {
-                Ok(Err(StreamAppendError::Conflict(convert::raft_log_id(at))))
-            }
-            PeerResponse::HigherVote(vote) => {
-                Ok(Err(StreamAppendError::HigherVote(convert::raft_vote(vote))))
-            }
-            other => Err(lost(format!("unexpected answer to an append: {other:?}"))),
-        }
+        translate::raft_append_result(response).map_err(lost)
     }
 }
 

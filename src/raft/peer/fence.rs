@@ -313,6 +313,7 @@ mod tests {
             vote: known.vote,
             state: known.state,
             current_leader: None,
+            last_leader_contact: None,
             membership_config: known.membership_config.clone(),
             committed_membership_config: known.membership_config,
         }

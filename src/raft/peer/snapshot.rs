@@ -7,11 +7,6 @@
 //!
 //! A node receives only one snapshot at a time. A newer transfer replaces an older one, because it comes from a newer leader, or
 //! from a leader that has given up the older transfer.
-//!
-//! The core must not get a snapshot while it still installs another. It would queue the new one, count the entries before its end as
-//! committed, and panic when it applies them, because it has already forgotten their ids. A transfer therefore keeps its turn until
-//! the installation has ended, even if the sender is gone. Apart from an installation, the queue of the core waits only for
-//! notifications that the core has sent to itself, and it handles these before it takes a snapshot.
 
 use std::io;
 use std::pin::pin;

@@ -16,14 +16,14 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use futures_util::{FutureExt, Stream, StreamExt};
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 use parking_lot::Mutex;
 use quorate_machine::mutants;
 use quorate_machine::mutants::Mutant;
 use quorate_storage::Vote;
 use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::timeout;
+use tokio::time::{MissedTickBehavior, timeout};
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 use tokio_util::sync::CancellationToken;
 
@@ -152,29 +152,26 @@ async fn respond(
     server: &Peer,
     header: &Header,
     mut responses: std::pin::Pin<
-        &mut impl Stream<Item = Result<StreamAppendResult<Types>, impl std::fmt::Display>>,
+        &mut impl Stream<Item = Result<AppendResult<Types>, impl std::fmt::Display>>,
     >,
     shared: &Mutex<Shared>,
     write: &mut WriteHalf<Io>,
 ) -> Result<(), (u64, Refusal)> {
     let heartbeat = server.context.options.heartbeat;
-    let mut metrics = server
-        .raft()
-        .map_err(|refusal| (0, refusal))?
-        .server_metrics();
+    // The metrics of the core change with each entry, so waiting for them would wake this task twice as often.
+    let mut checks = tokio::time::interval(heartbeat);
+    checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut out = BytesMut::new();
     let mut last_seq = 0;
     loop {
         let next = tokio::select! {
             biased;
-            next = responses.next() => next,
-            changed = metrics.changed() => {
-                let refusal = |refusal| (last_seq, refusal);
-                changed.map_err(failed).map_err(refusal)?;
-                let now = metrics.borrow_and_update().clone();
-                check_member(&now, header).map_err(refusal)?;
+            _ = checks.tick() => {
+                let checked = server.metrics().and_then(|now| check_member(&now, header));
+                checked.map_err(|refusal| (last_seq, refusal))?;
                 continue;
             }
+            next = responses.next() => next,
         };
         // All responses that are already available are sent in a single write.
         let mut next = Some(next);
@@ -186,7 +183,7 @@ async fn respond(
                 .expect("asked, so counted");
             last_seq = seq;
             let result = result.map_err(|fatal| (seq, failed(fatal)))?;
-            let response = translate::stream_response(&result);
+            let response = translate::append_response(&result);
             put_response(response, seq, server.context.health.signs(), &mut out);
             next = responses.next().now_or_never();
         }

@@ -149,7 +149,14 @@ impl RaftLogReader<Types> for LogStore {
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<RaftVote>> {
-        Ok(self.log.state().vote.map(convert::raft_vote))
+        let mut vote = self.log.state().vote;
+        // The core renews its promise to the leader in a committed vote, which would hide this bug.
+        if mutants::on(Mutant::NoVoteGate)
+            && let Some(vote) = &mut vote
+        {
+            vote.committed = false;
+        }
+        Ok(vote.map(convert::raft_vote))
     }
 }
 

@@ -20,6 +20,12 @@ impl Cluster {
         .await;
     }
 
+    /// Waits until node 1 knows the disk level of node `id`.
+    async fn wait_heard(&self, id: u64, room: DiskLevel) {
+        let space = &self.handle(1).node.health.space;
+        eventually("the leader has heard", || space.heard_of(id) == room).await;
+    }
+
     /// Why node `id` has no room for a value.
     async fn no_room(&self, id: u64) -> Option<String> {
         match put(self.handle(id), "k", "v", soon()).await {
@@ -31,10 +37,39 @@ impl Cluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_with_little_room_takes_deletes_only_until_it_has_more() {
+async fn a_leader_with_little_room_hands_over_to_a_voter_with_more_and_not_back() {
+    let cluster = Cluster::without_elections().await;
+    cluster.converge().await;
+    cluster.set_free(3, LOW);
+    cluster.wait_heard(3, DiskLevel::Low).await;
+    cluster.set_free(1, LOW);
+    assert_eq!(cluster.new_leader().await, 2);
+    cluster.put_until_done(2, "k", "v").await;
+    let refused = cluster.handle(2).transfer(Some(3), soon()).await;
+    let why = refused.unwrap_err().to_string();
+    assert_eq!(why, "node 3 has a nearly full disk");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stopping_leader_prefers_the_voter_with_room() {
+    let cluster = Cluster::without_elections().await;
+    cluster.converge().await;
+    // Among equal voters, the higher id would be chosen.
+    cluster.set_free(3, LOW);
+    cluster.wait_heard(3, DiskLevel::Low).await;
+    cluster.handle(1).hand_over(soon()).await.unwrap();
+    assert_eq!(cluster.new_leader().await, 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_with_little_room_takes_deletes_only_until_it_has_more() {
     let cluster = Cluster::without_elections().await;
     let leader = cluster.leader().await;
     cluster.put(leader, "k", "v").await;
+    for id in [2, 3] {
+        cluster.set_free(id, LOW);
+        cluster.wait_heard(id, DiskLevel::Low).await;
+    }
     cluster.set_free(leader, LOW);
     cluster.wait_room(leader, DiskLevel::Low).await;
     let before = cluster.handle(leader).status().last_log_index;

@@ -11,7 +11,7 @@ use crate::tests::cluster::{Cluster, eventually, fast};
 /// Turns off the election timers of `voters`, so that every election is an early one.
 async fn stop_timers(cluster: &Cluster, voters: &[u64]) {
     for id in voters {
-        cluster.nodes[id].raft().runtime_config().tick(false);
+        cluster.nodes[id].raft().runtime_config().elect(false);
         eventually("the contact is recorded", || {
             cluster.handle(*id).status().last_contact.is_some()
         })

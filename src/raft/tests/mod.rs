@@ -19,6 +19,7 @@ mod safety;
 mod snapshots;
 mod staleness;
 mod storage;
+mod succession;
 mod time;
 mod transfer;
 mod upgrades;

@@ -13,14 +13,14 @@ use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable}
 use openraft::network::v2::RaftNetworkV2;
 use openraft::network::{RPCOption, RaftNetworkFactory};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use quorate_storage::Vote;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio_util::codec::FramedRead;
 
-use crate::core::{Member, RaftVote, Types, convert, is_removed};
+use crate::core::{Member, RaftEntry, RaftVote, Types, convert, is_removed};
 use crate::health::{Ack, PeerContext};
 use crate::network::snapshot::send as send_snapshot;
 use crate::network::unary::{CallError, UnaryCall};
@@ -47,6 +47,8 @@ struct Wires {
     stops_once_asked: Option<u64>,
     /// Nodes of the first release, which does not know the question whether they can lead.
     old: BTreeSet<u64>,
+    /// Nodes whose appends with large entries are lost, in both directions.
+    narrow: BTreeSet<u64>,
 }
 
 /// The network; clones are the same.
@@ -141,6 +143,17 @@ impl TestNet {
         wires.partitions.clear();
         wires.rejected.clear();
         wires.suspended.clear();
+        wires.narrow.clear();
+    }
+
+    /// Appends with an entry of more than a packet no longer reach or leave node `id`.
+    pub(crate) fn lose_large_packets(&self, id: u64) {
+        self.wires.lock().unwrap().narrow.insert(id);
+    }
+
+    fn is_narrow(&self, a: u64, b: u64) -> bool {
+        let narrow = &self.wires.lock().unwrap().narrow;
+        narrow.contains(&a) || narrow.contains(&b)
     }
 
     /// Node `id` begins its stop right after it has said that it can lead.
@@ -358,17 +371,21 @@ impl RaftNetworkV2<Types> for Connection {
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         let here = self.net.reach(self.from, self.from).map_err(lost)?;
         if here.health.silence.is_on() {
             return Err(lost("this leader has lost its majority"));
+        }
+        let is_large = |entry: &RaftEntry| convert::entry(entry.clone()).body.len() > 1400;
+        if self.net.is_narrow(self.from, self.to) && request.entries.iter().any(is_large) {
+            return Err(lost("a large packet is lost"));
         }
         let (raft, there) = self.there()?;
         let sent = Instant::now();
         let term = request.vote.leader_id.term;
         let answer = self.back(sent, raft.append_entries(request).await)?;
         let me = self.net.reach(self.to, self.from).map_err(lost)?;
-        if !matches!(answer, AppendEntriesResponse::HigherVote(_)) && !self.net.forgets() {
+        if !matches!(answer, Err(AppendError::HigherVote(_))) && !self.net.forgets() {
             let mut promise = there.health.signs().promise;
             if self.net.is_old(&there.me.peer_addr) {
                 promise = std::time::Duration::ZERO;

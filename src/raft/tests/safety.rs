@@ -2,16 +2,17 @@
 
 use std::time::{Duration, Instant};
 
-use tokio::time::timeout;
+use openraft::async_runtime::WatchReceiver;
+use openraft::raft::VoteRequest;
 
-use crate::core::{Options, ReadError, ReadLevel, times};
+use crate::core::{Options, RaftVote, ReadError, ReadLevel, times};
 use crate::start::Guards;
-use crate::tests::cluster::{Cluster, TestNode, eventually, fast, put, soon};
+use crate::tests::cluster::{Cluster, TestNode, eventually, fast, put, put_by_any, soon};
 
 /// Node 1 leads, writes `b` which its own disk never gets, and loses its power; it is back at once. Then `c` is written
 /// through whoever leads. Gives what the three nodes hold for `b` and `c`.
-async fn restart_a_leader_that_lost_its_tail(guards: Guards) -> Vec<[Option<String>; 2]> {
-    let mut cluster = Cluster::formed_with(3, fast(), guards).await;
+async fn restart_a_leader_that_lost_its_tail() -> Vec<[Option<String>; 2]> {
+    let mut cluster = Cluster::formed().await;
     let _hung = cluster.nodes[&1].disk.hang();
     let lost = tokio::spawn(put(cluster.handle(1), "b", "1", soon()));
     eventually("the others have committed and applied it", || {
@@ -49,22 +50,9 @@ async fn until_written(cluster: &Cluster, key: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_lost_its_tail_does_not_reuse_a_log_id() {
-    let held = restart_a_leader_that_lost_its_tail(Guards::ALL).await;
+    let held = restart_a_leader_that_lost_its_tail().await;
     let all = [Some("1".to_owned()), Some("1".to_owned())];
     assert!(held.iter().all(|node| *node == all), "{held:?}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn without_that_guard_replicas_diverge() {
-    let guards = Guards {
-        no_leader_restore: false,
-        ..Guards::ALL
-    };
-    let held = restart_a_leader_that_lost_its_tail(guards).await;
-    assert_ne!(
-        held[0], held[1],
-        "the test no longer shows what the guard prevents"
-    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -100,7 +88,7 @@ fn long_lease() -> Options {
 }
 
 /// Node 1 leads with node 3's acknowledgements; node 2 has heard nothing for longer than the lease. Then node 3 loses node
-/// 1 too, restarts, and node 2 stands for election.
+/// 1 too, restarts with a much shorter lease, and node 2 stands for election.
 async fn restart_a_voter_inside_the_lease(guards: Guards) -> Cluster {
     let mut cluster = Cluster::formed_with(3, long_lease(), guards).await;
     cluster.nodes[&2].raft().runtime_config().elect(false);
@@ -117,9 +105,10 @@ async fn restart_a_voter_inside_the_lease(guards: Guards) -> Cluster {
     cluster.net.partition(1, 3);
     cluster.crash(3).await;
     let restarted = Instant::now();
+    cluster.options = fast();
     cluster.start(3).await;
     let is_open = cluster.nodes[&3].context.gate.check().is_ok();
-    let is_due = restarted.elapsed() >= times::vote_gate(&cluster.options);
+    let is_due = restarted.elapsed() >= times::vote_gate(&long_lease());
     assert!(!is_open || is_due || !guards.vote_gate);
     cluster.nodes[&2]
         .raft()
@@ -165,19 +154,8 @@ async fn without_the_vote_gate_a_lease_read_is_stale() {
     // On a machine so busy that the lease is over by then, again.
     for _ in 0..5 {
         let cluster = restart_a_voter_inside_the_lease(guards).await;
-        let (two, deadline) = (&cluster.nodes[&2], soon());
-        // On a busy machine, the answer of node 3 can come too late for the first election.
-        while timeout(
-            cluster.options.election_min,
-            eventually("node 2 leads", || two.is_leader()),
-        )
-        .await
-        .is_err()
-        {
-            assert!(Instant::now() < deadline, "node 2 does not lead");
-            two.raft().trigger().elect(false).await.unwrap();
-        }
-        cluster.put_until_done(2, "new", "1").await;
+        cluster.new_leader().await;
+        put_by_any(&cluster.handles()[1..], "new", "1").await;
         let deadline = Instant::now() + Duration::from_millis(100);
         let permit = cluster.handle(1).read(ReadLevel::Lease, deadline).await;
         if permit.is_ok_and(|permit| permit.effective == ReadLevel::Lease) {
@@ -186,6 +164,22 @@ async fn without_the_vote_gate_a_lease_read_is_stale() {
         }
     }
     panic!("the test no longer shows what the guard prevents");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_leader_itself_gets_a_vote_within_its_lease() {
+    let cluster = Cluster::without_elections().await;
+    cluster.converge().await;
+    let voter = cluster.nodes[&2].raft();
+    let (term, last) = {
+        let seen = voter.metrics().borrow_watched().clone();
+        (seen.current_term, seen.last_applied)
+    };
+    for (candidate, is_granted) in [(3, false), (1, true)] {
+        let request = VoteRequest::new(RaftVote::new(term + 1, candidate), last);
+        let response = voter.vote(request).await.unwrap();
+        assert_eq!(response.vote_granted, is_granted, "node {candidate}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

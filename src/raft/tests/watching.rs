@@ -10,7 +10,9 @@ use quorate_storage::log::model::ModelDisk;
 use quorate_storage::{Vote, watch};
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use crate::core::{Faults, Options, ReadError, ReadLevel, WriteError};
+use crate::core::{Cause, Faults, Member, Options, ReadError, ReadLevel, WriteError};
+use crate::health::{Gate, PeerContext, PeerHealth};
+use crate::maintenance::progress::ProgressWatch;
 use crate::maintenance::watchdog;
 use crate::start::Guards;
 use crate::tests::cluster::{Cluster, PATIENCE, eventually, patient, put, put_unanswered, soon};
@@ -187,6 +189,53 @@ async fn a_disk_that_hangs_for_too_long_stops_the_node() {
     drop(hung);
 }
 
+/// Returns a further watch of the core of node 1, which has a condition of its own, and sees no entry applied.
+fn second_watch(cluster: &Cluster, options: &Options, log: &Log, faults: &Faults) -> ProgressWatch {
+    let node = &cluster.handle(1).node;
+    let context = PeerContext {
+        dir: node.dir.clone(),
+        me: Member::default(),
+        gate: Gate::open(),
+        stopping: false.into(),
+        health: PeerHealth::healthy(),
+        options: options.clone(),
+        raft: Default::default(),
+        read_queue: Default::default(),
+        log: log.clone(),
+        marks: Default::default(),
+        snapshots: node.snapshots.clone(),
+    };
+    ProgressWatch {
+        context: Arc::new(context),
+        raft: node.raft.clone(),
+        queue: node.queue.clone(),
+        applied: watch::channel(None).1,
+        contact: node.contact.clone(),
+        compared: node.compared.clone(),
+        faults: faults.clone(),
+    }
+}
+
+#[tokio::test]
+async fn a_state_that_applies_no_committed_entry_is_a_problem() {
+    let options = Options {
+        heartbeat: Duration::from_millis(10),
+        election_min: Duration::from_millis(20),
+        ..patient()
+    };
+    let cluster = Cluster::formed_with(1, patient(), Guards::ALL).await;
+    let (log, faults) = (&cluster.handle(1).node.log, Faults::new(Arc::new(|_| {})));
+    let progress = second_watch(&cluster, &options, log, &faults);
+    let condition = progress.context.health.condition.clone();
+    let watching = tokio::spawn(progress.run());
+    eventually("the stall is found", || {
+        condition.lock().causes.contains(&Cause::ApplyStalls)
+    })
+    .await;
+    assert!(condition.lock().is_slow());
+    watching.abort();
+}
+
 /// A frozen process, or one on a machine that was: nothing of it runs for longer than a disk may take, while a write is under
 /// way.
 #[tokio::test]
@@ -198,18 +247,12 @@ async fn time_in_which_nothing_ran_is_not_the_disks() {
         ..patient()
     };
     let cluster = Cluster::formed_with(1, patient(), Guards::ALL).await;
-    let node = &cluster.handle(1).node;
     let disk = ModelDisk::default();
     let log = Log::start(disk.clone(), "a node", crate::fixtures::log_options()).unwrap();
     let faults = Faults::new(Arc::new(|_| {}));
+    let progress = second_watch(&cluster, &options, &log, &faults);
     // This watchdog runs only while the test polls it.
-    let mut watching = Box::pin(watchdog::watch_disk(
-        log.clone(),
-        node.queue.clone(),
-        node.hand_over.clone(),
-        options.clone(),
-        faults.clone(),
-    ));
+    let mut watching = Box::pin(progress.run());
     assert_eq!((&mut watching).now_or_never(), None);
     let _hung = disk.hang();
     log.save_vote(Vote::default(), Box::new(drop));

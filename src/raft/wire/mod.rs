@@ -12,6 +12,7 @@
 
 pub mod append;
 pub mod rare;
+mod report;
 pub mod translate;
 
 pub use append::{ASKS_FOR_PROMISE, Append, PeerResponse, ResponseMeta, check_response};
@@ -20,6 +21,7 @@ pub use rare::{
     HelloResponse, PROTOCOL, ReadIndexAsked, ReadIndexGiven, Readiness, SnapshotMessage,
     SnapshotReply, TransferAsked, TransferGiven, VoteAsked, VoteGiven,
 };
+pub use report::{Candidacy, LeaderReport, MemberReport};
 
 use std::collections::VecDeque;
 use std::io::IoSlice;
@@ -202,7 +204,7 @@ pub enum Call {
     PreVote,
     /// Tells a node that the leader transfers leadership.
     Transfer,
-    /// Asks a node whether it can take over leadership now.
+    /// Asks a node whether it can take over leadership now. The leader also exchanges health reports in this way.
     CanLead,
     /// Asks the leader for the read index. The leader answers only after a majority has confirmed that it still leads.
     ReadIndex,

@@ -1,12 +1,12 @@
 //! Converts requests and responses between openraft's types and those of this crate's protocol.
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, StreamAppendResult,
-    TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderError, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use quorate_storage::{LogId, Vote};
 
-use crate::core::{Types, convert};
+use crate::core::{RaftVote, Types, convert};
 use crate::wire::{Append, PeerResponse, TransferAsked, TransferGiven, VoteAsked, VoteGiven};
 
 /// Splits openraft's append request into the vote, which belongs in the header, and the rest of the request.
@@ -30,29 +30,30 @@ pub fn raft_append(vote: Vote, append: Append) -> Result<AppendEntriesRequest<Ty
     })
 }
 
-/// Converts openraft's result for one append on a stream into that of this protocol.
-pub fn stream_response(result: &StreamAppendResult<Types>) -> PeerResponse {
+/// Converts openraft's result for one append into that of this protocol.
+pub fn append_response(result: &AppendResult<Types>) -> PeerResponse {
     match result {
         Ok(matched) => PeerResponse::Matched(matched.map(convert::log_id)),
-        Err(StreamAppendError::Conflict(id)) => PeerResponse::Conflict(Some(convert::log_id(*id))),
-        Err(StreamAppendError::HigherVote(vote)) => PeerResponse::HigherVote(convert::vote(vote)),
+        Err(AppendError::Conflict { log_id, .. }) => {
+            PeerResponse::Conflict(Some(convert::log_id(*log_id)))
+        }
+        Err(AppendError::HigherVote(vote)) => PeerResponse::HigherVote(convert::vote(vote)),
     }
 }
 
-/// Converts openraft's response to an append outside a stream into that of this protocol. `prev` is the entry before the first one of that
-/// append, and `last` is its last entry.
-pub fn unary_response(
-    response: &AppendEntriesResponse<Types>,
-    prev: Option<LogId>,
-    last: Option<LogId>,
-) -> PeerResponse {
+/// Converts the response to an append into openraft's type. `Err` describes a response of another
+/// kind. The protocol carries no hint with a conflict, so the leader searches the common entry.
+pub fn raft_append_result(response: PeerResponse) -> Result<AppendResult<Types>, String> {
     match response {
-        AppendEntriesResponse::Success => PeerResponse::Matched(last),
-        AppendEntriesResponse::PartialSuccess(matched) => {
-            PeerResponse::Matched(matched.map(convert::log_id))
+        PeerResponse::Matched(matched) => Ok(Ok(matched.map(convert::raft_log_id))),
+        PeerResponse::Conflict(Some(at)) => Ok(Err(AppendError::Conflict {
+            log_id: convert::raft_log_id(at),
+            hint: None,
+        })),
+        PeerResponse::HigherVote(vote) => {
+            Ok(Err(AppendError::HigherVote(convert::raft_vote(vote))))
         }
-        AppendEntriesResponse::Conflict => PeerResponse::Conflict(prev),
-        AppendEntriesResponse::HigherVote(vote) => PeerResponse::HigherVote(convert::vote(vote)),
+        other => Err(format!("unexpected answer to an append: {other:?}")),
     }
 }
 
@@ -60,16 +61,23 @@ pub fn unary_response(
 pub fn vote(request: &VoteRequest<Types>) -> (Vote, VoteAsked) {
     let asked = VoteAsked {
         last: request.last_log_id.map(convert::log_id),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
     };
     (convert::vote(&request.vote), asked)
 }
 
 /// Converts a vote request into openraft's type.
+///
+/// A leader can give up only its own lease, so the core must know which leader has handed over. The
+/// request does not name it. However, a successor stands only with the whole log of that leader, so
+/// the last entry of the candidate is an entry of that leader.
 pub fn raft_vote(vote: Vote, asked: VoteAsked) -> VoteRequest<Types> {
     let last = asked.last.map(convert::raft_log_id);
     let mut request = VoteRequest::new(convert::raft_vote(vote), last);
-    request.leadership_transfer = asked.leadership_transfer;
+    if asked.leadership_transfer {
+        let author = |last: LogId| RaftVote::new_committed(last.term, last.node);
+        request.leadership_transfer_from = asked.last.map(author);
+    }
     request
 }
 

@@ -80,6 +80,8 @@ struct Queue {
     truncations: Vec<Option<LogId>>,
     /// True if the id of the last committed entry must be written, too. The id is written after `ops`.
     committed: bool,
+    /// True if the disk must be written even if there is no operation.
+    is_probe: bool,
     bytes: u64,
     /// Submission time of the first operation that must be written immediately. This is an operation with a waiting caller, or a
     /// purge.
@@ -93,6 +95,8 @@ struct Queue {
 pub struct QueuedWork {
     pub ops: Vec<Op>,
     pub waiting: Vec<Done>,
+    /// True if the disk must be written even if there is no operation.
+    pub is_probe: bool,
     /// Number of the last submitted operation.
     upto: u64,
 }
@@ -243,6 +247,7 @@ impl Shared {
             mut ops,
             waiting,
             committed,
+            is_probe,
             bytes,
             since,
             ..
@@ -256,7 +261,12 @@ impl Shared {
             ..Queue::default()
         };
         let upto = inner.submitted;
-        QueuedWork { ops, waiting, upto }
+        QueuedWork {
+            ops,
+            waiting,
+            is_probe,
+            upto,
+        }
     }
 
     /// Updates the shared state after the operations of `batch` have become durable, and publishes the new last durable entry.
@@ -338,6 +348,16 @@ impl Log {
                 inner.cache.append(entry, inner.submitted);
             }
             inner.cache.evict(shared.options.cache_bytes, inner.written);
+            Ok(())
+        });
+    }
+
+    /// Tests the disk. `done` is called once the writer has written and synced something, and until then the test counts for
+    /// [`Log::oldest_unflushed`]. The log does not grow by it.
+    #[doc(hidden)]
+    pub fn probe(&self, done: Done) {
+        self.shared().submit(done, |inner| {
+            inner.queue.is_probe = true;
             Ok(())
         });
     }

@@ -98,6 +98,18 @@ impl<D: Disk> Wal<D> {
         self.guarded(|wal| wal.mark.sync())
     }
 
+    /// Writes the sync mark again and syncs it, as a test of the disk.
+    ///
+    /// # Errors
+    /// If the disk fails. Every later call then fails, too.
+    pub fn renew_mark(&mut self) -> io::Result<()> {
+        self.guarded(|wal| {
+            let mark = wal.next_mark(false);
+            wal.mark.write(&mark)?;
+            wal.mark.sync()
+        })
+    }
+
     /// Closes the log, and records durably that it was closed cleanly. The tail then need not be rewritten when the log is opened
     /// again.
     ///

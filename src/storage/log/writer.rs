@@ -116,6 +116,9 @@ impl<D: Disk> LogWriter<D> {
         if batch.ops.iter().any(|op| matches!(op, Op::Vote(_))) {
             crash::at("vote:asked");
         }
+        if batch.is_probe && batch.ops.is_empty() {
+            self.wal.renew_mark()?;
+        }
         let began = now();
         let written = self.wal.write_group(&batch.ops);
         if !batch.ops.is_empty() {

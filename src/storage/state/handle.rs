@@ -284,7 +284,9 @@ impl From<Fault> for Unusable {
     fn from(fault: Fault) -> Unusable {
         match fault.kind() {
             FaultKind::Corrupt => Unusable::Damaged(fault.what),
-            FaultKind::Fatal | FaultKind::Archived(_) => Unusable::Refused(fault.into()),
+            FaultKind::Fatal | FaultKind::Archived(_) | FaultKind::Unavailable(_) => {
+                Unusable::Refused(fault.into())
+            }
         }
     }
 }
@@ -322,7 +324,7 @@ impl State {
             Db::read_only(dir).and_then(|db| Ok((Stamps::read(&db)?.applied(), Period::all(&db)?)));
         let (applied, periods) = inspected.map_err(|fault| match fault.kind() {
             FaultKind::Corrupt => core.db.damaged_file(fault.what),
-            FaultKind::Fatal | FaultKind::Archived(_) => fault,
+            FaultKind::Fatal | FaultKind::Archived(_) | FaultKind::Unavailable(_) => fault,
         })?;
         let linked = core.catalog.folders.link(dir, &periods, files);
         linked.map_err(|error| core.db.fault("links to period files", error.to_string()))?;

@@ -10,6 +10,9 @@ const SIZE = 300;
 /** What an alarm of a node means (the metric `quorate_alarms`). */
 const ALARMS = {
   no_leader: 'reaches no leader with a majority',
+  no_progress: 'cannot serve writes',
+  zone_critical: 'leads a cluster that the loss of one zone would stop',
+  settings_differ: 'leads nodes with different settings, which quorate status names',
   disk_low: 'has little disk space left',
   disk_full: 'has no disk space left and refuses writes',
   state_disputed: 'has another state than other nodes',
@@ -80,6 +83,8 @@ function alarms() {
     for (const kind of seen.reports[id]?.kinds ?? []) list.push(`Node ${id} ${ALARMS[kind] ?? kind}.`);
   }
   if (seen.cluster.backup?.warning) list.push(`Node ${seen.cluster.node}: ${seen.cluster.backup.warning}`);
+  const problems = (seen.cluster.problems ?? []).filter(({ cause }) => !(cause in ALARMS));
+  for (const { detail } of problems) list.push(`${detail[0].toUpperCase()}${detail.slice(1)}.`);
   if (seen.cluster.writes_refused) list.push(`Writes are refused: ${seen.cluster.writes_refused}`);
   return list;
 }

@@ -47,7 +47,10 @@ fn a_refusal_and_a_missing_path_of_one_name_have_different_statuses() {
 #[test]
 fn only_what_was_proposed_or_failed_has_an_unknown_outcome() {
     for code in Code::ALL {
-        let unknown = matches!(code, Code::Internal | Code::CommitTimeout);
+        let unknown = matches!(
+            code,
+            Code::Internal | Code::CommitTimeout | Code::HistoryUnavailable
+        );
         assert_eq!(code.outcome() == Outcome::Unknown, unknown, "{code:?}");
     }
 }

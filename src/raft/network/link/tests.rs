@@ -64,7 +64,7 @@ fn link_to(listener: &TcpListener) -> (Stranger, Link<Tcp>) {
 }
 
 /// Sends a heartbeat of node 1, which leads in term 1.
-async fn beat(link: &mut Link<Tcp>) -> Result<AppendEntriesResponse<Types>, RpcError> {
+async fn beat(link: &mut Link<Tcp>) -> Result<AppendResult<Types>, RpcError> {
     let within = RPCOption::new(Duration::from_secs(30));
     link.append_entries(append(0, 0, 0), within).await
 }

@@ -15,7 +15,11 @@ pub async fn a_pre_vote_and_a_vote_are_decided_by_the_peer(serve: Serve) {
     assert_eq!(node.vote(), None);
     // Node 1 leads, and its lease holds.
     let mut leader = node.link_from(&Stranger::new(1, CLUSTER), Lane::Unary, Tcp::default());
-    leader.append_entries(append(0, 3, 8), ttl()).await.unwrap();
+    leader
+        .append_entries(append(0, 3, 8), ttl())
+        .await
+        .unwrap()
+        .unwrap();
     let response = candidate.pre_vote(request(5), ttl()).await.unwrap();
     assert!(!response.vote_granted);
     assert_eq!(response.last_log_id.map(|id| id.index), Some(2));
@@ -28,12 +32,16 @@ pub async fn a_voter_keeps_its_promise_to_a_leader_with_a_longer_lease(serve: Se
     let node = follower(2, serve).await;
     let mut leader = node.link_from(&Stranger::new(1, CLUSTER), Lane::Unary, Tcp::default());
     let sent = Instant::now();
-    leader.append_entries(append(0, 3, 8), ttl()).await.unwrap();
+    leader
+        .append_entries(append(0, 3, 8), ttl())
+        .await
+        .unwrap()
+        .unwrap();
     let mut candidate = node.link_from(&Stranger::new(3, CLUSTER), Lane::Stream, Tcp::default());
-    let request = |is_transfer| {
+    let request = |is_transfer: bool| {
         let last = convert::raft_log_id(log_id(1, 1, 2));
         let mut request = VoteRequest::new(candidate_vote(5, 3), Some(last));
-        request.leadership_transfer = is_transfer;
+        request.leadership_transfer_from = is_transfer.then(|| leader_vote(1, 1));
         request
     };
     // The lease of a leader of the first release is 2 s. The lease of this node is shorter.
@@ -45,13 +53,17 @@ pub async fn a_voter_keeps_its_promise_to_a_leader_with_a_longer_lease(serve: Se
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     assert!(sent.elapsed() >= Duration::from_millis(2000));
-    leader.append_entries(append(0, 3, 8), ttl()).await.unwrap();
+    leader
+        .append_entries(append(0, 3, 8), ttl())
+        .await
+        .unwrap()
+        .unwrap();
     let response = candidate.pre_vote(request(false), ttl()).await.unwrap();
     assert!(!response.vote_granted);
     // The core keeps the promise to a newer leader by itself.
     let context = &node.context;
     let heard = &context.health.heard;
-    let is_given = || vote_gate::is_promised(&node.raft, &context.options, heard);
+    let is_given = || vote_gate::is_promised(&node.raft, &context.options, heard, None);
     assert!(is_given().await.unwrap());
     node.context.health.heard.note_newer(1);
     assert!(!is_given().await.unwrap());
@@ -138,9 +150,15 @@ pub async fn a_peer_that_is_away_is_unreachable_and_found_again(serve: Serve) {
             .unwrap_err();
         assert!(matches!(error, RPCError::Unreachable(_)), "{error}");
         faults.set(&node.addr, Lane::Unary, Fault::None);
-        link.append_entries(append(0, 0, 0), ttl()).await.unwrap();
+        link.append_entries(append(0, 0, 0), ttl())
+            .await
+            .unwrap()
+            .unwrap();
         let connected = faults.connected();
-        link.append_entries(append(0, 0, 0), ttl()).await.unwrap();
+        link.append_entries(append(0, 0, 0), ttl())
+            .await
+            .unwrap()
+            .unwrap();
         assert_eq!(faults.connected(), connected, "the connection is kept");
     }
 }
@@ -195,7 +213,10 @@ pub async fn a_node_says_who_it_is_and_joins_a_cluster_once(serve: Serve) {
     );
     let leader = Stranger::new(1, OTHER_CLUSTER);
     let mut link = node.link_from(&leader, Lane::Unary, Tcp::default());
-    link.append_entries(append(0, 1, 8), ttl()).await.unwrap();
+    link.append_entries(append(0, 1, 8), ttl())
+        .await
+        .unwrap()
+        .unwrap();
     let response = adopt(CLUSTER).await;
     assert!(
         matches!(response, rare::AdoptResponse::Refused(_)),
@@ -238,16 +259,20 @@ pub async fn a_late_vote_of_a_transfer_does_not_end_the_lease_of_a_newer_leader(
     // Node 1 led in term 1, and handed over to node 4. Node 3 was elected before the request of node 4 arrives.
     let last = convert::raft_log_id(log_id(1, 1, 2));
     let mut request = VoteRequest::new(candidate_vote(2, 4), Some(last));
-    request.leadership_transfer = true;
+    request.leadership_transfer_from = Some(leader_vote(1, 1));
     for newer in [leader_vote(1, 3), leader_vote(2, 3)] {
         let node = follower(2, serve).await;
-        node.raft.append_entries(append(0, 3, 0)).await.unwrap();
+        node.raft
+            .append_entries(append(0, 3, 0))
+            .await
+            .unwrap()
+            .unwrap();
         let candidate = Stranger::new(4, CLUSTER);
         let mut link = node.patient_link_from(&candidate, Lane::Unary, Tcp::default());
         let mut beat = append(3, 0, 0);
         beat.vote = newer;
         let lease_end = Instant::now() + options().election_max;
-        node.raft.append_entries(beat).await.unwrap();
+        node.raft.append_entries(beat).await.unwrap().unwrap();
         let response = link.vote(request.clone(), ttl()).await.unwrap();
         assert!(
             !response.vote_granted || Instant::now() >= lease_end,

@@ -166,6 +166,7 @@ pub async fn a_candidate_that_is_no_member_is_refused_unless_its_log_says_more(s
     let mut link = node.link_from(&Stranger::new(1, CLUSTER), Lane::Unary, Tcp::default());
     link.append_entries(membership(1, 1, None, &[1, 2, 3]), ttl())
         .await
+        .unwrap()
         .unwrap();
     let mut link = node.link_from(&Stranger::new(8, CLUSTER), Lane::Unary, Tcp::default());
     let vote = candidate_vote(9, 8);

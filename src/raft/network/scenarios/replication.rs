@@ -143,7 +143,7 @@ pub async fn a_conflict_ends_the_stream_and_the_next_starts_anew(serve: Serve) {
     let input = stream::iter((5..20).map(|n| append(n, 1, 8)));
     let mut responses = link.stream_append(input, ttl()).await.unwrap();
     let response = timeout(SOON, responses.next()).await.unwrap();
-    let Some(Ok(Err(StreamAppendError::Conflict(at)))) = response else {
+    let Some(Ok(Err(AppendError::Conflict { log_id: at, .. }))) = response else {
         panic!("{response:?}");
     };
     assert_eq!(at.index, 4);
@@ -165,14 +165,14 @@ pub async fn a_conflict_ends_the_stream_and_the_next_starts_anew(serve: Serve) {
         entries: Vec::new(),
         leader_commit: None,
     };
-    newer.append_entries(beat, ttl()).await.unwrap();
+    newer.append_entries(beat, ttl()).await.unwrap().unwrap();
     let mut responses = link
         .stream_append(stream::iter([append(20, 1, 8)]), ttl())
         .await
         .unwrap();
     let response = timeout(SOON, responses.next()).await.unwrap();
     assert!(
-        matches!(response, Some(Ok(Err(StreamAppendError::HigherVote(vote)))) if vote == leader_vote(2, 3)),
+        matches!(response, Some(Ok(Err(AppendError::HigherVote(vote)))) if vote == leader_vote(2, 3)),
         "{response:?}"
     );
 }
@@ -199,8 +199,9 @@ pub async fn a_large_catch_up_is_answered_frame_by_frame(serve: Serve) {
     // A unary request carries the entries that fit, and the response names the last of them.
     let mut unary = node.link_from(&stranger, Lane::Unary, Tcp::default());
     let response = unary.append_entries(append(30, 5, 3 << 20), ttl()).await;
-    let Ok(openraft::raft::AppendEntriesResponse::PartialSuccess(Some(matched))) = response else {
+    let Ok(Ok(Some(matched))) = response else {
         panic!("{response:?}");
     };
+    assert!(matched.index < 34);
     assert_eq!(Some(matched.index), node.last_index());
 }

@@ -79,7 +79,7 @@ pub async fn a_snapshot_of_a_leader_that_was_replaced_is_answered_with_the_vote_
     let mut link = node.link_to(2, &newer, Lane::Unary);
     let mut beat = append(0, 0, 0);
     beat.vote = leader_vote(4, 3);
-    link.append_entries(beat, ttl()).await.unwrap();
+    link.append_entries(beat, ttl()).await.unwrap().unwrap();
     let mut link = node.link_to(2, &Stranger::new(1, CLUSTER), Lane::Snapshot);
     let snapshot = said_to_be(CLUSTER, Some(log_id(1, 1, 9)));
     let never = std::future::pending();
@@ -105,7 +105,10 @@ pub async fn heartbeats_pass_a_snapshot_that_is_stuck_and_its_end_can_be_asked_f
     });
     let mut link = node.link_from(&leader, Lane::Unary, faults);
     for _ in 0..20 {
-        link.append_entries(append(0, 0, 0), ttl()).await.unwrap();
+        link.append_entries(append(0, 0, 0), ttl())
+            .await
+            .unwrap()
+            .unwrap();
     }
     assert!(!stuck.is_finished());
     stop.send(()).unwrap();
@@ -138,7 +141,7 @@ pub async fn a_snapshot_counts_as_delivered_only_once_it_is_installed(serve: Ser
     let mut beat = append(0, 0, 0);
     beat.vote = leader_vote(2, 1);
     let mut link = node.link_from(&leader, Lane::Unary, Tcp::default());
-    link.append_entries(beat, ttl()).await.unwrap();
+    link.append_entries(beat, ttl()).await.unwrap().unwrap();
     // An installation waits until earlier changes of the log are on the disk.
     let hung = node.disk.hang();
     node.log.save_vote(node.vote().unwrap(), Box::new(drop));
@@ -219,7 +222,7 @@ pub async fn no_entry_is_applied_before_a_snapshot_that_waits_for_the_disk(serve
     let snapshot = sendable(root.path(), 20).await;
     let (node, leader) = (follower(2, serve).await, Stranger::new(1, CLUSTER));
     for request in [uncommitted(2, 0..6), uncommitted(3, 3..3)] {
-        node.raft.append_entries(request).await.unwrap();
+        node.raft.append_entries(request).await.unwrap().unwrap();
     }
     let hung = node.disk.hang();
     for indexes in [3..4, 4..5, 5..9, 9..9] {
@@ -243,7 +246,7 @@ pub async fn no_entry_is_applied_before_a_snapshot_that_waits_for_another(serve:
     );
     let (node, leader) = (follower(2, serve).await, Stranger::new(1, CLUSTER));
     for request in [uncommitted(2, 0..9), uncommitted(3, 0..0)] {
-        node.raft.append_entries(request).await.unwrap();
+        node.raft.append_entries(request).await.unwrap().unwrap();
     }
     let hung = node.disk.hang();
     node.log.save_vote(node.vote().unwrap(), Box::new(drop));

@@ -13,6 +13,7 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write as _};
 use std::os::unix::fs::{FileExt as _, symlink};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorate_machine::calendar::Month;
@@ -20,6 +21,7 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Archived, Balance, Fault, Position, Record, TransferRecord};
 use serde::{Deserialize, Serialize};
 
+use super::other_folder::OtherFolder;
 use crate::checksummed::FileEntry;
 use crate::file_check::{check_slowly, damaged};
 use crate::state::db::layout::{FIRST, as_index};
@@ -118,14 +120,21 @@ impl Period {
         check_slowly(path, &entry, pace)
     }
 
-    /// Returns true if `path` has the size of the file.
-    fn fits(&self, path: &Path) -> bool {
-        path.metadata().is_ok_and(|file| file.len() == self.bytes)
+    /// Checks that `path` has the size of the file.
+    fn check_size(&self, path: &Path) -> io::Result<()> {
+        let size = path.metadata()?.len();
+        if size != self.bytes {
+            return Err(damaged(format!(
+                "it has {size} bytes instead of {}",
+                self.bytes
+            )));
+        }
+        Ok(())
     }
 
-    /// Returns true if `path` is the file of this period.
-    pub(in crate::state) fn is_at(&self, path: &Path) -> bool {
-        self.check(path, &mut |_| true).is_ok()
+    /// Returns the paths at which the file can be in another `folder`. The operator may have moved a whole month, or single files.
+    fn places_in(&self, folder: &Path) -> [PathBuf; 2] {
+        [folder.join(self.name()), folder.join(self.file_name())]
     }
 }
 
@@ -146,7 +155,7 @@ pub struct Folders {
     /// The folder in the data directory. The node writes only here.
     local: PathBuf,
     /// Folders to which the operator has moved files.
-    others: Mutex<Vec<PathBuf>>,
+    others: Mutex<Arc<[OtherFolder]>>,
 }
 
 impl Folders {
@@ -154,13 +163,13 @@ impl Folders {
     pub fn beside(root: &Path, others: Vec<PathBuf>) -> Folders {
         Folders {
             local: directory::holder(root).join(directory::PERIODS),
-            others: Mutex::new(others),
+            others: Mutex::new(others.into_iter().map(OtherFolder::new).collect()),
         }
     }
 
     /// Replaces the list of folders to which the operator has moved files.
     pub fn set_others(&self, others: Vec<PathBuf>) {
-        *self.others.lock() = others;
+        *self.others.lock() = others.into_iter().map(OtherFolder::new).collect();
     }
 
     /// Returns the path of the file in the data directory.
@@ -168,45 +177,73 @@ impl Folders {
         self.local.join(period.name())
     }
 
-    /// Returns the existing files with the name of this period. The operator may have moved a whole month, or single files.
-    pub fn places(&self, period: &Period) -> impl Iterator<Item = PathBuf> + use<> {
-        let (name, file_name) = (period.name(), period.file_name());
-        let others = self.others.lock().clone().into_iter();
-        let others = others.flat_map(move |folder| [folder.join(&name), folder.join(&file_name)]);
+    /// Returns the existing files with the name of this period. This waits for a folder that hangs.
+    pub fn places(&self, period: &Period) -> Vec<PathBuf> {
+        let others = self.others.lock().clone();
+        let others = others
+            .iter()
+            .flat_map(|folder| period.places_in(&folder.path));
         let all = std::iter::once(self.local(period)).chain(others);
-        all.filter(|path| path.is_file())
+        all.filter(|path| path.is_file()).collect()
+    }
+
+    /// Returns the result of `access` at the first place where it succeeds, or `None` if the file is absent or damaged at all places.
+    ///
+    /// # Errors
+    /// If the file may be at a place that cannot be read now.
+    fn search<T: Send + 'static>(
+        &self,
+        period: &Period,
+        access: impl Fn(&Path) -> io::Result<T> + Copy + Send + 'static,
+    ) -> Result<Option<T>, Fault> {
+        let (others, period) = (self.others.lock().clone(), *period);
+        let local = std::iter::once(if_intact(&self.local(&period), access));
+        let others = others.iter().map(|folder| {
+            folder.access(move |folder| {
+                let places = period.places_in(folder);
+                first_found(places.iter().map(|path| if_intact(path, access)))
+            })
+        });
+        let found = first_found(local.chain(others));
+        found.map_err(|error| Fault::unavailable(period.archived(), error))
     }
 
     /// Returns the first place at which the file has the right size.
-    pub fn find(&self, period: &Period) -> Option<PathBuf> {
-        self.places(period).find(|path| period.fits(path))
+    ///
+    /// # Errors
+    /// If the file may be at a place that cannot be read now.
+    pub fn find(&self, period: &Period) -> Result<Option<PathBuf>, Fault> {
+        let wanted = *period;
+        self.search(period, move |path| {
+            wanted.check_size(path).map(|()| path.to_owned())
+        })
     }
 
-    /// Reads a block. Returns `None` if no file has it with the right checksum.
-    pub fn read(&self, period: &Period, place: BlockAt) -> Option<Vec<u8>> {
-        self.places(period).find_map(|path| {
-            let read = File::open(&path).and_then(|file| place.read(&file));
-            let name = path.display();
-            read.inspect_err(|error| tracing::warn!("cannot use period file {name}: {error}"))
-                .ok()
+    /// Opens the file that [`Folders::find`] names. The errors are the same.
+    pub fn open(&self, period: &Period) -> Result<Option<File>, Fault> {
+        let wanted = *period;
+        self.search(period, move |path| {
+            wanted.check_size(path).and_then(|()| File::open(path))
         })
+    }
+
+    /// Reads a block. Returns `None` if no file has it with the right checksum. The errors are those of [`Folders::find`].
+    pub fn read(&self, period: &Period, place: BlockAt) -> Result<Option<Vec<u8>>, Fault> {
+        self.search(period, move |path| place.read(&File::open(path)?))
     }
 
     /// Puts the selected files of `periods` into the checkpoint `dir`.
     pub fn link(&self, dir: &Path, periods: &[Period], files: PeriodFiles) -> io::Result<()> {
         for period in periods.iter().filter(|_| files != PeriodFiles::None) {
-            let to = dir.join(period.file_name());
-            // A snapshot never waits for the other folders, which can be on slow storage.
-            let path = match files {
-                PeriodFiles::Reachable => self.find(period),
-                _ => Some(self.local(period)).filter(|path| period.fits(path)),
-            };
-            let Some(path) = path else { continue };
+            let (local, to) = (self.local(period), dir.join(period.file_name()));
             // The operator may move the file meanwhile, or may have put the folder on another file system. A snapshot then does without it.
-            let is_linked = path == self.local(period) && fs::hard_link(&path, &to).is_ok();
-            // Only backups take the files of other folders, and read them at once.
-            if !is_linked && files == PeriodFiles::Reachable {
-                symlink(fs::canonicalize(path)?, to)?;
+            let is_linked = period.check_size(&local).is_ok() && fs::hard_link(local, &to).is_ok();
+            // Only backups take the files of other folders, and read them at once. A snapshot never waits for slow storage.
+            if !is_linked
+                && files == PeriodFiles::Reachable
+                && let Some(path) = self.find(period).map_err(io::Error::other)?
+            {
+                symlink(std::path::absolute(path)?, to)?;
             }
         }
         Ok(())
@@ -220,7 +257,10 @@ impl Folders {
             if !brought.exists() {
                 continue;
             }
-            if !self.places(period).any(|path| period.is_at(&path)) {
+            let wanted = *period;
+            let found = self.search(period, move |path| wanted.check(path, &mut |_| true));
+            // If a folder cannot be read now, a second copy is better than none.
+            if !matches!(found, Ok(Some(_))) {
                 directory::found(self.set_aside(period))?;
                 self.put(&brought, period)?;
             }
@@ -244,6 +284,36 @@ impl Folders {
         fs::rename(from, &to)?;
         directory::sync(directory::holder(&to))
     }
+}
+
+/// Returns the result of `access` to the file at `path`, or `None` if that file is absent or damaged.
+fn if_intact<T>(path: &Path, access: impl Fn(&Path) -> io::Result<T>) -> io::Result<Option<T>> {
+    use io::ErrorKind::{InvalidData, IsADirectory, NotADirectory, NotFound, UnexpectedEof};
+
+    match access(path) {
+        Ok(result) => Ok(Some(result)),
+        Err(error) => match error.kind() {
+            NotFound | NotADirectory | IsADirectory => Ok(None),
+            InvalidData | UnexpectedEof => {
+                tracing::warn!("cannot use period file {}: {error}", path.display());
+                Ok(None)
+            }
+            kind => Err(io::Error::new(kind, format!("{}: {error}", path.display()))),
+        },
+    }
+}
+
+/// Returns the first result that has a value. If there is none, an error counts more than an absence.
+fn first_found<T>(results: impl Iterator<Item = io::Result<Option<T>>>) -> io::Result<Option<T>> {
+    let mut outcome = Ok(None);
+    for result in results {
+        match result {
+            Ok(None) => {}
+            Ok(found) => return Ok(found),
+            Err(error) => outcome = Err(error),
+        }
+    }
+    outcome
 }
 
 /// Place of a block in its file.

@@ -218,7 +218,7 @@ impl Core {
         let row = self.db.intact(Table::History, what, row)?;
         let period = self.catalog.period_from(first.index);
         let period = self.db.intact(Table::Meta, what, period)?;
-        let block = self.catalog.folders.read(&period, row.place);
+        let block = self.catalog.folders.read(&period, row.place)?;
         let stored = block.as_ref().map(|block| row.records(&self.db, block));
         let stored = stored.transpose()?;
         let mut count = 0;

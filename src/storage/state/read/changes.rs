@@ -220,7 +220,7 @@ impl Core {
         let mut rows = StubRows::new(&self.db, range, |from| Range::from(from));
         let (mut bytes, mut last) = (0, index);
         while let Some(row) = rows.next()? {
-            let block = self.catalog.folders.read(&period, row.place);
+            let block = self.catalog.folders.read(&period, row.place)?;
             let block = block.ok_or_else(|| Fault::from(period.archived()))?;
             for (at, _, stored) in row.records(&self.db, &block)? {
                 if at.index <= index {

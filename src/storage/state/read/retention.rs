@@ -57,7 +57,26 @@ impl View {
 
     /// Returns the place of a period file, or `None` if this node cannot reach it. This call may wait for the disk.
     pub fn period_path(&self, period: &Period) -> Option<PathBuf> {
+        self.find_period(period).ok().flatten()
+    }
+
+    /// Does the same as [`View::period_path`], but returns `None` only if the file is absent or damaged.
+    ///
+    /// # Errors
+    /// If the file may be at a place that cannot be read now.
+    #[doc(hidden)]
+    pub fn find_period(&self, period: &Period) -> Result<Option<PathBuf>, Fault> {
         self.core.catalog.folders.find(period)
+    }
+
+    /// Opens the file of `period`.
+    ///
+    /// # Errors
+    /// If the file is missing, or cannot be opened now.
+    #[doc(hidden)]
+    pub fn open_period(&self, period: &Period) -> Result<std::fs::File, Fault> {
+        let file = self.core.catalog.folders.open(period)?;
+        file.ok_or_else(|| period.archived().into())
     }
 }
 

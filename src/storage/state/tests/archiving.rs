@@ -239,6 +239,35 @@ fn files_have_the_same_bytes_on_every_node_and_are_found_where_they_were_moved()
 }
 
 #[test]
+fn a_file_that_cannot_be_opened_is_not_taken_for_a_missing_one() {
+    let dir = unsynced_dir();
+    let (state, memory) = archived(dir.path(), 3, true);
+    let period = state.view().periods()[0];
+    let path = state.view().period_path(&period).unwrap();
+    let records = memory.journal();
+    let mut records = records.map(|(_, bytes)| Record::decode(bytes).unwrap());
+    let id = records.find_map(|record| record.transfer().map(|transfer| transfer.id));
+    let read = || state.view().transfer(id.unwrap());
+    let moved = dir.path().join(period.name().replace('/', "-"));
+    fs::rename(&path, &moved).unwrap();
+    assert!(read().unwrap().value.unwrap().archived.is_some());
+    // A link to itself gives an error that says nothing about the file, even to root.
+    std::os::unix::fs::symlink(&path, &path).unwrap();
+    for fault in [
+        read().unwrap_err(),
+        state.view().find_period(&period).unwrap_err(),
+    ] {
+        assert!(
+            matches!(fault.kind(), quorate_machine::FaultKind::Unavailable(_)),
+            "{fault}"
+        );
+    }
+    assert!(state.fault().borrow().is_none());
+    fs::rename(moved, path).unwrap();
+    assert!(read().unwrap().value.unwrap().archived.is_none());
+}
+
+#[test]
 fn a_changed_or_exchanged_file_is_named_and_never_read() {
     let (dir, other) = (unsynced_dir(), unsynced_dir());
     let ((state, memory), (stranger, _)) = (

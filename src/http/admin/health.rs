@@ -1,0 +1,43 @@
+//! Converts the health of the cluster to the fields of `GET /v1/cluster`.
+
+use quorate_client::api::status::{NodeProblem, Placement};
+use quorate_raft::{Health, Problem};
+
+pub fn problems(health: &Health) -> Vec<NodeProblem> {
+    let body = |problem: &Problem| NodeProblem {
+        node: problem.node,
+        cause: problem.cause.name().to_owned(),
+        detail: problem.to_string(),
+        stops_writes: problem.cause.stops_writes(),
+    };
+    health.problems.iter().map(body).collect()
+}
+
+pub fn placements(health: &Health) -> Vec<Placement> {
+    let profiles = health.profiles.iter();
+    let placed = profiles.filter(|(_, profile)| profile.zone.is_some() || profile.priority > 0);
+    let placements = placed.map(|(node, profile)| Placement {
+        node: *node,
+        zone: profile.zone.clone(),
+        priority: profile.priority,
+    });
+    placements.collect()
+}
+
+/// Describes the critical zones and the unequal settings.
+pub fn warnings(health: &Health) -> Vec<String> {
+    let zones = health.critical_zones.iter();
+    let zones = zones.map(|zone| format!("the loss of zone {zone} would stop writes"));
+    let settings = health.unequal_settings.iter().map(|(name, values)| {
+        let values = values.iter().map(|(value, nodes)| {
+            let nodes: Vec<String> = nodes.iter().map(|id| format!("n{id}")).collect();
+            format!("{value} on {}", nodes.join(" and "))
+        });
+        let values: Vec<String> = values.collect();
+        format!(
+            "{name} should be equal on all nodes, but is {}",
+            values.join(", ")
+        )
+    });
+    zones.chain(settings).collect()
+}

@@ -1,0 +1,106 @@
+//! The leader regularly exchanges health reports with each member.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use openraft::ServerState;
+use openraft::async_runtime::WatchReceiver;
+use quorate_storage::now;
+use tokio::time::timeout;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::core::{Cause, Member, times};
+use crate::health::condition::FromMember;
+use crate::health::{PeerContext, overview};
+use crate::network::call_member;
+use crate::network::unary::{CallError, UnaryCall};
+use crate::store::Raft;
+use crate::wire::{Call, Candidacy, LeaderReport};
+
+/// Exchanges reports as the leader. Clones share their state.
+#[derive(Clone)]
+pub struct Reporter {
+    pub context: Arc<PeerContext>,
+    pub call: UnaryCall,
+}
+
+impl Reporter {
+    /// Returns the present report of this leader for member `id`.
+    pub fn report_for(&self, id: u64) -> LeaderReport {
+        let facts = self.context.health.condition.lock();
+        let causes = facts.causes.iter().copied().collect();
+        let heard = facts.of_members.get(&id);
+        let heard = heard.and_then(|heard| heard.candidacy.report.as_ref());
+        let reported = heard.map(|report| report.causes.clone());
+        drop(facts);
+        let of_member =
+            overview::causes_of_member(&self.context, id, &reported.unwrap_or_default());
+        LeaderReport {
+            causes,
+            lacks_entries: of_member.contains(&Cause::ReplicationStalls),
+            ..LeaderReport::default()
+        }
+    }
+
+    /// Sends `report` to member `id`, and records and returns its response, which must arrive within `limit`.
+    pub async fn exchange(
+        &self,
+        (id, member): (u64, &Member),
+        report: &LeaderReport,
+        limit: Duration,
+    ) -> Result<Candidacy, CallError> {
+        let (dir, body) = (&self.context.dir, report.encode());
+        let asking = call_member(dir, &self.call, Call::CanLead, id, member, &body);
+        let (condition, sent) = (&self.context.health.condition, now());
+        let response = timeout(limit, asking).await;
+        let response = response.unwrap_or(Err(CallError::Timeout(limit)));
+        if matches!(response, Ok(_) | Err(CallError::Unsupported))
+            && now() - sent < times::lease(&self.context.options) / 2
+        {
+            condition.lock().answered_promptly.insert(id, now());
+        }
+        let candidacy = Candidacy::decode(&response?)?;
+        let heard = FromMember {
+            received: now(),
+            candidacy: candidacy.clone(),
+        };
+        condition.lock().of_members.insert(id, heard);
+        Ok(candidacy)
+    }
+
+    /// Exchanges reports for as long as the node runs. Each member has its own task, so that a silent one
+    /// delays no other.
+    pub async fn run(self, raft: Raft) {
+        let options = &self.context.options;
+        let mut running = BTreeMap::<u64, AbortOnDropHandle<()>>::new();
+        loop {
+            tokio::time::sleep(times::report_every(options)).await;
+            let seen = raft.server_metrics().borrow_watched().clone();
+            let leads = seen.state == ServerState::Leader;
+            let is_asked = |id: &u64| leads && seen.membership_config.get_node(id).is_some();
+            let condition = &self.context.health.condition;
+            condition.lock().of_members.retain(|id, _| is_asked(id));
+            condition
+                .lock()
+                .answered_promptly
+                .retain(|id, _| is_asked(id));
+            running.retain(|id, task| is_asked(id) && !task.is_finished());
+            for (&id, member) in seen.membership_config.nodes() {
+                if leads && id != seen.id && !running.contains_key(&id) {
+                    let task = tokio::spawn(self.clone().tell(id, member.clone()));
+                    running.insert(id, AbortOnDropHandle::new(task));
+                }
+            }
+        }
+    }
+
+    async fn tell(self, id: u64, member: Member) {
+        let limit = times::silence_max(&self.context.options);
+        let report = self.report_for(id);
+        // The links already log a member that does not answer.
+        if let Err(error) = self.exchange((id, &member), &report, limit).await {
+            tracing::trace!(peer = id, %error, "no health report");
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! The health reports that a leader and each member exchange.
+//!
+//! They travel with [`Call::CanLead`](crate::wire::Call::CanLead). Older releases ignore the body of
+//! that request, and answer only with a [`Readiness`]. A later node appends its report if the request
+//! has one. Reports are JSON, so that any version can add a field. They must stay far smaller than a
+//! packet, because they must also pass a network that loses large packets.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::core::{Cause, Profile};
+use crate::wire::{Readiness, WireError, rare};
+
+/// Report of the leader to one member.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LeaderReport {
+    /// The problems of the leader.
+    pub causes: Vec<Cause>,
+    /// Set if the member has [`Cause::ReplicationStalls`], which only the leader can see.
+    pub lacks_entries: bool,
+    /// Set if the member must write to its disk before it answers.
+    pub wants_disk_test: bool,
+    /// The term for which an operator has chosen the member as the leader.
+    pub chosen_for: Option<u64>,
+}
+
+/// Report of a member to its leader.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MemberReport {
+    /// The problems that the member sees by itself.
+    pub causes: Vec<Cause>,
+    /// Set if its disk or its state has lately come near to a stall.
+    pub is_slow: bool,
+    /// Set if it has lately failed as the leader.
+    pub is_resting: bool,
+    pub profile: Profile,
+}
+
+/// Response to the question whether a member can lead.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Candidacy {
+    pub readiness: Readiness,
+    /// `None` if the member runs an older release, or if the request had no report.
+    pub report: Option<MemberReport>,
+}
+
+impl LeaderReport {
+    pub fn encode(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("plain data into memory")
+    }
+
+    /// Decodes the body of a request. An empty one has no report.
+    pub fn decode(body: &[u8]) -> Result<Option<LeaderReport>, WireError> {
+        decode_unless_empty(body)
+    }
+}
+
+impl Candidacy {
+    pub fn encode(&self) -> Vec<u8> {
+        let mut bytes = rare::encode(&self.readiness);
+        if let Some(report) = &self.report {
+            serde_json::to_writer(&mut bytes, report).expect("plain data into memory");
+        }
+        bytes
+    }
+
+    pub fn decode(bytes: &Bytes) -> Result<Candidacy, WireError> {
+        let taken = postcard::take_from_bytes(bytes);
+        let (readiness, rest) = taken.map_err(|error| WireError::malformed(error.to_string()))?;
+        let report = decode_unless_empty(rest)?;
+        Ok(Candidacy { readiness, report })
+    }
+}
+
+fn decode_unless_empty<'a, T: Deserialize<'a>>(json: &'a [u8]) -> Result<Option<T>, WireError> {
+    if json.is_empty() {
+        return Ok(None);
+    }
+    serde_json::from_slice(json).map_err(|error| WireError::malformed(error.to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_response_without_a_report_is_that_of_older_releases() {
+        let old = Bytes::from(rare::encode(&Readiness::Gated));
+        let decoded = Candidacy::decode(&old).unwrap();
+        assert_eq!(
+            (decoded.readiness, &decoded.report),
+            (Readiness::Gated, &None)
+        );
+        assert_eq!(decoded.encode(), old);
+    }
+
+    #[test]
+    fn a_report_of_a_later_version_is_read() {
+        let later = b"\0{\"causes\":[\"disk_low\",\"overheats\"],\"fans\":2}";
+        let report = Candidacy::decode(&Bytes::from_static(later))
+            .unwrap()
+            .report;
+        assert_eq!(report.unwrap().causes, [Cause::DiskLow, Cause::Unknown]);
+        assert!(Candidacy::decode(&Bytes::from_static(b"\0{")).is_err());
+    }
+}
