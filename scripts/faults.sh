@@ -10,6 +10,10 @@
 #                                          every workload under faults of processes, network, clients and members, for SECONDS each
 #                                          (default 40), and under all faults at once for twice as long
 #   scripts/faults.sh scenarios [TRIES]    every scenario, TRIES times (default 9)
+#   scripts/faults.sh half                 each half failure of the leader, and two of a follower: writes must resume, and the probes
+#                                          must tell the truth
+#   scripts/faults.sh half-timed [SECONDS] each half failure of the leader and of a follower, with 3 and 5 nodes, for SECONDS (default
+#                                          60). Demands the promised 5 s, and so needs an idle machine
 #   scripts/faults.sh simulations          the simulation with 50 seeds by chance, 50 for each of its scenarios, and those that were red
 #   scripts/faults.sh soak [HOURS]         runs drawn from seeds until the time is up (default 1; 0.5 is valid), then the totals
 #   scripts/faults.sh totals               the sum over all runs whose directories are still there
@@ -50,7 +54,7 @@
 #
 #   QUORATE_FAULTS_DIR       where run directories are created (default target/faults)
 #   QUORATE_FAULTS_SEED      the first seed of a soak (default: random)
-#   QUORATE_FAULTS_TOGETHER  number of concurrent runs in `soak` and `runs` (default 3)
+#   QUORATE_FAULTS_TOGETHER  number of concurrent runs in `soak`, `runs` and `half` (default 3)
 #   QUORATE_MUTANT           an injected bug (src/machine/mutants.rs) for `sim`, `points` and `flips`
 #   QUORATE_SIM_TRACE        a file for all events of a simulation, if only one seed is run
 #   QUORATE_BIN              an existing binary to use instead of building one
@@ -146,7 +150,8 @@ one() {
   local told began=$SECONDS
   if told=$(run "$@" 2>&1); then
     skips "$told"
-    say "green: $* ($((SECONDS - began)) s, $(sed --quiet 's/^- \([0-9]* operations\) in.*/\1/p' <<<"$told"))"
+    say "green: $* ($((SECONDS - began)) s, $(sed --quiet 's/^- \([0-9]* operations\) in.*/\1/p' <<<"$told"))$(
+      sed --quiet 's/^AVAILABILITY/:/p' <<<"$told")"
   else
     say "RED: $*"
     say "$told"
@@ -274,6 +279,29 @@ runs() {
     esac
     beside --seed "$((seed + 1))" --seconds "$seconds" --workload "$workload" "${options[@]}"
     seed=$((seed + 2))
+  done
+  all_green
+}
+
+half_failures() { "$HARNESS" list | sed --quiet 's/^half *\([^ ]*\) .*/\1/p'; }
+
+# Few clients suffice, because the checkers of safety only confirm that the failure has no other effect.
+HALF=(--seed 7 --clients 3)
+
+half() {
+  local failure
+  for failure in $(half_failures); do beside "${HALF[@]}" --seconds 4 --half "$failure"; done
+  for failure in hung-disk large-packets; do beside "${HALF[@]}" --seconds 4 --half "$failure" --follower; done
+  all_green
+}
+
+half-timed() {
+  local failure nodes timed=("${HALF[@]}" --timed --seconds "${1:-60}")
+  for nodes in 3 5; do
+    for failure in $(half_failures); do
+      beside "${timed[@]}" --nodes "$nodes" --half "$failure"
+      beside "${timed[@]}" --nodes "$nodes" --half "$failure" --follower
+    done
   done
   all_green
 }
@@ -421,7 +449,7 @@ case $COMMAND in
   check)
     [[ -f ${1:-}/plan.json ]] || die "$COMMAND takes the directory of a run, and '${1:-}' is none: it has no plan.json"
     ;;&
-  run | short | ci | runs | soak | scenario | scenarios | kills | cuts | full)
+  run | short | ci | runs | half | half-timed | soak | scenario | scenarios | kills | cuts | full)
     build_harness
     trap end_runs EXIT
     "$COMMAND" "$@"

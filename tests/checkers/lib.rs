@@ -11,6 +11,7 @@
 //! | a checker | its file in `checkers/`, its line in [`checkers::ALL`], its tests in `tests/` |
 //! | a rule of coverage | its line in a table of `checkers/coverage.rs` |
 
+pub mod availability;
 pub mod checkers;
 pub mod history;
 pub mod report;

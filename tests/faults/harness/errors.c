@@ -14,12 +14,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/statvfs.h>
 #include <sys/types.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 /* As in errors.rs. */
-enum { NOTHING, SYNC_ONCE, SYNC_ALWAYS, WRITE_ONCE, WRITE_ALWAYS, SHORT, TORN, HELD, READ_ONCE, NEVER };
+enum { NOTHING, SYNC_ONCE, SYNC_ALWAYS, WRITE_ONCE, WRITE_ALWAYS, SHORT, TORN, HELD, READ_ONCE, HELD_WITH_OUTPUT, SLOW, LOW, FULL, NEVER };
 
 static struct control {
   _Atomic uint32_t what;
@@ -91,9 +92,12 @@ static void *next(_Atomic(void *) *known, const char *name) {
 
 /* Waits while syncs are held; whether the sync fails. */
 static int is_sync_failed(int fd) {
-  if (control->what == HELD && is_meant(fd)) {
+  uint32_t what = control->what;
+  if ((what == HELD || what == HELD_WITH_OUTPUT || what == SLOW) && is_meant(fd)) {
     control->done++;
-    while (control->what == HELD) usleep(1000);
+    if (what == SLOW) usleep(1500000);
+    else
+      while (control->what == what) usleep(1000);
   }
   return is_hit(fd, SYNC_ONCE, SYNC_ALWAYS);
 }
@@ -116,7 +120,10 @@ int fdatasync(int fd) { return is_sync_failed(fd) ? (int)failed() : NEXT(fdatasy
   }                                                          \
   return next
 
-ssize_t write(int fd, const void *from, size_t length) { WRITE(fd, length, NEXT(write)(fd, from, length)); }
+ssize_t write(int fd, const void *from, size_t length) {
+  while (fd == STDERR_FILENO && control->what == HELD_WITH_OUTPUT) usleep(1000);
+  WRITE(fd, length, NEXT(write)(fd, from, length));
+}
 ssize_t pwrite(int fd, const void *from, size_t length, off_t at) { WRITE(fd, length, NEXT(pwrite)(fd, from, length, at)); }
 ssize_t pwrite64(int fd, const void *from, size_t length, off64_t at) { WRITE(fd, length, NEXT(pwrite64)(fd, from, length, at)); }
 
@@ -150,3 +157,15 @@ ssize_t pwritev64(int fd, const struct iovec *from, int length, off64_t at) { WR
 ssize_t read(int fd, void *into, size_t length) { READ(fd, NEXT(read)(fd, into, length)); }
 ssize_t pread(int fd, void *into, size_t length, off_t at) { READ(fd, NEXT(pread)(fd, into, length, at)); }
 ssize_t pread64(int fd, void *into, size_t length, off64_t at) { READ(fd, NEXT(pread64)(fd, into, length, at)); }
+
+/* Reports a disk of 100 GiB with 1 GiB or 100 MiB left, which is below the default limits of a node. */
+#define FREE_SPACE(next)                                                               \
+  int result = next;                                                                   \
+  if (result == 0 && (control->what == LOW || control->what == FULL)) {                \
+    into->f_blocks = (100ULL << 30) / into->f_frsize;                                  \
+    into->f_bavail = (control->what == LOW ? 1024 << 20 : 100 << 20) / into->f_frsize; \
+  }                                                                                    \
+  return result
+
+int statvfs(const char *path, struct statvfs *into) { FREE_SPACE(NEXT(statvfs)(path, into)); }
+int statvfs64(const char *path, struct statvfs64 *into) { FREE_SPACE(NEXT(statvfs64)(path, into)); }

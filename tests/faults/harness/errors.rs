@@ -32,6 +32,14 @@ pub(crate) enum Error {
     Held = 7,
     /// A read fails, and the ones after it do not.
     ReadOnce = 8,
+    /// Syncs and writes to standard error block until the fault is healed.
+    HeldWithOutput = 9,
+    /// Each sync takes a second and a half.
+    Slow = 10,
+    /// The disk reports little free space.
+    Low = 11,
+    /// The disk reports hardly any free space.
+    Full = 12,
 }
 
 /// The files that a fault affects.
@@ -57,13 +65,17 @@ impl Error {
             Error::Torn => "a write is torn",
             Error::Held => "syncs hang",
             Error::ReadOnce => "a read fails",
+            Error::HeldWithOutput => "syncs and the output hang",
+            Error::Slow => "syncs are slow",
+            Error::Low => "the disk is nearly full",
+            Error::Full => "the disk is full",
         }
     }
 
     /// Returns the signal with which a node may end after this error.
     pub(crate) fn ends_with(self) -> Option<Signal> {
         match self {
-            Error::Short => None,
+            Error::Short | Error::Slow | Error::Low | Error::Full => None,
             Error::Torn => Some(Signal::KILL),
             _ => Some(Signal::ABORT),
         }
@@ -73,9 +85,11 @@ impl Error {
     /// node can continue without a snapshot.
     pub(crate) fn must_end(self, place: Place) -> bool {
         match self {
-            Error::Short | Error::Held | Error::ReadOnce => false,
             Error::Torn => true,
-            _ => place != Place::Snapshots,
+            Error::SyncOnce | Error::SyncAlways | Error::WriteOnce | Error::WriteAlways => {
+                place != Place::Snapshots
+            }
+            _ => false,
         }
     }
 }

@@ -14,6 +14,7 @@
 //! |---|---|
 //! | a workload | its file in `workloads/`, its line in `workloads::ALL` |
 //! | a fault | its row and its function in `faults/`, its line in `faults::ALL` |
+//! | a half failure | its variant in `half/failures.rs` |
 //! | a scenario | its row and its function in `scenarios/`, its line in `scenarios::ALL` |
 //! | an injected bug | its line in `src/machine/mutants.rs`, where it is broken, its line in `mutants::CASES` |
 //! | a kind of outage under load | [`outages`] |
@@ -31,6 +32,7 @@ mod disks;
 mod errors;
 mod faults;
 mod finish;
+mod half;
 mod known;
 pub mod mutants;
 mod nemesis;
@@ -142,6 +144,9 @@ pub fn list(say: impl Fn(&str)) {
     for fault in &faults::ALL {
         say(&format!("fault    {:10} {}", fault.name, fault.says));
     }
+    for (name, says) in half::list() {
+        say(&format!("half     {name:16} {says}"));
+    }
     for (name, says) in scenarios::list() {
         say(&format!("scenario {name:16} {says}"));
     }
@@ -180,13 +185,20 @@ fn record(options: &Options, say: impl Fn(&str)) -> anyhow::Result<PathBuf> {
     let binary = options.common.binary();
     let mut flags = options.node_flag.clone();
     flags.extend(options.truncations.then(|| "--cut-every=1s".to_owned()));
-    let pace = Pace::of_lease(Duration::from_millis(options.lease_ms));
+    flags.extend(options.half.flag());
+    let pace = match options.half.half {
+        Some(_) => Pace::of_defaults(),
+        None => Pace::of_lease(Duration::from_millis(options.lease_ms)),
+    };
     let mut nodes = Nodes::new(&dir, &binary, options.nodes, pace, &flags)?;
     nodes.set_length(options.faulty());
     if options.secure {
         nodes.secure()?;
     }
     equip(&mut nodes, options, &faults, &say);
+    if options.half.half.is_some() {
+        nodes.make_errors()?;
+    }
     let history = File::create(dir.join("history.jsonl"))?;
     let world = Arc::new(World::new(history, nodes.roster()));
     let has_bank = workloads.iter().any(|workload| workload.needs_bank());
@@ -201,6 +213,9 @@ fn record(options: &Options, say: impl Fn(&str)) -> anyhow::Result<PathBuf> {
         .unwrap_or_default();
     if let Err(error) = finish::collect(&mut nodes, &dir, &binary, collected, options.truncations) {
         world.fail(format!("{error:#}"));
+    }
+    if let Some(figures) = half::told(&dir) {
+        say(&figures);
     }
     for failure in world.failures() {
         say(&format!("FAILURE {failure}"));
@@ -356,7 +371,15 @@ fn work(
     let turns = Turns::new(faults, expect.faults.clone());
     let mut nemesis = Nemesis::new(Arc::clone(world), turns, random.next_u64(), overlap, every);
     let needs_more_time = || so_far().is_ok_and(|run| coverage::needs_more_time(&run));
-    nemesis.run(nodes, options.faulty(), overtime, needs_more_time);
+    let mut length = options.faulty();
+    if let Some(failure) = options.half.half {
+        if let Err(error) = options.half.play(failure, length, (world, nodes), dir) {
+            world.fail(format!("{error:#}"));
+        }
+        // The run goes on only if the checkers of safety have seen too little.
+        length = Duration::ZERO;
+    }
+    nemesis.run(nodes, length, overtime, needs_more_time);
     world.say(&Happening::Phase("heal".to_owned()));
     let healed = finish::heal(nodes);
     if let Err(error) = &healed {

@@ -21,7 +21,8 @@ use quorate_checkers::checkers;
 use quorate_machine::mutants::{self, Mutant};
 use serde_json::Value;
 
-use self::cases::{By, CASES, Case, FAILED, INVARIANT, SILENT, STALE};
+use self::cases::{By, CASES, Case, FAILED, IMPOSSIBLE, INVARIANT, SILENT, STALE};
+use crate::half;
 
 /// Mutants, each run until it is found.
 #[derive(Clone, Debug, Args)]
@@ -64,17 +65,22 @@ struct Outcome {
     took: Duration,
 }
 
+fn injectable() -> impl Iterator<Item = &'static Mutant> {
+    let all = Mutant::ALL.iter();
+    all.filter(|mutant| !IMPOSSIBLE.contains(mutant))
+}
+
 /// Returns the injected bugs without a case.
 pub fn forgotten() -> Vec<&'static str> {
     let has_case = |mutant: &Mutant| CASES.iter().any(|case| case.mutant == *mutant);
-    let without = Mutant::ALL.iter().filter(|mutant| !has_case(mutant));
+    let without = injectable().filter(|mutant| !has_case(mutant));
     without.map(|mutant| mutant.name()).collect()
 }
 
 /// Returns one line for each injected bug: its name, its description, and its tests with their
 /// expected findings.
 pub(crate) fn list() -> impl Iterator<Item = String> {
-    Mutant::ALL.iter().map(|mutant| {
+    injectable().map(|mutant| {
         let cases = CASES.iter().filter(|case| case.mutant == *mutant);
         let tests = cases.map(|case| {
             let (workload, fault) = place(&case.by);
@@ -296,6 +302,10 @@ fn arguments(by: &By, seed: u64, left: u64) -> Vec<String> {
             words.extend(faults.contains("away").then_some("--snapshots"));
             "run"
         }
+        By::Half(failure) => {
+            words.extend(["--half", failure, "--timed", "--seconds", "8"]);
+            "run"
+        }
         By::Scenario(scenario) => {
             // Three clusters, as many tries as there may be time for.
             numbers = vec![(left / 4).clamp(3, 50).to_string()];
@@ -343,6 +353,10 @@ fn broken(by: &By, dir: &Path) -> anyhow::Result<Vec<String>> {
                 broken.push("(undecided)".to_owned());
             }
             Ok(broken)
+        }
+        By::Half(_) => {
+            let report = json_file(&dir.join(half::REPORT))?;
+            Ok(serde_json::from_value(report["broken"].clone())?)
         }
         By::Scenario(_) => {
             let report = json_file(&dir.join("scenario.json"))?;
@@ -399,6 +413,7 @@ fn json_file(path: &Path) -> anyhow::Result<Value> {
 fn place(by: &By) -> (&'static str, &'static str) {
     match *by {
         By::Run(workload, faults, _) | By::Long(workload, faults, _) => (workload, faults),
+        By::Half(failure) => ("register", failure),
         By::Scenario(name) => ("probe", name),
         By::Outages(outages, _) => ("batches", outages),
         By::Corruption(_) => ("files", "flips"),

@@ -45,6 +45,10 @@ pub(crate) struct Quality {
     pub(crate) partitioned: bool,
     /// The direction alternates between blocked and open at this interval.
     pub(crate) flaps: Option<Duration>,
+    /// A connection carries nothing more once it has lost a piece that needs more than one packet.
+    pub(crate) loses_large_packets: bool,
+    /// Nothing reaches the client listener of the receiver.
+    pub(crate) blocks_client_port: bool,
     /// The maximum delay of each piece.
     pub(crate) delay: Duration,
     /// The percentage of packets that are lost and sent again.

@@ -59,7 +59,17 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    /// Returns the timeouts for this lease, in the default proportions.
+    /// Returns the timeouts of a node without settings.
+    pub(crate) fn of_defaults() -> Pace {
+        let defaults = quorate_raft::Options::default();
+        Pace {
+            heartbeat: defaults.heartbeat,
+            election_min: defaults.election_min,
+            election_max: defaults.election_max,
+        }
+    }
+
+    /// Returns the timeouts for this lease.
     pub(crate) fn of_lease(lease: Duration) -> Pace {
         Pace {
             heartbeat: lease / 10,
@@ -178,6 +188,11 @@ impl Nodes {
     pub(crate) fn ids(&self) -> Vec<u64> {
         let present = self.roster.present().into_iter();
         present.map(|(id, _)| id).collect()
+    }
+
+    /// Returns the program of the nodes.
+    pub(crate) fn binary(&self) -> &Path {
+        &self.binary
     }
 
     /// Its timeouts.

@@ -6,6 +6,7 @@ use clap::Args;
 
 use super::Common;
 use super::faults::{self, Fault};
+use super::half::HalfOptions;
 use super::workloads::{self, Workload};
 
 /// The message about an unknown name.
@@ -49,6 +50,8 @@ pub struct Options {
         )
     )]
     pub(crate) faults: Vec<String>,
+    #[command(flatten)]
+    pub(crate) half: HalfOptions,
     /// How many nodes.
     #[arg(long, default_value_t = 3)]
     pub(crate) nodes: u64,
@@ -111,7 +114,8 @@ impl Options {
             let found = faults::named(name);
             found.ok_or_else(|| anyhow::anyhow!(unknown("fault", name, &known)))
         };
-        let named = self.faults.iter().filter(|name| *name != "none");
+        let is_chosen = |name: &&String| *name != "none" && self.half.half.is_none();
+        let named = self.faults.iter().filter(is_chosen);
         named.map(find).collect()
     }
 
@@ -122,11 +126,12 @@ impl Options {
 
     /// Returns the command that repeats the run, as far as the seed determines it.
     pub(crate) fn again(&self, seed: u64) -> String {
+        let faults = self.half.again();
+        let faults = faults.unwrap_or_else(|| format!("--faults {}", self.faults.join(",")));
         let mut line = format!(
-            "scripts/faults.sh run --seed {seed} --workload {} --faults {} --nodes {} --clients {} --seconds {} \
+            "scripts/faults.sh run --seed {seed} --workload {} {faults} --nodes {} --clients {} --seconds {} \
              --overlap {} --every-ms {} --lease-ms {}",
             self.workload.join(","),
-            self.faults.join(","),
             self.nodes,
             self.clients,
             self.seconds,

@@ -8,6 +8,8 @@ pub(super) enum By {
     Run(&'static str, &'static str, u64),
     /// A run with the default lease. Its faults last longer than a client waits.
     Long(&'static str, &'static str, u64),
+    /// A run in which the leader fails by half, by the name of the failure.
+    Half(&'static str),
     /// A scenario, by name.
     Scenario(&'static str),
     /// Outages under load: the command and the number of hits.
@@ -50,6 +52,9 @@ pub(super) const FAILED: &str = "unit test";
 /// A finding of the simulation that comes from an invariant or from a check inside a node.
 pub(super) const INVARIANT: &str = "invariant";
 
+/// Released names of bugs that cannot be injected, because openraft has no such behavior.
+pub(super) const IMPOSSIBLE: &[Mutant] = &[Mutant::LeaderRestored];
+
 /// Every mutant that is found.
 pub(super) const CASES: &[Case] = &[
     case(
@@ -81,11 +86,6 @@ pub(super) const CASES: &[Case] = &[
         Mutant::NoVoteGate,
         By::Sim(Some("bridge-restart"), 20),
         IN_SIM,
-    ),
-    case(
-        Mutant::LeaderRestored,
-        By::Run("register", "power", 25),
-        &["witness", "linear", "durable", "digests", "crash"],
     ),
     case(
         Mutant::LeaseUnchecked,
@@ -357,6 +357,23 @@ pub(super) const CASES: &[Case] = &[
     case(
         Mutant::LeaseEndsEarly,
         By::Test("machine::commands::txn::tests::a_lease_outlives_its_ttl_and_every_outage"),
+        &[FAILED],
+    ),
+    case(
+        Mutant::FailedLeaderStays,
+        By::Half("low-disk"),
+        &["available"],
+    ),
+    case(
+        Mutant::ContactIsProgress,
+        By::Half("large-packets"),
+        &["truthful"],
+    ),
+    case(
+        Mutant::IdleDiskTrusted,
+        By::Test(
+            "raft::tests::succession::an_idle_leader_finds_that_its_disk_hangs_and_hands_over",
+        ),
         &[FAILED],
     ),
 ];

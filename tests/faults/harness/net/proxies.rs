@@ -38,6 +38,16 @@ use crate::world::lock;
 /// How late a piece is whose packet was lost.
 const SPIKE: Duration = Duration::from_millis(200);
 
+/// Most bytes of a packet that passes a link which loses large ones.
+const SMALL_PACKET_MAX: usize = 1400;
+
+/// A listener of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Port {
+    Peers,
+    Clients,
+}
+
 /// State that all connections share.
 struct Shared {
     table: watch::Sender<Table>,
@@ -82,9 +92,12 @@ impl Proxies {
 
     /// Makes a place for a node that has these addresses.
     pub(super) fn add(&mut self, node: u64, own: Addresses) -> anyhow::Result<Place> {
-        let before = |real| self.runtime.block_on(listen(&self.shared, node, real));
-        let (peer, for_peers) = before(own.peer)?;
-        let (client, for_clients) = before(own.client)?;
+        let before = |port, real| {
+            self.runtime
+                .block_on(listen(&self.shared, (node, port), real))
+        };
+        let (peer, for_peers) = before(Port::Peers, own.peer)?;
+        let (client, for_clients) = before(Port::Clients, own.client)?;
         let listening = self.listening.entry(node).or_default();
         listening.push([for_peers, for_clients]);
         Ok(Place {
@@ -120,7 +133,7 @@ impl Proxies {
 /// Listens in front of `to`, whose true address is `real`. Returns the address, and a handle that ends it with all its connections.
 async fn listen(
     shared: &Arc<Shared>,
-    to: u64,
+    to: (u64, Port),
     real: SocketAddr,
 ) -> io::Result<(SocketAddr, AbortHandle)> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
@@ -141,7 +154,7 @@ async fn pass(
     mut stream: TcpStream,
     from: SocketAddr,
     shared: Arc<Shared>,
-    to: u64,
+    (to, port): (u64, Port),
     real: SocketAddr,
 ) -> io::Result<()> {
     let own = stream.local_addr()?;
@@ -158,7 +171,7 @@ async fn pass(
         real,
         is_unanswered: AtomicBool::new(false),
     });
-    let end = join(&line, &mut stream, &mut node).await;
+    let end = join(&line, port, &mut stream, &mut node).await;
     match end {
         End::Closed => {}
         End::Reset => {
@@ -181,7 +194,7 @@ async fn pass(
 }
 
 /// Passes everything on between client and node, until the connection ends.
-async fn join(line: &Arc<Line>, client: &mut TcpStream, node: &mut TcpStream) -> End {
+async fn join(line: &Arc<Line>, port: Port, client: &mut TcpStream, node: &mut TcpStream) -> End {
     let ((client_in, client_out), (node_in, node_out)) = (client.split(), node.split());
     let (requests, requested) = tokio::io::duplex(PIECE);
     let (answers, answered) = tokio::io::duplex(PIECE);
@@ -192,8 +205,8 @@ async fn join(line: &Arc<Line>, client: &mut TcpStream, node: &mut TcpStream) ->
         end = line.requests(client_in, requests) => end,
         end = line.answers(node_in, answers) => end,
         // However they end, both connections end with them.
-        _ = run(requested, node_out, (from, to), table(), random()) => End::Closed,
-        _ = run(answered, client_out, (to, from), table(), random()) => End::Closed,
+        _ = run(requested, node_out, (from, to), Some(port), table(), random()) => End::Closed,
+        _ = run(answered, client_out, (to, from), None, table(), random()) => End::Closed,
     }
 }
 
@@ -344,11 +357,12 @@ const LOOK: Duration = Duration::from_millis(10);
 
 /// Forwards bytes until one end closes or the direction loses its connections. Each connection
 /// needs its own `random`, or a delay that broke one connection would also break all its
-/// successors.
+/// successors. `port` is the listener to which the bytes go, unless they are responses.
 pub(super) async fn run(
     mut from: impl AsyncRead + Unpin,
     mut to: impl AsyncWrite + Unpin,
     direction: (u64, u64),
+    port: Option<Port>,
     mut table: watch::Receiver<Table>,
     mut random: Random,
 ) -> io::Result<()> {
@@ -375,7 +389,12 @@ pub(super) async fn run(
     let writing = async move {
         while let Some((due, piece)) = pieces.recv().await {
             tokio::time::sleep_until(due.into()).await;
-            while quality(&table).is_partitioned() && quality(&table).generation == born {
+            let is_held = |quality: Quality| {
+                quality.is_partitioned()
+                    || (quality.loses_large_packets && piece.len() > SMALL_PACKET_MAX)
+                    || (quality.blocks_client_port && port == Some(Port::Clients))
+            };
+            while is_held(quality(&table)) && quality(&table).generation == born {
                 let _ = tokio::time::timeout(LOOK, table.changed()).await;
             }
             if quality(&table).generation != born {
