@@ -72,6 +72,8 @@ clusters() {
     'scripts/faults.sh scenarios 6'
   program_step half-failures 2 test-build "a node fails by half, and writes must resume while the probes tell the truth" \
     'scripts/faults.sh half'
+  program_step zones 1 '' "five nodes lose the zone of their leader, and get it back at new addresses" \
+    'tests/cluster/zones.sh'
   program_step clients 1 unit-build "the clients for Python and TypeScript, and the recipes of their manual" \
     "$RECIPES tests/clients/client-check.sh"
   program_step backups 1 '' "continuous backups under faults, in a directory and in S3; dashboard and alerts in Prometheus" \

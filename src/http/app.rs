@@ -58,6 +58,12 @@ impl App {
         *self.phase.borrow()
     }
 
+    /// Describes the problem that keeps this node, or its leader, from serving writes. Every probe reports it.
+    pub(crate) fn obstacle(&self) -> Option<String> {
+        let problem = self.raft.health().obstacle;
+        problem.map(|problem| problem.to_string())
+    }
+
     /// Returns how this node forms or joins a cluster, if it is doing so.
     pub(crate) fn joining(&self) -> Option<Joining> {
         self.joining.borrow().clone()

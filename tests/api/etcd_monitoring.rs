@@ -7,6 +7,7 @@ use hyper::Request;
 use quorate::config::Config;
 use quorate_client::Pool;
 use quorate_test_support::wait::PATIENCE;
+use tokio::net::TcpSocket;
 
 use crate::nodes::{Nodes, run, short_timers};
 use crate::permissions::create;
@@ -79,7 +80,7 @@ fn probes_and_metrics_show_the_loss_of_the_majority() {
         ] {
             assert!(page.contains(&format!("# TYPE {declared}\n")), "{page}");
         }
-        let all = "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\nok\n";
+        let all = "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]progress ok\nok\n";
         let is_ready = || async {
             get(&nodes, follower, "/readyz?verbose", None).await == (200, all.to_owned())
         };
@@ -96,6 +97,44 @@ fn probes_and_metrics_show_the_loss_of_the_majority() {
                 (200, "ok\n".to_owned())
             );
         }
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn the_probes_fail_on_a_node_that_can_read_but_cannot_forward_writes() {
+    run(async {
+        // A socket that does not listen refuses every connection.
+        let closed = [(); 2].map(|()| TcpSocket::new_v4().unwrap());
+        let mut urls = Vec::new();
+        for socket in &closed {
+            socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+            urls.push(format!("http://{}", socket.local_addr().unwrap()));
+        }
+        let url_of = |id: u64| urls[usize::from(id == 2)].clone();
+        let nodes = Nodes::start_with(2, |config| {
+            listen(config);
+            short_timers(config);
+            config.advertise_client_url = Some(url_of(config.node_id));
+        })
+        .await;
+        let mut members = nodes.members();
+        members["members"][0]["client_url"] = url_of(1).into();
+        members["members"][1]["client_url"] = url_of(2).into();
+        let formed = nodes.post(1, "/v1/cluster/init", &members).await;
+        assert_eq!(formed.status, 201, "{formed:?}");
+
+        let is_honest = || async {
+            let follower = 3 - nodes.leader().await;
+            let cause = format!("node {follower} cannot");
+            let (status, text) = get(&nodes, follower, "/readyz", None).await;
+            let (health, reason) = get(&nodes, follower, "/health", None).await;
+            let reads = get(&nodes, follower, "/readyz?exclude=progress", None).await;
+            (status, health, reads.0) == (503, 503, 200)
+                && text.contains(&format!("[-]progress failed: {cause}"))
+                && reason.contains(&cause)
+        };
+        nodes.wait_for(is_honest).await;
         nodes.end().await;
     });
 }

@@ -230,13 +230,7 @@ fn unready(check: &str, app: &App, status: &Status) -> Option<String> {
             "this node has not yet applied all entries that were committed before its start",
         ),
         "leader" => return status.leader_missing(app.silence_max),
-        "progress" => {
-            return app
-                .raft
-                .health()
-                .obstacle
-                .map(|problem| problem.to_string());
-        }
+        "progress" => return app.obstacle(),
         _ => unreachable!("only listed checks are requested"),
     };
     fails.then(|| why.to_owned())

@@ -90,8 +90,8 @@ impl ReadMethod for HealthCheckRequest {
             return Err(verbatim(Code::NotFound, "unknown service".to_owned()));
         }
         let status = match catch_up(app, call, ReadLevel::Leader).await {
-            Ok(_) => ServingStatus::Serving,
-            Err(_) => ServingStatus::NotServing,
+            Ok(_) if app.obstacle().is_none() => ServingStatus::Serving,
+            _ => ServingStatus::NotServing,
         };
         Ok(HealthCheckResponse {
             status: status.into(),

@@ -133,7 +133,8 @@ pub async fn health(app: &Shared, call: &ClientRequest) -> Result {
     Ok(if checked.status() == ServingStatus::Serving {
         Response::json(&json!({ "health": "true", "reason": "" }))
     } else {
-        Response::json(&json!({ "health": "false", "reason": "RAFT NO LEADER" }))
+        let reason = app.obstacle().unwrap_or("RAFT NO LEADER".to_owned());
+        Response::json(&json!({ "health": "false", "reason": reason }))
             .status(StatusCode::SERVICE_UNAVAILABLE)
     })
 }

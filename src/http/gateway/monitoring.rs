@@ -33,13 +33,16 @@ enum HealthCheck {
     DataCorruption,
     SerializableRead,
     LinearizableRead,
+    /// Not a check of etcd. Reads can work while every write fails.
+    Progress,
 }
 
 impl HealthCheck {
-    const ALL: [HealthCheck; 3] = [
+    const ALL: [HealthCheck; 4] = [
         HealthCheck::DataCorruption,
         HealthCheck::SerializableRead,
         HealthCheck::LinearizableRead,
+        HealthCheck::Progress,
     ];
 
     fn name(self) -> &'static str {
@@ -47,6 +50,16 @@ impl HealthCheck {
             HealthCheck::DataCorruption => "data_corruption",
             HealthCheck::SerializableRead => "serializable_read",
             HealthCheck::LinearizableRead => "linearizable_read",
+            HealthCheck::Progress => "progress",
+        }
+    }
+
+    fn is_excluded(self, parameters: &[(&str, &str)]) -> bool {
+        let is_named = |check: HealthCheck| parameters.contains(&("exclude", check.name()));
+        match self {
+            // A client that needs no leader needs no writes either.
+            HealthCheck::Progress => is_named(self) || is_named(HealthCheck::LinearizableRead),
+            _ => is_named(self),
         }
     }
 
@@ -76,6 +89,7 @@ impl HealthCheck {
                 let permit = app.raft.read_with(&terms).await;
                 permit.err().map(|error| error.to_string())
             }
+            HealthCheck::Progress => app.obstacle(),
         }
     }
 }
@@ -97,11 +111,10 @@ async fn probe(app: &Served, call: &ClientRequest, checks: &[HealthCheck]) -> Re
         .collect();
     let (mut lines, mut has_failed) = (String::new(), false);
     for check in checks {
-        let name = check.name();
-        if parameters.contains(&("exclude", name)) {
+        if check.is_excluded(&parameters) {
             continue;
         }
-        let failure = check.failure(app, call).await;
+        let (name, failure) = (check.name(), check.failure(app, call).await);
         has_failed |= failure.is_some();
         lines += &match failure {
             Some(why) => format!("[-]{name} failed: {why}\n"),
