@@ -135,6 +135,7 @@ micros() { awk "BEGIN { printf \"%.0f\", $(number "$1" "$2") / 1000 }"; }
 grep --only-matching '"errors":{[^}]*}' "$WORK/overload" | grep --only-matching '"[0-9a-z: _]*":[0-9]*' | tail --lines=+2 >"$WORK/errors" || true
 refused=$(awk -F: '/"(429|503) / { sum += $NF } END { print sum + 0 }' "$WORK/errors")
 others=$(awk -F: '!/"(429|503) / { sum += $NF } END { print sum + 0 }' "$WORK/errors")
+leaderless=$(awk -F: '/"503 no_leader/ { sum += $NF } END { print sum + 0 }' "$WORK/errors")
 bare=$(awk '($1 == 429 || $1 == 503) && $2 == "" { bare++ } END { print bare + 0 }' "$WORK/answers")
 told=$(awk '$1 == 429 || $1 == 503 { told++ } END { print told + 0 }' "$WORK/answers")
 odd=$(awk '$1 !~ /^(200|201|429|503)$/ { odd++ } END { print odd + 0 }' "$WORK/answers")
@@ -146,6 +147,7 @@ check_row "refused, requests" "$refused" "$refused > 0"
 check_row "not sent: its client still waited" "$(number skipped "$WORK/overload")" 1
 check_row "done, requests/s (of the mean peak)" "$(awk "BEGIN { printf \"%.1f\", $goodput }") ($share %)" "$share >= 80"
 check_row "done, p50 / p99 / max, ms" "$(micros p50 "$WORK/overload") / $(micros p99 "$WORK/overload") / $(micros max "$WORK/overload")" "$(micros max "$WORK/overload") < 6000"
+check_row "refused for lack of a leader" "$leaderless" "$leaderless == 0"
 check_row "other failures, requests" "$others" "$others == 0"
 check_row "refusals asked by curl, without Retry-After" "$bare of $told" "$bare == 0"
 check_row "other answers to curl" "$odd" "$odd == 0"

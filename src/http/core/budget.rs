@@ -18,6 +18,9 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 /// Maximum size of a small share, in bytes. Large shares cannot take the last eighth of the memory from small ones.
 pub const SMALL_BYTES_MAX: usize = 64 << 10;
+/// Minimum length of a large body, in bytes. It is parsed in a turn, and only if the queue of writes has room. On the async threads, a
+/// heartbeat can wait behind the bodies of all connections, so a thousand shorter ones must take much less than a lease.
+pub const LARGE_BODY_LEN_MIN: usize = 16 << 10;
 /// Maximum size of a read that may pass the reads that wait for memory, in bytes.
 const PASSING_BYTES_MAX: usize = 1 << 20;
 

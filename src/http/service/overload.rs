@@ -20,11 +20,9 @@ use quorate_storage::nanos;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::sleep_until;
 
+use crate::core::budget::LARGE_BODY_LEN_MIN;
 use crate::core::{Bound, ClientRequest, Code, Limits, Problem, Result, deadline};
 use crate::input::too_large;
-
-/// Minimum length of a body, in bytes, for which the node checks the queue of writes in advance.
-const SHED_LEN_MIN: u64 = 16 << 10;
 
 /// Decides whether the node has room for a request.
 pub struct LoadLimits {
@@ -92,7 +90,7 @@ impl LoadLimits {
 /// the queue takes as long as parsing it.
 fn large_bytes(call: &ClientRequest, len: u64) -> Option<usize> {
     let share = call.rules().body_per_entry?;
-    (len >= SHED_LEN_MIN).then(|| usize::try_from(len).unwrap_or(usize::MAX) / share)
+    (len >= LARGE_BODY_LEN_MIN as u64).then(|| usize::try_from(len).unwrap_or(usize::MAX) / share)
 }
 
 fn check_uri(call: &ClientRequest, max: usize) -> Result<()> {

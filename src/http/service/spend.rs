@@ -13,7 +13,7 @@ use http_body_util::BodyExt;
 use hyper::body::Body as _;
 use tokio::time::timeout_at;
 
-use crate::core::budget::SMALL_BYTES_MAX;
+use crate::core::budget::{LARGE_BODY_LEN_MIN, SMALL_BYTES_MAX};
 use crate::core::error::no_turn;
 use crate::core::{
     ApiError, Budget, ClientRequest, Code, Purpose, Repeat, Response, Result, Turn, deadline,
@@ -21,8 +21,6 @@ use crate::core::{
 use crate::listener::Endless;
 use crate::service::ClientService;
 
-/// Minimum length of a body that is parsed in a turn, in bytes. A shorter one takes a few milliseconds at most.
-const HEAVY_BODY_LEN_MIN: usize = 64 << 10;
 /// Memory that a large body needs until it is answered, as a multiple of its length: itself, its parsed form, and its command.
 const BODY_FACTOR: usize = 3;
 /// Time that a read needs before its deadline to start again. With less, it would report a lost leader instead of the lack of memory.
@@ -35,7 +33,7 @@ impl ClientService {
         call: &ClientRequest,
         len: usize,
     ) -> Result<Option<Turn>> {
-        if len < HEAVY_BODY_LEN_MIN {
+        if len < LARGE_BODY_LEN_MIN {
             return Ok(None);
         }
         let budget = &self.app.budget;

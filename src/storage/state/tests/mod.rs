@@ -27,6 +27,7 @@ mod journal_reader;
 mod key_costs;
 mod key_history;
 mod keys;
+mod pacing;
 mod pages;
 mod reads;
 mod steps;

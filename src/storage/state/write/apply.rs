@@ -51,7 +51,7 @@ impl State {
     ///
     /// When enough data has accumulated, this call starts an index flush. If the previous index
     /// flush is still running, entries are applied until twice that amount has accumulated. This
-    /// call then waits until the previous index flush has finished.
+    /// call then waits until the previous index flush has finished. Before that, it [pauses](super::pacing).
     ///
     /// # Errors
     /// If an entry cannot be applied or its results cannot be written. The node must then stop.
@@ -59,8 +59,14 @@ impl State {
         let engine = self.engine();
         let core = &engine.core;
         let mut writer = core.writer.lock();
+        let before = engine.flusher.backlog(&writer, &*core.read()?);
         let applied = core.apply_all(&mut writer, &engine.flusher, entries);
-        applied.map_err(|fault| core.fail(fault))
+        let replies = applied.map_err(|fault| core.fail(fault))?;
+        let backlog = engine.flusher.backlog(&writer, &*core.read()?);
+        // The index flush may need this lock.
+        drop(writer);
+        engine.flusher.yield_for(backlog.pause_since(before));
+        Ok(replies)
     }
 
     /// Applies `entries` as [`State::apply`] does, if only the state in memory must change. Returns `None` without an effect otherwise.

@@ -33,11 +33,12 @@
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use quorate_machine::{Fault, Position};
 
+use super::pacing::Backlog;
 use crate::state::core::{ApplierState, Core};
 use crate::state::db::layout::{
     IdKey, PAGE_ACCOUNTS, list_key, page_key, position, push_list, push_page_row,
@@ -79,7 +80,8 @@ impl Flusher {
     pub fn start_if_due(self: &Arc<Flusher>, writer: &mut ApplierState) -> Result<(), Fault> {
         {
             let live = self.core.read()?;
-            let must_wait = || self.has_accumulated(writer, &live, 2) || live.accounts.is_full();
+            let must_wait =
+                || self.backlog(writer, &live) >= Backlog::LIMIT || live.accounts.is_full();
             if !self.is_due(writer, &live) || (self.is_running() && !must_wait()) {
                 return Ok(());
             }
@@ -93,19 +95,29 @@ impl Flusher {
     /// Returns whether there is enough work for the next index flush.
     #[inline]
     pub fn is_due(&self, writer: &ApplierState, live: &Live) -> bool {
-        self.has_accumulated(writer, live, 1) || live.accounts.is_crowded()
+        self.backlog(writer, live) >= Backlog::DUE || live.accounts.is_crowded()
     }
 
-    /// Returns whether the data since the previous index flush began has reached `times` the amount
-    /// for an index flush.
-    fn has_accumulated(&self, writer: &ApplierState, live: &Live, times: usize) -> bool {
-        let (journal, recents) = (writer.journal_bytes, live.transfer_index.bytes());
+    /// Returns how much data has accumulated since the previous index flush began.
+    pub fn backlog(&self, writer: &ApplierState, live: &Live) -> Backlog {
         let tuning = &self.core.tuning;
-        let journal_max = tuning
-            .index_flush_journal_bytes
-            .saturating_mul(times as u64);
-        let recents_max = tuning.index_flush_recents_bytes.saturating_mul(times);
-        journal >= journal_max || recents >= recents_max
+        let journal = Backlog::of(writer.journal_bytes, tuning.index_flush_journal_bytes);
+        let recents = live.transfer_index.bytes() as u64;
+        journal.max(Backlog::of(
+            recents,
+            tuning.index_flush_recents_bytes as u64,
+        ))
+    }
+
+    /// Waits for the time `pause`, but only while an index flush is running.
+    pub fn yield_for(&self, pause: Duration) {
+        /// A thread cannot be joined with a time limit.
+        const POLL: Duration = Duration::from_millis(2);
+        let start = Instant::now();
+        while start.elapsed() < pause && self.is_running() {
+            std::thread::sleep(POLL.min(pause));
+        }
+        self.core.counters.stall_ns.since(start);
     }
 
     /// Returns whether no start of the node will need the journal up to `index`, once the tables
