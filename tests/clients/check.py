@@ -199,6 +199,11 @@ class Retries:
         with self.fails("Unavailable"):
             self.connect(self.proxy(None, picks=any_request), timeout=0.3).get(self.name)
 
+    def test_timeouts_do_not_hide_an_earlier_error(self):
+        dead, silent = self.dead(), self.proxy(hang, picks=any_request)
+        with self.fails("Unavailable", dead):
+            self.connect(dead, silent, silent, silent, silent, timeout=2).get(self.name)
+
     def test_a_failed_read_after_a_write_does_not_deny_the_write(self):
         proxy = self.proxy(problem(401, "invalid_token"), picks=lambda request: request.command == "GET")
         with self.fails("Unknown", "has accepted"):
@@ -303,7 +308,7 @@ class Retries:
                 self.connect(url, timeout=0.5).put("k", "v")
             return caught.exception.message
 
-        # The message is that of the last attempt, which can end before the handshake.
+        # On a busy machine, every attempt can end before the handshake.
         wait_for("an error that names the certificate", lambda: "certificate" in reason())
 
 

@@ -197,7 +197,7 @@ class Caller:
 
         timeout = self._timeout if timeout is None else timeout
         deadline, share, pause_max = time.monotonic() + timeout, min(2, timeout / 4) if is_repeatable else timeout, 0.02
-        node, doubt, why, was_answered = self._node, "", "the timeout is too short for a request", False
+        node, doubt, why, was_answered = self._node, "", "", False
         refusing: set[int] = set()
         while (limit := min(share, deadline - time.monotonic())) > 0:
             url, pause = self._urls[node], random.uniform(0, pause_max)
@@ -225,8 +225,9 @@ class Caller:
             except BROKEN as error:
                 failure = f"{url}: {str(error) or type(error).__name__}"
                 may_be_applied = not isinstance(error, (httpx.ConnectError, httpx.ConnectTimeout))
-                # An answer says more than a node that does not answer.
-                why = why if was_answered else failure
+                # An answer says more than an error, and an error more than a timeout: the last attempt can have only milliseconds.
+                if not why or not (was_answered or isinstance(error, httpx.TimeoutException)):
+                    why = failure
             else:
                 # The body of a raw success can be the value of a key, which may look like a problem.
                 status, data = response.status_code, {} if is_success and is_raw else document(content)
@@ -265,7 +266,7 @@ class Caller:
             if time.monotonic() + pause + 0.05 > deadline:
                 break
             await self.io.sleep(pause)
-        raise Unknown(doubt, headers.get("idempotency-key")) if doubt else Unavailable(why)
+        raise Unknown(doubt, headers.get("idempotency-key")) if doubt else Unavailable(why or "the timeout is too short for a request")
 
     async def raw(
         self, method: str, path: str, query: Mapping[str, object], body: Json | bytes | None, headers: Mapping[str, str], is_repeatable: bool,

@@ -276,7 +276,7 @@ export class Caller {
     const deadline = performance.now() + timeout;
     const refusing = new Set<number>();
     let [node, share, pauseMax] = [this.#node, isRepeatable ? Math.min(2000, timeout / 4) : timeout, 20];
-    let [doubt, why, wasAnswered] = ["", "the timeout is too short for a request", false];
+    let [doubt, why, wasAnswered] = ["", "", false];
     for (let time; (time = Math.min(share, deadline - performance.now())) > 0; ) {
       signal?.throwIfAborted();
       const [url, limit, began] = [this.#urls[node]!, new Limit(signal), performance.now()];
@@ -304,8 +304,8 @@ export class Caller {
         signal?.throwIfAborted();
         failure = `${url}: ${limit.signal.aborted ? "no answer in time" : (error as Error).message}`;
         [reply, mayBeApplied] = [undefined, !(error instanceof NotSent)];
-        // An answer says more than a node that does not answer.
-        if (!wasAnswered) why = failure;
+        // An answer says more than an error, and an error more than a timeout: the last attempt can have only milliseconds.
+        if (!why || !(wasAnswered || limit.signal.aborted)) why = failure;
       }
       if (reply) {
         const { status } = reply;
@@ -339,7 +339,7 @@ export class Caller {
       if (performance.now() + pause + 50 > deadline) break;
       await sleep(pause, signal);
     }
-    throw doubt ? new Unknown(doubt, headers["idempotency-key"]) : new Unavailable(why);
+    throw doubt ? new Unknown(doubt, headers["idempotency-key"]) : new Unavailable(why || "the timeout is too short for a request");
   }
 
   /** Reads the pages of a list, until they have `limit` rows. */
