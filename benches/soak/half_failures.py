@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from http.client import HTTPException
 from pathlib import Path
 
-from hosts import Host, become_router, command
+from hosts import Host, become_router, command  # type: ignore[import-not-found]
 
 QUORATE, ETCD, ROUNDS, CHOSEN = sys.argv[1], sys.argv[2], int(sys.argv[3]), sys.argv[4:]
 CLIENT_PORT, PEER_PORT, ETCD_PORT = 7001, 7101, 2379
@@ -147,7 +147,7 @@ def make_node(label: str, number: int, folder: Path, failure: Failure, ends: Exi
 
 def ask(node: Node, target: str, body: str) -> bytes | None:
     with suppress(OSError, HTTPException):
-        return node.host.request(ETCD_PORT, "POST", target, body, timeout=REQUEST_TIMEOUT)
+        return bytes(node.host.request(ETCD_PORT, "POST", target, body, timeout=REQUEST_TIMEOUT))
     return None
 
 

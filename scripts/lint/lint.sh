@@ -24,7 +24,7 @@ lint() (
   status=0
   sources 'pyi?' | each "$PYTHON_TOOLS/ruff" check --quiet --no-cache --config "$ROOT/.ruff.toml" || status=1
   sources 'pyi?' | sed '/^tests\//d' |
-    MYPYPATH=$ROOT/tests/lib each "$PYTHON_TOOLS/mypy" --strict --follow-imports=silent --no-error-summary --cache-dir "$PYTHON_TOOLS/../lint-cache" || status=1
+    each "$PYTHON_TOOLS/mypy" --strict --follow-imports=silent --no-error-summary --cache-dir "$PYTHON_TOOLS/../lint-cache" || status=1
   sources '[cm]?[jt]s' | each "$NODE_TOOLS/node_modules/.bin/eslint" --max-warnings=0 --config "$NODE_TOOLS/eslint.config.mjs" || status=1
   exit "$status"
 )
