@@ -18,7 +18,7 @@ fn listen(config: &mut Config) {
 
 /// Returns the status and the text of a page of node `id`.
 async fn get(nodes: &Nodes, id: u64, target: &str, token: Option<&str>) -> (u16, String) {
-    let mut request = Request::get(target).header("accept", "text/plain");
+    let mut request = Request::get(target).header("accept", "text/plain, application/json");
     if let Some(token) = token {
         request = request.header("authorization", format!("Bearer {token}"));
     }
