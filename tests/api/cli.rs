@@ -133,7 +133,7 @@ async fn overheard() -> (String, mpsc::UnboundedReceiver<String>) {
 }
 
 /// The URL of a made-up older node that reads accounts only one by one and has every account. It answers the first write with
-/// `first`, and is without a leader from then on.
+/// `first`, and is overloaded from then on. It asks for a pause that is longer than any timeout, so a command ends at once.
 pub(crate) async fn fading(first: Value) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
@@ -143,8 +143,8 @@ pub(crate) async fn fading(first: Value) -> String {
         "balance": { "debits_posted": "0", "credits_posted": "0", "balance": "0", "display": "0", "asset": "USD" },
     });
     let unknown = json!({ "status": 400, "code": "unknown_parameter", "outcome": "not_applied" });
-    let lost =
-        json!({ "status": 503, "code": "no_leader", "outcome": "not_applied", "retryable": true });
+    let full =
+        json!({ "status": 429, "code": "overloaded", "outcome": "not_applied", "retryable": true });
     tokio::spawn(async move {
         let mut answers = [(200, first)].into_iter();
         loop {
@@ -157,12 +157,12 @@ pub(crate) async fn fading(first: Value) -> String {
             let (status, body) = match is_read(&seen) {
                 true if seen.starts_with(b"GET /v1/accounts?ids=") => (400, unknown.clone()),
                 true => (200, account.clone()),
-                false => answers.next().unwrap_or((503, lost.clone())),
+                false => answers.next().unwrap_or((429, full.clone())),
             };
             let (body, head) = (body.to_string(), format!("HTTP/1.1 {status} x"));
             let length = body.len();
             let answer = format!(
-                "{head}\r\nconnection: close\r\nquorate-served-by: 1\r\ncontent-length: {length}\r\n\r\n{body}"
+                "{head}\r\nconnection: close\r\nretry-after: 3600\r\nquorate-served-by: 1\r\ncontent-length: {length}\r\n\r\n{body}"
             );
             stream.write_all(answer.as_bytes()).await.unwrap();
         }
@@ -187,15 +187,7 @@ fn a_batch_that_fails_after_others_is_not_told_as_not_applied() {
                 { "id": "t2", "result": "refused", "code": "exceeds_credits", "detail": "too much" },
             ],
         });
-        let batch = [
-            "transfer",
-            "batch",
-            &path,
-            "--batch",
-            "2",
-            "--timeout",
-            BRIEF,
-        ];
+        let batch = ["transfer", "batch", &path, "--batch", "2"];
         let ran = quorate(&fading(first.clone()).await, &batch).await;
         assert_eq!(ran.code, 10, "{ran:?}");
         assert!(

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::cli::{BRIEF, Ran, fading, file, prepared, quorate};
+use crate::cli::{Ran, fading, file, prepared, quorate};
 use crate::nodes::{Nodes, run};
 
 const HEADING: &str = "id,debit_account,credit_account,amount\n";
@@ -389,7 +389,7 @@ fn accounts_that_were_created_before_a_failure_are_counted() {
     run(async {
         let url = fading(json!({ "result": "created" })).await;
         let (_dir, path) = file("accounts.csv", "id,ledger\na,usd\nb,usd\nc,usd\n");
-        let some = ["account", "batch", &path, "-o", "json", "--timeout", BRIEF];
+        let some = ["account", "batch", &path, "-o", "json"];
         let ran = quorate(&url, &some).await;
         assert_eq!(
             (ran.code, &ran.json()["summary"]["created"]),
