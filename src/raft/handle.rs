@@ -16,11 +16,12 @@ use quorate_storage::state::State;
 use quorate_storage::{export, now, state, watch};
 use tokio::time::timeout_at;
 
+use crate::core::audit_queue::AuditQueue;
 use crate::core::{
     BackupStatus, Changed, Consistency, Faults, Health, Initialized, Lineage, Member, MemberChange,
     MemberError, MemberStatus, Permit, Problem, Profile, RaftMetrics, ReadError, ReadLevel,
     ReadTerms, Role, SharedBackupStatus, Standing, Status, Transferred, Types, WriteError, Written,
-    blocking, epoch, next_id,
+    blocking, epoch, next_id, times,
 };
 use crate::health::forwarding::ClientProbe;
 use crate::health::{
@@ -86,6 +87,7 @@ pub struct Node<S> {
     /// Held during a backup, so that only one runs at a time.
     pub backups: Arc<tokio::sync::Mutex<()>>,
     pub backup_status: SharedBackupStatus,
+    pub audit_queue: AuditQueue,
 }
 
 impl<S: StateStore + Clone> RaftHandle<S> {
@@ -463,12 +465,14 @@ impl RaftHandle {
     }
 
     /// Records an administrative request to this node and its outcome in the audit file. See [`quorate_storage::audit`]. `object`
-    /// is the record, as the text of a JSON object. If the disk fails, the error is only logged, because the request has already
-    /// been executed.
+    /// is the record, as the text of a JSON object. If the disk fails or hangs, the record is logged instead, because the request
+    /// has already been executed.
     pub async fn audit(&self, object: String) {
-        let dir = self.node.dir.clone();
-        if let Err(error) = blocking::io(move || dir.audit(&object)).await {
-            tracing::error!(%error, "the audit file takes no line");
+        let (dir, line) = (self.node.dir.clone(), object.clone());
+        let limit = times::flush_hang(&self.node.context.options);
+        let adding = self.node.audit_queue.add(limit, move || dir.audit(&line));
+        if let Err(error) = adding.await {
+            tracing::error!(%error, line = object, "the audit file takes no line");
         }
     }
 

@@ -24,6 +24,7 @@ use quorate_storage::state::{State, StateOptions};
 use quorate_storage::watch;
 use tokio::time::Instant;
 
+use crate::core::audit_queue::AuditQueue;
 use crate::core::{
     FaultAction, Faults, Member, Options, RaftMetrics, RaftStoredMembership, Types, faults, times,
 };
@@ -422,6 +423,7 @@ where
         compared,
         backups: Arc::default(),
         backup_status,
+        audit_queue: AuditQueue::default(),
         raft,
     };
     node.raft.run();

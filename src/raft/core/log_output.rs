@@ -2,12 +2,12 @@
 //!
 //! A file on a disk that hangs, or a pipe that nobody reads, blocks every thread that writes to it.
 //! Such a thread may be the one that must hand over the leadership or end the process. All threads
-//! therefore only queue their lines, and lines that do not fit into the queue are counted and lost.
+//! therefore only queue their lines, and lines that the queue or the output refuses are counted and lost.
 
 use std::io::{self, Write};
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
@@ -68,15 +68,16 @@ enum Message {
 
 struct Output {
     messages: SyncSender<Message>,
-    lost: AtomicU64,
+    lost: Arc<AtomicU64>,
 }
 
 impl Output {
     fn start(target: impl Write + Send + 'static) -> io::Result<Output> {
         let (messages, queued) = sync_channel(QUEUED_MAX);
         let thread = thread::Builder::new().name("quorate-stderr".to_owned());
-        thread.spawn(move || write_all(queued, target))?;
-        let lost = AtomicU64::new(0);
+        let lost = Arc::new(AtomicU64::new(0));
+        let refused = lost.clone();
+        thread.spawn(move || write_all(queued, target, &refused))?;
         Ok(Output { messages, lost })
     }
 
@@ -97,11 +98,15 @@ impl Output {
     }
 }
 
-fn write_all(messages: Receiver<Message>, mut target: impl Write) {
+fn write_all(messages: Receiver<Message>, mut target: impl Write, lost: &AtomicU64) {
     for message in messages {
-        // Both errors are ignored, because there is no other place to report them.
         match message {
-            Message::Line(line) => drop(target.write_all(&line)),
+            Message::Line(line) => {
+                if target.write_all(&line).is_err() {
+                    lost.fetch_add(1, Ordering::Relaxed);
+                }
+            }
+            // An error means that the caller no longer waits.
             Message::Mark(reached) => drop(reached.send(())),
         }
     }
@@ -126,5 +131,16 @@ mod tests {
         assert!(lost > 0);
         drop(output);
         assert_eq!(BufReader::new(reader).lines().count(), count - lost);
+    }
+
+    #[test]
+    fn a_line_that_the_output_refuses_is_counted() {
+        let room_for_one_line = io::Cursor::new([0; 5]);
+        let output = Output::start(room_for_one_line).unwrap();
+        for _ in 0..3 {
+            output.queue(b"line\n");
+        }
+        assert!(output.drain(Duration::from_secs(100)));
+        assert_eq!(output.lost_lines(), 2);
     }
 }

@@ -1,6 +1,7 @@
 //! Settings, public types and small helpers that all other parts of the consensus layer use.
 
 pub mod api;
+pub mod audit_queue;
 mod backup_status;
 pub mod blocking;
 pub mod convert;
