@@ -473,10 +473,8 @@ fn check_refused(path: &Path) -> Result<(), OpenError> {
 /// entries.
 fn check_log(path: &Path) -> Result<(), OpenError> {
     let log_dir = path.join(LOG);
-    if [log::FRESH, log::SYNC_MARK]
-        .iter()
-        .any(|name| log_dir.join(name).exists())
-    {
+    let has = |name| log_dir.join(name).try_exists().map_err(io_error(path));
+    if has(log::FRESH)? || has(log::SYNC_MARK)? {
         return Ok(());
     }
     Err(OpenError(format!(

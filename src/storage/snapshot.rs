@@ -296,7 +296,7 @@ pub struct SnapshotReport {
 /// If `dir` cannot be read.
 pub fn verify_all(dir: &Path) -> io::Result<SnapshotReport> {
     let mut found = SnapshotReport::default();
-    if !dir.exists() {
+    if !dir.try_exists()? {
         return Ok(found);
     }
     for name in names(dir)? {

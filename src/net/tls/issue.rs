@@ -50,7 +50,8 @@ impl Authority {
     /// the key in `ca.key`.
     pub fn open(dir: &Path) -> Result<Authority, String> {
         let (cert, key) = (dir.join("ca.pem"), dir.join("ca.key"));
-        if !cert.exists() && !key.exists() {
+        let is_absent = |file: &Path| matches!(file.try_exists(), Ok(false));
+        if is_absent(&cert) && is_absent(&key) {
             create(dir, AUTHORITY_VALIDITY)?;
         }
         let pair = KeyPair::try_from(&private_key(&key, &read(&key)?)?);

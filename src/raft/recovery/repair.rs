@@ -108,7 +108,8 @@ impl Opening {
         // Snapshots that an earlier start has emptied are emptied again, because a power cut could bring back files that it
         // deleted.
         let mut snapshots = entries(&self.dir.snapshots_dir())?;
-        snapshots.retain(|path| path.is_dir());
+        // An entry whose kind cannot be read now may be a snapshot.
+        snapshots.retain(|path| !path.is_file());
         let emptied = blocking::io(move || {
             let mut all = snapshots.iter();
             all.try_for_each(|path| snapshot::empty(path))

@@ -254,7 +254,7 @@ impl Folders {
     pub fn adopt(&self, dir: &Path, periods: &[Period]) -> io::Result<()> {
         for period in periods {
             let brought = dir.join(period.file_name());
-            if !brought.exists() {
+            if !brought.try_exists()? {
                 continue;
             }
             let wanted = *period;

@@ -82,7 +82,7 @@ pub fn find(root: &Path) -> Result<Option<PathBuf>, Unusable> {
 /// never finished.
 pub fn inspect(root: &Path) -> Result<Option<PathBuf>, Unusable> {
     let failed = |error: io::Error| failed(root, &error);
-    if let Some(why) = marked(root) {
+    if let Some(why) = marked(root).map_err(failed)? {
         let what = about(root, format_args!("is marked as damaged: {why}"));
         return Err(match is_outvoted(&why) {
             true => Unusable::Outvoted(what),
@@ -93,7 +93,7 @@ pub fn inspect(root: &Path) -> Result<Option<PathBuf>, Unusable> {
         Ok(text) => parse_current(root, &String::from_utf8_lossy(&text)).map(Some),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             let empty = fs::read_dir(root).map_err(failed)?.next().is_none();
-            if empty || root.join(CREATING).exists() {
+            if empty || root.join(CREATING).try_exists().map_err(failed)? {
                 return Ok(None);
             }
             let what = "has lost its file CURRENT: its other files cannot be trusted";
@@ -169,7 +169,7 @@ pub fn copy(from: &Path, to: &Path) -> io::Result<()> {
 /// for the reason `why`, unless the state is already marked. Deletes all but the newest [`KEPT_MAX`] of the directories that were
 /// renamed in this way. When the function returns, the rename is durable. Returns the new path.
 pub fn set_aside(root: &Path, why: &str) -> io::Result<PathBuf> {
-    if marked(root).is_none() {
+    if marked(root)?.is_none() {
         mark(root, why)?;
     }
     let parent = root.parent().ok_or(io::ErrorKind::NotFound)?;
@@ -236,7 +236,9 @@ fn parse_current(root: &Path, text: &str) -> Result<PathBuf, Unusable> {
         return Err(Unusable::Refused(OpenError(wrong(&newer))));
     }
     let database = root.join(name);
-    if !database.is_dir() {
+    // A passing error must not make the node set an intact state aside.
+    let metadata = found(database.metadata()).map_err(|error| failed(root, &error))?;
+    if !metadata.is_some_and(|metadata| metadata.is_dir()) {
         let gone = format!("names {name}, which is missing");
         return Err(Unusable::Damaged(wrong(&gone)));
     }
@@ -409,14 +411,16 @@ pub fn is_outvoted(why: &str) -> bool {
 
 /// Returns the reason why the state in `root` is marked as damaged, or `None` if it is not marked. If the mark exists but its
 /// text cannot be read, returns an empty reason.
-pub fn marked(root: &Path) -> Option<String> {
+pub fn marked(root: &Path) -> io::Result<Option<String>> {
     let path = root.join(MARK);
-    let length = path.symlink_metadata().ok()?.len();
-    let text = match length {
+    let Some(metadata) = found(path.symlink_metadata())? else {
+        return Ok(None);
+    };
+    let text = match metadata.len() {
         0..=REASON_LEN_MAX => fs::read(&path).unwrap_or_default(),
         _ => Vec::new(),
     };
-    Some(String::from_utf8_lossy(&text).trim().to_owned())
+    Ok(Some(String::from_utf8_lossy(&text).trim().to_owned()))
 }
 
 // Checks RocksDB's file `MANIFEST` for a kind of damage that RocksDB itself does not handle.

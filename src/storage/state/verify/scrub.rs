@@ -51,7 +51,7 @@ impl State {
                 Ok(true) => {}
                 Ok(false) => return Ok(problems),
                 // The operator may move the file at any time.
-                Err(_) if !path.exists() => {}
+                Err(_) if matches!(path.try_exists(), Ok(false)) => {}
                 Err(error) if is_unreadable(&error) => {
                     // If this fails, the next scrub finds the file again.
                     let _ = core.catalog.folders.set_aside(&period);
@@ -137,7 +137,8 @@ impl Core {
 
     fn check_gone(&self, table: &TableFile, path: &Path) -> Result<(), Fault> {
         let still = self.db.live()?.iter().any(|live| live.file == table.file);
-        if !still || path.exists() {
+        // An error is no proof of a loss. The next scrub looks again.
+        if !still || path.try_exists().unwrap_or(true) {
             return Ok(());
         }
         let gone = format!("file {} is missing", path.display());

@@ -32,3 +32,15 @@ fn a_read_that_the_device_fails_is_damage_and_a_write_is_not() {
     assert!(is_unreadable(&of_system(rustix::io::Errno::NOENT)));
     assert!(!is_unreadable(&of_system(rustix::io::Errno::MFILE)));
 }
+
+#[test]
+fn a_file_that_cannot_be_examined_is_not_taken_for_absent() {
+    let temp = tempfile::tempdir().unwrap();
+    let (root, database) = (temp.path(), first(temp.path()));
+    set_current(root, &database).unwrap();
+    assert!(matches!(inspect(root), Err(Unusable::Damaged(_))));
+    // A link to itself fails each access, with another error than "not found".
+    std::os::unix::fs::symlink(&database, &database).unwrap();
+    assert!(matches!(inspect(root), Err(Unusable::Refused(_))));
+    assert!(marked(&database).is_err());
+}
