@@ -59,14 +59,18 @@ class Api:
         return HTTPSConnection("127.0.0.1", self.port, context=self.context, timeout=PATIENCE)
 
     def send(self, method, path, body=None):
-        """Returns the status and the body of the response."""
+        """Returns the status and the body of the response. A body that is a text is sent as YAML."""
         if time.monotonic() > getattr(self.local, "fresh_until", 0):
             self.local.connection = self.connect()
         self.local.fresh_until = time.monotonic() + IDLE_SECONDS_MAX
         connection = self.local.connection
-        content_type = "application/merge-patch+json" if method == "PATCH" else "application/json"
+        if isinstance(body, str):
+            content_type = "application/yaml"
+        else:
+            content_type = "application/merge-patch+json" if method == "PATCH" else "application/json"
+            body = body and json.dumps(body)
         try:
-            connection.request(method, path, body and json.dumps(body).encode(), {**self.headers, "Content-Type": content_type})
+            connection.request(method, path, body and body.encode(), {**self.headers, "Content-Type": content_type})
             response = connection.getresponse()
             text = response.read().decode()
         except FAILURES:

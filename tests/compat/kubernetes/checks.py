@@ -2,7 +2,9 @@
 
 import functools
 import itertools
+import re
 import time
+from pathlib import Path
 from statistics import median
 
 from api import WIDGETS, event, in_parallel, name_of, named, payload, revision_of, widget
@@ -15,6 +17,7 @@ from stores import Etcd, Quorate
 EVENT_SECONDS = 20
 DEFAULT = "/api/v1/namespaces/default"
 MANY = [f"item-{number:04}" for number in range(2000)]
+MANIFEST = Path(__file__).parents[3] / "scripts/package/kubernetes.yaml"
 CHECKS = {}
 
 
@@ -204,6 +207,33 @@ def deployment(plane):
     plane.api.wait_for_pods("shop", 100)
     plane.api.delete(path)
     plane.api.wait_for_pods("shop", 0)
+
+
+def add_machine(api, name, zone):
+    """Creates a Node that takes pods without tolerations, and a volume."""
+    labels = {"kubernetes.io/hostname": name, "topology.kubernetes.io/zone": zone}
+    capacity = {"pods": "110", "cpu": "8", "memory": "16Gi"}
+    node = api.ensure("/api/v1/nodes", {"metadata": {"name": name, "labels": labels}, "status": {"capacity": capacity}})
+    api.patch(node, spec={"taints": None})
+    volume = {"capacity": {"storage": "1Ti"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/unused"}}
+    api.ensure("/api/v1/persistentvolumes", named(name, spec=volume))
+
+
+@check
+def own_manifest(plane):
+    """The API server accepts each field of Quorate's manifest. Each pod gets its own zone, although one zone has most machines."""
+    api, zones = plane.api, {f"machine-{number}": zone for number, zone in enumerate("bc" + "a" * 10)}
+    for name, zone in zones.items():
+        add_machine(api, name, zone)
+    plane.start_controllers()
+    namespace = api.namespace("quorate")
+    for document in MANIFEST.read_text().split("\n---\n"):
+        version, kind = (re.search(f"^{field}: (.*)", document, re.MULTILINE)[1] for field in ("apiVersion", "kind"))
+        root = "apis" if "/" in version else "api"
+        api.create(f"/{root}/{version}/namespaces/quorate/{kind.lower()}s?fieldValidation=Strict", document)
+    api.wait_for_pods("quorate", 3)
+    chosen = sorted(zones[pod["spec"]["nodeName"]] for pod in api.get(f"{namespace}/pods")["items"])
+    assert chosen == ["a", "b", "c"], f"the pods are in the zones {chosen}"
 
 
 @check
