@@ -11,7 +11,8 @@
 #   --holds           measure batches of holds and of their captures against plain batches, each on a cluster of its own. Fails unless
 #                     both reach 0.4 of the plain rate without an error. A run has 10 batches for each of --seconds
 #   --sustained       post batches to one cluster without a pause, by default for 10 rounds of 60 s, and print each round. Fails unless
-#                     the last one reaches 0.75 of the rate of the first. Needs tens of gigabytes of disk
+#                     the last one reaches 0.75 of the rate of the first, without an election or an error but 429.
+#                     Needs tens of gigabytes of disk
 #   --backups         measure puts and batches with continuous backups to a directory, against a cluster without. Fails unless both
 #                     keep 0.95 of their rate
 #   --earlier BINARY  also measure another version of Quorate
@@ -189,6 +190,7 @@ leader_quorate() {
   leader=$(curl --silent --max-time 2 "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/cluster" | jq --exit-status --raw-output .leader.id) &&
     leader_first "$(grpc_endpoint "$leader")" "$(grpc_endpoint 1)" "$(grpc_endpoint 2)" "$(grpc_endpoint 3)"
 }
+term_of_quorate() { curl --silent --max-time 10 "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/cluster" | jq --exit-status --raw-output .term; }
 grpc_endpoint() { printf '127.0.0.1:%d' "$((QUORATE_ETCD_PORT + $1))"; }
 # fill_quorate ENDPOINTS: has work only with --grpc, because `quorate bench` creates its own data.
 fill_quorate() { [[ $MODE != grpc ]] || fill_etcd "$1"; }
@@ -329,6 +331,7 @@ measure() {
   [[ $MODE != grpc ]] || protocol=etcd label="$workload, gRPC, $VALUE_BYTES bytes"
   say "bench: round $round of $ROUNDS, $label, $system" >&2
   [[ $MODE == sustained && $round -gt 1 ]] || leader=$(wake "$system")
+  [[ $MODE != sustained || $round -gt 1 ]] || FIRST_TERM=$(term_of_quorate)
   local before after machine_before machine_after start=$EPOCHREALTIME
   before=$(($(ticks_of "$system") + $(own_children_ticks)))
   machine_before=$(machine_ticks)
@@ -424,6 +427,10 @@ case $MODE in
     figures '.runs[] | "  round \(.round): " + (.found |
       "\(.items_per_s | round) a second, p99 \(.latency_us.p99 / 1000 | round) ms, CPU \(.cpu_us * 10 | round / 10) us")'
     check_rates "$SUSTAINED_RATE_MIN" '[.runs[].found.items_per_s] | "\(last / first) last round: times the first"'
+    term=$(term_of_quorate)
+    check_row "elections (term before and after)" "$FIRST_TERM, $term" "$FIRST_TERM == $term"
+    errors=$(figures '[.runs[].found.errors | to_entries[] | select(.key | startswith("429") | not) | .value] | add // 0')
+    check_row "errors other than 429" "$errors" "$errors == 0"
     ;;
 esac >&2
 all_hold
