@@ -121,7 +121,9 @@ install_package() {
     on "$1" 'file=$(mktemp --suffix=.deb)
       trap "rm --force $file" EXIT
       cat >"$file"
-      DEBIAN_FRONTEND=noninteractive dpkg --install --force-confold "$file" </dev/null >/dev/null
+      export DEBIAN_FRONTEND=noninteractive
+      test -x /usr/sbin/update-ca-certificates || { apt-get update && apt-get install --yes ca-certificates; } </dev/null >/dev/null
+      dpkg --install --force-confold "$file" </dev/null >/dev/null
       { echo "# '"$sum"'"; sha256sum /usr/bin/quorate; } >/etc/quorate/package' <"$PACKAGE"
 }
 

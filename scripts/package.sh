@@ -134,7 +134,7 @@ Version: ${version/-/\~}
 Architecture: $1
 Maintainer: Quorate maintainers
 Installed-Size: $(du --summarize --apparent-size --block-size=1024 "$FILES" | cut --fields=1)
-Depends: $(<"$WORK/depends"), passwd
+Depends: $(<"$WORK/depends"), ca-certificates, passwd
 Section: database
 Priority: optional
 Description: strongly consistent, replicated ledger and key-value store
