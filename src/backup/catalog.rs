@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_machine::calendar::rfc3339;
 
 use crate::error::{Error, Result};
-use crate::objects::{DONE, FULL, GAPS, Gap, Head, LOG, Point, SegmentName, sortable};
+use crate::objects::{DONE, FORKS, FULL, GAPS, Gap, Head, LOG, Point, SegmentName, sortable};
 use crate::repository::Repository;
 
 /// The state that a restore must give.
@@ -67,11 +67,26 @@ pub struct Catalog {
     /// The size of each segment.
     pub(crate) segments: BTreeMap<SegmentName, u64>,
     pub(crate) gaps: Vec<Gap>,
+    /// See [`fork`].
+    pub(crate) fork: Option<Error>,
 }
 
 /// Lists the full backups, the oldest first.
 pub fn fulls(repository: &Repository<'_>) -> Result<Vec<Point>> {
     points(repository, FULL)
+}
+
+/// Describes the two histories of the cluster, if a node has recorded that there are two.
+pub fn fork(repository: &Repository<'_>) -> Result<Option<Error>> {
+    Ok(points(repository, FORKS)?.first().map(|other| {
+        Error::NotCovered(format!(
+            "cluster {} has two histories, because nodes have run on copies of its disks. The backups \
+             have only one, and lack the other one at {other}. Restore with --at-index, and check the \
+             result. If the backups have the right history, stop the other nodes, and delete {}",
+            repository.cluster,
+            repository.name(FORKS)
+        ))
+    }))
 }
 
 fn points(repository: &Repository<'_>, folder: &str) -> Result<Vec<Point>> {
@@ -121,6 +136,7 @@ impl Catalog {
         Ok(Catalog {
             cluster: repository.cluster.clone(),
             head,
+            fork: fork(repository)?,
             finished: points(repository, DONE)?,
             fulls: fulls(repository)?,
             segments: segments(repository, index)?,
@@ -145,21 +161,25 @@ impl Catalog {
             .last()
             .and_then(|name| name.proven_end())
             .unwrap_or(full);
-        // An idle cluster uploads no segments, but other objects show how long its state lasted.
+        Chain {
+            full,
+            segments,
+            end: self.prolonged(proven),
+            reach,
+        }
+    }
+
+    /// Returns the state `proven` with the latest time at which it was current. An idle cluster
+    /// uploads no segments, but other objects show how long its state lasted.
+    pub(crate) fn prolonged(&self, proven: Point) -> Point {
         let of_head = self
             .head
             .iter()
             .flat_map(|head| [Some(head.end), head.restorable]);
         let later = of_head.flatten().chain(self.fulls.iter().copied());
-        let end = later
+        later
             .filter(|point| point.index == proven.index)
-            .fold(proven, Point::max);
-        Chain {
-            full,
-            segments,
-            end,
-            reach,
-        }
+            .fold(proven, Point::max)
     }
 
     /// Returns all states that can be restored, the oldest first.
@@ -188,6 +208,7 @@ impl Catalog {
                 None => {}
             }
         }
+        survey.missing.extend(self.fork.clone());
         survey.missing.extend(self.head.clone().err());
         let lost = self
             .finished
@@ -277,11 +298,7 @@ impl Catalog {
                 None => "the backups end before this moment".to_owned(),
             },
         };
-        Err(Error::NotCovered(format!(
-            "{why}. The nearest earlier state is --at-index {}, which is complete up to {}",
-            chain.end.index,
-            rfc3339(chain.end.time_ns)
-        )))
+        Err(ends_at(chain.end, &why))
     }
 
     fn without_full(&self, chosen: Option<u64>) -> Error {
@@ -296,4 +313,13 @@ impl Catalog {
             (Some(first), None) => format!("the backups begin later, at {first}"),
         })
     }
+}
+
+/// Returns the error for a restore that cannot get beyond the state `end`.
+pub fn ends_at(end: Point, why: &str) -> Error {
+    Error::NotCovered(format!(
+        "{why}. The nearest earlier state is --at-index {}, which is complete up to {}",
+        end.index,
+        rfc3339(end.time_ns)
+    ))
 }

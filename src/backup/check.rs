@@ -1,9 +1,11 @@
 //! Reads every object of a cluster. A restore reads only those that its moment needs.
 
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 
 use crate::catalog::{Catalog, fulls};
 use crate::error::{Error, Result};
+use crate::read_ahead::read_segments;
 use crate::repository::Repository;
 
 /// Returns the objects in `catalog` that are missing or wrong. `progress` gets the bytes so far and
@@ -44,10 +46,12 @@ pub fn check_objects(
         });
         findings.note(full.index, read)?;
     }
-    for (name, size) in &catalog.segments {
-        findings.note(name.last, repository.segment(*name))?;
-        advance(*size);
-    }
+    let segments = catalog.segments.iter().map(|(name, size)| (*name, *size));
+    read_segments(repository, segments, |name, read| {
+        findings.note(name.last, read)?;
+        advance(catalog.segments[&name]);
+        Ok(ControlFlow::Continue(()))
+    })?;
     for gap in &catalog.gaps {
         findings.note(gap.end.index, repository.read::<()>(&gap.path()))?;
     }

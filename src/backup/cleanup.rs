@@ -1,7 +1,7 @@
 //! Removes old backups, and the files of interrupted uploads. Period files always stay.
 //!
-//! A list only proposes what to remove. That it lacks an object proves nothing, because the list of
-//! a directory silently leaves out each file whose `stat` fails.
+//! A list only proposes what to remove. That it lacks an object proves nothing, because the lists of
+//! some stores and network file systems are outdated.
 
 use std::collections::BTreeSet;
 
@@ -31,8 +31,8 @@ pub fn clean_up(repository: &Repository<'_>, oldest_ns: u64, led_at: u64) -> Res
         let is_replaced = first.is_some_and(|first| full < first);
         if is_replaced || (!catalog.fulls.contains(&full) && is_unfinished(repository, full)?) {
             // In this order, an interrupted clean-up leaves no backup that seems whole.
-            target.delete(vec![repository.name(&full.marker_path())])?;
-            target.delete(vec![repository.name(&full.manifest_path())])?;
+            target.delete(&[repository.name(&full.marker_path())])?;
+            target.delete(&[repository.name(&full.manifest_path())])?;
             target.delete_folder(&repository.name(&full.state_folder()))?;
         }
     }
@@ -42,7 +42,7 @@ pub fn clean_up(repository: &Repository<'_>, oldest_ns: u64, led_at: u64) -> Res
     let paths = segments
         .map(|name| name.path())
         .chain(gaps.map(|gap| gap.path()));
-    target.delete(paths.map(|path| repository.name(&path)).collect())?;
+    target.delete(&paths.map(|path| repository.name(&path)).collect::<Vec<_>>())?;
     for folder in ["", DONE, FULL, GAPS, LOG, PERIODS] {
         target.delete_leftovers(&repository.name(folder))?;
     }

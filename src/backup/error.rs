@@ -38,6 +38,13 @@ pub enum Error {
     Local(String),
 }
 
+impl Error {
+    /// Returns whether an object is missing or damaged.
+    pub(crate) fn is_loss(&self) -> bool {
+        matches!(self, Error::Missing(_) | Error::Damaged { .. })
+    }
+}
+
 pub type Result<T = ()> = std::result::Result<T, Error>;
 
 impl From<io::Error> for Error {

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use bytes::Bytes;
 use quorate_storage::snapshot::{FileEntry, SnapshotManifest, state_dir};
 use quorate_storage::state::State;
 
@@ -21,7 +22,7 @@ pub fn upload_full(
 ) -> Result {
     let dir = state_dir(dir);
     // An uploaded period file belongs to the backup even if this node no longer has it.
-    let sizes = repository.list(PERIODS)?;
+    let sizes = repository.list_usable(PERIODS)?;
     let mut shared = State::period_files(&dir)?;
     shared.retain(|name, file| sizes.get(name) == Some(&file.size));
     let is_new = |file: &&FileEntry| !shared.contains_key(&file.name);
@@ -50,7 +51,7 @@ pub fn upload_full(
     repository.write(&full.manifest_path(), &manifest.encode())?;
     repository
         .target
-        .put(&repository.name(&full.marker_path()), Vec::new())
+        .put(&repository.name(&full.marker_path()), &Bytes::new())
 }
 
 /// Returns whether the target itself says that the full backup `full` has neither a manifest nor a
@@ -65,14 +66,15 @@ pub fn is_unfinished(repository: &Repository<'_>, full: Point) -> Result<bool> {
     Ok(true)
 }
 
-/// Returns whether all files of the full backup `full` exist with the right size.
+/// Returns whether all files of the full backup `full` exist with the right size, and none is known
+/// to be damaged.
 pub fn is_complete(repository: &Repository<'_>, full: Point) -> Result<bool> {
     let manifest = match repository.manifest(full) {
-        Err(Error::Missing(_) | Error::Damaged { .. }) => return Ok(false),
+        Err(error) if error.is_loss() => return Ok(false),
         manifest => manifest?,
     };
-    let mut sizes = repository.list(PERIODS)?;
-    sizes.append(&mut repository.list(&full.state_folder())?);
+    let mut sizes = repository.list_usable(PERIODS)?;
+    sizes.append(&mut repository.list_usable(&full.state_folder())?);
     Ok(manifest
         .files
         .iter()
@@ -97,7 +99,11 @@ impl Coverage {
             Some(full) if is_complete(repository, full)? => full,
             _ => return Ok(Coverage::Nothing),
         };
-        let end = Catalog::read_from(repository, full.index)?.chain(full).end;
+        let mut catalog = Catalog::read_from(repository, full.index)?;
+        catalog
+            .segments
+            .retain(|name, _| !repository.is_damaged(&name.path()));
+        let end = catalog.chain(full).end;
         if end.index < index {
             return Ok(Coverage::Interrupted { full, end });
         }

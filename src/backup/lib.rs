@@ -13,25 +13,29 @@
 //! | module | content |
 //! |---|---|
 //! | `error`, `location` | the reasons for a failure; the address of a target |
-//! | `s3`, `target` | requests to a bucket or a directory |
+//! | `store`, `target` | requests to a bucket or a directory |
 //! | `objects`, `repository` | names and contents of the objects of one cluster |
-//! | `catalog` | the moments that these objects can restore |
-//! | `log_upload`, `full_upload`, `cleanup` | the steps that change a target |
+//! | `read_ahead` | many reads at once |
+//! | `catalog`, `clocks` | the moments that these objects can restore |
+//! | `log_upload`, `full_upload`, `cleanup`, `scrub` | the steps that change a target |
 //! | `service` | the threads of a node that take these steps |
 //! | `restore`, `check` | building a state; reading all objects |
 
 mod catalog;
 mod check;
 mod cleanup;
+mod clocks;
 mod error;
 mod full_upload;
 mod location;
 mod log_upload;
 mod objects;
+mod read_ahead;
 mod repository;
 mod restore;
-mod s3;
+mod scrub;
 mod service;
+mod store;
 mod target;
 #[cfg(test)]
 mod tests;

@@ -6,9 +6,9 @@ use std::ops::Range;
 
 use quorate_storage::{Applied, LogEntry};
 
-use crate::catalog::{continuation, segments};
-use crate::error::{Error, Result};
-use crate::objects::{Gap, HEAD, Head, Point, Segment, SegmentName};
+use crate::catalog::{continuation, fork, segments};
+use crate::error::Result;
+use crate::objects::{FORKS, Gap, HEAD, Head, Point, Segment, SegmentName};
 use crate::repository::Repository;
 
 /// Maximum size of the entries in a segment. From 8 MiB on, the allocator of a node would get new
@@ -20,7 +20,7 @@ pub type ReadLog<'a> = dyn Fn(Range<u64>, u64) -> io::Result<Vec<LogEntry>> + 'a
 
 /// The end of the log in the target.
 pub struct Uploaded {
-    head: Option<Head>,
+    pub head: Option<Head>,
     /// Log index of the last entry. It is beyond the head after an interrupted round.
     pub index: Option<u64>,
 }
@@ -44,9 +44,22 @@ pub struct Round {
 /// Reads the head. A missing or damaged one is `None`, because the next round replaces it.
 pub fn usable_head(repository: &Repository<'_>) -> Result<Option<Head>> {
     match repository.head() {
-        Err(Error::Missing(_) | Error::Damaged { .. }) => Ok(None),
+        Err(error) if error.is_loss() => Ok(None),
         head => head.map(Some),
     }
+}
+
+/// Returns the log index up to which intact segments continue the log after `index`. The round that
+/// wrote them was interrupted, so it may not have read the last one back.
+fn readable_end(repository: &Repository<'_>, index: u64) -> Result<u64> {
+    let mut listed = segments(repository, index)?;
+    while let Some(last) = continuation(&listed, index).pop() {
+        match repository.segment(last) {
+            Err(error) if error.is_loss() => listed.remove(&last),
+            read => return read.map(|_| last.last),
+        };
+    }
+    Ok(index)
 }
 
 impl Uploaded {
@@ -56,10 +69,7 @@ impl Uploaded {
         let index = match &head {
             // A list costs much more than a read, so the usual round does without it.
             Some(head) if Some(head) == own => Some(head.end.index),
-            Some(Head { end, .. }) => {
-                let further = continuation(&segments(repository, end.index)?, end.index);
-                Some(further.last().map_or(end.index, |name| name.last))
-            }
+            Some(Head { end, .. }) => Some(readable_end(repository, end.index)?),
             None => segments(repository, 0)?
                 .keys()
                 .next_back()
@@ -75,7 +85,9 @@ impl Uploaded {
         present: &Present,
         log: &ReadLog<'_>,
     ) -> Result<Option<Round>> {
-        let end = Point::of(&present.applied, present.confirmed_ns);
+        // A later state has all writes that the head has, so the end of the backups does not go back.
+        let known_ns = self.head.as_ref().map(|head| head.end.time_ns);
+        let end = Point::of(&present.applied, present.confirmed_ns.or(known_ns));
         let leads = present.confirmed_ns.is_some();
         if !leads && self.index.is_none_or(|index| index >= end.index) {
             return Ok(None);
@@ -115,16 +127,20 @@ impl Uploaded {
         Ok(Some(Round { head, gap }))
     }
 
-    /// Fails if the target has entries that this cluster never had. That happens if all nodes were
-    /// reset to copies of their disks, which keep the id of the cluster.
+    /// Fails if the target has entries that this cluster never had. That happens if nodes run on
+    /// copies of disks, which keep the id of the cluster. No node can tell whether it is the copy, so
+    /// this records the fact for the restore.
     fn check_history(&self, repository: &Repository<'_>, end: Point, log: &ReadLog<'_>) -> Result {
         let hashes = match &self.head {
             Some(head) => head.entry_hash.zip(entry_hash(log, head.end.index)?),
             None => None,
         };
         if self.index > Some(end.index) || hashes.is_some_and(|(theirs, ours)| theirs != ours) {
-            let why = "the target has another history of this cluster, so the nodes seem to run on \
-                       older copies of their disks. Choose another backup_target";
+            if fork(repository)?.is_none() {
+                repository.write(&format!("{FORKS}/{}", end.name()), &())?;
+            }
+            let why = "the target has another history of this cluster, so these nodes or others run \
+                       on copies of its disks. Choose another backup_target";
             return Err(repository.foreign(HEAD, why));
         }
         Ok(())

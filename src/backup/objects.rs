@@ -16,6 +16,7 @@ pub const DONE: &str = "done";
 pub const STATE: &str = "state";
 pub const PERIODS: &str = "periods";
 pub const GAPS: &str = "gaps";
+pub const FORKS: &str = "forks";
 
 /// A state of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -106,6 +107,17 @@ pub struct Head {
     pub restorable: Option<Point>,
     /// The newest full backup.
     pub full: Option<Point>,
+}
+
+impl Head {
+    /// Returns whether this head says no more than `before`, except that time has passed.
+    pub fn only_prolongs(&self, before: &Head) -> bool {
+        let facts = |head: &Head| {
+            let restorable = head.restorable.map(|point| point.index);
+            (head.start, head.end.index, restorable, head.full)
+        };
+        facts(self) == facts(before)
+    }
 }
 
 /// The name of a [`Segment`].

@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 
+use bytes::Bytes;
 use postcard::ser_flavors::Size;
 use quorate_storage::snapshot::{FileEntry, SnapshotManifest};
 use serde::Serialize;
@@ -22,6 +23,8 @@ const OBJECT_BYTES_MAX: u64 = 256 << 20;
 const PART_BYTES: u64 = 8 << 20;
 /// S3 accepts no more parts for one object.
 const PARTS_MAX: u64 = 10_000;
+/// Number of times that an object is uploaded if it cannot be read back.
+const UPLOADS_MAX: u32 = 3;
 
 /// The folder of one cluster in a target. A restore or a recovery gives a cluster a new id, so two
 /// lineages never share a folder.
@@ -96,7 +99,19 @@ impl<'a> Repository<'a> {
         self.target.list(&self.name(folder), None)
     }
 
-    /// Writes an object. It contains its own name, so that a copy in another place is recognized.
+    /// Does the same as [`Repository::list`], but leaves out the objects that are known to be damaged.
+    pub(crate) fn list_usable(&self, folder: &str) -> Result<BTreeMap<String, u64>> {
+        let mut sizes = self.list(folder)?;
+        sizes.retain(|name, _| !self.is_damaged(&format!("{folder}/{name}")));
+        Ok(sizes)
+    }
+
+    pub(crate) fn is_damaged(&self, path: &str) -> bool {
+        self.target.is_damaged(&self.name(path))
+    }
+
+    /// Writes an object, and reads it back. It contains its own name, so that a copy in another place
+    /// is recognized.
     pub(crate) fn write(&self, path: &str, content: &impl Serialize) -> Result {
         let whole = (FORMAT, &self.cluster, path, content);
         // A growing buffer would copy a segment several times.
@@ -106,7 +121,15 @@ impl<'a> Repository<'a> {
         postcard::to_io(&whole, &mut bytes).expect("plain data into memory");
         let hash = blake3::hash(&bytes);
         bytes.extend_from_slice(hash.as_bytes());
-        self.target.put(&self.name(path), bytes)
+        let (name, bytes) = (self.name(path), Bytes::from(bytes));
+        let written = until_intact(|| {
+            self.target.put(&name, &bytes)?;
+            if self.target.get(&name, OBJECT_BYTES_MAX)? != bytes {
+                return Err(self.damaged(path, "it differs from what was just uploaded"));
+            }
+            Ok(())
+        });
+        self.target.note(name, written)
     }
 
     pub(crate) fn read<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
@@ -144,6 +167,11 @@ impl<'a> Repository<'a> {
     }
 
     pub(crate) fn segment(&self, name: SegmentName) -> Result<Segment> {
+        self.target
+            .note(self.name(&name.path()), self.read_segment(name))
+    }
+
+    fn read_segment(&self, name: SegmentName) -> Result<Segment> {
         let segment: Segment = self.read(&name.path())?;
         let indexes = segment.entries.iter().map(|entry| entry.id.index);
         if !indexes.eq(name.after.saturating_add(1)..=name.last)
@@ -160,9 +188,22 @@ impl<'a> Repository<'a> {
         SnapshotManifest::decode(text.as_bytes()).map_err(|why| self.damaged(&path, why))
     }
 
-    /// Uploads `file` of the full backup `full` from the checkpoint in `dir`. It asks `may_go_on`
-    /// before each part.
+    /// Uploads `file` of the full backup `full` from the checkpoint in `dir`, and reads it back. It
+    /// asks `may_go_on` for each part.
     pub(crate) fn upload(
+        &self,
+        full: Point,
+        file: &FileEntry,
+        dir: &Path,
+        may_go_on: &dyn Fn() -> Result,
+    ) -> Result {
+        until_intact(|| {
+            self.send(full, file, dir, may_go_on)?;
+            self.download(full, file, &mut |_| may_go_on())
+        })
+    }
+
+    fn send(
         &self,
         full: Point,
         file: &FileEntry,
@@ -185,10 +226,10 @@ impl<'a> Repository<'a> {
                     source.display()
                 )));
             }
-            Ok(part)
+            Ok(Bytes::from(part))
         };
         match file.size.div_ceil(part_bytes) {
-            0 | 1 => self.target.put(&name, next_part()?),
+            0 | 1 => self.target.put(&name, &next_part()?),
             count => self
                 .target
                 .put_parts(&name, &mut (0..count).map(|_| next_part())),
@@ -198,6 +239,18 @@ impl<'a> Repository<'a> {
     /// Passes the parts of `file` of the full backup `full` to `each`. They are right only if the
     /// call succeeds.
     pub(crate) fn download(
+        &self,
+        full: Point,
+        file: &FileEntry,
+        each: &mut dyn FnMut(&[u8]) -> Result,
+    ) -> Result {
+        self.target.note(
+            self.name(&full.file_path(file)),
+            self.receive(full, file, each),
+        )
+    }
+
+    fn receive(
         &self,
         full: Point,
         file: &FileEntry,
@@ -221,11 +274,22 @@ impl<'a> Repository<'a> {
         Ok(())
     }
 
-    pub(crate) fn check_size(&self, full: Point, file: &FileEntry, size: u64) -> Result {
+    fn check_size(&self, full: Point, file: &FileEntry, size: u64) -> Result {
         if size != file.size {
             let why = format!("it has {size} bytes instead of {}", file.size);
             return Err(self.damaged(&full.file_path(file), why));
         }
         Ok(())
     }
+}
+
+/// Repeats `upload`, which reads its object back, if that object has not arrived intact.
+fn until_intact(upload: impl Fn() -> Result) -> Result {
+    for _ in 1..UPLOADS_MAX {
+        match upload() {
+            Err(error) if error.is_loss() => tracing::warn!("an upload is repeated: {error}"),
+            result => return result,
+        }
+    }
+    upload()
 }

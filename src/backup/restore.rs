@@ -6,6 +6,7 @@
 
 use std::fs::{self, File};
 use std::io::Write as _;
+use std::ops::ControlFlow;
 use std::path::Path;
 use std::slice;
 
@@ -15,9 +16,11 @@ use quorate_storage::snapshot::SnapshotManifest;
 use quorate_storage::state::{PeriodFiles, State, StateOptions, Summary};
 use quorate_storage::{Applied, Kind, LogEntry, directory};
 
-use crate::catalog::{Catalog, Chain, Moment};
-use crate::error::Result;
-use crate::objects::Point;
+use crate::catalog::{Catalog, Chain, Moment, ends_at};
+use crate::clocks::{check_time, stamp_of};
+use crate::error::{Error, Result};
+use crate::objects::{Point, SegmentName};
+use crate::read_ahead::read_segments;
 use crate::repository::Repository;
 
 /// A restore serves no reads, so it needs less memory than a node.
@@ -68,9 +71,14 @@ pub fn rebuild(
     scratch: &Path,
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<Rebuilt> {
-    let catalog = Catalog::read(repository)?;
-    let chain = catalog.chain_to(request.moment, request.full)?;
-    let mut manifest = repository.manifest(chain.full)?;
+    let mut catalog = Catalog::read(repository)?;
+    match (&catalog.fork, request.moment) {
+        (Some(fork), Moment::Index(_)) => tracing::warn!("{fork}"),
+        (Some(fork), _) => return Err(fork.clone()),
+        (None, Moment::Before(time_ns)) => check_time(repository, &catalog, time_ns)?,
+        (None, _) => {}
+    }
+    let (chain, mut manifest) = choose_full(repository, &mut catalog, request)?;
     manifest
         .files
         .retain(|file| request.has_periods || !file.is_period());
@@ -88,43 +96,21 @@ pub fn rebuild(
         moment: request.moment,
         scratch,
         saved: None,
-        passed_ns: chain.full.time_ns,
+        proven: chain.full,
+        mismatch: None,
+        is_undated: false,
     };
-    let (mut proven_at, mut mismatch) = (chain.full.index, None);
-    for name in &chain.segments {
-        if replay.is_proven_at(proven_at) {
-            break;
-        }
-        let segment = repository.segment(*name)?;
-        replay.apply(&segment.entries)?;
-        let own = replay.state.applied().digest;
-        match segment.digest {
-            // A leader with a wrong state uploads wrong digests until the majority stops it. The
-            // digest of its successor still proves the entries.
-            Some(digest) if digest == own => {
-                (proven_at, mismatch) = (name.last, None);
-                replay.passed_ns = name.time_ns.unwrap_or(0);
-            }
-            Some(digest) if mismatch.is_none() => {
-                let why = format!(
-                    "the cluster had the digest {} at log index {}, but the restore has {}. The \
-                     entries after log index {proven_at} belong to another history, or the node \
-                     that uploaded them was wrong",
-                    hex::encode(digest),
-                    name.last,
-                    hex::encode(own)
-                );
-                mismatch = Some(repository.foreign(&name.path(), why));
-            }
-            _ => {}
-        }
-        advance(catalog.segments[name]);
-    }
-    if let Some(error) = mismatch {
-        return Err(error);
-    }
+    replay.follow(repository, &catalog, &chain, &mut advance)?;
+    let (proven_at, is_undated) = (replay.proven.index, replay.is_undated);
     let (applied, summary) = replay.finish()?;
     let complete_ns = match request.moment {
+        Moment::Before(_) if is_undated => {
+            tracing::warn!(
+                "the clocks of the nodes disagreed around this moment, so its writes have no time. The \
+                 result can have later writes, or lack earlier ones. --at-index is exact"
+            );
+            None
+        }
         Moment::Before(time_ns) => Some(time_ns),
         Moment::Index(index) if index < chain.end.index => None,
         Moment::Index(_) | Moment::Latest => Some(chain.end.time_ns),
@@ -137,6 +123,28 @@ pub fn rebuild(
         missing_periods,
         summary,
     })
+}
+
+/// Returns the chain for `request`, with its manifest. An earlier full backup gives the same state, so
+/// it takes the place of one whose manifest is lost.
+fn choose_full(
+    repository: &Repository<'_>,
+    catalog: &mut Catalog,
+    request: Request,
+) -> Result<(Chain, SnapshotManifest)> {
+    let mut chain = catalog.chain_to(request.moment, request.full)?;
+    loop {
+        let error = match repository.manifest(chain.full) {
+            Err(error) if error.is_loss() => error,
+            manifest => return Ok((chain, manifest?)),
+        };
+        catalog.fulls.retain(|full| *full != chain.full);
+        chain = match catalog.chain_to(request.moment, request.full) {
+            Ok(earlier) if earlier.end.index >= chain.end.index => earlier,
+            _ => return Err(error),
+        };
+        tracing::warn!("{error}. The restore begins with an earlier full backup");
+    }
 }
 
 /// Returns the size of the segments up to the first digest after `moment`.
@@ -190,16 +198,106 @@ struct Replay<'a> {
     scratch: &'a Path,
     /// The state in the checkpoint.
     saved: Option<Applied>,
-    /// All further entries were acknowledged after this time.
-    passed_ns: u64,
+    /// The last state that a digest has proven.
+    proven: Point,
+    /// The first wrong digest after that state.
+    mismatch: Option<Error>,
+    /// Whether the last write before the moment or the first one after it has no stamp.
+    is_undated: bool,
 }
 
 impl Replay<'_> {
-    /// Returns whether the right digest at `index` proves the state of the moment.
-    fn is_proven_at(&self, index: u64) -> bool {
+    /// Applies the segments of `chain` until a digest proves the state of the moment.
+    fn follow(
+        &mut self,
+        repository: &Repository<'_>,
+        catalog: &Catalog,
+        chain: &Chain,
+        advance: &mut dyn FnMut(u64),
+    ) -> Result {
+        if self.is_proven() {
+            return Ok(());
+        }
+        let mut loss = None;
+        let segments = chain
+            .segments
+            .iter()
+            .map(|name| (*name, catalog.segments[name]));
+        read_segments(repository, segments, |name, read| {
+            advance(catalog.segments[&name]);
+            let index = self.index();
+            let is_over = match read {
+                Err(error) if error.is_loss() => {
+                    loss = Some(error);
+                    // A leader uploads the entries again if it finds its last segment damaged.
+                    let mut later = chain.segments.iter().filter(|other| **other > name);
+                    later.all(|other| other.after > index)
+                }
+                _ if name.after > index => false,
+                read => {
+                    let segment = read?;
+                    self.apply(&segment.entries)?;
+                    self.compare(repository, name, segment.digest);
+                    self.is_proven()
+                }
+            };
+            Ok(if is_over {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            })
+        })?;
+        if let Some(error) = self.mismatch.take() {
+            return Err(error);
+        }
+        let Some(loss) = loss else { return Ok(()) };
+        let reached = catalog.prolonged(self.proven);
+        let is_enough = reached.index == chain.end.index
+            || matches!(self.moment, Moment::Before(time_ns) if time_ns <= reached.time_ns);
+        if self.is_proven() || (is_enough && self.index() == reached.index) {
+            tracing::warn!("{loss}. This restore does not need it");
+            return Ok(());
+        }
+        Err(ends_at(reached, &loss.to_string()))
+    }
+
+    /// Compares the state with the `digest` of the segment `name`, which was just applied.
+    fn compare(
+        &mut self,
+        repository: &Repository<'_>,
+        name: SegmentName,
+        digest: Option<[u8; 32]>,
+    ) {
+        let Some((digest, end)) = digest.zip(name.proven_end()) else {
+            return;
+        };
+        let own = self.state.applied().digest;
+        // A leader with a wrong state uploads wrong digests until the majority stops it. The digest
+        // of its successor still proves the entries.
+        if digest == own {
+            (self.proven, self.mismatch) = (end, None);
+        } else if self.mismatch.is_none() {
+            let why = format!(
+                "the cluster had the digest {} at log index {}, but the restore has {}. The entries \
+                 after log index {} belong to another history, or the node that uploaded them was wrong",
+                hex::encode(digest),
+                name.last,
+                hex::encode(own),
+                self.proven.index
+            );
+            self.mismatch = Some(repository.foreign(&name.path(), why));
+        }
+    }
+
+    fn index(&self) -> u64 {
+        Point::of(&self.state.applied(), None).index
+    }
+
+    /// Returns whether a digest has proven the state of the moment.
+    fn is_proven(&self) -> bool {
         match (&self.saved, self.moment) {
-            (Some(saved), _) => Point::of(saved, None).index <= index,
-            (None, moment) => moment == Moment::Index(index),
+            (Some(saved), _) => Point::of(saved, None).index <= self.proven.index,
+            (None, moment) => moment == Moment::Index(self.proven.index),
         }
     }
 
@@ -210,8 +308,14 @@ impl Replay<'_> {
             if entry.id.index <= Point::of(&applied, None).index {
                 continue;
             }
-            if self.saved.is_none() && self.is_later(entry, &applied)? {
-                self.saved = Some(self.save()?);
+            if self.saved.is_none() {
+                let stamp_ns = stamp_of(entry);
+                if self.is_later(entry, &applied)? {
+                    self.saved = Some(self.save()?);
+                    self.is_undated |= stamp_ns == Some(0);
+                } else if let Some(stamp_ns) = stamp_ns {
+                    self.is_undated = stamp_ns == 0;
+                }
             }
             self.state.apply(slice::from_ref(entry))?;
         }
@@ -229,7 +333,7 @@ impl Replay<'_> {
                 let stamp_ns = Entry::parse(&entry.body).map_err(Fault::new)?.stamp_ns;
                 // While the clocks disagree, entries have no stamp and log time stands still. Only
                 // the uploads then show how late it is.
-                (stamp_ns == 0 && self.passed_ns >= time_ns)
+                (stamp_ns == 0 && self.proven.time_ns >= time_ns)
                     || log_time(applied.time_ns, stamp_ns).map_err(Fault::new)? >= time_ns
             }
             Moment::Before(_) | Moment::Latest => false,

@@ -17,25 +17,34 @@ use quorate_storage::nanos;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
+use crate::catalog::fork;
 use crate::cleanup::clean_up;
 use crate::error::{Error, Result};
 use crate::full_upload::{Coverage, upload_full};
 use crate::location::Location;
 use crate::log_upload::{Present, Round, SEGMENT_BYTES, Uploaded, usable_head};
-use crate::objects::{HEAD, Head, Point};
+use crate::objects::{HEAD, Head, PERIODS, Point};
 use crate::repository::Repository;
-use crate::s3::Environment;
+use crate::scrub::Scrub;
+use crate::store::s3::Environment;
 use crate::target::Target;
 
 /// Interval at which the threads look for work.
 const POLL: Duration = Duration::from_millis(100);
-/// Interval at which the leader checks that no object of the newest restore has disappeared.
+/// Interval at which the leader checks that no object of the newest restore has disappeared, and
+/// reads some of them again.
 const SURVEY_EVERY: Duration = Duration::from_secs(600);
 /// Interval of clean-ups while the target refuses the log.
 const RESCUE_EVERY: Duration = Duration::from_secs(30);
 /// The pause after a failed full backup. It doubles with each further failure.
 const PAUSE_FIRST: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
+/// Time for which a full backup waits for a target that fails, before it begins again.
+const PATIENCE: Duration = Duration::from_secs(600);
+/// An idle cluster writes its head in one of so many rounds, because a bucket may keep each version.
+const IDLE_ROUNDS: u32 = 20;
+/// It writes no less often than this, or its backups would count as late.
+const IDLE_MAX: Duration = Duration::from_secs(60);
 /// Time that a stopping node gives to its last upload.
 const STOP_MAX: Duration = Duration::from_secs(5);
 
@@ -75,7 +84,7 @@ impl BackupOptions {
     /// If credentials are missing, or a value is invalid.
     pub fn check_environment(&self) -> Result {
         if let Some(Location::Bucket { name, .. }) = &self.target {
-            Environment::of_process().client(name)?;
+            Environment::of_process().client(name, None)?;
         }
         Ok(())
     }
@@ -169,10 +178,15 @@ struct Worker {
 }
 
 impl Worker {
-    fn run(&self, job: Job, location: &Location) {
-        let target = match Target::open(location) {
-            Ok(target) => target,
-            Err(error) => return self.report(job, &Err(error)),
+    fn run(self: &Arc<Worker>, job: Job, location: &Location) {
+        let target = match (Target::open(location), job) {
+            // The next round continues the log anyway, and the status must show an outage soon.
+            (Ok(target), Job::Log) => target,
+            (Ok(target), Job::Full) => {
+                let worker = self.clone();
+                target.with_patience(PATIENCE, move || worker.may_go_on().is_ok())
+            }
+            (Err(error), _) => return self.report(job, &Err(error)),
         };
         self.wait_until(|| self.source.cluster().is_some());
         let Some(cluster) = self.source.cluster() else {
@@ -221,7 +235,8 @@ impl Worker {
     fn show(&self, head: Option<&Head>) {
         self.source.update(|status| {
             let restorable = head.and_then(|head| head.restorable);
-            status.uploaded_index = head.map_or(0, |head| head.end.index);
+            // The next leader needs the last uploaded entry to compare the histories.
+            status.uploaded_index = head.map_or(0, |head| head.end.index.saturating_sub(1));
             status.restorable_index = restorable.map(|point| point.index);
             status.restorable_ns = restorable.map(|point| point.time_ns);
             status.full_ns = head.and_then(|head| Some(head.full?.time_ns));
@@ -239,7 +254,10 @@ impl Worker {
             let result = if leads || self.own_head().is_some() {
                 self.upload_log(repository)
             } else {
-                self.source.update(|status| status.full_failure = None);
+                self.source.update(|status| {
+                    status.full_failure = None;
+                    status.unsaved_periods.clear();
+                });
                 *self.due_from.lock() = began;
                 usable_head(repository).map(|head| self.show(head.as_ref()))
             };
@@ -264,6 +282,7 @@ impl Worker {
 
     fn upload_log(&self, repository: &Repository<'_>) -> Result {
         let uploaded = Uploaded::find(repository, self.own_head().as_ref())?;
+        let before = uploaded.head.clone();
         let confirmed_ns = self.source.confirm_leadership();
         let present = Present {
             epoch: self.source.epoch(),
@@ -298,7 +317,10 @@ impl Worker {
         if let Some(coverage) = coverage_of(&self.leading.lock()) {
             coverage.record_in(&mut head);
         }
-        repository.write(HEAD, &head)?;
+        match before {
+            Some(before) if self.can_keep(&before, &head) => head = before,
+            _ => repository.write(HEAD, &head)?,
+        }
         self.show(Some(&head));
         // A survey may have ended during the write.
         let mut leading = self.leading.lock();
@@ -307,7 +329,19 @@ impl Worker {
         Ok(())
     }
 
+    /// Returns whether the head `before` may stay in the target, instead of `next`.
+    fn can_keep(&self, before: &Head, next: &Head) -> bool {
+        let every = self.options.log_every;
+        let age = Duration::from_nanos(next.end.time_ns.abs_diff(before.end.time_ns));
+        // After a failure, only a write shows that the target works again.
+        self.own_head().as_ref() == Some(before)
+            && next.only_prolongs(before)
+            && age + every < IDLE_MAX.min(every * IDLE_ROUNDS)
+            && !self.stopping.is_cancelled()
+    }
+
     fn make_fulls(&self, repository: &Repository<'_>) {
+        let mut scrub = Scrub::default();
         let (mut last, mut pause) = (Instant::now(), PAUSE_FIRST);
         while self.wait_until(|| self.has_work(last)) {
             last = Instant::now();
@@ -316,7 +350,11 @@ impl Worker {
                 let _ = self.clean_up(repository);
                 continue;
             }
-            let result = self.renew(repository);
+            // A new full backup is needed all the more if the old one cannot be read.
+            let log = |range, bytes_max| self.source.entries(range, bytes_max);
+            let scrubbed = scrub.step(repository, &log, &|| self.may_go_on());
+            let renewed = self.renew(repository);
+            let result = renewed.and(scrubbed).and(self.look_for_lacks(repository));
             // The work is left to the next leader, which is no failure.
             if !self.is_in_charge() {
                 continue;
@@ -335,6 +373,24 @@ impl Worker {
 
     fn is_in_charge(&self) -> bool {
         self.source.leads() && !self.stopping.is_cancelled()
+    }
+
+    /// Fails if long work must end.
+    fn may_go_on(&self) -> Result {
+        self.source.check_space()?;
+        self.is_in_charge().then_some(()).ok_or_else(deposed)
+    }
+
+    /// Looks for what a full backup cannot repair: period files that this node cannot upload, and
+    /// another history.
+    fn look_for_lacks(&self, repository: &Repository<'_>) -> Result {
+        let saved = repository.list_usable(PERIODS)?;
+        let unsaved = self
+            .source
+            .absent_periods(|name| !saved.contains_key(name))?;
+        self.source
+            .update(|status| status.unsaved_periods = unsaved);
+        fork(repository)?.map_or(Ok(()), Err)
     }
 
     /// Returns whether the thread for full backups has work. It last began some at `last`.
@@ -390,11 +446,7 @@ impl Worker {
         let snapshot = self.source.snapshot()?;
         let (dir, manifest) = (snapshot.path(), snapshot.manifest());
         let full = Point::of(&manifest.applied, Some(confirmed_ns));
-        let may_go_on = || {
-            self.source.check_space()?;
-            self.is_in_charge().then_some(()).ok_or_else(deposed)
-        };
-        upload_full(repository, full, dir, manifest, &may_go_on)?;
+        upload_full(repository, full, dir, manifest, &|| self.may_go_on())?;
         tracing::info!(bytes = manifest.bytes(), "made a full backup at {full}");
         *self.due_from.lock() = Instant::now();
         match self.survey(repository)? {

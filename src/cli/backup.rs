@@ -99,7 +99,8 @@ beside FILE or in --scratch. After a killed command, the directory .quorate-veri
 deleted there. Ends with 0 if the backup is good, and with 1 if not.
 
 For a backup target, it reads every object, and rehearses the restore of the newest moment. With --at,
---at-index, --full or --live, it reads only the objects of that restore.")]
+--at-index, --full or --live, it reads only the objects of that restore. It also fails if period files
+are missing, unless --live is given. It waits up to --timeout for a target that fails.")]
     Verify {
         /// The backup, - for standard input, or a backup target.
         #[arg(value_name = "FILE|TARGET")]
@@ -109,6 +110,9 @@ For a backup target, it reads every object, and rehearses the restore of the new
         /// Directory for temporary files [default: the directory of FILE, or the current one].
         #[arg(long, value_name = "DIR")]
         scratch: Option<PathBuf>,
+        /// Fail if the newest moment of a target is older than this [default: 1h].
+        #[arg(long, value_name = "AGE", value_parser = arguments::duration, conflicts_with_all = ["at", "at_index"])]
+        age_max: Option<Duration>,
     },
 }
 
@@ -130,7 +134,7 @@ the next epoch, and this node is its only member. Add other nodes with empty dir
 begin anew. The cluster has all data of the backup, including idempotency keys, and continues its
 log indexes. Stop the nodes of the old cluster, because clients could still write to them.
 DIR must be absent or empty. If the command is interrupted, no node starts with the directory: run
-the command again.")]
+the command again. It waits up to --timeout (default: 10m) for a target that fails.")]
 pub struct Restore {
     /// The backup, - for standard input, or a backup target.
     #[arg(value_name = "FILE|TARGET")]
@@ -162,10 +166,17 @@ impl Backup {
                 file,
                 options,
                 scratch,
+                age_max,
             } => {
                 if is_target(&file) {
                     let scratch = scratch.unwrap_or_else(|| ".".into());
-                    return continuous::verify(global, &file, &options, &scratch);
+                    let age_max = age_max.unwrap_or(continuous::AGE_MAX);
+                    return continuous::verify(global, &file, &options, &scratch, age_max);
+                }
+                if age_max.is_some() {
+                    return Err(Failure::usage(
+                        "--age-max needs a backup target, and not a file",
+                    ));
                 }
                 options.refuse_for(&file)?;
                 verify(global, &file, scratch.as_deref())

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
+use quorate_machine::Fault;
 use quorate_storage::snapshot::SnapshotManifest;
 use quorate_storage::state::PeriodFiles;
 use quorate_storage::{Applied, LogEntry, now, now_ns};
@@ -126,6 +127,23 @@ impl BackupSource {
     /// If the disk fails.
     pub fn entries(&self, range: Range<u64>, bytes_max: u64) -> io::Result<Vec<LogEntry>> {
         self.raft.node.log.read(range, bytes_max)
+    }
+
+    /// Returns the names of the period files for which `is_wanted` holds, and which this node lacks.
+    ///
+    /// # Errors
+    /// If a folder cannot be read now.
+    #[doc(hidden)]
+    pub fn absent_periods(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<String>, Fault> {
+        let (view, mut absent) = (self.raft.view(), Vec::new());
+        for period in view.periods() {
+            let path = period.name();
+            let name = path.rsplit('/').next().unwrap_or_default();
+            if is_wanted(name) && view.find_period(&period)?.is_none() {
+                absent.push(name.to_owned());
+            }
+        }
+        Ok(absent)
     }
 
     /// Checks that the disk can afford to keep a snapshot.

@@ -2,7 +2,7 @@
 # Tests continuous backups with real nodes, a real S3 server (SeaweedFS) and a real Prometheus.
 #
 #   tests/backups/backups.sh           all tests of tests/backups/test_backups.py
-#   tests/backups/backups.sh release   the same, with an outage of the target that lasts a minute
+#   tests/backups/backups.sh release   the same, with outages of the target that last up to two minutes
 #   tests/backups/backups.sh TEST...   only these, such as `Monitoring` or `-k gap`; `release` can precede them
 #
 #   QUORATE_BIN   a built binary to run instead of building one

@@ -2,7 +2,6 @@
 
 import json
 import os
-import socket
 import subprocess
 import tempfile
 import threading
@@ -11,6 +10,7 @@ import unittest
 from contextlib import suppress
 from pathlib import Path
 
+from gateway import Gateway, Rules
 from testbed import BINARY, ELECTIONS, NETWORK_ERRORS, Cluster, Node, ask, request, run, spare_port, wait_for
 
 NODES = (1, 2, 3)
@@ -88,7 +88,7 @@ class Directory:
 
 
 class Bucket:
-    """A bucket behind a relay that can drop all connections, or a number of requests."""
+    """A bucket behind a gateway. `requests` has those that the gateway has let through."""
 
     location = "s3://backups/of/quorate"
 
@@ -96,46 +96,21 @@ class Bucket:
         identity = {"name": "test", "credentials": [{"accessKey": KEY_ID, "secretKey": SECRET}], "actions": ["Admin"]}
         (case.dir / "s3.json").write_text(json.dumps({"identities": [identity]}))
         ports = {f"-{part}.port{kind}": spare_port() for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")}
-        self.port, relay_port = ports["-s3.port"], spare_port()
+        self.port, self.is_present, self.rules, self.requests = ports["-s3.port"], True, Rules(), []
         flags = [f"{name}={port}" for name, port in ports.items()]
         flags += ["-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.volumeSizeLimitMB=256", "-volume.max=64"]
         flags += ["-master.telemetry=false", "-s3.port.iceberg=0"]
         case.spawn(os.environ["WEED"], "server", f"-dir={case.dir}", "-s3", "-s3.config=s3.json", *flags)
-        case.env |= {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET, "AWS_ENDPOINT_URL": f"http://127.0.0.1:{relay_port}"}
+        case.env |= {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET, "AWS_ENDPOINT_URL": Gateway(case, self).url}
         self.env = case.env
         wait_for("the bucket", lambda: self.put("backups"))
         wait_for("a volume", lambda: self.put("backups/probe", "x"))
-        self.is_present, self.failures_left, self.requests = True, 0, []
-        listener = case.enterContext(socket.create_server(("127.0.0.1", relay_port)))
-        case.addCleanup(listener.shutdown, socket.SHUT_RDWR)
-        threading.Thread(target=self.accept, args=[listener], daemon=True).start()
 
     def put(self, pattern, content=""):
         """Creates a bucket or objects. curl expands ranges such as [1-9]."""
         signing = ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{KEY_ID}:{SECRET}", "--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]
         command = ["curl", "--silent", "--fail", "--request", "PUT", "--data", content, *signing, f"http://127.0.0.1:{self.port}/{pattern}"]
         return subprocess.run(command, env=self.env, capture_output=True, check=False).returncode == 0
-
-    def accept(self, listener):
-        with suppress(OSError):
-            while True:
-                pair = [listener.accept()[0], socket.create_connection(("127.0.0.1", self.port))]
-                for ends in (pair, pair[::-1]):
-                    threading.Thread(target=self.relay, args=ends, daemon=True).start()
-
-    def relay(self, source, sink):
-        with source, suppress(OSError):
-            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while (data := source.recv(1 << 20)) and self.is_present:
-                if data.startswith((b"GET /", b"PUT /", b"POST /")):
-                    self.requests.append(data.split(b"\r\n")[0].decode())
-                    if self.failures_left > 0:
-                        self.failures_left -= 1
-                        source.sendall(b"HTTP/1.1 503 Slow Down\r\nconnection: close\r\ncontent-length: 0\r\n\r\n")
-                        break
-                sink.sendall(data)
-        with suppress(OSError):
-            sink.shutdown(socket.SHUT_RDWR)
 
     def appear(self):
         self.is_present = True

@@ -6,17 +6,22 @@ import json
 import math
 import os
 import random
+import re
 import shutil
 import signal
+import ssl
 import tarfile
+import threading
+import time
 import unittest
 from contextlib import closing
 from datetime import datetime
 from urllib.parse import urlencode
 
 import testbed
+from gateway import Gateway, Refusal, Rules
 from harness import NODES, Bucket, Case, Directory, Load, get
-from testbed import BINARY, IS_RELEASE, local_url, request, spare_port, wait_for
+from testbed import BINARY, IS_RELEASE, Node, local_url, request, spare_port, wait_for
 
 # The reason why there is no S3 server, or nothing.
 NO_S3 = os.environ["NO_S3"]
@@ -124,6 +129,7 @@ class Faults(Case):
             # Opening a pipe blocks as a lost network file system does. A running round may replace it once more.
             os.mkfifo(pipe)
             pipe.replace(head)
+            request(self.url, "PUT", "/v1/kv/busy", "value")
             return self.status()["backup"]["age_ms"] > 2000
 
         wait_for("old backups", hang)
@@ -148,6 +154,48 @@ class Faults(Case):
         request(self.url, "PUT", "/v1/kv/last", "value")
         self.cluster.do("down")
         self.assertEqual(self.quorate("backup", "verify", self.target.location)["summary"]["keys"], "1")
+        self.assertIn("the backups end at", self.run_command(BINARY, "backup", "verify", self.target.location, "--age-max", "1ms", status=1).stderr)
+
+    def test_an_idle_cluster_seldom_writes_its_head(self):
+        self.start(Directory(self), "--backup-log-every 100ms")
+        seen = []
+
+        def three_heads_of_one_index():
+            backup = self.status()["backup"]
+            seen.append((backup["restorable_index"], datetime.fromisoformat(backup["restorable_at"])))
+            times = sorted({at for index, at in seen if index == backup["restorable_index"]})
+            return len(times) >= 3 and times
+
+        *_, earlier, later = wait_for("three heads", three_heads_of_one_index)
+        self.assertGreater((later - earlier).total_seconds(), 1.8)
+
+    def test_a_node_repairs_the_log_and_names_a_period_file_that_it_cannot_save(self):
+        self.target, node = Directory(self), self.enterContext(Node())
+        self.env["QUORATE_ENDPOINTS"] = node.start("--cut-every", "1s").form().url
+        self.quorate("upgrade", "finish")
+        self.quorate("history", "set", "--age", "1s")
+        request(node.url, "POST", "/v1/ledgers", {"id": "usd", "asset": "USD", "scale": 2})
+        index = int(get(node.url, "/v1/cluster")["applied_index"])
+        wait_for("a period file", lambda: closed_index(node.url) >= index)
+        node.kill()
+        shutil.rmtree(node.folder / "data/periods")
+
+        def backup():
+            return get(node.url, "/v1/cluster").get("backup", {})
+
+        flags = ["--backup-target", self.target.location, "--backup-log-every", "100ms"]
+        node.start(*flags).wait_for("/readyz")
+        wait_for("the warning", lambda: "lack period files" in (backup().get("warning") or ""))
+        for key in ("first", "second"):
+            index = int(self.quorate("kv", "put", key, "value")["index"])
+            wait_for("its upload", lambda index=index: int(backup()["restorable_index"]) >= index)
+        node.kill()
+        (segment := sorted(self.target.folder.glob("*/log/0*"))[-2]).write_bytes(b"")
+        node.start(*flags)
+        wait_for("the repair", lambda: not segment.exists())
+        node.kill()
+        self.assertIn("period files", self.run_command(BINARY, "backup", "verify", self.target.location, status=1).stderr)
+        self.assertEqual(self.quorate("backup", "verify", self.target.location, "--live")["summary"]["keys"], "2")
 
 
 class BadDeployment(Case):
@@ -236,6 +284,67 @@ class AfterRestore(Case):
         self.assertEqual(self.quorate("account", "show", "shop")["balance"], balance)
 
 
+class Outage(Rules):
+    """The store fails in turns with 503 and without a response, from the first request on that `begins_with` selects."""
+
+    # The library itself repeats a request for about a second.
+    SECONDS = 120 if IS_RELEASE else 5
+
+    def __init__(self, begins_with):
+        self.begins_with, self.began, self.failures = begins_with, None, 0
+
+    def age(self):
+        return time.monotonic() - self.began if self.began else 0
+
+    def is_over(self):
+        return self.age() > self.SECONDS
+
+    def before(self, request):
+        if not self.began and self.begins_with(request):
+            self.began = time.monotonic()
+        if self.began and not self.is_over():
+            self.failures += 1
+            raise Refusal(503, "SlowDown") if self.failures % 2 else ConnectionError
+
+
+class StrictStore(Outage):
+    """It also demands checksums as Object Lock does, hides absence as Ceph can, and loses the response that ends an upload."""
+
+    has_lost_response = False
+
+    def before(self, request):
+        if request.command == "PUT" and "x-amz-checksum-sha256" not in request.headers:
+            raise Refusal(400, "InvalidRequest", "Object Lock requires Content-MD5 or a checksum")
+        super().before(request)
+
+    def after(self, request, status):
+        if request.command == "GET" and status == 404:
+            raise Refusal(403, "AccessDenied")
+        if request.command == "POST" and "uploadId=" in request.path and not self.has_lost_response:
+            self.has_lost_response = True
+            raise ConnectionError
+
+
+class BadLink(Rules):
+    """The first part of one file always takes longer than the timeout, and the first upload of a manifest gets no response."""
+
+    TIMEOUT = 5
+
+    def __init__(self):
+        self.slow_file, self.has_hung, self.ended = None, False, threading.Event()
+
+    def piece(self, request):
+        if part := re.search(r"([^/]+)\?partNumber=1", request.path):
+            self.slow_file = self.slow_file or part[1]
+            if part[1] == self.slow_file:
+                self.ended.wait(self.TIMEOUT / 80)
+
+    def before(self, request):
+        if "/full/" in request.path and not self.has_hung:
+            self.has_hung = True
+            self.ended.wait()
+
+
 @unittest.skipIf(NO_S3, NO_S3)
 class S3(Case):
     def test_parts_pages_retries_removals_and_refusals(self):
@@ -246,22 +355,67 @@ class S3(Case):
         self.assertTrue(self.target.put(f"backups/of/quorate/{self.status()['cluster_id']}/log/{0:020}x[1-1001]"))
         index = self.wait_backed_up()
         self.cluster.do("down")
-        self.target.failures_left = 2
+        outage = self.target.rules = Outage(lambda request: "/log/" in request.path)
         self.assertEqual(self.quorate("backup", "verify", self.target.location)["summary"]["keys"], "30")
-        self.assertEqual(self.target.failures_left, 0)
+        self.assertTrue(outage.is_over())
 
         self.cluster.flags = "--backup-log-every 200ms --backup-full-every 2s --backup-keep 1s"
         self.cluster.do("up")
         self.wait_backed_up()
-        wait_for("a clean-up", lambda: any("?delete" in line for line in self.target.requests))
+        wait_for("a clean-up", lambda: any(line.startswith("DELETE") for line in self.target.requests))
         wait_for("its result", lambda: int(self.quorate("backup", "list", self.target.location)["data"][0]["from_index"]) >= index)
         self.cluster.do("down")
         self.assertEqual(self.quorate("backup", "verify", self.target.location)["summary"]["keys"], "30")
         for feature in ("continuation-token=", "partNumber=2"):
             self.assertTrue(any(feature in line for line in self.target.requests), feature)
         refusal = self.run_command(BINARY, "backup", "list", self.target.location, "--log", "trace", status=1, AWS_SECRET_ACCESS_KEY="hidden-2")
-        self.assertIn("SignatureDoesNotMatch", refusal.stderr)
+        self.assertRegex(refusal.stderr, "SignatureDoesNotMatch: .*signature")
         self.assertNotIn("hidden", refusal.stderr)
+        # A restore waits only for trouble that can pass, and only as long as it may.
+        refusal = self.run_command(BINARY, "backup", "verify", self.target.location, status=1, AWS_SECRET_ACCESS_KEY="wrong")
+        self.assertNotIn("waiting", refusal.stderr)
+        self.target.disappear()
+        self.assertRegex(self.restore("--timeout", "1s", status=1)[1].stderr, "(?s)waiting up to.*cannot use the backup target")
+
+    def back_up_large_node(self, rules, **env):
+        """Lets a node make its first full backup under these rules. Returns the parts that have reached the store."""
+        self.target, node = Bucket(self), self.enterContext(Node()).start(env=self.env).form()
+        for number in range(18):
+            request(node.url, "PUT", f"/v1/kv/large{number}", os.urandom(500_000))
+        node.kill()
+        self.target.rules = rules
+        node.start("--backup-target", self.target.location, "--backup-log-every", "200ms", env=self.env | env)
+        wait_for("an upload", lambda: any("partNumber=" in line for line in self.target.requests))
+        if isinstance(rules, Outage):
+            # In its long form, the outage would use up the time of one wait.
+            wait_for("half of the outage", lambda: rules.age() >= rules.SECONDS / 2)
+        wait_for("a backup", lambda: get(node.url, "/v1/cluster").get("backup", {}).get("restorable_at"))
+        node.kill()
+        self.assertEqual(self.quorate("backup", "verify", self.target.location)["summary"]["keys"], "18")
+        return [part.groups() for line in self.target.requests if (part := re.search(r"([^/]+)\?partNumber=(\d+)", line))]
+
+    def test_a_full_backup_continues_after_an_outage_of_a_strict_store(self):
+        outage = StrictStore(lambda request: "partNumber=2" in request.path)
+        # A system without certificate authorities can still use plain HTTP.
+        (nothing := self.dir / "no-authorities").mkdir()
+        parts = self.back_up_large_node(outage, SSL_CERT_DIR=str(nothing), SSL_CERT_FILE=os.devnull)
+        self.assertTrue(outage.is_over() and outage.has_lost_response)
+        self.assertCountEqual(parts, set(parts))
+
+    def test_a_slow_request_goes_on_and_a_silent_one_is_repeated(self):
+        link = BadLink()
+        self.addCleanup(link.ended.set)
+        self.back_up_large_node(link, AWS_TIMEOUT=f"{link.TIMEOUT}s")
+        self.assertTrue(link.has_hung)
+
+    def test_a_private_authority_is_trusted_only_if_it_is_named(self):
+        bucket = Bucket(self)
+        self.run_command(BINARY, "certs", "1=127.0.0.1")
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(self.dir / "certs/node-1.pem", self.dir / "certs/node-1.key")
+        self.env["AWS_ENDPOINT_URL"] = Gateway(self, bucket, tls).url
+        for bundle, text in {"": "must have the authority", "s3.json": "has no certificate", "certs/ca.pem": "has no backups"}.items():
+            self.assertIn(text, self.run_command(BINARY, "backup", "verify", bucket.location, status=1, AWS_CA_BUNDLE=bundle).stderr)
 
 
 @unittest.skipUnless(shutil.which("prometheus"), "Prometheus cannot be installed (Debian: prometheus)")

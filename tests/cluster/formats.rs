@@ -121,7 +121,12 @@ fn verified(dir: &Path) -> Value {
 
 /// The output of `quorate backup verify` for a backup or a target.
 fn verified_backup(source: &Path) -> Value {
-    let output = quorate(&["backup", "verify", "--output", "json"], source);
+    let mut arguments = vec!["backup", "verify", "--output", "json"];
+    if source.is_dir() {
+        // A frozen target only gets older.
+        arguments.extend(["--age-max", CENTURY]);
+    }
+    let output = quorate(&arguments, source);
     serde_json::from_str(&output).expect("JSON")
 }
 

@@ -1,7 +1,9 @@
 //! A restore refuses wrong objects, and names them.
 
 use super::*;
+use crate::full_upload::Coverage;
 use crate::objects::SegmentName;
+use crate::scrub::Scrub;
 
 /// Fills `node` up to index 7. The entry at index 2 has this `value`.
 fn filled(node: Node, value: &[u8]) -> Node {
@@ -119,6 +121,18 @@ fn a_cluster_on_older_disks_does_not_write_into_its_later_backups() {
                 .contains("another history")
         );
     }
+    // Nobody knows which of the two is the copy, so only an explicit index is restored.
+    assert_eq!(files(&node.folder().join("forks")).len(), 1);
+    copy_tree(&node.folder(), &later.folder());
+    for moment in [Moment::Latest, Moment::Before(60)] {
+        later.assert_refused(moment, "two histories");
+    }
+    assert!(
+        later.problems().unwrap()[0]
+            .to_string()
+            .contains("two histories")
+    );
+    assert_eq!(later.restored_index(Moment::Index(7)), 7);
 }
 
 #[test]
@@ -129,4 +143,66 @@ fn an_older_head_hides_no_missing_segment() {
     assert_eq!(node.restored_index(Moment::Latest), 7);
     fs::remove_file(&files(&node.folder().join("log"))[0]).unwrap();
     node.assert_refused(Moment::Latest, "(log index 2 to 4) is missing");
+}
+
+/// Overwrites the object with this `number` in `folder`, and keeps its size.
+fn spoil(node: &Node, folder: &str, number: usize) {
+    let mut paths = files(&node.folder().join(folder));
+    paths.retain(|path| path.metadata().unwrap().len() > 0);
+    let len = fs::read(&paths[number]).unwrap().len();
+    fs::write(&paths[number], vec![0; len]).unwrap();
+}
+
+/// Returns the coverage after one step of `scrub`.
+fn scrubbed(node: &Node, scrub: &mut Scrub) -> Coverage {
+    let log = |range, _| Ok(node.entries(&range));
+    scrub.step(&node.repository(), &log, &|| Ok(())).unwrap();
+    Coverage::find(&node.repository(), node.index()).unwrap()
+}
+
+#[test]
+fn the_leader_uploads_a_damaged_segment_again() {
+    let node = filled(Node::new(), b"1");
+    spoil(&node, "log", 0);
+    spoil(&node, "log", 1);
+    assert!(matches!(
+        scrubbed(&node, &mut Scrub::default()),
+        Coverage::Current { .. }
+    ));
+    assert_eq!(node.problems(), Ok(Vec::new()));
+    assert_eq!(node.restored_index(Moment::Latest), 7);
+}
+
+#[test]
+fn damage_that_the_log_cannot_repair_ends_the_coverage() {
+    let (mut node, mut scrub) = (filled(Node::new(), b"1"), Scrub::default());
+    node.log.clear();
+    spoil(&node, "log", 2);
+    node.assert_refused(Moment::Latest, "nearest earlier state is --at-index 6");
+    assert_eq!(node.restored_index(Moment::Before(65)), 6);
+    assert!(
+        matches!(scrubbed(&node, &mut scrub), Coverage::Interrupted { end, .. } if end.index == 6)
+    );
+    // This file was intact in the first step, and is read again within a day of steps.
+    spoil(&node, "state", 0);
+    assert!((0..144).any(|_| scrubbed(&node, &mut scrub) == Coverage::Nothing));
+    node.write_to(8);
+    let full = node.upload_full().unwrap();
+    assert_eq!(scrubbed(&node, &mut scrub), Coverage::Current { full });
+}
+
+#[test]
+fn objects_that_an_interrupted_upload_has_left_damaged_are_bypassed() {
+    let mut node = filled(Node::new(), b"1");
+    let head = node.repository().head().unwrap();
+    node.write_to(8);
+    node.upload_log().unwrap();
+    node.upload_full().unwrap();
+    node.repository().write(HEAD, &head).unwrap();
+    spoil(&node, "log", 3);
+    spoil(&node, "full", 1);
+    node.assert_refused(Moment::Latest, "is damaged");
+    node.write_to(9);
+    node.upload_log().unwrap();
+    assert_eq!(node.restored_index(Moment::Latest), 9);
 }

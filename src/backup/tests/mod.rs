@@ -1,24 +1,31 @@
 //! Backups of a real state in a directory. `tests/backups` has real nodes and a real bucket.
 
 mod damage;
+mod faulty;
 mod removals;
 mod secrets;
+mod trouble;
 mod uploads;
+mod wrong_clocks;
 
 use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use quorate_machine::testing::put;
 use quorate_machine::{Command, entry};
 use quorate_storage::state::{State, StateOptions};
 use quorate_storage::{Applied, Kind, LogEntry, LogId, snapshot};
 use tempfile::TempDir;
 
+use self::faulty::{Faults, Faulty};
 use crate::error::Result;
 use crate::full_upload::upload_full;
 use crate::log_upload::{Present, Uploaded};
 use crate::objects::HEAD;
+use crate::store::directory::Directory;
 use crate::{
     Catalog, Error, Location, Moment, Point, Rebuilt, Repository, Request, Target, check_objects,
     rebuild,
@@ -34,6 +41,7 @@ struct Node {
     /// The state after each entry.
     past: Vec<Applied>,
     target: Target,
+    faults: Arc<Mutex<Faults>>,
     cluster: String,
     dir: TempDir,
 }
@@ -42,11 +50,13 @@ impl Node {
     fn new() -> Node {
         let dir = tempfile::tempdir().unwrap();
         fs::create_dir(dir.path().join("target")).unwrap();
+        let faults = Arc::default();
         let mut node = Node {
             state: State::open(&dir.path().join("state"), StateOptions::default()).unwrap(),
             log: Vec::new(),
             past: vec![Applied::default()],
-            target: Target::open(&Location::Directory(dir.path().join("target"))).unwrap(),
+            target: target_of(dir.path(), &faults),
+            faults,
             cluster: "a".repeat(32),
             dir,
         };
@@ -111,19 +121,21 @@ impl Node {
         self.extend(Uploaded::find(&self.repository(), None)?, self.now_ns())
     }
 
+    fn entries(&self, range: &Range<u64>) -> Vec<LogEntry> {
+        let entries = self
+            .log
+            .iter()
+            .filter(|entry| range.contains(&entry.id.index));
+        entries.take(SEGMENT_LEN).cloned().collect()
+    }
+
     fn extend(&self, uploaded: Uploaded, confirmed_ns: Option<u64>) -> Result {
         let present = Present {
             epoch: 1,
             applied: self.state.applied(),
             confirmed_ns,
         };
-        let log = |range: Range<u64>, _| {
-            let entries = self
-                .log
-                .iter()
-                .filter(|entry| range.contains(&entry.id.index));
-            Ok(entries.take(SEGMENT_LEN).cloned().collect())
-        };
+        let log = |range, _| Ok(self.entries(&range));
         match uploaded.extend(&self.repository(), &present, &log)? {
             Some(round) => self.repository().write(HEAD, &round.head),
             None => Ok(()),
@@ -176,6 +188,15 @@ impl Node {
         let text = self.rebuild(moment, None).unwrap_err().to_string();
         assert!(text.contains(cause), "{text:?} lacks {cause:?}");
     }
+}
+
+/// Returns the target of the node in `dir`.
+fn target_of(dir: &Path, faults: &Arc<Mutex<Faults>>) -> Target {
+    let store = Faulty {
+        directory: Directory(dir.join("target")),
+        faults: faults.clone(),
+    };
+    Target::over(Box::new(store), Location::Directory(dir.join("target")))
 }
 
 /// Returns all files below `path`, sorted.

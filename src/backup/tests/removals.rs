@@ -17,14 +17,14 @@ fn backed_up() -> (Node, [Point; 4]) {
 
 #[test]
 fn a_backup_that_a_list_lacks_stays_with_its_log() {
-    let (mut node, fulls) = backed_up();
+    let (node, fulls) = backed_up();
     let before = files(&node.folder());
     let mut cases = vec![vec!["/full/".to_owned()], vec!["/state/".to_owned()]];
     cases.push(vec!["/full/".to_owned(), "/done/".to_owned()]);
     cases.push(vec![fulls[0].name(), fulls[1].name()]);
     cases.extend(fulls.map(|full| vec![full.manifest_path()]));
     for unlisted in cases {
-        node.target.unlisted.clone_from(&unlisted);
+        node.faults.lock().unlisted.clone_from(&unlisted);
         clean_up(&node.repository(), 0, 7).unwrap();
         assert_eq!(files(&node.folder()), before, "{unlisted:?}");
     }
@@ -44,17 +44,16 @@ fn a_backup_without_its_manifest_stays_until_it_is_old() {
 
 #[test]
 fn a_failed_read_of_a_marker_ends_the_clean_up() {
-    let (mut node, fulls) = backed_up();
+    let (node, fulls) = backed_up();
     let full = fulls[3];
     // With a file in place of the folder, each read fails with another error than "not found".
     fs::remove_dir_all(node.folder().join("done")).unwrap();
     fs::write(node.folder().join("done"), "").unwrap();
     fs::remove_file(node.folder().join(full.manifest_path())).unwrap();
-    node.target.unlisted = vec!["/done".to_owned()];
+    node.faults.lock().unlisted = vec!["/done".to_owned()];
     let before = files(&node.folder());
     let cleaned = clean_up(&node.repository(), 0, 7);
     assert!(matches!(cleaned, Err(Error::Target(_))), "{cleaned:?}");
-    // The list of the markers has failed already, so the clean-up has not read this one.
     let read = is_unfinished(&node.repository(), full);
     assert!(matches!(read, Err(Error::Target(_))), "{read:?}");
     assert_eq!(files(&node.folder()), before);

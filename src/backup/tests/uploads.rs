@@ -115,9 +115,9 @@ fn a_kill_before_any_request_leaves_a_restorable_target() {
     for requests in 0.. {
         fs::remove_dir_all(node.folder()).unwrap();
         copy_tree(&before, &node.folder());
-        node.target.changes_left.set(requests);
+        node.faults.lock().changes_left = Some(requests);
         let is_done = work().is_ok();
-        node.target.changes_left.set(usize::MAX);
+        node.faults.lock().changes_left = None;
         let problems = node.problems();
         assert_eq!(problems, Ok(Vec::new()), "after {requests} requests");
         let [[first, last]] = spans(&node)[..] else {

@@ -1,6 +1,7 @@
 //! Lists, verifies and restores the continuous backups in a target.
 
 use std::path::Path;
+use std::time::Duration;
 
 use clap::Args;
 use quorate_backup::{
@@ -13,6 +14,7 @@ use quorate_machine::text::Text;
 use quorate_storage::directory::keep_private;
 use quorate_storage::identity::Restoring;
 use quorate_storage::state::{State, Summary};
+use quorate_storage::{nanos, now_ns};
 use serde::Serialize;
 use serde_json::json;
 
@@ -23,6 +25,13 @@ use crate::cli::format::{Column, Csv, Format, cells_of, optional, show, tabulate
 use crate::cli::global::asking;
 use crate::cli::output::{Failure, Progress, Result, at, note, print};
 use crate::node::finish_restore;
+
+/// Default time for which a restore or a rehearsal waits for a target that fails.
+const PATIENCE: Duration = Duration::from_secs(600);
+/// Default age from which a rehearsal takes the backups for ended.
+pub const AGE_MAX: Duration = Duration::from_secs(3600);
+/// The clock of this machine may be this far behind those of the cluster.
+const SKEW_MAX: Duration = Duration::from_secs(60);
 
 /// Selects a state in a backup target.
 #[derive(Debug, Default, PartialEq, Args)]
@@ -62,6 +71,10 @@ pub fn is_target(source: &Path) -> bool {
 fn open(source: &Path) -> Result<Target> {
     let location: Location = source.to_string_lossy().parse().map_err(Failure::usage)?;
     Ok(Target::open(&location)?)
+}
+
+fn open_patiently(global: &Global, source: &Path) -> Result<Target> {
+    Ok(open(source)?.with_patience(global.options(PATIENCE).timeout, || true))
 }
 
 /// Returns a function that draws a bar for the bytes so far and their total.
@@ -107,20 +120,32 @@ impl RestoreOptions {
             full: self.full,
             has_periods: !self.live,
         };
-        let rebuilt = rebuild(
+        Ok(rebuild(
             repository,
             request,
             root,
             scratch,
             &mut progress_bar("restore"),
-        )?;
+        )?)
+    }
+
+    /// Returns the faults of `rebuilt` that fail a rehearsal. A restore only warns of them, because its
+    /// result is better than none.
+    fn shortcomings(&self, rebuilt: &Rebuilt) -> Vec<String> {
+        let mut found = Vec::new();
         if !self.live && !rebuilt.missing_periods.is_empty() {
-            note(&format!(
-                "warning: these period files had left the leader before a full backup: {}",
+            found.push(format!(
+                "these period files had left the leader before a full backup: {}",
                 rebuilt.missing_periods.join(", ")
             ));
         }
-        Ok(rebuilt)
+        if rebuilt.point.time_ns > now_ns() + nanos(SKEW_MAX) {
+            found.push(format!(
+                "{} is in the future, so a clock was wrong, and it is unknown up to when the state is complete",
+                rfc3339(rebuilt.point.time_ns)
+            ));
+        }
+        found
     }
 }
 
@@ -130,6 +155,8 @@ struct StateReport<'a> {
     cluster_id: &'a str,
     index: Text<u64>,
     complete_until: String,
+    /// Null if the cluster has had no write.
+    last_entry_at: Option<String>,
     digest: String,
     digest_compared_at: Text<u64>,
     full_backup: Text<u64>,
@@ -139,10 +166,12 @@ struct StateReport<'a> {
 
 impl<'a> StateReport<'a> {
     fn new(cluster_id: &'a str, rebuilt: &'a Rebuilt) -> StateReport<'a> {
+        let last_ns = rebuilt.applied.time_ns;
         StateReport {
             cluster_id,
             index: Text(rebuilt.point.index),
             complete_until: rfc3339(rebuilt.point.time_ns),
+            last_entry_at: (last_ns > 0).then(|| rfc3339(last_ns)),
             digest: hex::encode(rebuilt.applied.digest),
             digest_compared_at: Text(rebuilt.proven_at),
             full_backup: Text(rebuilt.full.index),
@@ -160,7 +189,7 @@ pub fn restore(
     dir: &Path,
     member: &NewMember,
 ) -> Result {
-    let target = open(source)?;
+    let target = open_patiently(global, source)?;
     let repository = options.repository(&target)?;
     keep_private(dir);
     let restoring = Restoring::begin(dir, member.id).map_err(Error::from)?;
@@ -169,12 +198,18 @@ pub fn restore(
         &restoring.state_dir(),
         &restoring.scratch_dir(),
     )?;
+    for why in options.shortcomings(&rebuilt) {
+        note(&format!("warning: {why}"));
+    }
     let finishing = finish_restore(restoring, &repository.cluster, &rebuilt.applied, member);
     let (cluster_id, epoch) = asking(async { Ok(finishing.await?) })?;
     let backup = StateReport::new(&repository.cluster, &rebuilt);
     let proof = format!(
-        "complete up to {}\ndigest {}, which matches the original (compared at log index {})\n",
-        backup.complete_until, backup.digest, rebuilt.proven_at
+        "complete up to {}\ntime of the last entry: {}\ndigest {}, which matches the original (compared at log index {})\n",
+        backup.complete_until,
+        backup.last_entry_at.as_deref().unwrap_or("none"),
+        backup.digest,
+        rebuilt.proven_at
     );
     let report = RestoreReport {
         node: member.id,
@@ -192,9 +227,18 @@ pub fn restore(
     Ok(())
 }
 
-/// Rehearses a restore from the target `source` in a temporary directory below `scratch`.
-pub fn verify(global: &Global, source: &Path, options: &RestoreOptions, scratch: &Path) -> Result {
-    let target = open(source)?;
+/// Rehearses a restore from the target `source` in a temporary directory below `scratch`. The newest
+/// moment must not be older than `age_max`.
+pub fn verify(
+    global: &Global,
+    source: &Path,
+    options: &RestoreOptions,
+    scratch: &Path,
+    age_max: Duration,
+) -> Result {
+    // The rehearsal itself can take hours.
+    let oldest_ns = now_ns().saturating_sub(nanos(age_max));
+    let target = open_patiently(global, source)?;
     let repository = options.repository(&target)?;
     let scratch = temporary_dir(scratch, ".quorate-verify-").map_err(at(scratch))?;
     if options.moment() == Moment::Latest && options.full.is_none() && !options.live {
@@ -210,7 +254,15 @@ pub fn verify(global: &Global, source: &Path, options: &RestoreOptions, scratch:
     }
     let root = scratch.path().join("state");
     let rebuilt = options.rebuild(&repository, &root, &scratch.path().join("checkpoint"))?;
-    let problems = State::verify(&root).map_err(Error::from)?.problems;
+    let mut problems = State::verify(&root).map_err(Error::from)?.problems;
+    problems.extend(options.shortcomings(&rebuilt));
+    if options.moment() == Moment::Latest && rebuilt.point.time_ns < oldest_ns {
+        problems.push(format!(
+            "the backups end at {}, more than {} s ago (--age-max): check `quorate status`",
+            rfc3339(rebuilt.point.time_ns),
+            age_max.as_secs()
+        ));
+    }
     give_verdict(
         global,
         StateReport::new(&repository.cluster, &rebuilt),

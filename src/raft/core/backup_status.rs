@@ -34,6 +34,8 @@ pub struct BackupStatus {
     pub full_failure: Option<String>,
     /// Number of gaps that this process has recorded.
     pub gaps: u64,
+    /// On the leader: the period files that neither the target nor this node has.
+    pub unsaved_periods: Vec<String>,
 }
 
 impl BackupStatus {
@@ -51,9 +53,17 @@ impl BackupStatus {
         match (self.failure(), self.age()) {
             (Some(why), _) => Some(format!("backups fail: {why}")),
             (None, None) => Some(format!("{} has no complete backup yet", self.target)),
-            (None, Some(age)) => {
-                (age > LATE).then(|| format!("the newest backup is {} s old", age.as_secs()))
-            }
+            (None, Some(age)) if age > LATE && self.restorable_ns > Some(now_ns()) => Some(format!(
+                "log time is {} s ahead of this clock, so a restore needs a log index instead of a time",
+                age.as_secs()
+            )),
+            (None, Some(age)) if age > LATE => Some(format!("the newest backup is {} s old", age.as_secs())),
+            (None, Some(_)) => self.unsaved_periods.last().map(|last| {
+                format!(
+                    "the backups and this node lack period files ({}, up to {last}): copy them from another node",
+                    self.unsaved_periods.len()
+                )
+            }),
         }
     }
 

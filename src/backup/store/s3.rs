@@ -5,8 +5,10 @@ use std::error::Error as StdError;
 use std::time::Duration;
 
 use object_store::RetryConfig;
-use object_store::aws::{AmazonS3, AmazonS3Builder};
+use object_store::aws::{AmazonS3, AmazonS3Builder, Checksum};
+use reqwest::Certificate;
 
+use super::transport::{Transport, is_true};
 use crate::error::{Error, Result};
 use crate::location::is_plain_name;
 
@@ -23,9 +25,13 @@ const CREDENTIALS: [&[&str]; 5] = [
     &["AWS_METADATA_ENDPOINT"],
 ];
 const ENDPOINTS: [&str; 3] = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"];
-/// The node repeats a failed step anyway, and must report an outage soon.
+/// A node must report an outage soon. A caller with more patience repeats the request.
 const RETRIES_MAX: usize = 4;
 const RETRY_TIME_MAX: Duration = Duration::from_secs(40);
+/// Maximum number of words that an error takes from the message of the store.
+const MESSAGE_WORDS_MAX: usize = 60;
+/// A longer word of that message may be an encoded secret.
+const WORD_LEN_MAX: usize = 32;
 
 /// The variables whose names begin with `AWS_`. It has no `Debug`, because some are secret.
 pub struct Environment(pub BTreeMap<String, String>);
@@ -39,14 +45,16 @@ impl Environment {
     }
 
     /// Creates a client for `bucket`. It sends no request yet.
-    pub fn client(&self, bucket: &str) -> Result<AmazonS3> {
-        self.check().map_err(Error::Target)?;
+    pub fn client(&self, bucket: &str, checksum: Option<Checksum>) -> Result<AmazonS3> {
+        self.check(bucket).map_err(Error::Target)?;
+        let authorities = self.authorities().map_err(Error::Target)?;
         quorate_net::tls::install_provider();
-        let mut endpoints = ENDPOINTS.iter().filter_map(|name| self.0.get(*name));
         let mut builder = AmazonS3Builder::new()
+            .with_http_connector(Transport { authorities })
+            // Single deletions work with every store, and are fast enough for a daily clean-up.
+            .with_disable_bulk_delete(true)
             .with_allow_http(
-                endpoints
-                    .next()
+                self.endpoint()
                     .is_some_and(|url| url.starts_with("http://")),
             )
             .with_retry(RetryConfig {
@@ -54,17 +62,35 @@ impl Environment {
                 retry_timeout: RETRY_TIME_MAX,
                 ..RetryConfig::default()
             });
+        if let Some(checksum) = checksum {
+            builder = builder.with_checksum_algorithm(checksum);
+        }
         for (name, value) in &self.0 {
             if let Ok(key) = name.to_ascii_lowercase().parse() {
                 builder = builder.with_config(key, value);
             }
         }
         let built = builder.with_bucket_name(bucket).build();
-        built.map_err(|error| Error::Target(self.describe(&error)))
+        built.map_err(|error| Error::Target(self.describe(&error, bucket)))
+    }
+
+    fn endpoint(&self) -> Option<&String> {
+        ENDPOINTS.iter().find_map(|name| self.0.get(*name))
+    }
+
+    fn authorities(&self) -> std::result::Result<Vec<Certificate>, String> {
+        let Some(path) = self.0.get("AWS_CA_BUNDLE") else {
+            return Ok(Vec::new());
+        };
+        let pem = std::fs::read(path).map_err(|error| format!("AWS_CA_BUNDLE: {path}: {error}"))?;
+        let found = Certificate::from_pem_bundle(&pem)
+            .ok()
+            .filter(|all| !all.is_empty());
+        found.ok_or_else(|| format!("AWS_CA_BUNDLE: {path} has no certificate in PEM"))
     }
 
     /// Refuses missing credentials, and values that the library cannot put into a request.
-    pub fn check(&self) -> std::result::Result<(), String> {
+    pub fn check(&self, bucket: &str) -> std::result::Result<(), String> {
         for (name, value) in &self.0 {
             if value.contains(char::is_control) {
                 return Err(format!(
@@ -79,6 +105,14 @@ impl Environment {
                     "{name} must be http://HOST[:PORT] or https://HOST[:PORT], without a password"
                 ));
             }
+            if name == "AWS_VIRTUAL_HOSTED_STYLE_REQUEST"
+                && is_true(value)
+                && self.endpoint().is_some_and(|url| !url.contains(bucket))
+            {
+                return Err(format!(
+                    "with {name}, the endpoint must name the bucket: https://{bucket}.HOST"
+                ));
+            }
         }
         let is_set = |names: &&[&str]| names.iter().all(|name| self.0.contains_key(*name));
         if !CREDENTIALS.iter().any(is_set) {
@@ -87,8 +121,9 @@ impl Environment {
         Ok(())
     }
 
-    /// Describes `error` with its root cause, and without secrets.
-    pub fn describe(&self, error: &dyn StdError) -> String {
+    /// Describes `error` with its root cause, and without secrets. `place` is the bucket with its
+    /// folder, which can have the same name as the id of the key.
+    pub fn describe(&self, error: &dyn StdError, place: &str) -> String {
         let mut text = error.to_string();
         let causes = std::iter::successors(error.source(), |&cause| cause.source());
         if let Some(cause) = causes.last().map(ToString::to_string)
@@ -96,21 +131,29 @@ impl Environment {
         {
             text = format!("{text}: {cause}");
         }
-        // The body of a refusal can repeat the signed request in any encoding. Only its code stays.
-        if let Some((head, _)) = text.split_once('<') {
-            let code = text
-                .split("<Code>")
-                .nth(1)
-                .and_then(|rest| rest.split('<').next());
-            text = format!("{head}{}", code.unwrap_or_default());
-        }
         for (name, value) in &self.0 {
-            if ["KEY", "TOKEN", "PROXY_URL"]
+            let is_secret = ["KEY", "TOKEN", "PROXY_URL"]
                 .iter()
-                .any(|part| name.contains(part))
-            {
+                .any(|part| name.contains(part));
+            if is_secret && !(name == "AWS_ACCESS_KEY_ID" && place.contains(value)) {
                 text = text.replace(value, name);
             }
+        }
+        // The body of a refusal can repeat the signed request in any encoding. Only its code and its
+        // message stay.
+        if let Some((head, _)) = text.split_once('<') {
+            let element = |tag: &str| text.split(tag).nth(1)?.split('<').next();
+            let words = element("<Message>").unwrap_or_default().split_whitespace();
+            let words = words.map(|word| {
+                if word.len() > WORD_LEN_MAX {
+                    "..."
+                } else {
+                    word
+                }
+            });
+            let message = words.take(MESSAGE_WORDS_MAX).collect::<Vec<_>>().join(" ");
+            let told = format!("{head}{}: {message}", element("<Code>").unwrap_or_default());
+            text = told.trim_end_matches([':', ' ']).to_owned();
         }
         text.replace(char::is_control, " ")
     }
