@@ -385,11 +385,7 @@ class S3(Case):
         node.kill()
         self.target.rules = rules
         node.start("--backup-target", self.target.location, "--backup-log-every", "200ms", env=self.env | env)
-        wait_for("an upload", lambda: any("partNumber=" in line for line in self.target.requests))
-        if isinstance(rules, Outage):
-            # In its long form, the outage would use up the time of one wait.
-            wait_for("half of the outage", lambda: rules.age() >= rules.SECONDS / 2)
-        wait_for("a backup", lambda: get(node.url, "/v1/cluster").get("backup", {}).get("restorable_at"))
+        wait_for("a backup", lambda: get(node.url, "/v1/cluster").get("backup", {}).get("restorable_at"), timers=Outage.SECONDS)
         node.kill()
         self.assertEqual(self.quorate("backup", "verify", self.target.location)["summary"]["keys"], "18")
         return [part.groups() for line in self.target.requests if (part := re.search(r"([^/]+)\?partNumber=(\d+)", line))]

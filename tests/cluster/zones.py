@@ -15,12 +15,15 @@ ZONES = {1: "east", 2: "east", 3: "west", 4: "west", 5: "north"}
 # A new cluster is led by node 1, so only the priority can explain this leader.
 PREFERRED = 2
 PORT = 7001
+# With the election times of this test, a leader that has failed rests for 180 s. Its probation of 30 s doubles with each further loss.
+RETURN_SECONDS = 180 + 4 * 30
 
 
 class Zones(unittest.TestCase):
     def setUp(self):
         become_router()
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="quorate-zones.")))
+        self.addCleanup(self.print_logs)
         self.hosts = {node: Host(f"db-{node}") for node in ZONES}
         self.acknowledged = {node: [] for node in ZONES}
         self.stop = threading.Event()
@@ -31,6 +34,10 @@ class Zones(unittest.TestCase):
         self.addCleanup(self.stop_writers)
         for writer in self.writers:
             writer.start()
+
+    def print_logs(self):
+        for log in sorted(self.folder.glob("*.log")):
+            print(f"The log of node {log.stem}:", log.read_text(), sep="\n")
 
     def start(self, node):
         self.hosts[node].start(
@@ -71,7 +78,7 @@ class Zones(unittest.TestCase):
         def leader_of(node):
             return (json.loads(self.get(node, "/v1/cluster"))["leader"] or {}).get("id")
 
-        wait_for("the preferred leader", lambda: all(leader_of(node) == PREFERRED for node in ZONES))
+        wait_for("the preferred leader", lambda: all(leader_of(node) == PREFERRED for node in ZONES), timers=RETURN_SECONDS)
         self.wait_for_writes(list(ZONES))
         wait_for("a status without warnings", lambda: (told := self.status(PREFERRED)).returncode == 0 and not told.stderr)
 

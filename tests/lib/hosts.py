@@ -12,7 +12,7 @@ import subprocess
 import tempfile
 import threading
 import time
-from contextlib import closing
+from contextlib import closing, suppress
 from http.client import HTTPConnection
 from pathlib import Path
 
@@ -102,7 +102,9 @@ class _NameServer(socketserver.BaseRequestHandler):
             address = socket.inet_aton(host.address)
             records.append(struct.pack("!HHHIH", name_of_question, self.TYPE_A, self.CLASS_IN, seconds_to_live, len(address)) + address)
         header = query[:2] + struct.pack("!5H", self.RESPONSE | (0 if host else self.NAME_ERROR), 1, len(records), 0, 0)
-        server.sendto(b"".join([header, question, *records]), self.client_address)
+        # The host may have moved since its query.
+        with suppress(OSError):
+            server.sendto(b"".join([header, question, *records]), self.client_address)
 
 
 def become_router() -> None:

@@ -41,13 +41,17 @@ def spare_port():
     return port
 
 
-def wait_for(what, condition):
-    """Polls until the condition has a true value, which it returns. A failed request counts as false."""
-    deadline, failure = time.monotonic() + PATIENCE, None
+def wait_for(what, condition, timers=0):
+    """Polls until the condition has a true value, which it returns. A failed request counts as false.
+
+    `timers` are the seconds that may pass even on the fastest machine.
+    """
+    deadline, failure = time.monotonic() + timers + PATIENCE, None
     while time.monotonic() < deadline:
         try:
             if found := condition():
                 return found
+            failure = None
         except NETWORK_ERRORS as error:
             failure = error
         time.sleep(0.05)
