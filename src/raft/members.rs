@@ -1,7 +1,7 @@
 //! Makes membership changes. Only the leader can do this.
 //!
 //! The leader plans a change from its current knowledge (`plan`). It then proposes the change on the condition that the
-//! membership is still the one on which the plan was based. A change of voters takes two log entries. After the first one,
+//! membership is still the one on which the plan was based. A voter is replaced in two steps. After the first one,
 //! decisions need a majority of the old voters and a majority of the new ones. After the second one, the new voters decide alone.
 //! If the leader fails in between, the next leader finishes the change (`reconcile`). It can do so because the membership records
 //! which voters must leave the cluster ([`leaving`](super::Member::leaving)).
@@ -223,15 +223,26 @@ impl Members {
     }
 
     async fn write(&self, proposal: Proposal) -> Written {
-        let unchanged = Precondition::LastMembershipLogId {
-            last_membership_log_id: proposal.decided_on,
-        };
         let Proposal {
-            changes, retain, ..
+            mut changes,
+            retain,
+            mut decided_on,
         } = proposal;
-        self.raft
-            .change_membership_if(changes, retain, [unchanged])
-            .await
+        let append = |changes, last_membership_log_id| {
+            let unchanged = Precondition::LastMembershipLogId {
+                last_membership_log_id,
+            };
+            self.raft.change_membership_if(changes, retain, [unchanged])
+        };
+        // In a joint membership, openraft keeps the earlier record of a voter that leaves. The next leader needs the changed record
+        // to finish a replacement, so that record gets an entry of its own.
+        if let ChangeMembers::Batch(steps) = &changes
+            && let [records, voters @ ChangeMembers::ReplaceAllVoters(_)] = &steps[..]
+        {
+            decided_on = Some(append(records.clone(), decided_on).await?.log_id);
+            changes = voters.clone();
+        }
+        append(changes, decided_on).await
     }
 
     /// Waits until this node's own metrics show the change, because the next change is planned from these metrics.
