@@ -90,6 +90,24 @@ pub(crate) fn set_retention(nodes: &Nodes, age: &str) -> anyhow::Result<()> {
     wait_applied(nodes, index)
 }
 
+/// Ends the truncations, once every node has archived a part of its journal. Under faults, no leader may have lasted long enough to
+/// propose one.
+pub(crate) fn end_truncations(nodes: &Nodes) -> anyhow::Result<()> {
+    let has_archived = |id: &u64| {
+        let path = "/v1/history?consistency=follower";
+        let response = http::ask(nodes.addr(*id), "GET", path, "", Duration::from_secs(2));
+        response.is_ok_and(|response| {
+            response.json()["closed_index"]
+                .as_str()
+                .is_some_and(|index| index != "0")
+        })
+    };
+    try_wait_for("every node has archived entries", PATIENCE, || {
+        Ok(nodes.ids().iter().all(has_archived).then_some(()))
+    })?;
+    set_retention(nodes, "forever")
+}
+
 /// Waits until every node has applied the same, and so all that was acknowledged: a node that is stopped before it heard that
 /// the last entries are committed would leave a shorter log than the others.
 pub(crate) fn converge(nodes: &Nodes) -> anyhow::Result<()> {

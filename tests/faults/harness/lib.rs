@@ -396,9 +396,7 @@ fn work(
     // A cluster that does not come back would only let each question run into its time limit.
     if healed.is_ok() {
         finish::final_phase(world, has_bank, random.next_u64());
-        let last_truncation = options
-            .truncations
-            .then(|| finish::set_retention(nodes, "forever"));
+        let last_truncation = options.truncations.then(|| finish::end_truncations(nodes));
         if let Err(error) = last_truncation
             .transpose()
             .and_then(|_| finish::converge(nodes))
