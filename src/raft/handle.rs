@@ -300,6 +300,18 @@ impl<S: StateStore + Clone> RaftHandle<S> {
         }
     }
 
+    /// Counts a write of about `bytes` among the large ones that wait, until the result is dropped.
+    ///
+    /// # Errors
+    /// If too many wait already.
+    #[doc(hidden)]
+    pub fn count_waiting(
+        &self,
+        bytes: usize,
+    ) -> Result<tokio::sync::SemaphorePermit<'_>, WriteError> {
+        self.node.queue.count_waiting(bytes)
+    }
+
     /// Returns the problems that this node knows of, by recent progress.
     #[doc(hidden)]
     pub fn health(&self) -> Health {

@@ -93,8 +93,11 @@ impl ClientService {
             }
         };
         // The turn comes first, so that a write joins the queue of writes as soon as it has found
-        // room there.
+        // room there. The limits of that queue also apply to the wait for the turn, or overload would
+        // only grow this wait instead of being refused.
+        let waiting = self.load.count_waiting(call, len).map_err(Dropped)?;
         let turn = self.parse_turn(call, len).await.map_err(Refused)?;
+        drop(waiting);
         let place = self.load.place(call, len).await.map_err(Dropped)?;
         Ok(Admitted { turn, place })
     }

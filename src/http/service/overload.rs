@@ -63,6 +63,18 @@ impl LoadLimits {
         }
     }
 
+    /// Counts a write whose `len` is large among those that wait, until the returned permit is dropped.
+    pub fn count_waiting(
+        &self,
+        call: &ClientRequest,
+        len: usize,
+    ) -> Result<Option<SemaphorePermit<'_>>> {
+        match large_bytes(call, len as u64) {
+            Some(bytes) if call.rules().is_shed => Ok(Some(self.raft.count_waiting(bytes)?)),
+            _ => Ok(None),
+        }
+    }
+
     /// Counts the request as a write in progress until the returned permit is dropped. The number of these writes is limited,
     /// because too many of them would delay each other until every answer is late. A request whose `len` is large first waits for its turn.
     pub async fn place(

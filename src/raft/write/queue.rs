@@ -213,15 +213,7 @@ impl Queue {
     /// themselves, or once half of the time until `deadline` has passed.
     pub async fn wait_for_turn(&self, weight: usize, deadline: Instant) -> Result<(), WriteError> {
         self.check(weight, deadline)?;
-        // A small command takes an equal share of the bytes, so that the limit on commands holds as well.
-        let (commands, bytes) = (self.limits.commands, self.limits.bytes);
-        let share = weight.max(bytes / commands.max(1)).min(bytes);
-        let Ok(_room) = self.turn_room.try_acquire_many(permits(share)) else {
-            let limit = format!(
-                "too many large writes wait for their turn, queue_commands_max is {commands}, queue_bytes_max is {bytes}"
-            );
-            return Err(WriteError::Overloaded { limit });
-        };
+        let _room = self.count_waiting(weight)?;
         let short = self.limits.bytes / SHORT_PART;
         let patience = deadline.saturating_duration_since(now()) / 2;
         let turn = async {
@@ -238,6 +230,25 @@ impl Queue {
             return Err(WriteError::Overloaded { limit });
         }
         self.check(weight, deadline)
+    }
+
+    /// Counts a command of about `weight` bytes among those that wait for their turn, until the result is dropped.
+    ///
+    /// # Errors
+    /// If these commands would exceed the limits of the queue by themselves.
+    pub fn count_waiting(
+        &self,
+        weight: usize,
+    ) -> Result<tokio::sync::SemaphorePermit<'_>, WriteError> {
+        // A small command takes an equal share of the bytes, so that the limit on commands holds as well.
+        let (commands, bytes) = (self.limits.commands, self.limits.bytes);
+        let share = weight.max(bytes / commands.max(1)).min(bytes);
+        self.turn_room.try_acquire_many(permits(share)).map_err(|_| {
+            let limit = format!(
+                "too many large writes wait for their turn, queue_commands_max is {commands}, queue_bytes_max is {bytes}"
+            );
+            WriteError::Overloaded { limit }
+        })
     }
 
     /// Takes the oldest waiting commands: as many as both limits allow, but at least one if any is waiting.
