@@ -177,7 +177,9 @@ class Faults(Case):
         request(node.url, "POST", "/v1/ledgers", {"id": "usd", "asset": "USD", "scale": 2})
         index = int(get(node.url, "/v1/cluster")["applied_index"])
         wait_for("a period file", lambda: closed_index(node.url) >= index)
-        node.kill()
+        # After a kill, the node could write the file again from its journal.
+        node.process.terminate()
+        self.assertEqual(node.process.wait(), 0)
         shutil.rmtree(node.folder / "data/periods")
 
         def backup():
