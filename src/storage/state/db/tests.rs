@@ -91,6 +91,8 @@ fn with_two_files(path: &Path) -> Db {
 
 /// Runs `work` while the names of the next table files are links to `target`, which cannot be written.
 fn writing_to(target: &Path, db: &Db, work: impl FnOnce()) {
+    // A second after a failed compaction, RocksDB would delete the links of the next call as leftovers.
+    db.db.disable_file_deletions().unwrap();
     let files = fs::read_dir(db.path()).unwrap();
     let number = |name: &str| name.strip_suffix(".sst")?.parse::<u64>().ok();
     let last = files.filter_map(|file| number(file.unwrap().file_name().to_str()?));
@@ -103,7 +105,7 @@ fn writing_to(target: &Path, db: &Db, work: impl FnOnce()) {
     }
     work();
     for link in &links {
-        // RocksDB has already deleted some of the links.
+        // A failed flush deletes its own link.
         let _ = fs::remove_file(link);
     }
 }
