@@ -13,8 +13,8 @@
 #   --sustained       post batches to one cluster without a pause, by default for 10 rounds of 60 s, and print each round. Fails unless
 #                     the last one reaches 0.75 of the rate of the first, without an election or an error but 429.
 #                     Needs tens of gigabytes of disk
-#   --backups         measure puts and batches with continuous backups to a directory, against a cluster without. Fails unless both
-#                     keep 0.95 of their rate
+#   --backups         measure puts and batches with encrypted backups to a directory, against a cluster without. Fails unless both
+#                     keep 0.95 of their rate, and take at most 1.08 times the CPU time
 #   --earlier BINARY  also measure another version of Quorate
 #   --cost-max RATIO  fail if a request costs more processor time than with the earlier version, by more than this ratio
 #   --window AGE      keep the journal only for this time, such as 5s, and cut it as often; not in the earlier version
@@ -48,7 +48,8 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 
 CLIENTS=64 SECONDS_EACH='' ROUNDS='' WARMUP=1 TO=leader JSON='' DIR='' AGAINST='' EARLIER='' COST_MAX='' WINDOW=''
-WORKLOADS='' MODE='' GRPC_RATE_MIN=1.5 HOLDS_RATE_MIN=0.4 SUSTAINED_RATE_MIN=0.75 BACKUPS_RATE_MIN=0.95 ACCOUNTS=10000 BATCHES_PER_SECOND=10
+WORKLOADS='' MODE='' GRPC_RATE_MIN=1.5 HOLDS_RATE_MIN=0.4 SUSTAINED_RATE_MIN=0.75 BACKUPS_RATE_MIN=0.95 BACKUPS_COST_MAX=1.08
+ACCOUNTS=10000 BATCHES_PER_SECOND=10
 # Each as KEYS:VALUE_BYTES.
 DATA_SETS=(10000:256)
 ETCD_CONNECTIONS=${ETCD_CONNECTIONS:-16}
@@ -217,7 +218,11 @@ fill_captures() { :; }
 # --- Continuous backups to the same disk.
 
 install_backups() { VERSIONS[backups]="the same with backups"; }
-start_backups() { mkdir "$DIR/target" && QUORATE_BACKUP_TARGET=$DIR/target start_cluster backups; }
+start_backups() {
+  mkdir "$DIR/target"
+  "$(binary)" backup new-key "$DIR/backup.key" >/dev/null 2>&1
+  QUORATE_BACKUP_TARGET=$DIR/target QUORATE_BACKUP_KEY_FILE=$DIR/backup.key start_cluster backups
+}
 leader_backups() { QUORATE_PORT=${PORTS[backups]} leader_quorate; }
 fill_backups() { :; }
 
@@ -422,7 +427,13 @@ case $MODE in
     errors=$(figures '[.rows[].errors] | add')
     check_row "errors" "$errors" "$errors == 0"
     ;;
-  backups) check_rates "$BACKUPS_RATE_MIN" '.rows[] | select(.quorate_times) | "\(1 / .quorate_times.rate) \(.workload): times the plain rate"' ;;
+  backups)
+    check_rates "$BACKUPS_RATE_MIN" '.rows[] | select(.quorate_times) | "\(1 / .quorate_times.rate) \(.workload): times the plain rate"'
+    costs=$(figures '.rows[] | select(.quorate_times) | "\(1 / .quorate_times.cpu) \(.workload)"')
+    while read -r cost name; do
+      check_row "$name: times the plain CPU time (at most $BACKUPS_COST_MAX)" "$(LC_ALL=C printf %.3f "$cost")" "$cost <= $BACKUPS_COST_MAX"
+    done <<<"$costs"
+    ;;
   sustained)
     figures '.runs[] | "  round \(.round): " + (.found |
       "\(.items_per_s | round) a second, p99 \(.latency_us.p99 / 1000 | round) ms, CPU \(.cpu_us * 10 | round / 10) us")'

@@ -7,6 +7,8 @@
 #   scripts/bootstrap.sh [OPTION...] --replace OLD HOST  replaces a node by a new one; OLD is a host or a node id
 #   scripts/bootstrap.sh [OPTION...] --upgrade           installs the package and the settings on all hosts, and restarts one node
 #                                                        after the other, so that the cluster keeps serving
+#   scripts/bootstrap.sh [OPTION...] --restore [FLAG...] sets up all hosts again after their loss, with the data of the backups. The
+#                                                        flags are those of `quorate restore`, such as --at and --cluster
 #
 # HOST is the name or the IPv4 address by which ssh, the clients and the other nodes reach the host. If the disk of a host is lost,
 # `--replace HOST HOST` makes a new node on it. Every command can be repeated, and continues where the last one stopped.
@@ -19,7 +21,8 @@
 #   --stop COMMAND   the command that stops it there
 #
 # The script creates the settings DIR/quorate.toml. Change them there, and repeat the command to copy them to the hosts. Running nodes
-# read them at their next start. Keep DIR secret, because it contains the keys of the cluster.
+# read them at their next start. Keep DIR secret, because it contains the keys of the cluster. If DIR has the files backup.key or
+# backup.env (docs/backups.md), they are copied to /etc/quorate too.
 set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
@@ -35,6 +38,7 @@ START=
 STOP=
 YES=
 ACTION=create
+RESTORE_FLAGS=()
 
 while (($# > 0)); do
   case $1 in
@@ -43,6 +47,7 @@ while (($# > 0)); do
     --add) ACTION=add ;;
     --replace) ACTION=replace ;;
     --upgrade) ACTION=upgrade ;;
+    --restore) ACTION=restore && shift && break ;;
     --dir | --package | --ssh | --start | --stop)
       (($# > 1)) || die "$1 needs a value; see --help"
       case $1 in
@@ -64,6 +69,7 @@ case $ACTION in
   add) (($# == 1)) || die "--add needs one host" ;;
   upgrade) (($# == 0)) || die "--upgrade takes no host, but was given $1" ;;
   replace) (($# == 2)) || die "--replace needs the old host or node id, and the new host" ;;
+  restore) RESTORE_FLAGS=("$@") && set -- ;;
 esac
 for host in "$@"; do [[ $host =~ ^[A-Za-z0-9][A-Za-z0-9._-]*$ ]] || die "$host is not a host name or IPv4 address"; done
 
@@ -106,6 +112,8 @@ check_new() {
   on "$1" '[ ! -e /etc/quorate/tls ]' || die "$1 cannot be reached, or has the keys of another cluster in /etc/quorate/tls"
 }
 
+is_empty() { on "$1" '[ ! -e /var/lib/quorate/identity ]'; }
+
 probe() { curl --silent --fail --max-time 2 --cacert "$DIR/certs/ca.pem" "$(url "$1")/$2"; }
 is_alive() { probe "$1" livez >/dev/null; }
 is_ready() { probe "$1" readyz >/dev/null; }
@@ -141,6 +149,11 @@ copy_settings() {
   on "$1" 'umask 022; cat >/etc/quorate/quorate.toml.new; mv /etc/quorate/quorate.toml.new /etc/quorate/quorate.toml' <"$DIR/quorate.toml"
 }
 
+# copy_secret HOST NAME GROUP: copies a file of the folder, if there is one. A running node never sees half of it.
+copy_secret() {
+  [[ ! -f $DIR/$2 ]] || on "$1" "cd /etc/quorate; umask 027; cat >$2.new; chgrp $3 $2.new; mv $2.new $2" <"$DIR/$2"
+}
+
 start_node() {
   if [[ -z $START ]]; then
     on "$1" 'systemctl enable --now quorate'
@@ -149,8 +162,8 @@ start_node() {
   fi
 }
 
-# set_up HOST: everything that a host needs to run its node.
-set_up() {
+# prepare HOST: everything that a host needs to run its node.
+prepare() {
   local id
   id=$(id_of "$1")
   say "node $id on $1"
@@ -158,7 +171,13 @@ set_up() {
   [[ -f $DIR/certs/node-$id.pem ]] || "$(binary)" certs --dir "$DIR/certs" "$id=$1" >/dev/null
   install_package "$1"
   copy_keys "$1" "$id"
+  copy_secret "$1" backup.key quorate
+  copy_secret "$1" backup.env root
   copy_settings "$1"
+}
+
+set_up() {
+  prepare "$1"
   start_node "$1"
 }
 
@@ -326,6 +345,31 @@ upgrade() {
     restart_node "$host"
     await_ready "$host"
   done
+}
+
+restore() {
+  local first host plan=()
+  [[ -s $DIR/hosts ]] || die "$DIR contains no cluster"
+  first=$(sort --numeric-sort "$DIR/hosts" | awk 'NR == 1 { print $2 }')
+  for host in $(all_hosts); do plan+=("$(steps "$host" "$(id_of "$host")")"); done
+  confirm "$first: restore the backups into /var/lib/quorate" "${plan[@]}"
+  # The file tells a repeated command that the data on the first host is the restored one.
+  if [[ ! -f $DIR/restoring ]]; then
+    is_empty "$first" || die "$first cannot be reached, or still has data in /var/lib/quorate: set it aside, or see \`quorate recover\`"
+    : >"$DIR/restoring"
+  fi
+  write_settings
+  prepare "$first"
+  # A node that already waits must be able to read the result.
+  ! is_empty "$first" || on "$first" "set -a; cd /; [ ! -f /etc/quorate/backup.env ] || . /etc/quorate/backup.env
+    install --directory --owner=quorate --group=quorate --mode=0700 /var/lib/quorate
+    setpriv --reuid quorate --regid quorate --init-groups quorate restore --config /etc/quorate/quorate.toml ${RESTORE_FLAGS[*]@Q}"
+  for host in $(all_hosts); do set_up "$host"; done
+  for host in $(all_hosts); do
+    await_ready "$host"
+    ask node promote "$(id_of "$host")"
+  done
+  rm "$DIR/restoring"
 }
 
 for tool in curl "${SSH[0]}"; do has "$tool" || die "$tool is missing"; done

@@ -39,15 +39,19 @@ use tower::Service;
 
 use crate::config::join::HostList;
 use crate::config::{Config, Layout, NodeConfig, Stop};
+use hosts::Hosts;
 use join::Join;
 use process::Signals;
 
+mod first_host;
+mod hosts;
 mod join;
 mod offline;
 mod process;
 
-pub(crate) use offline::finish_restore;
+pub(crate) use first_host::member_to_restore;
 pub use offline::{Remains, Restored, relocate, remains, restore};
+pub(crate) use offline::{finish_restore, restore_from};
 pub use process::{listen_for_signals, on_signals, tune_allocator};
 
 /// Interval at which a running node checks whether consensus has failed, and whether the node was removed from the
@@ -279,6 +283,10 @@ impl Node {
             (config.clients, encryption(Side::Clients)),
             client_follow.clone(),
         ));
+        let hosts = hosts.map(|list| Hosts::new(list, config.node_id, &member, tls.as_ref()));
+        if let Some(hosts) = &hosts {
+            first_host::await_restore(hosts, &config.data_dir, &backup, &stage).await;
+        }
         let dir = Arc::new(DataDir::open(&config.data_dir, config.node_id)?);
         let silence_max = quorate_raft::silence_max(&config.raft);
         let options = config.raft.clone();
@@ -299,14 +307,13 @@ impl Node {
         let refused = Arc::new(SetOnce::new());
         let begun = hosts.as_ref();
         let (shown, joining) =
-            watch::channel(begun.and_then(|hosts| Join::begin(&raft, hosts, &member)));
+            watch::channel(begun.and_then(|hosts| Join::begin(&raft, &hosts.list, &member)));
         let join = hosts.map(|hosts| Join {
             raft: raft.clone(),
             dir: dir.clone(),
             id: config.node_id,
             hosts,
             me: member.clone(),
-            connector: tls.as_ref().map(|tls| tls.connector().clone()),
             shown,
         });
 

@@ -86,6 +86,9 @@ spec:
         - name: quorate
           image: quorate:0.1.5
           args: [serve]
+          # QUORATE_BACKUP_TARGET, QUORATE_BACKUP_KEY_FILE and the credentials of the bucket: see docs/backups.md.
+          envFrom:
+            - secretRef: {name: quorate-backups, optional: true}
           env:
             - name: POD_NAME
               valueFrom:

@@ -2,10 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use quorate_machine::BackupKeyId;
 use quorate_machine::calendar::rfc3339;
 
 use crate::error::{Error, Result};
-use crate::objects::{DONE, FORKS, FULL, GAPS, Gap, Head, LOG, Point, SegmentName, sortable};
+use crate::objects::{
+    DONE, FORKS, FULL, GAPS, Gap, Head, LOG, PERIODS, Point, SegmentName, sortable,
+};
 use crate::repository::Repository;
 
 /// The state that a restore must give.
@@ -74,6 +77,19 @@ pub struct Catalog {
 /// Lists the full backups, the oldest first.
 pub fn fulls(repository: &Repository<'_>) -> Result<Vec<Point>> {
     points(repository, FULL)
+}
+
+/// Lists the keys that have a folder of period files. Plain text is always among them.
+pub fn period_keys(repository: &Repository<'_>) -> Result<Vec<Option<BackupKeyId>>> {
+    let folders = repository.target.folders(&repository.cluster)?;
+    let id_in =
+        |folder: &String| BackupKeyId::parse(folder.strip_prefix(PERIODS)?.strip_prefix('-')?);
+    Ok(folders
+        .iter()
+        .filter_map(id_in)
+        .map(Some)
+        .chain([None])
+        .collect())
 }
 
 /// Describes the two histories of the cluster, if a node has recorded that there are two.
@@ -291,6 +307,7 @@ impl Catalog {
             (Moment::Latest, Ok(_)) if self.last_index() <= chain.end.index => return Ok(chain),
             (Moment::Index(index), _) if index <= chain.end.index => return Ok(chain),
             (Moment::Before(time_ns), _) if time_ns <= chain.end.time_ns => return Ok(chain),
+            (Moment::Latest, Err(error @ Error::WrongKey { .. })) => return Err(error.clone()),
             (Moment::Latest, Err(error)) => format!("the end of the backups is unknown: {error}"),
             _ => match self.interruption(&chain) {
                 Some(Interruption::Gap(gap)) => gap,

@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 
 use crate::catalog::{Catalog, fulls};
 use crate::error::{Error, Result};
+use crate::files::Files;
 use crate::read_ahead::read_segments;
 use crate::repository::Repository;
 
@@ -22,12 +23,12 @@ pub fn check_objects(
     let (mut files, mut paths) = (Vec::new(), BTreeSet::new());
     // A shared file counts for the newest full backup, which stays the longest.
     for &full in catalog.fulls.iter().rev() {
-        if let Some(manifest) = findings.note(full.index, repository.manifest(full))? {
+        if let Some((place, manifest)) = findings.note(full.index, Files::open(repository, full))? {
             let new = manifest
                 .files
                 .into_iter()
-                .filter(|file| paths.insert(full.file_path(file)));
-            files.extend(new.map(|file| (full, file)));
+                .filter(|file| paths.insert(place.path(file)));
+            files.extend(new.map(|file| (place, file)));
         }
     }
     let sizes = files
@@ -39,12 +40,12 @@ pub fn check_objects(
         done += bytes;
         progress(done, total);
     };
-    for (full, file) in &files {
-        let read = repository.download(*full, file, &mut |part| {
+    for (place, file) in &files {
+        let read = place.download(file, &mut |part| {
             advance(part.len() as u64);
             Ok(())
         });
-        findings.note(full.index, read)?;
+        findings.note(place.full.index, read)?;
     }
     let segments = catalog.segments.iter().map(|(name, size)| (*name, *size));
     read_segments(repository, segments, |name, read| {
@@ -62,6 +63,12 @@ pub fn check_objects(
         .retain(|(index, error)| *index >= begin || !matches!(error, Error::Missing(_)));
     let mut problems = catalog.survey().missing;
     problems.extend(findings.0.into_iter().map(|(_, error)| error));
+    // One missing key can concern a week of segments.
+    let mut reasons = BTreeSet::new();
+    problems.retain(|error| match error {
+        Error::WrongKey { why, .. } => reasons.insert(why.clone()),
+        _ => true,
+    });
     Ok(problems)
 }
 

@@ -1,14 +1,15 @@
-//! Removes old backups, and the files of interrupted uploads. Period files always stay.
+//! Removes old backups, and the files of interrupted uploads. One copy of each period file always stays.
 //!
 //! A list only proposes what to remove. That it lacks an object proves nothing, because the lists of
 //! some stores and network file systems are outdated.
 
 use std::collections::BTreeSet;
 
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, period_keys};
 use crate::error::Result;
+use crate::files::Files;
 use crate::full_upload::{is_complete, is_unfinished};
-use crate::objects::{DONE, FULL, GAPS, LOG, PERIODS, Point, STATE};
+use crate::objects::{DONE, FULL, GAPS, LOG, Point, STATE, periods_folder};
 use crate::repository::Repository;
 
 /// This many complete full backups stay whatever their age, in case the newest one is damaged.
@@ -43,8 +44,40 @@ pub fn clean_up(repository: &Repository<'_>, oldest_ns: u64, led_at: u64) -> Res
         .map(|name| name.path())
         .chain(gaps.map(|gap| gap.path()));
     target.delete(&paths.map(|path| repository.name(&path)).collect::<Vec<_>>())?;
-    for folder in ["", DONE, FULL, GAPS, LOG, PERIODS] {
-        target.delete_leftovers(&repository.name(folder))?;
+    if let Some(first) = first {
+        remove_old_periods(repository, first, &catalog.fulls)?;
+    }
+    let folders = ["", DONE, FULL, GAPS, LOG].map(str::to_owned).into_iter();
+    for folder in folders.chain(period_keys(repository)?.into_iter().map(periods_folder)) {
+        target.delete_leftovers(&repository.name(&folder))?;
+    }
+    Ok(())
+}
+
+/// Removes the period files of which the complete full backup `first` has a copy with a newer key.
+/// No earlier one of `fulls` may be needed any longer.
+fn remove_old_periods(repository: &Repository<'_>, first: Point, fulls: &[Point]) -> Result {
+    let (files, manifest) = Files::open(repository, first)?;
+    let mut old = period_keys(repository)?;
+    // An operator can have returned to an older key.
+    old.retain(|key| *key < files.key && *key != repository.encryption.key);
+    if old.is_empty() {
+        return Ok(());
+    }
+    for later in fulls.iter().filter(|full| **full > first) {
+        match repository.key_of(&later.manifest_path()) {
+            Ok(used) => old.retain(|key| *key != used),
+            Err(error) if error.is_loss() => {}
+            Err(error) => return Err(error),
+        }
+    }
+    for folder in old.into_iter().map(periods_folder) {
+        let copied = repository
+            .list(&folder)?
+            .into_keys()
+            .filter(|name| manifest.find(name).is_some());
+        let names = copied.map(|name| repository.name(&format!("{folder}/{name}")));
+        repository.target.delete(&names.collect::<Vec<_>>())?;
     }
     Ok(())
 }

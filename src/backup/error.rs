@@ -30,6 +30,14 @@ pub enum Error {
         /// The check that has failed.
         why: String,
     },
+    /// An object needs a key that the reader lacks, or is plain text although the reader has keys.
+    #[error("the object {object} cannot be used: {why}")]
+    WrongKey {
+        /// Name of the object.
+        object: String,
+        /// What the object needs.
+        why: String,
+    },
     /// The backups do not cover the requested moment.
     #[error("{0}")]
     NotCovered(String),
@@ -39,9 +47,13 @@ pub enum Error {
 }
 
 impl Error {
-    /// Returns whether an object is missing or damaged.
+    /// Returns whether an object is missing, or cannot be read. A changed id of its key looks like
+    /// an unknown key.
     pub(crate) fn is_loss(&self) -> bool {
-        matches!(self, Error::Missing(_) | Error::Damaged { .. })
+        matches!(
+            self,
+            Error::Missing(_) | Error::Damaged { .. } | Error::WrongKey { .. }
+        )
     }
 }
 
@@ -49,7 +61,16 @@ pub type Result<T = ()> = std::result::Result<T, Error>;
 
 impl From<io::Error> for Error {
     fn from(error: io::Error) -> Error {
-        Error::Local(error.to_string())
+        error
+            .downcast()
+            .unwrap_or_else(|other: io::Error| Error::Local(other.to_string()))
+    }
+}
+
+/// An error keeps its kind on the way through a reader or a writer.
+impl From<Error> for io::Error {
+    fn from(error: Error) -> io::Error {
+        io::Error::other(error)
     }
 }
 

@@ -6,9 +6,10 @@ use bytes::Bytes;
 use quorate_storage::snapshot::{FileEntry, SnapshotManifest, state_dir};
 use quorate_storage::state::State;
 
-use crate::catalog::{Catalog, fulls};
+use crate::catalog::{Catalog, fulls, period_keys};
 use crate::error::{Error, Result};
-use crate::objects::{Head, PERIODS, Point};
+use crate::files::{Files, MayGoOn};
+use crate::objects::{Head, Point, periods_folder};
 use crate::repository::Repository;
 
 /// Uploads the snapshot in `dir` as the full backup at the point `full`. It asks `may_go_on` before
@@ -18,17 +19,9 @@ pub fn upload_full(
     full: Point,
     dir: &Path,
     manifest: &SnapshotManifest,
-    may_go_on: &dyn Fn() -> Result,
+    may_go_on: &MayGoOn<'_>,
 ) -> Result {
-    let dir = state_dir(dir);
-    // An uploaded period file belongs to the backup even if this node no longer has it.
-    let sizes = repository.list_usable(PERIODS)?;
-    let mut shared = State::period_files(&dir)?;
-    shared.retain(|name, file| sizes.get(name) == Some(&file.size));
-    let is_new = |file: &&FileEntry| !shared.contains_key(&file.name);
-    let mut files: Vec<FileEntry> = manifest.files.iter().filter(is_new).cloned().collect();
-    let mut uploads = files.iter();
-    let uploaded = uploads.try_for_each(|file| repository.upload(full, file, &dir, may_go_on));
+    let uploaded = upload_files(repository, full, &state_dir(dir), manifest, may_go_on);
     if uploaded.is_err() {
         // These files may have filled the target, and the log needs the space. If they stay, the
         // next clean-up removes them. While log time is ahead of the clock, an idle cluster repeats
@@ -38,9 +31,8 @@ pub fn upload_full(
                 .target
                 .delete_folder(&repository.name(&full.state_folder()));
         }
-        return uploaded;
     }
-    files.extend(shared.into_values());
+    let mut files = uploaded?;
     files.sort_by(|one, other| one.name.cmp(&other.name));
     // The manifest follows the files, because it makes the backup count.
     may_go_on()?;
@@ -52,6 +44,52 @@ pub fn upload_full(
     repository
         .target
         .put(&repository.name(&full.marker_path()), &Bytes::new())
+}
+
+/// Uploads the files of the checkpoint in `dir` that the target lacks. Returns all files of the backup.
+fn upload_files(
+    repository: &Repository<'_>,
+    full: Point,
+    dir: &Path,
+    manifest: &SnapshotManifest,
+    may_go_on: &MayGoOn<'_>,
+) -> Result<Vec<FileEntry>> {
+    let place = Files::new(repository, full);
+    let shared = repository.list_usable(&periods_folder(place.key))?;
+    let mut files = manifest.files.clone();
+    for file in &files {
+        if !(file.is_period() && place.is_listed(file, &shared)) {
+            place.upload(file, dir, may_go_on)?;
+        }
+    }
+    // An uploaded period file belongs to the backup even if this node no longer has it.
+    let periods = State::period_files(dir)?.into_values();
+    for file in periods.filter(|file| manifest.find(&file.name).is_none()) {
+        if place.is_listed(&file, &shared) || take_over(repository, place, &file, may_go_on)? {
+            files.push(file);
+        }
+    }
+    Ok(files)
+}
+
+/// Copies the period `file` from the backups with another key. Returns whether it has found an intact one.
+fn take_over(
+    repository: &Repository<'_>,
+    place: Files<'_>,
+    file: &FileEntry,
+    may_go_on: &MayGoOn<'_>,
+) -> Result<bool> {
+    for old in period_keys(repository)?
+        .into_iter()
+        .filter(|key| *key != place.key)
+    {
+        match place.copy(file, old, may_go_on) {
+            Err(Error::Missing(_)) => {}
+            Err(error) if error.is_loss() => tracing::warn!("{error}"),
+            copied => return copied.map(|()| true),
+        }
+    }
+    Ok(false)
 }
 
 /// Returns whether the target itself says that the full backup `full` has neither a manifest nor a
@@ -69,16 +107,16 @@ pub fn is_unfinished(repository: &Repository<'_>, full: Point) -> Result<bool> {
 /// Returns whether all files of the full backup `full` exist with the right size, and none is known
 /// to be damaged.
 pub fn is_complete(repository: &Repository<'_>, full: Point) -> Result<bool> {
-    let manifest = match repository.manifest(full) {
+    let (files, manifest) = match Files::open(repository, full) {
         Err(error) if error.is_loss() => return Ok(false),
-        manifest => manifest?,
+        opened => opened?,
     };
-    let mut sizes = repository.list_usable(PERIODS)?;
+    let mut sizes = repository.list_usable(&periods_folder(files.key))?;
     sizes.append(&mut repository.list_usable(&full.state_folder())?);
     Ok(manifest
         .files
         .iter()
-        .all(|file| sizes.get(&file.name) == Some(&file.size)))
+        .all(|file| files.is_listed(file, &sizes)))
 }
 
 /// How far the newest full backup and the log after it reach.
@@ -114,7 +152,8 @@ impl Coverage {
         (head.full, head.restorable) = match self {
             Coverage::Nothing => (None, None),
             Coverage::Interrupted { full, end } => (Some(full), Some(end)),
-            Coverage::Current { full } => (Some(full), Some(head.end)),
+            // The backup can be newer than the round that records it.
+            Coverage::Current { full } => (Some(full), Some(head.end.max(full))),
         };
     }
 }

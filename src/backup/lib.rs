@@ -1,4 +1,4 @@
-//! Continuous backups, and restores from them. No other crate uses `object_store`.
+//! Continuous backups, and restores from them. No other crate uses `object_store` or `cobblestone`.
 //!
 //! The leader uploads *full backups* on a schedule, and the committed log in between. The state
 //! machine is deterministic, so a full backup and the log after it give every later state, and the
@@ -14,22 +14,28 @@
 //! |---|---|
 //! | `error`, `location` | the reasons for a failure; the address of a target |
 //! | `store`, `target` | requests to a bucket or a directory |
-//! | `objects`, `repository` | names and contents of the objects of one cluster |
+//! | `keys`, `encryption`, `policy` | the key file; the format of encrypted objects; the key that a node uses |
+//! | `objects`, `repository`, `files` | names and contents of the objects of one cluster |
 //! | `read_ahead` | many reads at once |
 //! | `catalog`, `clocks` | the moments that these objects can restore |
 //! | `log_upload`, `full_upload`, `cleanup`, `scrub` | the steps that change a target |
 //! | `service` | the threads of a node that take these steps |
-//! | `restore`, `check` | building a state; reading all objects |
+//! | `restore`, `check`, `key_use` | building a state; reading all objects; finding their keys |
 
 mod catalog;
 mod check;
 mod cleanup;
 mod clocks;
+mod encryption;
 mod error;
+mod files;
 mod full_upload;
+mod key_use;
+mod keys;
 mod location;
 mod log_upload;
 mod objects;
+mod policy;
 mod read_ahead;
 mod repository;
 mod restore;
@@ -42,7 +48,10 @@ mod tests;
 
 pub use catalog::{Catalog, Moment, Span, Survey};
 pub use check::check_objects;
+pub use encryption::Encryption;
 pub use error::Error;
+pub use key_use::{KeyUse, key_use};
+pub use keys::Keys;
 pub use location::Location;
 pub use objects::Point;
 pub use repository::Repository;

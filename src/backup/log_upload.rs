@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use quorate_storage::{Applied, LogEntry};
 
-use crate::catalog::{continuation, fork, segments};
+use crate::catalog::{continuation, fork, fulls, segments};
 use crate::error::Result;
 use crate::objects::{FORKS, Gap, HEAD, Head, Point, Segment, SegmentName};
 use crate::repository::Repository;
@@ -70,10 +70,10 @@ impl Uploaded {
             // A list costs much more than a read, so the usual round does without it.
             Some(head) if Some(head) == own => Some(head.end.index),
             Some(Head { end, .. }) => Some(readable_end(repository, end.index)?),
-            None => segments(repository, 0)?
-                .keys()
-                .next_back()
-                .map(|name| name.last),
+            None => match segments(repository, 0)?.pop_last() {
+                Some((name, _)) => Some(name.last),
+                None => fulls(repository)?.pop().map(|full| full.index),
+            },
         };
         Ok(Uploaded { head, index })
     }

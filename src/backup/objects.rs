@@ -4,8 +4,8 @@
 
 use std::fmt;
 
+use quorate_machine::BackupKeyId;
 use quorate_machine::calendar::rfc3339;
-use quorate_storage::snapshot::FileEntry;
 use quorate_storage::{Applied, LogEntry};
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +17,15 @@ pub const STATE: &str = "state";
 pub const PERIODS: &str = "periods";
 pub const GAPS: &str = "gaps";
 pub const FORKS: &str = "forks";
+
+/// Returns the folder of the period files with this `key`. A rotation thus overwrites no file, which
+/// may be the only copy.
+pub fn periods_folder(key: Option<BackupKeyId>) -> String {
+    match key {
+        Some(id) => format!("{PERIODS}-{id}"),
+        None => PERIODS.to_owned(),
+    }
+}
 
 /// A state of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -64,16 +73,6 @@ impl Point {
     /// Returns the folder with the database of the full backup at this point.
     pub(crate) fn state_folder(self) -> String {
         format!("{STATE}/{}", self.name())
-    }
-
-    /// Returns the path of a file of the full backup at this point.
-    pub(crate) fn file_path(self, file: &FileEntry) -> String {
-        // All full backups share the period files.
-        if file.is_period() {
-            format!("{PERIODS}/{}", file.name)
-        } else {
-            format!("{}/{}", self.state_folder(), file.name)
-        }
     }
 }
 

@@ -1,5 +1,5 @@
-//! Reads many segments at once. A day has up to 28,800, so one round trip after the other would
-//! take longer than applying them.
+//! Reads many objects at once. A day has up to 28,800 segments, so one round trip after the other
+//! would take longer than applying them.
 
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
@@ -9,8 +9,8 @@ use crate::error::Result;
 use crate::objects::{Segment, SegmentName};
 use crate::repository::Repository;
 
-/// Maximum number of segments that are being read, or wait for the caller.
-const SEGMENTS_MAX: usize = 32;
+/// Maximum number of objects that are being read, or wait for the caller.
+const OBJECTS_MAX: usize = 32;
 /// Their maximum size together, unless there is only one.
 pub const BYTES_MAX: u64 = 16 << 20;
 
@@ -18,16 +18,24 @@ pub const BYTES_MAX: u64 = 16 << 20;
 pub fn read_segments(
     repository: &Repository<'_>,
     segments: impl Iterator<Item = (SegmentName, u64)>,
-    mut each: impl FnMut(SegmentName, Result<Segment>) -> Result<ControlFlow<()>>,
+    each: impl FnMut(SegmentName, Result<Segment>) -> Result<ControlFlow<()>>,
+) -> Result {
+    read_ahead(segments, |name| repository.segment(name), each)
+}
+
+/// Does the same for any `objects`, with the function `read`.
+pub fn read_ahead<N: Copy + Send, T: Send>(
+    objects: impl Iterator<Item = (N, u64)>,
+    read: impl Fn(N) -> T + Copy + Send,
+    mut each: impl FnMut(N, T) -> Result<ControlFlow<()>>,
 ) -> Result {
     thread::scope(|scope| {
-        let (mut segments, mut ahead, mut bytes) = (segments.peekable(), VecDeque::new(), 0);
+        let (mut objects, mut ahead, mut bytes) = (objects.peekable(), VecDeque::new(), 0);
         loop {
-            while let Some((name, size)) = segments.next_if(|(_, size)| {
-                ahead.is_empty() || (ahead.len() < SEGMENTS_MAX && bytes + size <= BYTES_MAX)
+            while let Some((name, size)) = objects.next_if(|(_, size)| {
+                ahead.is_empty() || (ahead.len() < OBJECTS_MAX && bytes + size <= BYTES_MAX)
             }) {
-                let reading =
-                    thread::Builder::new().spawn_scoped(scope, move || repository.segment(name))?;
+                let reading = thread::Builder::new().spawn_scoped(scope, move || read(name))?;
                 ahead.push_back((name, size, reading));
                 bytes += size;
             }

@@ -1,28 +1,23 @@
 //! Writes and reads the objects of one cluster. Everything that it returns has passed its checks.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::Read as _;
-use std::path::Path;
+use std::io::{self, Read as _};
 
-use bytes::Bytes;
+use bytes::{Buf as _, Bytes};
 use postcard::ser_flavors::Size;
-use quorate_storage::snapshot::{FileEntry, SnapshotManifest};
+use quorate_machine::BackupKeyId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::encryption::{Encryption, HEADER_LEN, key_in, stored_size};
 use crate::error::{Error, Result};
-use crate::objects::{HEAD, Head, Point, Segment, SegmentName};
+use crate::objects::{HEAD, Head, Segment, SegmentName};
 use crate::target::Target;
 
 const TITLE: &[u8; 8] = b"QUORBAK\0";
 const FORMAT: u32 = 1;
 /// Maximum size of an object that is read into memory.
 const OBJECT_BYTES_MAX: u64 = 256 << 20;
-/// Files travel in parts of this size. S3 needs at least 5 MiB, and some stores need equal parts.
-const PART_BYTES: u64 = 8 << 20;
-/// S3 accepts no more parts for one object.
-const PARTS_MAX: u64 = 10_000;
 /// Number of times that an object is uploaded if it cannot be read back.
 const UPLOADS_MAX: u32 = 3;
 
@@ -33,26 +28,51 @@ pub struct Repository<'a> {
     pub(crate) target: &'a Target,
     /// Id of the cluster, and name of the folder.
     pub cluster: String,
+    pub(crate) encryption: Encryption,
+}
+
+/// Returns the ids of the clusters that have a folder in `target`, sorted.
+pub fn clusters(target: &Target) -> Result<Vec<String>> {
+    let mut ids = target.folders("")?;
+    ids.retain(|id| id.len() == 32 && id.bytes().all(|byte| byte.is_ascii_hexdigit()));
+    ids.sort();
+    Ok(ids)
 }
 
 impl<'a> Repository<'a> {
+    pub(crate) fn new(target: &'a Target, cluster: String) -> Repository<'a> {
+        Repository {
+            target,
+            cluster,
+            encryption: Encryption::default(),
+        }
+    }
+
+    /// Returns the same folder for a holder of these keys.
+    #[must_use]
+    pub fn with_encryption(&self, encryption: Encryption) -> Repository<'a> {
+        Repository {
+            target: self.target,
+            cluster: self.cluster.clone(),
+            encryption,
+        }
+    }
+
     /// Returns the folders of all clusters in `target`.
     ///
     /// # Errors
     /// If the target fails or has no backups.
     pub fn all(target: &'a Target) -> Result<Vec<Repository<'a>>> {
-        let mut ids = target.folders("")?;
-        ids.retain(|id| id.len() == 32 && id.bytes().all(|byte| byte.is_ascii_hexdigit()));
+        let ids = clusters(target)?;
         if ids.is_empty() {
             return Err(Error::NotCovered(format!(
                 "{} has no backups: name the same place as the setting backup_target",
                 target.location()
             )));
         }
-        ids.sort();
         Ok(ids
             .into_iter()
-            .map(|cluster| Repository { target, cluster })
+            .map(|cluster| Repository::new(target, cluster))
             .collect())
     }
 
@@ -114,14 +134,26 @@ impl<'a> Repository<'a> {
     /// is recognized.
     pub(crate) fn write(&self, path: &str, content: &impl Serialize) -> Result {
         let whole = (FORMAT, &self.cluster, path, content);
+        let name = self.name(path);
         // A growing buffer would copy a segment several times.
         let len = postcard::serialize_with_flavor(&whole, Size::default()).expect("plain data");
-        let mut bytes = Vec::with_capacity(TITLE.len() + len + blake3::OUT_LEN);
-        bytes.extend_from_slice(TITLE);
-        postcard::to_io(&whole, &mut bytes).expect("plain data into memory");
-        let hash = blake3::hash(&bytes);
-        bytes.extend_from_slice(hash.as_bytes());
-        let (name, bytes) = (self.name(path), Bytes::from(bytes));
+        let size = stored_size(
+            self.encryption.key,
+            (TITLE.len() + len + blake3::OUT_LEN) as u64,
+        );
+        let mut bytes = Vec::with_capacity(usize::try_from(size).expect("it fits into memory"));
+        self.encryption.write(&name, &mut bytes, |out| {
+            out.write_all(TITLE)?;
+            postcard::to_io(&whole, out)
+                .map(drop)
+                .map_err(io::Error::other)
+        })?;
+        // Encryption authenticates the object, so only plain text needs a hash.
+        if self.encryption.key.is_none() {
+            let hash = blake3::hash(&bytes);
+            bytes.extend_from_slice(hash.as_bytes());
+        }
+        let bytes = Bytes::from(bytes);
         let written = until_intact(|| {
             self.target.put(&name, &bytes)?;
             if self.target.get(&name, OBJECT_BYTES_MAX)? != bytes {
@@ -133,14 +165,48 @@ impl<'a> Repository<'a> {
     }
 
     pub(crate) fn read<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
-        let bytes = self.target.get(&self.name(path), OBJECT_BYTES_MAX)?;
-        let body = bytes
+        self.read_with_key(path).map(|(content, _)| content)
+    }
+
+    /// Reads an object, and also returns its key.
+    pub(crate) fn read_with_key<T: DeserializeOwned>(
+        &self,
+        path: &str,
+    ) -> Result<(T, Option<BackupKeyId>)> {
+        let name = self.name(path);
+        let stored = self.target.get(&name, OBJECT_BYTES_MAX)?;
+        if let Some(id) = key_in(&stored) {
+            let mut plain = Vec::with_capacity(stored.len());
+            self.encryption
+                .decrypt(&name, stored.reader())?
+                .read_to_end(&mut plain)?;
+            return Ok((self.decode(path, &plain)?, Some(id)));
+        }
+        let (plain, _) = stored
             .split_last_chunk()
-            .filter(|(body, hash)| blake3::hash(body).as_bytes() == *hash)
-            .and_then(|(body, _)| body.strip_prefix(TITLE))
+            .filter(|(plain, hash)| blake3::hash(plain).as_bytes() == *hash)
             .ok_or_else(|| {
                 self.damaged(path, "its hash is wrong, so it is incomplete or changed")
             })?;
+        self.encryption.check_plain(&name)?;
+        Ok((self.decode(path, plain)?, None))
+    }
+
+    /// Returns the key that the header of an object names. It does not check the object.
+    pub(crate) fn key_of(&self, path: &str) -> Result<Option<BackupKeyId>> {
+        let (name, len) = (self.name(path), HEADER_LEN as u64);
+        match self.target.get_range(&name, 0..len) {
+            Err(Error::Target(_)) if self.target.size(&name)? < len => {
+                Err(self.damaged(path, "it is cut off"))
+            }
+            header => Ok(key_in(&header?)),
+        }
+    }
+
+    fn decode<T: DeserializeOwned>(&self, path: &str, plain: &[u8]) -> Result<T> {
+        let body = plain
+            .strip_prefix(TITLE)
+            .ok_or_else(|| self.damaged(path, "its title is wrong"))?;
         let invalid = |error: postcard::Error| self.damaged(path, error.to_string());
         let (format, body) = postcard::take_from_bytes::<u32>(body).map_err(invalid)?;
         if format != FORMAT {
@@ -181,110 +247,10 @@ impl<'a> Repository<'a> {
         }
         Ok(segment)
     }
-
-    pub(crate) fn manifest(&self, full: Point) -> Result<SnapshotManifest> {
-        let path = full.manifest_path();
-        let text: String = self.read(&path)?;
-        SnapshotManifest::decode(text.as_bytes()).map_err(|why| self.damaged(&path, why))
-    }
-
-    /// Uploads `file` of the full backup `full` from the checkpoint in `dir`, and reads it back. It
-    /// asks `may_go_on` for each part.
-    pub(crate) fn upload(
-        &self,
-        full: Point,
-        file: &FileEntry,
-        dir: &Path,
-        may_go_on: &dyn Fn() -> Result,
-    ) -> Result {
-        until_intact(|| {
-            self.send(full, file, dir, may_go_on)?;
-            self.download(full, file, &mut |_| may_go_on())
-        })
-    }
-
-    fn send(
-        &self,
-        full: Point,
-        file: &FileEntry,
-        dir: &Path,
-        may_go_on: &dyn Fn() -> Result,
-    ) -> Result {
-        let (source, name) = (dir.join(&file.name), self.name(&full.file_path(file)));
-        let (mut input, mut hasher) = (File::open(&source)?, blake3::Hasher::new());
-        let part_bytes = PART_BYTES.max(file.size.div_ceil(PARTS_MAX));
-        let mut next_part = || {
-            may_go_on()?;
-            let len = part_bytes.min(file.size - hasher.count());
-            let mut part = vec![0; usize::try_from(len).expect("a part fits into memory")];
-            input.read_exact(&mut part)?;
-            hasher.update(&part);
-            // Without its last part, a damaged file never becomes an object.
-            if hasher.count() == file.size && hasher.finalize() != file.hash {
-                return Err(Error::Local(format!(
-                    "the file {} is damaged",
-                    source.display()
-                )));
-            }
-            Ok(Bytes::from(part))
-        };
-        match file.size.div_ceil(part_bytes) {
-            0 | 1 => self.target.put(&name, &next_part()?),
-            count => self
-                .target
-                .put_parts(&name, &mut (0..count).map(|_| next_part())),
-        }
-    }
-
-    /// Passes the parts of `file` of the full backup `full` to `each`. They are right only if the
-    /// call succeeds.
-    pub(crate) fn download(
-        &self,
-        full: Point,
-        file: &FileEntry,
-        each: &mut dyn FnMut(&[u8]) -> Result,
-    ) -> Result {
-        self.target.note(
-            self.name(&full.file_path(file)),
-            self.receive(full, file, each),
-        )
-    }
-
-    fn receive(
-        &self,
-        full: Point,
-        file: &FileEntry,
-        each: &mut dyn FnMut(&[u8]) -> Result,
-    ) -> Result {
-        let path = full.file_path(file);
-        let name = self.name(&path);
-        self.check_size(full, file, self.target.size(&name)?)?;
-        let mut hasher = blake3::Hasher::new();
-        for number in 0..file.size.div_ceil(PART_BYTES) {
-            let from = number * PART_BYTES;
-            let part = self
-                .target
-                .get_range(&name, from..file.size.min(from + PART_BYTES))?;
-            hasher.update(&part);
-            each(&part)?;
-        }
-        if hasher.finalize() != file.hash {
-            return Err(self.damaged(&path, "its hash differs from the manifest"));
-        }
-        Ok(())
-    }
-
-    fn check_size(&self, full: Point, file: &FileEntry, size: u64) -> Result {
-        if size != file.size {
-            let why = format!("it has {size} bytes instead of {}", file.size);
-            return Err(self.damaged(&full.file_path(file), why));
-        }
-        Ok(())
-    }
 }
 
 /// Repeats `upload`, which reads its object back, if that object has not arrived intact.
-fn until_intact(upload: impl Fn() -> Result) -> Result {
+pub fn until_intact(upload: impl Fn() -> Result) -> Result {
     for _ in 1..UPLOADS_MAX {
         match upload() {
             Err(error) if error.is_loss() => tracing::warn!("an upload is repeated: {error}"),

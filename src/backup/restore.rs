@@ -19,6 +19,7 @@ use quorate_storage::{Applied, Kind, LogEntry, directory};
 use crate::catalog::{Catalog, Chain, Moment, ends_at};
 use crate::clocks::{check_time, stamp_of};
 use crate::error::{Error, Result};
+use crate::files::Files;
 use crate::objects::{Point, SegmentName};
 use crate::read_ahead::read_segments;
 use crate::repository::Repository;
@@ -78,7 +79,7 @@ pub fn rebuild(
         (None, Moment::Before(time_ns)) => check_time(repository, &catalog, time_ns)?,
         (None, _) => {}
     }
-    let (chain, mut manifest) = choose_full(repository, &mut catalog, request)?;
+    let (chain, files, mut manifest) = choose_full(repository, &mut catalog, request)?;
     manifest
         .files
         .retain(|file| request.has_periods || !file.is_period());
@@ -88,7 +89,7 @@ pub fn rebuild(
         done += bytes;
         progress(done.min(total), total);
     };
-    let missing_periods = fetch_full(repository, chain.full, &manifest, root, &mut advance)?;
+    let missing_periods = fetch_full(repository, files, &manifest, root, &mut advance)?;
 
     let state = State::open(root, STATE_OPTIONS)?;
     let mut replay = Replay {
@@ -101,6 +102,14 @@ pub fn rebuild(
         is_undated: false,
     };
     replay.follow(repository, &catalog, &chain, &mut advance)?;
+    let end = proven_end(repository, &mut catalog, replay.proven)?;
+    if matches!(request.moment, Moment::Before(time_ns) if time_ns > end.time_ns && !replay.is_proven())
+    {
+        return Err(ends_at(
+            end,
+            "no readable object shows that the backups reach this moment",
+        ));
+    }
     let (proven_at, is_undated) = (replay.proven.index, replay.is_undated);
     let (applied, summary) = replay.finish()?;
     let complete_ns = match request.moment {
@@ -113,7 +122,7 @@ pub fn rebuild(
         }
         Moment::Before(time_ns) => Some(time_ns),
         Moment::Index(index) if index < chain.end.index => None,
-        Moment::Index(_) | Moment::Latest => Some(chain.end.time_ns),
+        Moment::Index(_) | Moment::Latest => Some(end.time_ns),
     };
     Ok(Rebuilt {
         point: Point::of(&applied, complete_ns),
@@ -125,18 +134,18 @@ pub fn rebuild(
     })
 }
 
-/// Returns the chain for `request`, with its manifest. An earlier full backup gives the same state, so
+/// Returns the chain for `request`, with its full backup. An earlier one gives the same state, so
 /// it takes the place of one whose manifest is lost.
-fn choose_full(
-    repository: &Repository<'_>,
+fn choose_full<'a>(
+    repository: &'a Repository<'a>,
     catalog: &mut Catalog,
     request: Request,
-) -> Result<(Chain, SnapshotManifest)> {
+) -> Result<(Chain, Files<'a>, SnapshotManifest)> {
     let mut chain = catalog.chain_to(request.moment, request.full)?;
     loop {
-        let error = match repository.manifest(chain.full) {
+        let error = match Files::open(repository, chain.full) {
             Err(error) if error.is_loss() => error,
-            manifest => return Ok((chain, manifest?)),
+            opened => return opened.map(|(files, manifest)| (chain, files, manifest)),
         };
         catalog.fulls.retain(|full| *full != chain.full);
         chain = match catalog.chain_to(request.moment, request.full) {
@@ -144,6 +153,21 @@ fn choose_full(
             _ => return Err(error),
         };
         tracing::warn!("{error}. The restore begins with an earlier full backup");
+    }
+}
+
+/// Returns the state `proven` with the latest time that a readable object gives it. A name alone
+/// proves nothing, because it needs no key.
+fn proven_end(repository: &Repository<'_>, catalog: &mut Catalog, proven: Point) -> Result<Point> {
+    loop {
+        let end = catalog.prolonged(proven);
+        if end == proven || !catalog.fulls.contains(&end) {
+            return Ok(end);
+        }
+        match Files::open(repository, end) {
+            Err(error) if error.is_loss() => catalog.fulls.retain(|full| *full != end),
+            opened => return opened.map(|_| end),
+        }
     }
 }
 
@@ -161,10 +185,10 @@ fn log_bytes(catalog: &Catalog, chain: &Chain, moment: Moment) -> u64 {
     bytes
 }
 
-/// Makes the full backup `full` the state in `root`. Returns the period files that it lacks.
+/// Makes the full backup in `files` the state in `root`. Returns the period files that it lacks.
 fn fetch_full(
     repository: &Repository<'_>,
-    full: Point,
+    files: Files<'_>,
     manifest: &SnapshotManifest,
     root: &Path,
     advance: &mut dyn FnMut(u64),
@@ -173,7 +197,7 @@ fn fetch_full(
     fs::create_dir_all(&dir)?;
     for file in &manifest.files {
         let mut out = File::create_new(dir.join(&file.name))?;
-        repository.download(full, file, &mut |part| {
+        files.download(file, &mut |part| {
             advance(part.len() as u64);
             Ok(out.write_all(part)?)
         })?;
@@ -181,7 +205,7 @@ fn fetch_full(
     }
     // Hashes cannot show that rows were already wrong on the node.
     if State::inspect_checkpoint(&dir)? != manifest.applied {
-        return Err(repository.damaged(&full.manifest_path(), "it describes another state"));
+        return Err(repository.damaged(&files.full.manifest_path(), "it describes another state"));
     }
     State::count_checkpoint(&dir)?;
     let periods = State::period_files(&dir)?.into_keys();

@@ -9,6 +9,7 @@ use quorate_storage::snapshot::FileEntry;
 
 use crate::catalog::{fulls, segments};
 use crate::error::{Error, Result};
+use crate::files::{Files, MayGoOn};
 use crate::log_upload::{ReadLog, SEGMENT_BYTES};
 use crate::objects::{Segment, SegmentName};
 use crate::repository::Repository;
@@ -38,17 +39,15 @@ impl Scrub {
         &mut self,
         repository: &Repository<'_>,
         log: &ReadLog<'_>,
-        may_go_on: &dyn Fn() -> Result,
+        may_go_on: &MayGoOn<'_>,
     ) -> Result {
-        let Some(full) = fulls(repository)?.pop() else {
+        let Some((place, files)) = newest_files(repository)? else {
             return Ok(());
         };
-        let files = match repository.manifest(full) {
-            Err(error) if error.is_loss() => return Ok(()),
-            manifest => manifest?.files.into_iter(),
-        };
-        let files = files.map(|file| ((full.file_path(&file), file.size), Object::File(file)));
-        let segments = segments(repository, full.index + 1)?.into_iter();
+        let files = files
+            .into_iter()
+            .map(|file| ((place.path(&file), file.size), Object::File(file)));
+        let segments = segments(repository, place.full.index + 1)?.into_iter();
         let segments = segments.map(|(name, size)| ((name.path(), size), Object::Segment(name)));
         let objects: BTreeMap<(String, u64), Object> = files.chain(segments).collect();
 
@@ -67,11 +66,14 @@ impl Scrub {
         for (key, object) in due {
             may_go_on()?;
             let read = match &object {
-                Object::File(file) => repository.download(full, file, &mut |_| may_go_on()),
+                Object::File(file) => place.check(file, may_go_on),
                 Object::Segment(name) => repository.segment(*name).map(drop),
             };
             match (read, object) {
-                (Err(error @ Error::Damaged { .. }), Object::Segment(name)) => {
+                (
+                    Err(error @ (Error::Damaged { .. } | Error::WrongKey { .. })),
+                    Object::Segment(name),
+                ) => {
                     tracing::warn!("{error}");
                     replace(repository, name, log)?;
                 }
@@ -86,6 +88,33 @@ impl Scrub {
         }
         Ok(())
     }
+}
+
+/// Returns the files of the newest full backup, unless its manifest is lost.
+fn newest_files<'a>(repository: &'a Repository<'a>) -> Result<Option<(Files<'a>, Vec<FileEntry>)>> {
+    let Some(full) = fulls(repository)?.pop() else {
+        return Ok(None);
+    };
+    match Files::open(repository, full) {
+        Err(error) if error.is_loss() => Ok(None),
+        opened => opened.map(|(place, manifest)| Some((place, manifest.files))),
+    }
+}
+
+/// Reads all period files that the next full backup would share, so that it replaces damaged ones.
+pub fn check_periods(repository: &Repository<'_>, may_go_on: &MayGoOn<'_>) -> Result {
+    let newest = newest_files(repository)?;
+    let Some((place, files)) = newest.filter(|(place, _)| place.key == repository.encryption.key)
+    else {
+        return Ok(());
+    };
+    for file in files.iter().filter(|file| file.is_period()) {
+        match place.check(file, may_go_on) {
+            Err(error) if error.is_loss() => tracing::warn!("{error}"),
+            read => read?,
+        }
+    }
+    Ok(())
 }
 
 /// Uploads the entries of the segment `damaged` again, if `log` has all of them.

@@ -5,6 +5,7 @@
 //! keep in case it becomes the leader.
 
 use std::ops::Range;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
@@ -21,11 +22,13 @@ use crate::catalog::fork;
 use crate::cleanup::clean_up;
 use crate::error::{Error, Result};
 use crate::full_upload::{Coverage, upload_full};
+use crate::keys::Keys;
 use crate::location::Location;
 use crate::log_upload::{Present, Round, SEGMENT_BYTES, Uploaded, usable_head};
-use crate::objects::{HEAD, Head, PERIODS, Point};
-use crate::repository::Repository;
-use crate::scrub::Scrub;
+use crate::objects::{HEAD, Head, Point, periods_folder};
+use crate::policy::KeyChoice;
+use crate::repository::{Repository, clusters};
+use crate::scrub::{Scrub, check_periods};
 use crate::store::s3::Environment;
 use crate::target::Target;
 
@@ -54,6 +57,8 @@ const STOP_MAX: Duration = Duration::from_secs(5);
 pub struct BackupOptions {
     /// Without a target, the node makes no backups by itself.
     pub target: Option<Location>,
+    /// Without this file of keys, the backups are plain text.
+    pub key_file: Option<PathBuf>,
     /// Time between two uploads of the log.
     pub log_every: Duration,
     /// Time between two full backups.
@@ -68,6 +73,7 @@ impl Default for BackupOptions {
     fn default() -> BackupOptions {
         BackupOptions {
             target: None,
+            key_file: None,
             log_every: Duration::from_secs(3),
             full_every: Duration::from_hours(24),
             keep: Duration::from_hours(7 * 24),
@@ -77,8 +83,8 @@ impl Default for BackupOptions {
 }
 
 impl BackupOptions {
-    /// Checks the variables that a bucket needs. It sends no request, because a node must start
-    /// while its target is absent.
+    /// Checks the key file, and the variables that a bucket needs. It sends no request, because a node
+    /// must start while its target is absent.
     ///
     /// # Errors
     /// If credentials are missing, or a value is invalid.
@@ -86,7 +92,23 @@ impl BackupOptions {
         if let Some(Location::Bucket { name, .. }) = &self.target {
             Environment::of_process().client(name, None)?;
         }
-        Ok(())
+        self.key_file
+            .as_deref()
+            .map(Keys::load)
+            .transpose()
+            .map(drop)
+    }
+
+    /// Returns the ids of the clusters that have backups in the target. It blocks the thread.
+    ///
+    /// # Errors
+    /// If the target fails.
+    #[doc(hidden)]
+    pub fn clusters(&self) -> Result<Vec<String>> {
+        match &self.target {
+            Some(location) => clusters(&Target::open(location)?),
+            None => Ok(Vec::new()),
+        }
     }
 }
 
@@ -166,6 +188,13 @@ struct Leading {
     coverage: Option<Coverage>,
 }
 
+impl Leading {
+    /// Returns whether a full backup is complete that the head does not name yet.
+    fn has_new_full(&self) -> bool {
+        matches!(self.coverage, Some(Coverage::Current { full }) if Some(full) != self.head.full)
+    }
+}
+
 struct Worker {
     source: BackupSource,
     options: BackupOptions,
@@ -188,18 +217,34 @@ impl Worker {
             }
             (Err(error), _) => return self.report(job, &Err(error)),
         };
+        if let (Job::Log, None) = (job, self.source.cluster()) {
+            // `quorate init` warns of them. The first round reports a target that fails.
+            let earlier = clusters(&target).unwrap_or_default();
+            self.source
+                .update(|status| status.earlier_clusters = earlier);
+        }
         self.wait_until(|| self.source.cluster().is_some());
+        self.source.update(|status| status.earlier_clusters.clear());
         let Some(cluster) = self.source.cluster() else {
             return;
         };
-        let repository = Repository {
-            target: &target,
-            cluster,
-        };
+        let repository = Repository::new(&target, cluster);
         match job {
             Job::Log => self.follow_log(&repository),
             Job::Full => self.make_fulls(&repository),
         }
+    }
+
+    fn key_choice(&self) -> KeyChoice<'_> {
+        KeyChoice {
+            source: &self.source,
+            file: self.options.key_file.as_deref(),
+        }
+    }
+
+    /// Returns `folder` with the keys that this node must use now.
+    fn unlock<'a>(&self, folder: &Repository<'a>) -> Result<Repository<'a>> {
+        Ok(folder.with_encryption(self.key_choice().encryption()?))
     }
 
     /// Waits until `is_due` holds. Returns false if the node stops first.
@@ -240,6 +285,7 @@ impl Worker {
             status.restorable_index = restorable.map(|point| point.index);
             status.restorable_ns = restorable.map(|point| point.time_ns);
             status.full_ns = head.and_then(|head| Some(head.full?.time_ns));
+            status.full_index = head.and_then(|head| Some(head.full?.index));
         });
     }
 
@@ -247,19 +293,21 @@ impl Worker {
         Some(self.leading.lock().as_ref()?.head.clone())
     }
 
-    fn follow_log(&self, repository: &Repository<'_>) {
+    fn follow_log(&self, folder: &Repository<'_>) {
         loop {
             let (began, leads) = (Instant::now(), self.source.leads());
             // A deposed leader makes one more round, because it may have no successor.
             let result = if leads || self.own_head().is_some() {
-                self.upload_log(repository)
+                self.upload_log(folder)
             } else {
                 self.source.update(|status| {
                     status.full_failure = None;
                     status.unsaved_periods.clear();
                 });
                 *self.due_from.lock() = began;
-                usable_head(repository).map(|head| self.show(head.as_ref()))
+                self.unlock(folder)
+                    .and_then(|repository| usable_head(&repository))
+                    .map(|head| self.show(head.as_ref()))
             };
             if result.is_err() {
                 *self.leading.lock() = None;
@@ -272,15 +320,22 @@ impl Worker {
             let is_due = || {
                 began.elapsed() >= self.options.log_every
                     || self.source.leads() != leads
+                    || self
+                        .leading
+                        .lock()
+                        .as_ref()
+                        .is_some_and(Leading::has_new_full)
                     || uploaded.is_some_and(|index| self.source.bytes_after(index) >= SEGMENT_BYTES)
             };
             if !self.wait_until(is_due) {
-                return self.report(Job::Log, &self.upload_log(repository));
+                return self.report(Job::Log, &self.upload_log(folder));
             }
         }
     }
 
-    fn upload_log(&self, repository: &Repository<'_>) -> Result {
+    fn upload_log(&self, folder: &Repository<'_>) -> Result {
+        self.key_choice().record()?;
+        let repository = &self.unlock(folder)?;
         let uploaded = Uploaded::find(repository, self.own_head().as_ref())?;
         let before = uploaded.head.clone();
         let confirmed_ns = self.source.confirm_leadership();
@@ -289,6 +344,11 @@ impl Worker {
             applied: self.source.applied(),
             confirmed_ns,
         };
+        // This comes after the read of the state, which can have entries of a leader with a newer key.
+        if !self.key_choice().permits(&repository.encryption)? {
+            *self.leading.lock() = None;
+            return Ok(());
+        }
         let log = |range: Range<u64>, bytes_max| {
             // The round reads in order, so the earlier entries no longer count as backlog.
             let done = range.start.saturating_sub(1);
@@ -340,21 +400,21 @@ impl Worker {
             && !self.stopping.is_cancelled()
     }
 
-    fn make_fulls(&self, repository: &Repository<'_>) {
+    fn make_fulls(&self, folder: &Repository<'_>) {
         let mut scrub = Scrub::default();
         let (mut last, mut pause) = (Instant::now(), PAUSE_FIRST);
         while self.wait_until(|| self.has_work(last)) {
             last = Instant::now();
             if self.is_refused.load(Relaxed) {
                 // The status already shows that the target fails.
-                let _ = self.clean_up(repository);
+                let _ = self
+                    .unlock(folder)
+                    .and_then(|repository| self.clean_up(&repository));
                 continue;
             }
-            // A new full backup is needed all the more if the old one cannot be read.
-            let log = |range, bytes_max| self.source.entries(range, bytes_max);
-            let scrubbed = scrub.step(repository, &log, &|| self.may_go_on());
-            let renewed = self.renew(repository);
-            let result = renewed.and(scrubbed).and(self.look_for_lacks(repository));
+            let result = self
+                .unlock(folder)
+                .and_then(|repository| self.maintain(&repository, &mut scrub));
             // The work is left to the next leader, which is no failure.
             if !self.is_in_charge() {
                 continue;
@@ -371,6 +431,20 @@ impl Worker {
         }
     }
 
+    /// Takes one step of the thread for full backups.
+    fn maintain(&self, repository: &Repository<'_>, scrub: &mut Scrub) -> Result {
+        let log = |range, bytes_max| self.source.entries(range, bytes_max);
+        let scrubbed = scrub.step(repository, &log, &|| self.may_upload(repository));
+        // A new full backup is needed all the more if the old one cannot be read.
+        let renewed = self.renew(repository);
+        // After a rotation, the next step begins again with the new key.
+        if !self.key_choice().permits(&repository.encryption)? {
+            thread::sleep(POLL);
+            return Ok(());
+        }
+        renewed.and(scrubbed).and(self.look_for_lacks(repository))
+    }
+
     fn is_in_charge(&self) -> bool {
         self.source.leads() && !self.stopping.is_cancelled()
     }
@@ -381,10 +455,23 @@ impl Worker {
         self.is_in_charge().then_some(()).ok_or_else(deposed)
     }
 
-    /// Looks for what a full backup cannot repair: period files that this node cannot upload, and
-    /// another history.
+    /// Also fails if the key of `repository` is no longer the right one.
+    fn may_upload(&self, repository: &Repository<'_>) -> Result {
+        if !self.key_choice().permits(&repository.encryption)? {
+            return Err(Error::Local("the key has changed".to_owned()));
+        }
+        self.may_go_on()
+    }
+
+    /// Returns whether an operator or a rotation has asked for a later full backup than `full`.
+    fn is_superseded(&self, full: Point) -> bool {
+        // The other thread reports a policy that cannot be read.
+        matches!(self.source.policy(), Ok(Some(policy)) if policy.full_from > full.index)
+    }
+
+    /// Reports missing period files and a second history. A full backup repairs neither.
     fn look_for_lacks(&self, repository: &Repository<'_>) -> Result {
-        let saved = repository.list_usable(PERIODS)?;
+        let saved = repository.list_usable(&periods_folder(repository.encryption.key))?;
         let unsaved = self
             .source
             .absent_periods(|name| !saved.contains_key(name))?;
@@ -416,6 +503,7 @@ impl Worker {
         let now = Point::of(&self.source.applied(), Some(self.source.now_ns()));
         now.time_ns.abs_diff(full.time_ns) >= nanos(self.options.full_every)
             || self.due_from.lock().elapsed() >= self.options.full_every
+            || self.is_superseded(full)
     }
 
     /// Checks the newest backup in the target, and tells the other thread.
@@ -434,11 +522,15 @@ impl Worker {
 
     /// Makes a full backup if one is due.
     fn renew(&self, repository: &Repository<'_>) -> Result {
-        if !self
+        let Some(coverage) = self
             .survey(repository)?
-            .is_some_and(|coverage| self.needs_full(coverage))
-        {
+            .filter(|coverage| self.needs_full(*coverage))
+        else {
             return Ok(());
+        };
+        // The reason for the request may be damage that a rehearsal has found.
+        if matches!(coverage, Coverage::Current { full } if self.is_superseded(full)) {
+            check_periods(repository, &|| self.may_go_on())?;
         }
         // The new backup may need the space. It is also made if the target refuses deletions.
         let cleaned = self.clean_up(repository);
@@ -446,7 +538,9 @@ impl Worker {
         let snapshot = self.source.snapshot()?;
         let (dir, manifest) = (snapshot.path(), snapshot.manifest());
         let full = Point::of(&manifest.applied, Some(confirmed_ns));
-        upload_full(repository, full, dir, manifest, &|| self.may_go_on())?;
+        upload_full(repository, full, dir, manifest, &|| {
+            self.may_upload(repository)
+        })?;
         tracing::info!(bytes = manifest.bytes(), "made a full backup at {full}");
         *self.due_from.lock() = Instant::now();
         match self.survey(repository)? {

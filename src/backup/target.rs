@@ -83,8 +83,12 @@ impl Target {
     /// Remembers what `read` has shown about the object `name`, and returns it.
     pub(crate) fn note<T>(&self, name: String, read: Result<T>) -> Result<T> {
         match &read {
-            Ok(_) => drop(self.damaged.lock().remove(&name)),
-            Err(Error::Damaged { .. }) => drop(self.damaged.lock().insert(name)),
+            Ok(_) => {
+                self.damaged.lock().remove(&name);
+            }
+            Err(Error::Damaged { .. } | Error::WrongKey { .. }) => {
+                self.damaged.lock().insert(name);
+            }
             Err(_) => {}
         }
         read

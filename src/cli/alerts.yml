@@ -166,11 +166,19 @@ groups:
           summary: "{{ $labels.instance }} cannot use its backup target."
           action: "Run `quorate status`, which names the reason."
       - alert: QuorateBackupOld
-        expr: quorate_backup_age_seconds > 300
+        # A restarted node knows no age until it reaches its target. The last one counts until QuorateBackupsEnded fires.
+        expr: last_over_time(quorate_backup_age_seconds[10m]) > 300
         labels: { severity: critical }
         annotations:
           summary: "A restore would lose the writes of {{ $value | humanizeDuration }}, as {{ $labels.instance }} sees it."
           action: "Run `quorate status` and `quorate backup list`. Meanwhile, `quorate backup save` makes a backup elsewhere."
+      - alert: QuorateBackupsEnded
+        expr: quorate_backup_failing == 1 unless quorate_backup_age_seconds
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} can neither make backups nor find any."
+          action: "Run `quorate status`, which names the reason. If the backups were ended on purpose, run `quorate backup forget`."
       - alert: QuorateBackupMissing
         expr: quorate_backup_failing unless quorate_backup_age_seconds
         for: 1h

@@ -10,11 +10,13 @@ use std::time::Duration;
 use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use clap::{Arg, Args, Command, Subcommand};
-use quorate_client::api::status::{Effect, FormationBody, MemberRole, MembersChangedBody};
+use quorate_client::api::status::{
+    ClusterBody, Effect, FormationBody, MemberRole, MembersChangedBody,
+};
 use quorate_client::api::tokens::{self, NewToken, Tokens};
 use quorate_client::cluster::{
     self, Formed, NewMember, Terms, add_ask, add_replica_ask, demote_ask, init_ask, move_ask,
-    move_member_ask, promote_ask, remove_ask, replace_ask, upgrade_ask,
+    move_member_ask, promote_ask, remove_ask, replace_ask, upgrade_ask, view_ask,
 };
 use quorate_client::request::Repeat;
 use quorate_client::{Answer, Ask, Client, Error, Level, authority, refuse_password};
@@ -104,6 +106,7 @@ impl Init {
         // were shorter, the attempt could end before the last member answers.
         options.attempt = options.timeout;
         let client = global.connect(&endpoints, options)?;
+        warn_of_backups(&client).await;
         let answer = global.ask_of(&client, &init_ask(&self.members)).await?;
         let Ok(body) = decode::<FormationBody>(&answer) else {
             // The cluster is formed, so the command must not fail.
@@ -135,6 +138,23 @@ impl Init {
                 Ok(())
             }
         }
+    }
+}
+
+/// Warns if a new node has found backups in its target, because the operator may want their data.
+async fn warn_of_backups(client: &Client) {
+    // The request that forms the cluster reports a node that cannot be used.
+    let ask = view_ask();
+    let asking = client.ask_one(&client.endpoints()[0], &ask);
+    if let Ok(Ok(answer)) = tokio::time::timeout(Duration::from_secs(2), asking).await
+        && let Ok(ClusterBody {
+            backup: Some(backup),
+            ..
+        }) = decode::<ClusterBody>(&answer)
+        && !backup.earlier_clusters.is_empty()
+        && let Some(warning) = backup.warning
+    {
+        note(&format!("warning: {warning}"));
     }
 }
 

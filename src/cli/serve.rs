@@ -17,7 +17,7 @@ use super::format::{table, tell};
 use super::output::{Failure, Result, print};
 use crate::config::settings::{Kind, Place, SETTINGS, example, find, spelling};
 use crate::config::sources::{Derivation, FILE_ENV, Given, Origin};
-use crate::config::{BESIDE_BYTES, LogFormat};
+use crate::config::{BESIDE_BYTES, LogFormat, NodeConfig};
 use crate::node;
 
 /// Run a node.
@@ -277,11 +277,22 @@ impl Flags {
     }
 }
 
+/// Returns the settings that `quorate serve` would take from `file` and the environment.
+pub fn node_settings(file: Option<PathBuf>) -> Result<NodeConfig, String> {
+    let values = Vec::new();
+    Flags { file, values }.given().finish_all()
+}
+
 /// Returns the names of all environment variables that set command-line options and are not settings of a node.
 fn other_variables() -> Vec<String> {
     fn collect(command: &Command, names: &mut Vec<String>) {
         let vars = command.get_arguments().filter_map(Arg::get_env);
-        names.extend(vars.map(|name| name.to_string_lossy().into_owned()));
+        let is_setting =
+            |name: &String| (0..SETTINGS.len()).any(|place| spelling(place).env == *name);
+        names.extend(
+            vars.map(|name| name.to_string_lossy().into_owned())
+                .filter(|name| !is_setting(name)),
+        );
         for inner in command.get_subcommands() {
             collect(inner, names);
         }

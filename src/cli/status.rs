@@ -685,9 +685,14 @@ impl View {
             && let (Some(time), Some(age_ms)) = (&backup.restorable_at, backup.age_ms)
         {
             let (target, time, age) = (&backup.target, seconds(time), age_ms / 1000);
+            let key = backup
+                .key_id
+                .as_ref()
+                .map(|id| format!(", encrypted with the key {id}"));
             let _ = writeln!(
                 out,
-                "backups in {target}: restorable up to {time}, {age} s ago"
+                "backups in {target}: restorable up to {time}, {age} s ago{}",
+                key.unwrap_or_default()
             );
         }
         out

@@ -67,6 +67,13 @@ impl NodeConfig {
         {
             bail!("--backup-target must be outside --data-dir, or both are lost together");
         }
+        if let (Some(Location::Directory(target)), Some(keys)) =
+            (&self.backup.target, &self.backup.key_file)
+            && let (Ok(target), Ok(keys)) = (absolute(target), absolute(keys))
+            && keys.starts_with(target)
+        {
+            bail!("--backup-key-file must be outside --backup-target, or it protects nothing");
+        }
         self.base.check()
     }
 

@@ -39,6 +39,15 @@ impl NodeConfig {
         // Several settings decide this together.
         let tokens = self.access_rules().requires_tokens.to_string();
         profile.settings.insert("require_tokens".to_owned(), tokens);
+        // The path may differ.
+        let key_file = if self.backup.key_file.is_some() {
+            "set"
+        } else {
+            "not set"
+        };
+        profile
+            .settings
+            .insert("backup_key_file".to_owned(), key_file.to_owned());
         profile
     }
 }

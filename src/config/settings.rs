@@ -293,6 +293,8 @@ settings! {
 
     BACKUPS: backup_target, Text("DIR|s3://BUCKET/FOLDER"), backup.target, unset "no continuous backups";
         "Existing directory or bucket for continuous backups, the same for all nodes; a bucket needs the variables AWS_*"
+    BACKUPS: backup_key_file, Text("FILE"), backup.key_file, unset "backups are not encrypted";
+        "File of `quorate backup new-key`, whose newest key encrypts the backups; a new key needs no restart"
     BACKUPS: backup_log_every, Time(100, 60 * SEC), backup.log_every;
         "Interval between uploads of the log; if all nodes are lost, the writes of about this time are lost too"
     BACKUPS: backup_full_every, Time(SEC, 365 * 24 * 3600 * SEC), backup.full_every;
@@ -413,6 +415,7 @@ fn sample(name: &str) -> &'static str {
         "zone" => "\"eu-west-1a\"",
         "history_dirs" => "\"/mnt/archive/quorate\"",
         "backup_target" => "\"s3://backups/quorate\"",
+        "backup_key_file" => "\"/etc/quorate/backup.key\"",
         "quorum_loss_probe" => "\"4s\"",
         "tls_cert" => "\"/etc/quorate/node-1.pem\"",
         "tls_key" => "\"/etc/quorate/node-1.key\"",
@@ -667,6 +670,16 @@ impl Field for Option<Location> {
 
     fn read(_: &Kind, text: &str) -> Result<Option<Location>, String> {
         text.parse().map(Some)
+    }
+}
+
+impl Field for Option<PathBuf> {
+    fn show(&self, kind: &Kind) -> Option<String> {
+        self.as_ref()?.show(kind)
+    }
+
+    fn read(kind: &Kind, text: &str) -> Result<Option<PathBuf>, String> {
+        PathBuf::read(kind, text).map(Some)
     }
 }
 

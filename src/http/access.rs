@@ -305,7 +305,10 @@ impl Caller {
                 ChangeOf::Transfer { .. } => self.check(WRITE_LEDGER),
             },
             // The endpoint of the window has checked the client, and no endpoint creates the other two.
-            Command::Window(_) | Command::Cut { .. } | Command::SkipRevisions { .. } => Ok(()),
+            Command::Window(_)
+            | Command::Cut { .. }
+            | Command::SkipRevisions { .. }
+            | Command::Backups(_) => Ok(()),
             Command::Keyed(once) => self.check_command(&once.command),
         }
     }

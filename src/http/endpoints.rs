@@ -1,6 +1,6 @@
 //! The list of all endpoints for clients.
 
-use crate::admin::{backup, cluster, faults, pages, replication, retention, tokens};
+use crate::admin::{backup, backup_policy, cluster, faults, pages, replication, retention, tokens};
 use crate::core::Limits;
 use crate::kv::{keys, revision, txn};
 use crate::ledger::{
@@ -30,6 +30,7 @@ pub fn routes(limits: &Limits) -> Routes {
         .merge(replication::routes())
         .merge(tokens::routes())
         .merge(backup::routes())
+        .merge(backup_policy::routes())
         .merge(retention::routes())
         .merge(pages::routes())
         .merge(console::routes())

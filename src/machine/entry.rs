@@ -28,7 +28,7 @@ pub const RULES: u8 = 2;
 /// needs ([`Command::level`], [`crate::since`]). A release that adds commands adds one to this
 /// number. An entry that names a higher version than the state has raises the version of the state
 /// ([`switch`]). A node that does not know this version must be upgraded to apply the entry.
-pub const CLUSTER_VERSION: u8 = 4;
+pub const CLUSTER_VERSION: u8 = 5;
 /// Maximum size of an entry in bytes (4 MiB). The leader checks this limit before it proposes an entry. Decoding does
 /// not check it, because a committed entry must be applied even if it is larger.
 pub const ENTRY_LEN_MAX: usize = 4 << 20;
@@ -89,14 +89,13 @@ pub fn switch(version: u8) -> Vec<u8> {
 }
 
 /// Builds the first entry of a cluster that continues a backup or a single remaining node. It lets
-/// the revisions continue above those of the old cluster, and raises the cluster version as far as
-/// this needs. `now_ns` is the time in nanoseconds since 1970.
-pub fn new_epoch(now_ns: u64) -> Vec<u8> {
+/// the revisions continue above those of the old cluster, and raises the cluster version to
+/// `version`. `now_ns` is the time in nanoseconds since 1970.
+pub fn new_epoch(now_ns: u64, version: u8) -> Vec<u8> {
     // The same backup can be restored twice, so a fixed step would repeat revisions.
     let command = Command::SkipRevisions {
         to: revision_of_time(now_ns),
     };
-    let version = command.level();
     let mut entry = assemble(&[command], 0);
     entry[1] = version;
     entry

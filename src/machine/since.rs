@@ -40,3 +40,8 @@ pub(crate) const BOUNDED_LEASE_ENDS: u8 = 4;
 pub(crate) const LARGE_COPIES: u8 = 4;
 /// The time up to the first entry of a new leader is not lease time.
 pub(crate) const STANDSTILL_AT_ELECTION: u8 = 4;
+
+/// [`Command::Backups`](crate::Command::Backups).
+pub const BACKUP_POLICY: u8 = 5;
+/// A skip of revisions also changes the range of the version tags.
+pub(crate) const TAG_RANGES: u8 = 5;

@@ -12,24 +12,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use quorate_client::Error;
 use quorate_client::api::cluster::Joining;
 use quorate_client::api::status::ClusterBody;
-use quorate_client::cluster::{NewMember, Terms, view_ask};
-use quorate_client::{Client, Error, Options, Problem, authority};
-use quorate_net::tls::Connector;
+use quorate_client::cluster::{NewMember, Terms};
 use quorate_raft::{Member, MemberError};
 use quorate_storage::identity::DataDir;
 use sd_notify::NotifyState;
 use tokio::sync::watch;
 
+use super::hosts::{HostView, Hosts};
 use crate::config::join::{HostList, ListedHost};
 
 /// Pause between two rounds of questions to the other hosts.
 const PAUSE: Duration = Duration::from_millis(300);
-
-/// Maximum time for the answer of a host.
-const ANSWER_MAX: Duration = Duration::from_secs(2);
 
 /// Maximum time for a change of the members. The request is repeated after that.
 const CHANGE_MAX: Duration = Duration::from_secs(10);
@@ -39,11 +35,9 @@ pub(super) struct Join {
     pub(super) raft: quorate_raft::RaftHandle,
     pub(super) dir: Arc<DataDir>,
     pub(super) id: u64,
-    pub(super) hosts: HostList,
+    pub(super) hosts: Hosts,
     /// Addresses of this node.
     pub(super) me: Member,
-    /// Connects to other nodes, if connections are encrypted.
-    pub(super) connector: Option<Connector>,
     /// Shows users and other nodes the progress.
     pub(super) shown: watch::Sender<Option<Joining>>,
 }
@@ -121,15 +115,18 @@ impl Join {
     }
 
     async fn round(&self) -> Round {
-        let others = self.hosts.hosts().iter().filter(|host| host.id != self.id);
-        let asked = others.map(|host| async move { (host, self.ask(host).await) });
-        let answers = join_all(asked).await;
+        let answers = self.hosts.ask_others().await;
         let in_cluster = answers.iter().filter_map(|(host, answer)| {
             let view = answer.as_ref().ok()?;
             (!view.members.is_empty()).then_some((*host, view))
         });
         let in_cluster: Vec<_> = in_cluster.collect();
-        if !in_cluster.is_empty() {
+        if let Some((_, cluster)) = in_cluster.first() {
+            if let Some(host) = self.predecessor(cluster, &answers) {
+                return wait(format!(
+                    "{host} to join first, because its id is smaller. If that host is gone, remove it from the list"
+                ));
+            }
             return self.enter(&in_cluster).await;
         }
         let (mut silent, mut reasons) = (Vec::new(), Vec::new());
@@ -156,35 +153,19 @@ impl Join {
         self.form(&hosts).await
     }
 
-    /// Asks a host for its view of the cluster.
-    async fn ask(&self, host: &ListedHost) -> Result<ClusterBody, String> {
-        let url = format!("{}://{}:{}", self.scheme(), host.host, host.port);
-        let client = self.client(&[url.as_str()], ANSWER_MAX)?;
-        let answer = client.ask_one(&authority(&url)?, &view_ask()).await;
-        let answer = answer.map_err(|error| error.to_string())?;
-        let json = answer.json();
-        if !answer.status.is_success() {
-            let detail = serde_json::from_value(json).map(|problem: Problem| problem.detail);
-            return Err(detail.unwrap_or_else(|_| "it refuses".to_owned()));
-        }
-        serde_json::from_value(json).map_err(|error| format!("{url}: {error}"))
-    }
-
-    fn scheme(&self) -> &str {
-        let scheme = self.me.client_url.split_once("://");
-        scheme.map_or("http", |(scheme, _)| scheme)
-    }
-
-    fn client(&self, urls: &[&str], timeout: Duration) -> Result<Client, String> {
-        let options = Options {
-            timeout,
-            attempt: timeout,
-            ..Options::default()
-        };
-        match &self.connector {
-            Some(connector) => Client::encrypted(urls, options, connector.clone()),
-            None => Client::new(urls, options),
-        }
+    /// Returns a host whose id this node would use up by joining `cluster` now. A host that does not
+    /// answer counts only in a restored or recovered cluster, because all its hosts must join anew.
+    fn predecessor<'a>(
+        &self,
+        cluster: &ClusterBody,
+        answers: &[HostView<'a>],
+    ) -> Option<&'a ListedHost> {
+        let free_ids = cluster.next_node_id?..self.id;
+        let found = answers.iter().find(|(host, answer)| {
+            let is_joining = answer.as_ref().is_ok_and(|view| view.joining.is_some());
+            free_ids.contains(&host.id) && (is_joining || cluster.epoch > Some(1))
+        });
+        found.map(|(host, _)| *host)
     }
 
     /// Asks the cluster of `hosts` to add this node.
@@ -203,17 +184,14 @@ impl Join {
         }
         let what = format!("the cluster of {first} to add it");
         self.show(what.clone());
-        let urls: Vec<String> = hosts
-            .iter()
-            .map(|(host, _)| format!("{}://{}:{}", self.scheme(), host.host, host.port))
-            .collect();
+        let urls: Vec<String> = hosts.iter().map(|(host, _)| self.hosts.url(host)).collect();
         let urls: Vec<&str> = urls.iter().map(String::as_str).collect();
         let me = NewMember {
             id: self.id,
             peer_addr: self.me.peer_addr.clone(),
             client_url: self.me.client_url.clone(),
         };
-        let added = match self.client(&urls, CHANGE_MAX) {
+        let added = match self.hosts.client(&urls, CHANGE_MAX) {
             Ok(client) => client.add_member(&me).await,
             Err(why) => return wait(why),
         };
@@ -238,7 +216,7 @@ impl Join {
     fn remedy(&self, error: &Error, next: Option<u64>) -> String {
         let (id, dir) = (self.id, self.dir.path().display());
         let next = next.map_or("a new one".to_owned(), |next| next.to_string());
-        let host = self.hosts.get(id);
+        let host = self.hosts.list.get(id);
         let host = host.map_or("HOST".to_owned(), |own| {
             format!("{}:{}", own.host, own.port)
         });
@@ -255,7 +233,7 @@ impl Join {
         let Some(own) = self.shown.borrow().clone() else {
             return wait("the log of the cluster");
         };
-        if self.hosts.get(self.id).is_none() {
+        if self.hosts.list.get(self.id).is_none() {
             return wait("a cluster: this node is not in the list, so it cannot form one");
         }
         let mut members = BTreeMap::from([(self.id, self.me.clone())]);
@@ -284,7 +262,7 @@ impl Join {
             };
             members.insert(host.id, member);
         }
-        let first = &self.hosts.hosts()[0];
+        let first = self.hosts.first();
         if first.id != self.id {
             return wait(format!("{first} to form the cluster"));
         }
@@ -313,7 +291,7 @@ impl Join {
             } else if me.is_some() {
                 let urls = status.members.iter();
                 let urls: Vec<&str> = urls.map(|member| &*member.member.client_url).collect();
-                let promoted = match self.client(&urls, CHANGE_MAX) {
+                let promoted = match self.hosts.client(&urls, CHANGE_MAX) {
                     Ok(client) => client.promote_member(self.id, Terms::default()).await,
                     Err(why) => Err(Error::Invalid(why)),
                 };

@@ -1,6 +1,7 @@
 //! Works on the data directory of a stopped node, for `quorate recover`, `quorate node move` and `quorate restore`.
 
 use std::fs::File;
+use std::io::Read;
 use std::path::Path;
 
 use quorate_client::cluster::NewMember;
@@ -44,6 +45,15 @@ pub async fn relocate(path: &Path, places: &[NewMember]) -> anyhow::Result<u64> 
 /// # Errors
 /// If the backup is invalid, the directory is not empty, or the disk fails.
 pub async fn restore(input: File, dir: &Path, me: &NewMember) -> anyhow::Result<Restored> {
+    restore_from(input, dir, me).await
+}
+
+/// Does the same as [`restore`] for any source.
+pub(crate) async fn restore_from(
+    input: impl Read + Send + 'static,
+    dir: &Path,
+    me: &NewMember,
+) -> anyhow::Result<Restored> {
     quorate_raft::restore(input, dir, me.id, member(me)).await
 }
 

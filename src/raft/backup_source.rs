@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
-use quorate_machine::Fault;
+use quorate_machine::{BackupCommand, BackupKeyId, BackupPolicy, Command, Fault, since};
 use quorate_storage::snapshot::SnapshotManifest;
 use quorate_storage::state::PeriodFiles;
 use quorate_storage::{Applied, LogEntry, now, now_ns};
 use tokio::runtime::Handle;
 
 use crate::backup::check_space;
-use crate::core::{BackupStatus, ReadLevel, epoch};
+use crate::core::{BackupStatus, ReadLevel, WriteError, epoch};
 use crate::handle::RaftHandle;
 use crate::store::SnapshotData;
 
@@ -107,6 +107,35 @@ impl BackupSource {
                 .is_ok()
         });
         self.runtime.block_on(barrier).ok()?.then_some(asked_ns)
+    }
+
+    /// Returns whether all nodes know the backup policy.
+    #[doc(hidden)]
+    pub fn knows_policy(&self) -> bool {
+        self.raft.cluster_version() >= since::BACKUP_POLICY
+    }
+
+    /// Returns the backup policy as of the last applied entry.
+    ///
+    /// # Errors
+    /// If the state cannot be read.
+    #[doc(hidden)]
+    pub fn policy(&self) -> Result<Option<BackupPolicy>, Fault> {
+        self.raft.view().backup_policy()
+    }
+
+    /// Records in the policy that this leader makes backups with `key`.
+    ///
+    /// # Errors
+    /// Those of [`RaftHandle::write`].
+    #[doc(hidden)]
+    pub fn record_key(&self, key: Option<BackupKeyId>) -> Result<(), WriteError> {
+        let (raft, command) = (self.raft.clone(), Command::Backups(BackupCommand::Use(key)));
+        let writing = self
+            .runtime
+            .spawn(async move { raft.write(&command, now() + CONFIRM_MAX).await });
+        let stopped = |_| WriteError::NotReady("this node is stopping".to_owned());
+        self.runtime.block_on(writing).map_err(stopped)?.map(drop)
     }
 
     /// Returns the last applied entry with its digest.

@@ -1,6 +1,7 @@
 //! Interface of the consensus layer to the layers above it: writes, reads, status and administration.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -87,6 +88,8 @@ pub struct Node<S> {
     /// Held during a backup, so that only one runs at a time.
     pub backups: Arc<tokio::sync::Mutex<()>>,
     pub backup_status: SharedBackupStatus,
+    /// Whether the state has a backup policy.
+    pub expects_backups: Arc<AtomicBool>,
     pub audit_queue: AuditQueue,
 }
 
@@ -252,9 +255,19 @@ impl<S: StateStore + Clone> RaftHandle<S> {
         self.node.compared.lock().clone()
     }
 
-    /// Returns the state of the continuous backups, if this node has a target.
+    /// Returns the state of the continuous backups, if this node has a target or should have one.
     pub fn backup_status(&self) -> Option<BackupStatus> {
-        self.node.backup_status.lock().clone()
+        let status = self.node.backup_status.lock().clone();
+        if status.is_some() || !self.node.expects_backups.load(Ordering::Relaxed) {
+            return status;
+        }
+        // Only a voter can become the leader.
+        let server = self.node.server.borrow_watched();
+        let is_voter = server
+            .membership_config
+            .voter_ids()
+            .any(|id| id == server.id);
+        is_voter.then(BackupStatus::without_target)
     }
 
     /// Returns this node's view of itself and of the cluster.

@@ -35,6 +35,7 @@ use crate::health::{
     BootHistory, Clocks, Gate, LastContact, LogClock, PeerContext, PeerHealth, Space, contact,
     vote_gate,
 };
+use crate::maintenance::backup_policy;
 use crate::maintenance::consistency_check::{Compared, Comparer};
 use crate::maintenance::log_compactor::LogCompactor;
 use crate::maintenance::progress::ProgressWatch;
@@ -118,7 +119,8 @@ pub async fn start(
     Ok((handle, Peer::new(context)))
 }
 
-/// Starts the tasks that enforce the retention of the journal and look for background errors. Only a state on the disk needs them.
+/// Starts the tasks that enforce the retention of the journal, look for background errors and read the backup policy. Only a
+/// state on the disk needs them.
 fn tend_database(handle: &RaftHandle, options: Options) {
     let node = &handle.node;
     let archiving = ArchiveTask {
@@ -131,6 +133,8 @@ fn tend_database(handle: &RaftHandle, options: Options) {
     node.faults.supervise("closing", archiving.run());
     let probing = watchdog::probe_state(node.state.clone());
     node.faults.supervise("probing", probing);
+    let following = backup_policy::follow(node.state.clone(), node.expects_backups.clone());
+    node.faults.supervise("backup policy", following);
 }
 
 /// Keeps the addresses behind the host names of the other members known. Followers do not connect to each other before an election,
@@ -423,6 +427,7 @@ where
         compared,
         backups: Arc::default(),
         backup_status,
+        expects_backups: Arc::default(),
         audit_queue: AuditQueue::default(),
         raft,
     };

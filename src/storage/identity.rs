@@ -181,6 +181,20 @@ impl DataDir {
         })
     }
 
+    /// Returns whether `path` is known to have no data of a cluster yet. That includes a directory whose
+    /// restore is not complete.
+    #[doc(hidden)]
+    pub fn is_unused(path: &Path) -> bool {
+        let disk = RealDisk::new(path);
+        match disk.list() {
+            Ok(names) if names.iter().any(|name| name == IDENTITY) => {
+                read(path, &disk).is_ok_and(|identity| identity.cluster_id.is_none())
+            }
+            Ok(_) => true,
+            Err(error) => error.kind() == io::ErrorKind::NotFound,
+        }
+    }
+
     /// Returns a future that ends when all holders of the lock have released it.
     pub fn released(&self) -> impl Future<Output = ()> + use<> {
         let released = self.lock.as_deref().map(DirLock::released);

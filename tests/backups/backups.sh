@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests continuous backups with real nodes, a real S3 server (SeaweedFS) and a real Prometheus.
 #
-#   tests/backups/backups.sh           all tests of tests/backups/test_backups.py
+#   tests/backups/backups.sh           all tests of this folder
 #   tests/backups/backups.sh release   the same, with outages of the target that last up to two minutes
 #   tests/backups/backups.sh TEST...   only these, such as `Monitoring` or `-k gap`; `release` can precede them
 #
@@ -18,9 +18,11 @@ case ${1:-} in
 esac
 
 # The tests themselves report what is missing.
-export WEED NO_S3=
+export WEED FAKETIME_LIBRARY NO_S3=
 WEED=$(s3_server) || NO_S3="the S3 server is unavailable: $WEED"
 provide prometheus || true
+provide libfaketime || true
+FAKETIME_LIBRARY=$(faketime_library) || true
 prepare_nodes 300
 tolerate_load
-python3 "$ROOT/tests/backups/test_backups.py" "$@"
+python3 "$ROOT/tests/backups/main.py" "$@"

@@ -25,6 +25,10 @@ class Rules:
     def after(self, request, status):
         """Sees a request that the store has served."""
 
+    def content(self, request, content):
+        """Returns the body of a response, or another one of the same length."""
+        return content
+
     def piece(self, request):
         """Is called for each 64 KiB of an upload."""
 
@@ -49,7 +53,7 @@ class Handler(BaseHTTPRequestHandler):
         with closing(HTTPConnection("127.0.0.1", bucket.port, timeout=PATIENCE)) as store:
             store.request(self.command, self.path, body, dict(self.headers))
             response = store.getresponse()
-            content = response.read()
+            content = bucket.rules.content(self, response.read())
         bucket.rules.after(self, response.status)
         return response.status, {name.lower(): value for name, value in response.getheaders()}, content
 

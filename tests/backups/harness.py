@@ -14,6 +14,8 @@ from gateway import Gateway, Rules
 from testbed import BINARY, ELECTIONS, NETWORK_ERRORS, Cluster, Node, ask, request, run, spare_port, wait_for
 
 NODES = (1, 2, 3)
+# The reason why there is no S3 server, or nothing.
+NO_S3 = os.environ["NO_S3"]
 KEY_ID, SECRET = "hidden-key-id", "hidden-secret"
 
 
@@ -35,9 +37,9 @@ class Case(unittest.TestCase):
     def quorate(self, *arguments):
         return json.loads(self.run_command(BINARY, *arguments, "-o", "json").stdout)
 
-    def spawn(self, *command):
+    def spawn(self, *command, **env):
         with (self.dir / f"{Path(command[0]).name}.log").open("a") as log:
-            process = subprocess.Popen(list(map(str, command)), env=self.env, cwd=self.dir, stdout=log, stderr=log)
+            process = subprocess.Popen(list(map(str, command)), env=self.env | env, cwd=self.dir, stdout=log, stderr=log)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         return process
@@ -51,6 +53,12 @@ class Case(unittest.TestCase):
         self.env["QUORATE_ENDPOINTS"] = ",".join(self.cluster.urls)
         self.wait_backed_up()
 
+    def new_key(self):
+        """Adds a key to the file of the nodes and the commands, and returns its id."""
+        self.keys = self.dir / "backup.key"
+        self.env["QUORATE_BACKUP_KEY_FILE"] = str(self.keys)
+        return self.quorate("backup", "new-key", self.keys)["key_id"]
+
     def leader(self):
         return wait_for("a leader", lambda: next((node for node in NODES if get(self.cluster.url(node), "/v1/cluster")["role"] == "leader"), None))
 
@@ -62,11 +70,11 @@ class Case(unittest.TestCase):
         wait_for(f"a backup of index {index}", lambda: int(self.status()["backup"]["restorable_index"] or -1) >= index)
         return index
 
-    def restore(self, *flags, status=0):
+    def restore(self, *flags, status=0, **env):
         """Returns the data directory and the result of the command."""
         folder = Path(tempfile.mkdtemp(dir=self.dir))
         command = [BINARY, "restore", self.target.location, "--data-dir", folder, "--member", self.restored.member, "-o", "json"]
-        return folder, self.run_command(*command, *flags, status=status)
+        return folder, self.run_command(*command, *flags, status=status, **env)
 
     def serve(self, folder):
         """Starts a restored node, and returns its URL."""

@@ -1,4 +1,4 @@
-"""Continuous backups as an operator meets them. tests/backups/backups.sh sets the environment."""
+"""Continuous backups as an operator meets them."""
 
 import http.client
 import io
@@ -18,13 +18,10 @@ from contextlib import closing
 from datetime import datetime
 from urllib.parse import urlencode
 
-import testbed
 from gateway import Gateway, Refusal, Rules
-from harness import NODES, Bucket, Case, Directory, Load, get
+from harness import NO_S3, NODES, Bucket, Case, Directory, Load, get
 from testbed import BINARY, IS_RELEASE, Node, local_url, request, spare_port, wait_for
 
-# The reason why there is no S3 server, or nothing.
-NO_S3 = os.environ["NO_S3"]
 # With these settings, only the backups keep a node from purging its log within seconds.
 SHORT_LOG = "--snapshot-log-bytes 1MiB --log-keep-bytes 0B --log-segment-bytes 1MiB"
 
@@ -270,6 +267,20 @@ class AfterRestore(Case):
         wait_for("the end of the hold", lambda: get(self.url, "/v1/transfers/hold")["status"] == "expired")
         self.assertIn("deploy", self.run_command(BINARY, "token", "list", QUORATE_TOKEN=deploy).stdout)
 
+    def test_no_version_tag_of_the_lost_history_returns(self):
+        def write_tags():
+            return {self.quorate("kv", "put", "key", "value")["mod_index"] for _ in range(20)}
+
+        kept = self.quorate("kv", "put", "key", "kept")
+        lost = write_tags()
+        self.wait_backed_up()
+        self.cluster.do("down")
+        self.switch_to(self.restore("--at-index", kept["index"])[0])
+        new = self.quorate("kv", "put", "key", "new", "--if-match", kept["mod_index"])
+        self.quorate("kv", "put", "key", "newer", "--if-match", new["mod_index"])
+        self.assertEqual(write_tags() & lost, set())
+        self.assertEqual(request(self.url, "GET", f"/v1/kv/key?at_index={new['index']}"), b"new")
+
     def test_balances_and_ids_survive_the_loss_of_the_period_files(self):
         self.send("old", "7.00")
         balance = self.quorate("account", "show", "shop")["balance"]
@@ -452,7 +463,9 @@ class Monitoring(Case):
         wait_for("quiet rules", lambda: all(rule["state"] == "inactive" for name, rule in self.rules().items() if "Backup" in name))
         self.target.disappear()
         wait_for("the alert", lambda: self.rules()["QuorateBackupsFail"]["state"] == "pending")
-
-
-if __name__ == "__main__":
-    testbed.main()
+        # These nodes know no age, so the last one must keep the alert about it going.
+        del self.env["QUORATE_BACKUP_TARGET"]
+        self.cluster.do("down")
+        self.cluster.do("up")
+        wait_for("the alert without a target", lambda: self.rules()["QuorateBackupsEnded"]["state"] == "pending")
+        self.assertEqual(len(self.values(self.rules()["QuorateBackupOld"]["query"].replace("> 300", ">= 0"))), len(NODES))

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests scripts/bootstrap.sh with hosts on this machine: it makes a cluster, repeats the command, adds a host, and replaces two nodes.
 # It also replaces a certificate and restarts all nodes as for an upgrade. All the time, a client with a limited token posts transfers,
-# none of which may fail.
+# none of which may fail. At the end, all hosts lose their files, and the cluster is restored from its backups.
 #
 #   tests/install/bootstrap-check.sh
 #
@@ -52,6 +52,7 @@ WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-bootstrap.XXXXXX")
 trap 'umount --recursive --lazy "$WORK"; rmdir "$WORK"' EXIT
 mount -t tmpfs -o size=8g tmpfs "$WORK"
 mount -t tmpfs tmpfs /run
+install --directory --mode=2777 "$WORK/backups"
 ip link set lo up
 ip link add hosts type bridge
 ip address add "$NETWORK.254/24" dev hosts
@@ -78,12 +79,14 @@ add_host() {
   ip netns exec "host$1" unshare --mount --uts --pid --fork --kill-child sh -euc '
     hostname "$1"
     mount --rbind /dev "$2/dev"
+    mkdir "$2/backups"
+    mount --bind "$3" "$2/backups"
     mount -t proc proc "$2/proc"
     mount -t tmpfs tmpfs "$2/run"
     mkdir "$2/run/sshd"
     exec chroot "$2" /usr/sbin/sshd -D -e -f /dev/null -o HostKey=/etc/ssh/test_key -o AuthorizedKeysFile=/etc/ssh/test_authorized \
       -o StrictModes=no -o PasswordAuthentication=no -o UsePAM=no -o PidFile=none
-  ' - "db-$1" "$files/root" >"$WORK/sshd$1.log" 2>&1 &
+  ' - "db-$1" "$files/root" "$WORK/backups" >"$WORK/sshd$1.log" 2>&1 &
 }
 
 CONNECT="ssh -i $WORK/key -o UserKnownHostsFile=$WORK/known_hosts -o BatchMode=yes -o ConnectTimeout=5"
@@ -195,6 +198,8 @@ expect_payments
 
 # The hosts forget which package they have, so it is installed again.
 for host in 1 2 3; do on "$host" 'rm /etc/quorate/package'; done
+"$(binary)" backup new-key "$WORK/cluster/backup.key" >/dev/null 2>&1
+printf '%s\n' 'backup_target = "/backups"' 'backup_key_file = "/etc/quorate/backup.key"' >>"$WORK/cluster/quorate.toml"
 bootstrap --upgrade
 expect_payments
 
@@ -213,6 +218,17 @@ expect_voters 1 2 5 6
 expect_payments
 touch "$WORK/stop"
 wait "$PAYING" || die "a payment failed: $(<"$WORK/paid")"
+
+ask backup now --timeout "${PATIENCE}s" >/dev/null
+say "all hosts lose their disks"
+for host in 1 2 3 5; do
+  # shellcheck disable=SC2016
+  on "$host" 'read -r pid </tmp/quorate.pid; kill -KILL "$pid"; dpkg --purge quorate; rm -rf /var/lib/quorate /etc/quorate' >/dev/null 2>&1
+done
+bootstrap --restore
+expect_voters 1 2 5 6
+ask backup now --timeout "${PATIENCE}s" >/dev/null
+pay first shop:2 >/dev/null
 paid=$(ask account show shop:2 --output json | grep --only-matching '"credits_posted":"[0-9]*"' | tr --delete --complement '0-9')
 [[ $paid == "$(($(<"$WORK/count") + 1))" ]] || die "$(<"$WORK/count") payments were acknowledged, but the account has $paid"
 say "bootstrap.sh works"

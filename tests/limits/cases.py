@@ -235,6 +235,7 @@ class Cases:
         for target in ["GET /v1/periods/{number}", "GET /v1/idempotency/{key}", "DELETE /v1/tokens/{name}", "DELETE /v1/cluster/members/{id}"]:
             self.permitted(target, "unknown", lambda: None, (404, 422), "not_found")
         changes = ["init", "leader/transfer", "members", "upgrade", "members/{id}/demote", "members/{id}/promote", "members/{id}/replace"]
+        changes += ["backups/full", "backups/forget"]
         others = ["PUT /v1/cluster/members/{id}", "PUT /v1/history", "POST /v1/tokens/{name}/rotate", "POST /v1/ledgers", "POST /v1/leases"]
         fields = compact({f"x{number}": 0 for number in range(VALUES - 1)}).ljust(MIB)
         for target in [*(f"POST /v1/cluster/{path}" for path in changes), *others, "POST /v1/tokens", "PUT /v1/kv-revision"]:

@@ -310,6 +310,7 @@ fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
         },
         Command::Window(_) | Command::Cut { .. } => "journal",
         Command::Keys(_) | Command::KeysFrom(_) | Command::SkipRevisions { .. } => "keys",
+        Command::Backups(_) => "backups",
         Command::Keyed(once) => return write_reply(out, &once.command, reply),
     };
     match reply {

@@ -1,6 +1,7 @@
 //! Backups of a real state in a directory. `tests/backups` has real nodes and a real bucket.
 
 mod damage;
+mod encrypted;
 mod faulty;
 mod removals;
 mod secrets;
@@ -12,23 +13,25 @@ use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use quorate_machine::testing::put;
-use quorate_machine::{Command, entry};
+use quorate_machine::{BackupKeyId, Command, entry};
 use quorate_storage::state::{State, StateOptions};
 use quorate_storage::{Applied, Kind, LogEntry, LogId, snapshot};
 use tempfile::TempDir;
 
 use self::faulty::{Faults, Faulty};
 use crate::error::Result;
+use crate::files::Files;
 use crate::full_upload::upload_full;
 use crate::log_upload::{Present, Uploaded};
 use crate::objects::HEAD;
 use crate::store::directory::Directory;
 use crate::{
-    Catalog, Error, Location, Moment, Point, Rebuilt, Repository, Request, Target, check_objects,
-    rebuild,
+    Catalog, Encryption, Error, Keys, Location, Moment, Point, Rebuilt, Repository, Request,
+    Target, check_objects, rebuild,
 };
 
 /// The log gives at most this many entries at once, so that uploads have several segments.
@@ -43,6 +46,7 @@ struct Node {
     target: Target,
     faults: Arc<Mutex<Faults>>,
     cluster: String,
+    encryption: Encryption,
     dir: TempDir,
 }
 
@@ -58,6 +62,7 @@ impl Node {
             target: target_of(dir.path(), &faults),
             faults,
             cluster: "a".repeat(32),
+            encryption: Encryption::default(),
             dir,
         };
         node.append(entry::switch(entry::CLUSTER_VERSION));
@@ -75,7 +80,16 @@ impl Node {
         Repository {
             target: &self.target,
             cluster: self.cluster.clone(),
+            encryption: self.encryption.clone(),
         }
+    }
+
+    /// Adds a key to the file `keys`, and uses it from now on.
+    fn rotate(&mut self) -> Option<BackupKeyId> {
+        let path = self.dir.path().join("keys");
+        Keys::add_to(&path).unwrap();
+        self.encryption = Encryption::new(Keys::load(&path).unwrap());
+        self.encryption.key
     }
 
     fn folder(&self) -> PathBuf {
@@ -110,6 +124,15 @@ impl Node {
     fn write_to(&mut self, index: u64) {
         while self.index() < index {
             self.execute(put(&format!("key {}", self.index()), b"value"));
+        }
+    }
+
+    /// Moves all entries so far to a period file.
+    fn archive(&mut self) {
+        self.execute(Command::Cut { last: self.index() });
+        let began = Instant::now();
+        while !self.state.archive_next(&|| true).unwrap() {
+            assert!(began.elapsed() < Duration::from_secs(60));
         }
     }
 

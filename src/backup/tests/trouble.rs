@@ -37,10 +37,18 @@ fn renew(node: &Node, is_due: bool) -> Result {
 fn each_time_that_the_head_calls_restorable_is_restored() {
     let mut promises = 0;
     for seed in 0..4 {
-        let (mut node, mut random) = (Node::new().begun(), Random::new(seed));
+        let (mut node, mut random) = (Node::new(), Random::new(seed));
+        let is_encrypted = seed % 2 == 1;
+        if is_encrypted {
+            node.rotate();
+        }
+        node = node.begun();
         renew(&node, false).unwrap();
         for round in 0..15 {
             node.write_to(node.index() + 1 + random.below(5));
+            if is_encrypted && round % 5 == 4 {
+                node.rotate();
+            }
             // Rounds with many requests get far only if faults are rare.
             let odds = 4 << random.below(6);
             node.faults.lock().chance = Some((Random::new(100 * seed + round), odds));
@@ -78,18 +86,14 @@ fn a_patient_upload_continues_at_the_failed_request() {
     let upload = |node: &Node| {
         node.faults.lock().chance = Some((Random::new(1), 2));
         parts.set(0);
-        node.repository().upload(
-            Point {
-                index: 1,
-                time_ns: 1,
-            },
-            &file,
-            node.dir.path(),
-            &|| {
-                parts.set(parts.get() + 1);
-                Ok(())
-            },
-        )
+        let full = Point {
+            index: 1,
+            time_ns: 1,
+        };
+        Files::new(&node.repository(), full).upload(&file, node.dir.path(), &|| {
+            parts.set(parts.get() + 1);
+            Ok(())
+        })
     };
     node.target = node.target.with_patience(PATIENCE, || false);
     assert!(matches!(upload(&node), Err(Error::Target(_))));

@@ -1,7 +1,6 @@
 //! Uploads and clean-ups, also interrupted ones, leave the moments that they promise.
 
 use std::os::unix::fs::MetadataExt as _;
-use std::time::{Duration, Instant};
 
 use quorate_machine::testing::ledger;
 use quorate_storage::snapshot::FileEntry;
@@ -185,11 +184,7 @@ fn a_clean_up_spares_running_uploads() {
 fn a_period_file_is_uploaded_once_and_outlives_its_original() {
     let mut node = Node::new().begun();
     node.execute(ledger("usd"));
-    node.execute(Command::Cut { last: 2 });
-    let began = Instant::now();
-    while !node.state.archive_next(&|| true).unwrap() {
-        assert!(began.elapsed() < Duration::from_secs(60));
-    }
+    node.archive();
     node.upload_full().unwrap();
     let object = node.folder().join("periods/000001.ledger");
     let inode = object.metadata().unwrap().ino();
@@ -214,7 +209,13 @@ fn a_period_file_is_uploaded_once_and_outlives_its_original() {
 
 #[test]
 fn a_file_travels_in_parts_unless_it_is_damaged() {
-    let node = Node::new();
+    send_large_file(&Node::new());
+    let mut node = Node::new();
+    node.rotate();
+    send_large_file(&node);
+}
+
+fn send_large_file(node: &Node) {
     let (repository, dir, full) = (
         node.repository(),
         node.dir.path(),
@@ -230,20 +231,22 @@ fn a_file_travels_in_parts_unless_it_is_damaged() {
         size: content.len() as u64,
         hash: [0; 32],
     };
+    let place = Files::new(&repository, full);
     assert!(matches!(
-        repository.upload(full, &file, dir, &|| Ok(())),
+        place.upload(&file, dir, &|| Ok(())),
         Err(Error::Local(_))
     ));
     assert!(files(&node.folder()).is_empty());
     file.hash = blake3::hash(&content).into();
-    repository.upload(full, &file, dir, &|| Ok(())).unwrap();
-    let mut parts = Vec::new();
-    let mut keep = |part: &[u8]| {
-        parts.push(part.to_vec());
+    place.upload(&file, dir, &|| Ok(())).unwrap();
+    let mut received = Vec::new();
+    let mut keep = |piece: &[u8]| {
+        assert!(piece.len() <= 8 << 20);
+        received.extend_from_slice(piece);
         Ok(())
     };
-    repository.download(full, &file, &mut keep).unwrap();
-    assert!(parts.len() == 3 && parts.concat() == content);
+    place.download(&file, &mut keep).unwrap();
+    assert!(received == content);
 }
 
 #[test]

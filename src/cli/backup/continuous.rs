@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use clap::Args;
 use quorate_backup::{
-    Catalog, Error, Location, Moment, Rebuilt, Repository, Request, Span, Survey, Target,
-    check_objects, rebuild,
+    Catalog, Encryption, Error, Location, Moment, Rebuilt, Repository, Request, Span, Survey,
+    Target, check_objects, rebuild,
 };
 use quorate_client::cluster::NewMember;
 use quorate_machine::calendar::{parse_time, rfc3339};
@@ -16,14 +16,13 @@ use quorate_storage::identity::Restoring;
 use quorate_storage::state::{State, Summary};
 use quorate_storage::{nanos, now_ns};
 use serde::Serialize;
-use serde_json::json;
 
-use super::report::{RestoreReport, give_verdict};
+use super::report::{RestoreReport, give_verdict, print_rows};
 use crate::cli::Global;
 use crate::cli::arguments::temporary_dir;
-use crate::cli::format::{Column, Csv, Format, cells_of, optional, show, tabulate};
+use crate::cli::format::{Column, optional};
 use crate::cli::global::asking;
-use crate::cli::output::{Failure, Progress, Result, at, note, print};
+use crate::cli::output::{Failure, Progress, Result, at, note};
 use crate::node::finish_restore;
 
 /// Default time for which a restore or a rehearsal waits for a target that fails.
@@ -73,7 +72,7 @@ fn open(source: &Path) -> Result<Target> {
     Ok(Target::open(&location)?)
 }
 
-fn open_patiently(global: &Global, source: &Path) -> Result<Target> {
+pub fn open_patiently(global: &Global, source: &Path) -> Result<Target> {
     Ok(open(source)?.with_patience(global.options(PATIENCE).timeout, || true))
 }
 
@@ -186,11 +185,12 @@ pub fn restore(
     global: &Global,
     source: &Path,
     options: &RestoreOptions,
+    encryption: Encryption,
     dir: &Path,
     member: &NewMember,
 ) -> Result {
     let target = open_patiently(global, source)?;
-    let repository = options.repository(&target)?;
+    let repository = options.repository(&target)?.with_encryption(encryption);
     keep_private(dir);
     let restoring = Restoring::begin(dir, member.id).map_err(Error::from)?;
     let rebuilt = options.rebuild(
@@ -233,13 +233,14 @@ pub fn verify(
     global: &Global,
     source: &Path,
     options: &RestoreOptions,
+    encryption: Encryption,
     scratch: &Path,
     age_max: Duration,
 ) -> Result {
     // The rehearsal itself can take hours.
     let oldest_ns = now_ns().saturating_sub(nanos(age_max));
     let target = open_patiently(global, source)?;
-    let repository = options.repository(&target)?;
+    let repository = options.repository(&target)?.with_encryption(encryption);
     let scratch = temporary_dir(scratch, ".quorate-verify-").map_err(at(scratch))?;
     if options.moment() == Moment::Latest && options.full.is_none() && !options.live {
         let catalog = Catalog::read(&repository)?;
@@ -305,11 +306,11 @@ const CSV_COLUMNS: &[Column<SpanRow>] = &[
 ];
 
 /// Prints the states that the target `source` can restore.
-pub fn list(global: &Global, source: &Path) -> Result {
+pub fn list(global: &Global, source: &Path, encryption: &Encryption) -> Result {
     let target = open(source)?;
     let (mut rows, mut warnings) = (Vec::new(), Vec::new());
     for repository in Repository::all(&target)? {
-        let catalog = Catalog::read(&repository)?;
+        let catalog = Catalog::read(&repository.with_encryption(encryption.clone()))?;
         rows.extend(
             catalog
                 .spans()
@@ -330,17 +331,7 @@ pub fn list(global: &Global, source: &Path) -> Result {
         }
     }
     rows.sort_by(|one, other| one.from.cmp(&other.from));
-    let values: Vec<_> = rows.iter().map(|row| json!(row)).collect();
-    match global.output {
-        Format::Table => print(&tabulate(COLUMNS, &rows)),
-        Format::Json => show(Format::Json, &json!({ "data": values })),
-        Format::Jsonl => values.iter().for_each(|value| show(Format::Jsonl, value)),
-        Format::Csv | Format::Spreadsheet => {
-            let mut csv = Csv::default();
-            rows.iter()
-                .for_each(|row| print(&csv.row(&cells_of(CSV_COLUMNS, row))));
-        }
-    }
+    print_rows(global.output, &rows, COLUMNS, CSV_COLUMNS);
     warnings.iter().for_each(|warning| note(warning));
     Ok(())
 }

@@ -1,15 +1,16 @@
-//! The results of `quorate restore` and `quorate backup verify`, for a file and for a target.
+//! The results of `quorate restore` and `quorate backup`, for a file and for a target.
 
 use std::path::Path;
 
 use quorate_machine::text::Text;
+use quorate_storage::backup::{BackupManifest, Summary};
 use serde::Serialize;
 use serde_json::json;
 
 use crate::cli::Global;
 use crate::cli::audit::{OfflineChange, audited};
-use crate::cli::format::{Format, show, tell};
-use crate::cli::output::{Failure, Result, note};
+use crate::cli::format::{Column, Csv, Format, cells_of, show, tabulate, tell};
+use crate::cli::output::{Failure, Result, note, print};
 
 /// The output of `quorate restore`.
 #[derive(Serialize)]
@@ -50,7 +51,9 @@ impl<B: Serialize> RestoreReport<'_, B> {
         );
         tell(global.output, &text, &json!(self));
         if global.output == Format::Table {
-            note("start the node, then add others with `quorate node add`");
+            note(
+                "start the node. Hosts with the setting join then add themselves; add others with `quorate node add`",
+            );
         }
     }
 }
@@ -79,5 +82,53 @@ pub fn give_verdict(global: &Global, backup: impl Serialize, problems: &[String]
         Ok(())
     } else {
         Err(Failure::refused(problems.join("\n  ")))
+    }
+}
+
+/// The description of a backup in the output of commands.
+#[derive(Serialize)]
+pub struct BackupReport<'a> {
+    cluster_id: &'a str,
+    epoch: u64,
+    index: Text<u64>,
+    term: Option<Text<u64>>,
+    digest: String,
+    files: usize,
+    bytes: Text<u64>,
+    summary: &'a Summary,
+}
+
+impl<'a> BackupReport<'a> {
+    pub fn new(manifest: &'a BackupManifest, summary: &'a Summary) -> BackupReport<'a> {
+        BackupReport {
+            cluster_id: &manifest.cluster,
+            epoch: manifest.epoch,
+            index: Text(manifest.index()),
+            term: manifest.applied.log_id.map(|id| Text(id.term)),
+            digest: hex::encode(manifest.applied.digest),
+            files: manifest.files.len(),
+            bytes: Text(manifest.bytes()),
+            summary,
+        }
+    }
+}
+
+/// Prints a list, with `columns` for people and `csv_columns` for programs.
+pub fn print_rows<T: Serialize>(
+    format: Format,
+    rows: &[T],
+    columns: &[Column<T>],
+    csv_columns: &[Column<T>],
+) {
+    match format {
+        Format::Table => print(&tabulate(columns, rows)),
+        Format::Json => show(format, &json!({ "data": rows })),
+        Format::Jsonl => rows.iter().for_each(|row| show(format, &json!(row))),
+        Format::Csv | Format::Spreadsheet => {
+            let mut csv = Csv::default();
+            for row in rows {
+                print(&csv.row(&cells_of(csv_columns, row)));
+            }
+        }
     }
 }

@@ -123,9 +123,9 @@ pub struct Placement {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Backups)]
 pub struct BackupBody {
-    /// The directory or the bucket.
+    /// The directory or the bucket. Empty if the cluster has had backups, but this node has no target.
     pub target: String,
-    /// A restore has every write that was acknowledged before this time. Null if none is possible.
+    /// A restore has every write that was acknowledged before this time. Null if none is possible, or only one by log index.
     pub restorable_at: Option<String>,
     /// The log index of that state.
     #[schema(schema_with = schema::maybe_digits)]
@@ -135,8 +135,27 @@ pub struct BackupBody {
     pub age_ms: Option<u64>,
     /// The time of the newest full backup.
     pub full_at: Option<String>,
+    /// Its log index.
+    #[schema(schema_with = schema::maybe_digits)]
+    #[serde(default, with = "text::option")]
+    pub full_index: Option<u64>,
+    /// The id of the key with which the backups are encrypted. Null if they are plain text.
+    pub key_id: Option<String>,
+    /// Before this node belongs to a cluster: the clusters whose backups are in the target.
+    #[serde(default)]
+    pub earlier_clusters: Vec<String>,
     /// Null unless the backups fail, are late, or do not exist yet.
     pub warning: Option<String>,
+}
+
+/// A change of what the cluster remembers about its backups.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = BackupChange)]
+pub struct BackupChangeBody {
+    /// The log index of the change.
+    #[schema(schema_with = schema::digits)]
+    #[serde(with = "text")]
+    pub index: u64,
 }
 
 /// Nodes of the first release do not report `silence_max_ms`. It is twice their default

@@ -216,11 +216,14 @@ fn cluster_body(app: &Shared, index: u64) -> ClusterBody {
 
 fn backup_body(status: BackupStatus) -> BackupBody {
     BackupBody {
-        restorable_at: status.restorable_ns.map(rfc3339),
+        restorable_at: status.restorable_time_ns().map(rfc3339),
         restorable_index: status.restorable_index,
         age_ms: status.age().map(millis),
         full_at: status.full_ns.map(rfc3339),
+        full_index: status.full_index,
+        key_id: status.key.map(|key| key.to_string()),
         warning: status.warning(),
+        earlier_clusters: status.earlier_clusters,
         target: status.target,
     }
 }

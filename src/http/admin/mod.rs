@@ -1,6 +1,7 @@
 //! Endpoints for operators: cluster, members, tokens, backups, health checks and metrics.
 
 pub mod backup;
+pub mod backup_policy;
 pub mod cluster;
 pub mod faults;
 mod health;

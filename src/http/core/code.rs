@@ -371,6 +371,10 @@ codes! {
         "This node is at a backup already"
         "A node makes one backup at a time, because each backup keeps old files on the disk."
         "Send the request again after the other backup has ended, or send it to another node.";
+    NoBackups "no_backups" CONFLICT false
+        "The leader makes no continuous backups"
+        "The leader has no backup target, or has not begun to use it."
+        "Set backup_target on all nodes. `quorate backup save` needs no target.";
     Internal "internal" INTERNAL_SERVER_ERROR true
         "The node failed"
         "This node has a fault, such as a damaged or failing disk. The node's log has an entry with the request id."

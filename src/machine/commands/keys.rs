@@ -83,7 +83,8 @@ pub enum Expect {
 pub struct ModIndex {
     /// Log index of the entry.
     pub index: u64,
-    /// Position of the command in the entry, counted from 0.
+    /// Position of the command in the entry, counted from 0. A restored or recovered cluster counts
+    /// from a multiple of 65,536, so that no index of a lost write returns.
     pub command: u32,
 }
 
@@ -431,6 +432,15 @@ fn key_len(key: &str) -> [u8; 2] {
 }
 
 impl ModIndex {
+    /// No leader puts more commands into one entry.
+    pub(super) const RANGE_LEN: u32 = 1 << 16;
+
+    /// Returns the position of the command in its entry.
+    #[doc(hidden)]
+    pub fn position(self) -> u32 {
+        self.command % ModIndex::RANGE_LEN
+    }
+
     /// Parses the text form. The text must equal the output of [`Display`](std::fmt::Display), so it has no leading zeros.
     pub fn parse(text: &str) -> Option<ModIndex> {
         let Position {

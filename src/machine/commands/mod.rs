@@ -22,6 +22,7 @@
 //! | skip revisions | 12, revision u64 |
 //! | create an account with a credit limit | 13, credit limit u128, then as after kind 4 |
 //! | any command with its author | 14, then see [`crate::authors`] |
+//! | change of the backup policy | 15, then 1 and the id of a key u64, or 2 (full backup), or 3 (forget) |
 //! | change with a credit limit | as a change of an account, with 8 added to the object, and the credit limit u128 after the id |
 //!
 //! A command borrows its strings: from the request body when it is encoded, and from the bytes of the log entry when it
@@ -30,6 +31,7 @@
 #![deny(clippy::arithmetic_side_effects, clippy::float_arithmetic)]
 
 mod accounts;
+mod backups;
 mod changes;
 pub(super) mod cluster_version;
 mod copies;
@@ -49,6 +51,7 @@ mod txn;
 mod work;
 
 pub use accounts::*;
+pub use backups::{BackupCommand, BackupKeyId, BackupPolicy};
 pub use changes::*;
 pub use copies::{COPIED_LEN_MAX, COPY_BUDGET};
 pub use credit::CreditLimitRecord;
@@ -116,6 +119,8 @@ pub enum Command<'a> {
         /// Credit limit in minor units of the asset.
         credit_limit: u128,
     },
+    /// Change what the cluster remembers about its continuous backups.
+    Backups(BackupCommand),
 }
 
 const PUT: u8 = 1;
@@ -131,6 +136,7 @@ const KEYS: u8 = 10;
 const KEYS_FROM: u8 = 11;
 const SKIP_REVISIONS: u8 = 12;
 const ACCOUNT_WITH_CREDIT: u8 = 13;
+const BACKUPS: u8 = 15;
 
 /// The decision about a command: the record of its result, or `None` if the command changes nothing, and the reply.
 type Decision<'a> = (Option<Record<'a>>, Reply);
@@ -165,6 +171,7 @@ impl<'a> Command<'a> {
             Command::SkipRevisions { to } => {
                 push(SKIP_REVISIONS, out).extend_from_slice(&to.to_le_bytes());
             }
+            Command::Backups(command) => command.encode(push(BACKUPS, out)),
             Command::Keyed(once) => once.encode(push(ONCE, out)),
         }
     }
@@ -198,6 +205,7 @@ impl<'a> Command<'a> {
             SKIP_REVISIONS => Command::SkipRevisions {
                 to: reader.u64("revision")?,
             },
+            BACKUPS => Command::Backups(BackupCommand::decode(reader)?),
             RETENTION => Command::Window(Window::decode(reader)?),
             TRUNCATION => Command::Cut {
                 last: reader.u64("last closed index")?,
@@ -219,20 +227,31 @@ impl<'a> Command<'a> {
         reviser: &mut Reviser,
     ) -> Result<Reply, Fault> {
         let (record, reply) = match self {
-            Command::KvPut(put) => return put.execute(store, at, reviser),
+            Command::KvPut(put) => {
+                let at = reviser.version_tag(store, at)?;
+                return put.execute(store, at, reviser);
+            }
             Command::KvDelete(delete) => return delete.execute(store, reviser),
             Command::Keys(command) => {
+                let at = reviser.version_tag(store, at)?;
                 return command.execute(store, at, reviser, None, Effort::Full);
             }
             Command::KeysFrom(KeyRequest {
                 sender,
                 effort,
                 command,
-            }) => return command.execute(store, at, reviser, Some(sender), *effort),
+            }) => {
+                let at = reviser.version_tag(store, at)?;
+                return command.execute(store, at, reviser, Some(sender), *effort);
+            }
             Command::SkipRevisions { to } => {
                 reviser.begin(store)?.skip_to(*to);
+                if reviser.cluster_version(store)? >= since::TAG_RANGES {
+                    reviser.begin(store)?.change_tag_range();
+                }
                 (None, Reply::Changed)
             }
+            Command::Backups(command) => return command.execute(store, at.index),
             Command::CreateLedger(new) => new.decide(store)?,
             Command::CreateAccount(new) => return new.execute(store, None),
             Command::CreateAccountWithCredit {
@@ -263,6 +282,7 @@ impl<'a> Command<'a> {
             Command::Keyed(once) => once.command.level(),
             Command::KeysFrom(_) => since::KEYS_FROM,
             Command::SkipRevisions { .. } => since::SKIP_REVISIONS,
+            Command::Backups(_) => since::BACKUP_POLICY,
             Command::Keys(command) => command.level(),
             Command::KvPut(put) if put.value.len() > VALUE_LEN_MAX => since::LARGE_VALUES,
             Command::Transfers(batch) if batch.iter().any(NewTransfer::is_step_or_posting) => {
@@ -290,11 +310,12 @@ impl<'a> Command<'a> {
         }
     }
 
-    /// Returns true if the command only deletes data or renews a lease. While a disk is nearly full, only such commands are accepted.
+    /// Returns true if the command only deletes data, renews a lease or changes a policy. While a disk is nearly full, only such commands are accepted.
     pub fn only_deletes(&self) -> bool {
         match self {
             Command::KvDelete(_)
             | Command::Window(_)
+            | Command::Backups(_)
             | Command::Cut { .. }
             | Command::SkipRevisions { .. } => true,
             Command::Keys(command) | Command::KeysFrom(KeyRequest { command, .. }) => {

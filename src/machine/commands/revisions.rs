@@ -11,7 +11,7 @@
 //!
 //! | key | value |
 //! |---|---|
-//! | `r` | the [`Counter`]; from cluster version 4 on followed by its [`Removals`] |
+//! | `r` | the [`Counter`]; from cluster version 4 on followed by its [`Removals`], and by its range of version tags unless that is 0 |
 //! | `R`, revision u64 (big-endian) | log index u64 of the entry with this revision; a mark |
 
 use serde::{Deserialize, Serialize};
@@ -33,6 +33,10 @@ const MARK_NS: u64 = 10_000_000_000;
 pub(super) const RECORDS_MAX: u32 = 500_000;
 /// Number of revisions that a restored cluster skips if the clock of its node is too far behind to give a higher revision.
 const SKIPPED_WITHOUT_CLOCK: u64 = 1_000_000_000;
+/// Number of ranges of version tags for restored clusters. A tag has at most nine digits after its dot.
+const TAG_RANGES: u32 = 15_000;
+/// The clock chooses the next range after so many microseconds.
+const TAG_RANGE_MICROS: u64 = 100_000;
 
 /// The newest revision, and the part of the past that can be read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +54,9 @@ pub struct Counter {
     /// Not known before cluster version 4.
     #[serde(skip)]
     removals: Option<Removals>,
+    /// See [`ModIndex::command`].
+    #[serde(skip)]
+    tag_range: u32,
 }
 
 /// Tells which revisions are known to have removed no key.
@@ -71,13 +78,20 @@ impl Counter {
     fn decode(row: &[u8]) -> postcard::Result<Counter> {
         let (mut counter, rest) = postcard::take_from_bytes::<Counter>(row)?;
         if !rest.is_empty() {
-            counter.removals = Some(postcard::from_bytes(rest)?);
+            let (removals, rest) = postcard::take_from_bytes(rest)?;
+            counter.removals = Some(removals);
+            if !rest.is_empty() {
+                counter.tag_range = postcard::from_bytes(rest)?;
+            }
         }
         Ok(counter)
     }
 
     fn encode(&self) -> Vec<u8> {
         let row = match self.removals {
+            Some(removals) if self.tag_range > 0 => {
+                postcard::to_allocvec(&(self, removals, self.tag_range))
+            }
             Some(removals) => postcard::to_allocvec(&(self, removals)),
             None => postcard::to_allocvec(self),
         };
@@ -136,6 +150,22 @@ impl Counter {
         } else {
             self.revision.saturating_add(SKIPPED_WITHOUT_CLOCK)
         });
+    }
+
+    /// Leaves the version tags of the old cluster, whose log indexes a restored one uses again. One
+    /// backup can be restored twice, so the range follows the revision, which is the time of the restore.
+    #[expect(
+        clippy::arithmetic_side_effects,
+        reason = "the numbers are remainders of constants"
+    )]
+    pub(super) fn change_tag_range(&mut self) {
+        let by_time = self.revision / TAG_RANGE_MICROS % u64::from(TAG_RANGES);
+        let range = u32::try_from(by_time).expect("a remainder of a u32") + 1;
+        self.tag_range = if range == self.tag_range {
+            range + 1
+        } else {
+            range
+        };
     }
 
     /// Checks that the keys can be read at `revision`.
@@ -210,6 +240,23 @@ impl Reviser {
             Some(version) => Ok(version),
             None => Ok(*self.cluster_version.insert(cluster_version::of(store)?)),
         }
+    }
+
+    /// Returns the version tag for the writes of the command at the position `at`.
+    #[inline]
+    pub(super) fn version_tag<S: Store>(
+        &mut self,
+        store: &mut S,
+        at: ModIndex,
+    ) -> Result<ModIndex, Fault> {
+        let range = self
+            .counter(store)?
+            .as_ref()
+            .map_or(0, |counter| counter.tag_range);
+        let command = range
+            .saturating_mul(ModIndex::RANGE_LEN)
+            .saturating_add(at.command);
+        Ok(ModIndex { command, ..at })
     }
 
     /// Lets revisions begin, unless they have. Returns the counter.
@@ -344,5 +391,53 @@ impl Reviser {
             }
             _ => Ok(()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use crate::testing::put;
+    use crate::{Memory, ModIndex, Store as _, entry};
+
+    /// Returns the tag of a write at one fixed log index, after restores at these times.
+    fn tag_after(restores_ns: &[u64], version: u8) -> ModIndex {
+        let mut memory = Memory::new();
+        for (time_ns, index) in restores_ns.iter().zip(1..) {
+            memory
+                .apply(index, &entry::new_epoch(*time_ns, version))
+                .unwrap();
+        }
+        memory
+            .apply(
+                9,
+                &entry::assemble(&[put("other", b""), put("key", b"")], 0),
+            )
+            .unwrap();
+        memory.kv("key").unwrap().unwrap().modified
+    }
+
+    #[test]
+    fn a_restored_cluster_repeats_no_version_tag() {
+        const FIRST: u64 = 1_499_900_000_000;
+        // The clock chooses the same range, which is the last one, at both times of the fourth history.
+        let histories: [&[u64]; 4] = [
+            &[],
+            &[FIRST],
+            &[FIRST + 1_000_000_000],
+            &[FIRST, FIRST + 1_500_000_000_000],
+        ];
+        let tags = BTreeSet::from(histories.map(|restores| tag_after(restores, 5)));
+        assert_eq!(tags.len(), 4, "{tags:?}");
+        assert!(
+            tags.iter()
+                .all(|tag| tag.position() == 1 && tag.command < 1_000_000_000)
+        );
+        assert_eq!(
+            tag_after(&[FIRST], 4).to_string(),
+            "9.1",
+            "a released rule has changed"
+        );
     }
 }

@@ -4,11 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use quorate_machine::BackupKeyId;
 use quorate_storage::metrics::Metrics;
-use quorate_storage::now_ns;
+use quorate_storage::{nanos, now_ns};
 
 /// Backups of this age need an operator. It is twice the longest interval of uploads.
 const LATE: Duration = Duration::from_secs(120);
+/// The clocks of two nodes can differ by this much, which is the default of `clock_tolerance`.
+const SKEW_MAX: Duration = Duration::from_secs(5);
 
 /// The status of a node that has a backup target.
 pub type SharedBackupStatus = Arc<Mutex<Option<BackupStatus>>>;
@@ -28,6 +31,12 @@ pub struct BackupStatus {
     pub restorable_ns: Option<u64>,
     /// Time of the newest full backup.
     pub full_ns: Option<u64>,
+    /// Its log index.
+    pub full_index: Option<u64>,
+    /// The key with which the backups are encrypted.
+    pub key: Option<BackupKeyId>,
+    /// Before this node belongs to a cluster: the clusters whose backups are in the target.
+    pub earlier_clusters: Vec<String>,
     /// Why the last upload of the log has failed, or on a follower the last read.
     pub log_failure: Option<String>,
     /// Why the last full backup or clean-up has failed.
@@ -39,6 +48,34 @@ pub struct BackupStatus {
 }
 
 impl BackupStatus {
+    /// Returns the status of a node that lacks the target which its cluster has had.
+    pub(crate) fn without_target() -> BackupStatus {
+        let why = "this cluster has had backups, but this node has no backup_target. Set it, or run \
+                   `quorate backup forget`";
+        BackupStatus {
+            log_failure: Some(why.to_owned()),
+            ..BackupStatus::default()
+        }
+    }
+
+    /// Returns the newest time that a restore accepts. While a wrong clock has left the backups in the
+    /// future, there is none.
+    pub fn restorable_time_ns(&self) -> Option<u64> {
+        if self.lead().is_some() {
+            return None;
+        }
+        self.restorable_ns
+    }
+
+    /// Returns how far the backups are in the future, unless the usual skew of clocks explains it.
+    fn lead(&self) -> Option<Duration> {
+        let lead_ns = self
+            .restorable_ns
+            .max(self.full_ns)?
+            .checked_sub(now_ns())?;
+        (lead_ns > nanos(SKEW_MAX)).then(|| Duration::from_nanos(lead_ns))
+    }
+
     /// Returns the age of the newest state that can be restored.
     pub fn age(&self) -> Option<Duration> {
         self.restorable_ns.map(age_of)
@@ -50,13 +87,22 @@ impl BackupStatus {
 
     /// Returns what an operator must know, unless the backups are current.
     pub fn warning(&self) -> Option<String> {
+        if !self.earlier_clusters.is_empty() {
+            return Some(format!(
+                "{} has backups of cluster {}. A new cluster begins without their data; `quorate restore` brings it back",
+                self.target,
+                self.earlier_clusters.join(" and ")
+            ));
+        }
+        if let (None, Some(lead)) = (self.failure(), self.lead()) {
+            return Some(format!(
+                "the backups are {} s ahead of this clock, so a restore needs a log index instead of a time",
+                lead.as_secs()
+            ));
+        }
         match (self.failure(), self.age()) {
             (Some(why), _) => Some(format!("backups fail: {why}")),
             (None, None) => Some(format!("{} has no complete backup yet", self.target)),
-            (None, Some(age)) if age > LATE && self.restorable_ns > Some(now_ns()) => Some(format!(
-                "log time is {} s ahead of this clock, so a restore needs a log index instead of a time",
-                age.as_secs()
-            )),
             (None, Some(age)) if age > LATE => Some(format!("the newest backup is {} s old", age.as_secs())),
             (None, Some(_)) => self.unsaved_periods.last().map(|last| {
                 format!(
@@ -80,7 +126,7 @@ impl BackupStatus {
         );
         page.value(
             "quorate_backup_failing",
-            "1 if the last use of the backup target has failed. Absent without a target.",
+            "1 if the last use of the backup target has failed, or if this voter has lost its target. Absent in a cluster without backups.",
             self.failure().is_some(),
         );
         page.value(

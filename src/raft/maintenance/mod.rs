@@ -1,5 +1,6 @@
 //! Background tasks that run as long as the node: they compare states, check files, shorten the log, and watch for faults.
 
+pub mod backup_policy;
 pub mod consistency_check;
 pub mod log_compactor;
 pub mod progress;

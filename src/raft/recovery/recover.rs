@@ -24,8 +24,7 @@
 //! member. The new log contains only this entry. The identity file is written last, and only then can the node start.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::{self, BufReader};
+use std::io::{self, BufReader, Read};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -228,7 +227,7 @@ pub(crate) async fn skip_revisions(
             ..at
         },
         kind: Kind::Commands,
-        body: entry::new_epoch(now_ns()).into(),
+        body: entry::new_epoch(now_ns(), cluster_version).into(),
     };
     written(|done| log.append(vec![entry], done)).await
 }
@@ -334,7 +333,12 @@ pub struct Restored {
 ///
 /// # Errors
 /// If the backup is not valid, the directory is in use or not empty, or the disk fails. In these cases, no restored data is left.
-pub async fn restore(input: File, dir: &Path, node: u64, me: Member) -> anyhow::Result<Restored> {
+pub async fn restore(
+    input: impl Read + Send + 'static,
+    dir: &Path,
+    node: u64,
+    me: Member,
+) -> anyhow::Result<Restored> {
     let path = dir.to_owned();
     let restoring = blocking::run(move || Restoring::begin(&path, node)).await??;
     let root = restoring.state_dir();
@@ -389,7 +393,7 @@ pub async fn finish_restore(
 }
 
 /// Unpacks the state in the backup into the directory `root`, and verifies it.
-fn unpacked(input: File, root: &Path) -> anyhow::Result<(BackupManifest, Summary)> {
+fn unpacked(input: impl Read, root: &Path) -> anyhow::Result<(BackupManifest, Summary)> {
     let input = BufReader::with_capacity(READ_LEN, input);
     let (manifest, summary) = backup::unpack(input, root)?;
     let problems = backup::check(root, &manifest, &summary)?;

@@ -426,6 +426,7 @@ fn described(command: &Command<'_>, blank: &Line) -> Line {
         Command::Keys(command) => ("keys", "", json!(command), None),
         Command::KeysFrom(request) => ("keys", "", json!(request.command), None),
         Command::SkipRevisions { to } => ("skip_revisions", "", json!(to.to_string()), None),
+        Command::Backups(_) => ("backup_policy", "", Value::Null, None),
         _ => ("other", "", Value::Null, None),
     };
     Line {

@@ -70,7 +70,7 @@ function Summary() {
       : html`<div class="tile"><b>${members().length}</b>members</div>`}
     <div class="tile"><b>${seen.points.transfers.at(-1)?.toFixed(0) ?? '–'}</b>transfers per second</div>
     ${backup && html`<div class=${`tile ${backup.warning ? 'bad' : 'good'}`}>
-      <b id="backup">${duration(backup.age_ms)}</b>age of the newest backup</div>`}
+      <b id="backup">${duration(backup.age_ms)}</b>age of the newest backup${backup.key_id && ', encrypted'}</div>`}
   </div>`;
 }
 

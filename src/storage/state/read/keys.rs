@@ -1,11 +1,11 @@
-//! Reads of single keys and of leases, as they are now.
+//! Reads of single keys, of leases and of the backup policy, as they are now.
 
 use std::ops::{Bound, Deref};
 use std::time::Duration;
 
 use quorate_machine::{
-    ACCESS_KEY, Counter, Fault, KvRow, LEASE_COUNT_ROWS, Lease, ModIndex, lease_key, lease_keys,
-    timers,
+    ACCESS_KEY, BackupPolicy, Counter, Fault, KvRow, LEASE_COUNT_ROWS, Lease, ModIndex, lease_key,
+    lease_keys, timers,
 };
 
 use super::{At, View};
@@ -107,6 +107,13 @@ impl View {
     pub fn counter(&self) -> Result<At<Option<Counter>>, Fault> {
         let live = self.core.read()?;
         Ok(live.at(live.counter()?))
+    }
+
+    /// Returns the backup policy, if the cluster has had continuous backups.
+    #[doc(hidden)]
+    pub fn backup_policy(&self) -> Result<Option<BackupPolicy>, Fault> {
+        let live = self.core.read()?;
+        BackupPolicy::of(self.core.auxiliary_row(&live, BackupPolicy::ROW)?)
     }
 
     /// Returns the lease `id` without its keys. A lease that has ended is found until its last key is removed.

@@ -181,7 +181,7 @@ impl<'a> LinkReader<'a> {
             decoded.find(|(_, chunk)| chunk.changes.iter().any(|change| is_wanted(&change)));
         let known = known.map(|((_, number), _)| *number);
         // Most commands have at least one record, so the earlier chunks are searched last.
-        let likely = known.or(chunk_of(modified.command)).unwrap_or(0);
+        let likely = known.or(chunk_of(modified.position())).unwrap_or(0);
         for numbers in [likely..u16::MAX, 0..likely] {
             for number in numbers {
                 let chunk = self.chunk(modified.index, number)?;

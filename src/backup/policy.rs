@@ -1,0 +1,73 @@
+//! Chooses the key of a node. The replicated policy names it, and the key file has it.
+//!
+//! The node reads the file for each step, so a rotation needs no restart.
+
+use std::path::Path;
+
+use quorate_machine::BackupKeyId;
+use quorate_raft::{BackupSource, WriteError};
+
+use crate::encryption::Encryption;
+use crate::error::{Error, Result};
+use crate::keys::Keys;
+
+pub struct KeyChoice<'a> {
+    pub source: &'a BackupSource,
+    pub file: Option<&'a Path>,
+}
+
+impl KeyChoice<'_> {
+    fn keys(&self) -> Result<Keys> {
+        self.file.map_or_else(|| Ok(Keys::default()), Keys::load)
+    }
+
+    fn recorded(&self) -> Result<Option<BackupKeyId>> {
+        Ok(self.source.policy()?.and_then(|policy| policy.key))
+    }
+
+    /// Returns the encryption that the policy demands. Fails if this node lacks its key.
+    pub fn encryption(&self) -> Result<Encryption> {
+        let key = self.recorded()?;
+        self.source.update(|status| status.key = key);
+        let keys = self.keys()?;
+        check_has(&keys, key)?;
+        Ok(Encryption::with_key(key, keys))
+    }
+
+    /// On the leader, records the backups and the newest key in the policy, unless it has them.
+    pub fn record(&self) -> Result {
+        let keys = self.keys()?;
+        let is_settled = match self.source.policy()? {
+            Some(policy) => policy.key >= keys.newest(),
+            None => self.file.is_none() && !self.source.knows_policy(),
+        };
+        // A new leader may not have applied the last change of the policy yet.
+        if is_settled || self.source.confirm_leadership().is_none() {
+            return Ok(());
+        }
+        // The file of another cluster must not take over, because the other nodes lack its keys.
+        check_has(&keys, self.recorded()?)?;
+        match self.source.record_key(keys.newest()) {
+            Err(WriteError::UpgradePending(why)) => Err(Error::Local(format!(
+                "encryption needs the end of the upgrade: {why}"
+            ))),
+            // The next round tries again. Until then, the old policy holds.
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns whether the node may upload with `encryption` what it has applied so far. A node with a
+    /// key file never uploads plain text.
+    pub fn permits(&self, encryption: &Encryption) -> Result<bool> {
+        Ok(encryption.key == self.recorded()? && encryption.key.is_some() == self.file.is_some())
+    }
+}
+
+fn check_has(keys: &Keys, key: Option<BackupKeyId>) -> Result {
+    match key {
+        Some(id) if keys.get(id).is_none() => Err(Error::Local(format!(
+            "the cluster encrypts its backups with the key {id}, but this node has no backup_key_file with it"
+        ))),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,130 @@
+//! Brings a cluster back whose hosts have the setting `join` and have all lost their disks.
+//!
+//! Only the first host forms a cluster. If its target has backups, it waits before it opens its data
+//! directory. `quorate restore` can thus fill the directory while the node runs, as it must in a
+//! container. The other hosts then join as usual.
+
+use std::convert::Infallible;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::bail;
+use quorate_backup::BackupOptions;
+use quorate_client::cluster::NewMember;
+use quorate_raft::run_blocking;
+use quorate_storage::identity::DataDir;
+use sd_notify::NotifyState;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+use super::hosts::Hosts;
+use super::notify;
+use crate::config::NodeConfig;
+
+/// Pause between two looks at the data directory or at the other hosts.
+const PAUSE: Duration = Duration::from_millis(300);
+/// Pause between two requests to a target that fails.
+const TARGET_PAUSE: Duration = Duration::from_secs(2);
+/// Maximum time for which a complete restore keeps the data directory locked.
+const RELEASE_MAX: Duration = Duration::from_secs(5);
+
+const FOR_TARGET: &str = "it waits for its backup target, which may have the data of these hosts";
+const FOR_RESTORE: &str = "it waits for `quorate restore` on this host, because its backup target has backups. An empty \
+                           cluster needs a backup_target without any";
+
+/// Waits while this node would form an empty cluster although the target may have backups. `stage`
+/// shows the reason.
+pub(super) async fn await_restore(
+    hosts: &Hosts,
+    dir: &Path,
+    backup: &BackupOptions,
+    stage: &watch::Sender<&'static str>,
+) {
+    if backup.target.is_none() || !hosts.is_first() || !DataDir::is_unused(dir) {
+        return;
+    }
+    // `systemctl start` must return, so that the operator can go on.
+    notify(NotifyState::Ready);
+    let before = stage.send_replace(FOR_TARGET);
+    tokio::select! {
+        () = until_restored(dir) => {}
+        () = until_cluster_found(hosts) => {}
+        () = until_found_empty(backup, stage) => {}
+    }
+    stage.send_replace(before);
+}
+
+async fn until_restored(dir: &Path) {
+    while DataDir::is_unused(dir) {
+        sleep(PAUSE).await;
+    }
+    let released = async {
+        while DataDir::inspect(dir).is_err() {
+            sleep(PAUSE).await;
+        }
+    };
+    // The start reports an error that lasts.
+    let _ = timeout(RELEASE_MAX, released).await;
+}
+
+async fn until_cluster_found(hosts: &Hosts) {
+    while hosts.find_member().await.is_none() {
+        sleep(PAUSE).await;
+    }
+}
+
+/// Never returns once the target has shown backups.
+async fn until_found_empty(backup: &BackupOptions, stage: &watch::Sender<&'static str>) {
+    let mut has_warned = false;
+    let clusters = loop {
+        let backup = backup.clone();
+        match run_blocking(move || backup.clusters()).await {
+            Ok(Ok(clusters)) => break clusters,
+            Ok(Err(error)) if !has_warned => {
+                tracing::warn!("this node forms no cluster: {FOR_TARGET}: {error}");
+                has_warned = true;
+            }
+            _ => {}
+        }
+        sleep(TARGET_PAUSE).await;
+    };
+    if !clusters.is_empty() {
+        tracing::warn!(
+            clusters = clusters.join(","),
+            "this node forms no cluster: {FOR_RESTORE}"
+        );
+        notify(NotifyState::Status(FOR_RESTORE));
+        stage.send_replace(FOR_RESTORE);
+        std::future::pending::<Infallible>().await;
+    }
+}
+
+/// Returns the id and the addresses of the node with the settings `config`.
+///
+/// # Errors
+/// If the other hosts could not join this node after its restore.
+pub(crate) async fn member_to_restore(mut config: NodeConfig) -> anyhow::Result<NewMember> {
+    config.base = config.base.complete(None)?;
+    let base = &config.base;
+    let me = base.member(base.listen, base.peer_listen)?;
+    if let Some(list) = base.host_list()? {
+        let hosts = Hosts::new(list, base.node_id, &me, config.load_tls()?.as_ref());
+        if !hosts.is_first() {
+            bail!(
+                "run this command on {}, because a new member needs a higher id than all others",
+                hosts.first()
+            );
+        }
+        if let Some(host) = hosts.find_member().await {
+            bail!(
+                "{host} still belongs to a cluster, and may have later writes than the backups. Keep them with `quorate \
+                 recover`, or stop that node and set its data directory aside"
+            );
+        }
+    }
+    Ok(NewMember {
+        id: base.node_id,
+        peer_addr: me.peer_addr,
+        client_url: me.client_url,
+    })
+}
