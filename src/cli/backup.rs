@@ -24,8 +24,8 @@ use super::cluster::MemberParser;
 use super::format::show;
 use super::global::asking;
 use super::output::{Exit, Failure, Result, at};
-use super::serve::node_settings;
 use super::{Global, arguments};
+use crate::config::NodeConfig;
 use crate::config::sources::FILE_ENV;
 use crate::node::{Restored, member_to_restore, restore_from};
 use continuous::{RestoreOptions, is_target};
@@ -267,8 +267,12 @@ impl Backup {
 }
 
 impl Restore {
-    /// Runs the command.
-    pub fn run(mut self, global: &Global) -> Result {
+    /// Runs the command. `node_settings` reads a file and the environment as `quorate serve` does.
+    pub fn run(
+        mut self,
+        global: &Global,
+        node_settings: fn(Option<PathBuf>) -> Result<NodeConfig, String>,
+    ) -> Result {
         if let (Some(file), Some(data_dir), Some(member)) =
             (&self.file, &self.data_dir, &self.member)
         {

@@ -248,7 +248,7 @@ fn run_command(command: Command, global: &Global) -> Result {
         Command::Verify(verify) => verify.run(global),
         Command::Recover(recover) => asking(recover.run(global)),
         Command::Backup(backup) => backup.run(global),
-        Command::Restore(restore) => restore.run(global),
+        Command::Restore(restore) => restore.run(global, serve::node_settings),
         Command::Etcd(etcd) => asking(etcd.run(global)),
         Command::Log(log) => log.run(global),
         Command::History(history) => asking(history.run(global)),

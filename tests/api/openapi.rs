@@ -159,9 +159,9 @@ fn every_example_of_a_body_is_understood() {
             content.is_some_and(|content| content["application/json"].is_object())
         });
         // The examples that form a cluster, move its leadership and change its members name nodes that do not run. Other tests
-        // send such bodies, and those about tokens and upgrades.
+        // send such bodies, and those about tokens, backups and upgrades.
         let others: Vec<_> = bodies.map(|(path, _)| path.as_str()).collect();
-        assert_eq!(others.len(), met + 9, "{others:?}");
+        assert_eq!(others.len(), met + 11, "{others:?}");
         nodes.end().await;
     });
 }
