@@ -220,7 +220,8 @@ pub fn labelled(rows: &[(String, String)]) -> String {
     let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
     rows.iter().fold(String::new(), |mut text, (name, value)| {
         let value = if value.is_empty() { "-" } else { value };
-        let _ = writeln!(text, "{name:width$}  {value}");
+        text.extend(visible(&format!("{name:width$}  {value}")));
+        text.push('\n');
         text
     })
 }
@@ -286,17 +287,25 @@ fn cell(value: &Value) -> String {
     }
 }
 
+/// Escapes the characters with which a user's text could control the terminal, add a line, or reverse
+/// the text after it.
+fn visible(text: &str) -> impl Iterator<Item = char> {
+    text.chars().flat_map(|c| {
+        if c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
+            c.escape_default().collect()
+        } else {
+            vec![c]
+        }
+    })
+}
+
 /// Returns `text` on one line, with control characters escaped. Text longer than [`CELL_MAX`] is shortened.
 /// Empty text becomes `-`.
 fn one_line(text: &str) -> String {
     if text.is_empty() {
         return "-".to_owned();
     }
-    let visible = text.chars().flat_map(|c| match c.is_control() {
-        true => c.escape_default().collect::<Vec<_>>(),
-        false => vec![c],
-    });
-    let mut line: String = visible.take(CELL_MAX + 1).collect();
+    let mut line: String = visible(text).take(CELL_MAX + 1).collect();
     if line.chars().count() > CELL_MAX {
         line = line.chars().take(CELL_MAX - 3).collect::<String>() + "...";
     }

@@ -62,3 +62,11 @@ fn a_row_keeps_the_fields_that_its_type_lacks() {
     let row = WithJson::<Sums>::deserialize(&sent).unwrap();
     assert_eq!((row.value.credits_posted, row.json), (7, sent));
 }
+
+#[test]
+fn a_value_can_neither_add_a_line_nor_control_the_terminal() {
+    let note = "\u{e9}\x1b[2J\r\namount\u{9b}\u{202e}";
+    let shown = "note  \u{e9}\\u{1b}[2J\\r\\namount\\u{9b}\\u{202e}\n";
+    assert_eq!(record_lines(&[("note", note.to_owned())]), shown);
+    assert_eq!(fields(&json!({ "note": note })), shown);
+}
