@@ -163,6 +163,15 @@ class Feed(unittest.TestCase):
             accounts = [f"{row['id']}|{row['balance']['display']}|{row['balance']['asset']}" for row in ask("GET", "/v1/accounts")["data"]]
             self.assertCountEqual(copy.sql("select account, balance, asset from quorate_balances").splitlines(), accounts)
 
+    def test_each_refund_joins_its_posting(self):
+        postings = [{"debit_account": "usd:a", "credit_account": "usd:b", "amount": str(number)} for number in range(1, 12)]
+        ask("POST", "/v1/transactions", id="cart", postings=postings)
+        for number in (1, 11):
+            ask("POST", "/v1/transfers", id=f"return{number}", kind="refund", of=f"cart/{number}")
+        self.assert_continues(copy := new_copy())
+        joined = "select p.id from quorate_transfers p join quorate_transfers r on r.of = p.id where r.id like 'return%' order by p.seq"
+        self.assertEqual(copy.sql(joined).splitlines(), ["cart", "cart/11"])
+
     def test_a_copy_that_begins_late_has_whole_balances(self):
         copy = new_copy()
         copy.recipe = f"quorate feed --sql --since {log_index()} | psql -Xq"

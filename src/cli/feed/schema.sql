@@ -26,7 +26,9 @@ create or replace view quorate_transfers as
         and change.data->>'created_index' = posted.log_index::text and change.data->>'seq' = posted.seq::text
       order by change.log_index desc, change.seq desc limit 1
     ), data->'metadata') as metadata,
-    (data->>'amount')::numeric * ledgers.minor_unit as decimal_amount, ledgers.asset, data->>'of' as "of"
+    (data->>'amount')::numeric * ledgers.minor_unit as decimal_amount, ledgers.asset,
+    -- The API calls the first posting ID/1 here, but its id is that of its transaction.
+    regexp_replace(data->>'of', '/1$', '') as "of"
   -- A copy that began after the creation of a ledger does not know its asset.
   from quorate_events posted left join quorate_ledgers ledgers on ledgers.id = data->>'ledger'
   where event in ('transfer', 'capture', 'refund');
