@@ -59,7 +59,8 @@ their ids. The exit code is 5 if any transfer was refused, and 10 if the command
 pub struct Import {
     #[command(flatten)]
     source: Source,
-    /// All amounts are in the unit of the asset, also 12 and 12,50. Their decimal places are those of the ledger, or PLACES.
+    /// All amounts are in the unit of the asset, also 12 and 12,50. Their decimal places are those of the ledger. PLACES is only for
+    /// ledgers of scale 0 that count a smaller unit, such as cents.
     #[arg(
         long,
         value_name = "PLACES",
@@ -130,6 +131,9 @@ impl Import {
         }
         file.check(|transfer| accounts.check_ledger(transfer))
             .map_err(|why| Failure::usage(format!("nothing was sent\n{why}")))?;
+        if let Some(Scale::Given(places)) = self.decimal {
+            accounts.check_places(places)?;
+        }
         let transfers = self.in_minor_units(&file, &accounts)?;
         if !self.minor_units {
             file.warn_of_whole_numbers(&accounts);
@@ -408,6 +412,26 @@ impl Accounts {
     /// Returns the unit of the amounts in the account `id`, if it exists.
     fn unit(&self, id: &str) -> Option<Unit> {
         self.0.get(id).map(|body| Unit::of_account(&body.posted))
+    }
+
+    /// Fails if `--decimal=PLACES` would multiply or divide amounts. If all ledgers have the scale 0,
+    /// the user may want that, so it only warns.
+    fn check_places(&self, places: u8) -> Result {
+        let scale = |account: &Account| Unit::of_account(account).scale;
+        let Some(account) = self.all().find(|account| scale(account) != places) else {
+            return Ok(());
+        };
+        let why = format!(
+            "--decimal={places} turns 1 into 1{} minor units, but the ledger {} has {} decimal places. --decimal alone takes those of each ledger",
+            "0".repeat(places.into()),
+            account.ledger,
+            scale(account)
+        );
+        if self.all().any(|account| scale(account) > 0) {
+            return Err(Failure::usage(format!("nothing was sent\n{why}")));
+        }
+        note(&format!("warning: {why}"));
+        Ok(())
     }
 
     /// Checks that both accounts of `transfer` exist.

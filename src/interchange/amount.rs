@@ -74,6 +74,19 @@ impl Amount {
         }))
     }
 
+    /// Makes a whole number an amount in major units, whose text has a point.
+    pub(super) fn take_as_major(&mut self) {
+        if let Amount::Minor(digits) = *self {
+            let text = format!("{digits}.0");
+            *self = Amount::Major(Decimal {
+                digits,
+                places: 0,
+                is_ambiguous: false,
+                text,
+            });
+        }
+    }
+
     /// Returns true if the decimal mark of the amount is a point.
     pub(super) fn has_point(&self) -> bool {
         let Amount::Major(Decimal { text, places, .. }) = self else {

@@ -64,33 +64,47 @@ pub fn read_with_decimals(
             ..*options
         },
     )?;
-    let first = |has_point| {
-        transfers
-            .iter()
-            .find(|row| row.amount.has_point() == has_point)
-    };
-    match (first(true), first(false)) {
-        (None, _) => Err(refusal),
-        (Some(row), None) if transfers.iter().all(|row| row.amount.is_whole_float()) => {
-            Err(Unreadable::from(Problem {
-                line: row.line,
-                detail: format!(
-                    "every amount ends in .0, so the unit is unclear: write \"{}0\", or minor units without a point",
-                    row.amount
-                ),
-                remedy: Some(Remedy::MajorUnits),
-            }))
-        }
-        (Some(_), None) => Ok(transfers),
-        (Some(with), Some(without)) => Err(Unreadable::from(Problem {
-            line: with.line,
-            detail: format!(
-                "amount \"{}\" has a decimal point, but \"{}\" in line {} has none: write every amount with a point",
-                with.amount, without.amount, without.line
-            ),
-            remedy: Some(Remedy::MajorUnits),
-        })),
+    if !transfers.iter().any(|row| row.amount.has_point()) {
+        return Err(refusal);
     }
+    check_one_unit(
+        "amount",
+        transfers.iter().map(|row| (row.line, &row.amount)),
+    )?;
+    Ok(transfers)
+}
+
+/// Checks that the form of `amounts` shows their unit. Each comes with its line, and is in the column `name`.
+fn check_one_unit<'a>(
+    name: &str,
+    mut amounts: impl Iterator<Item = (usize, &'a Amount)> + Clone,
+) -> Result<(), Unreadable> {
+    let first = |has_point| {
+        amounts
+            .clone()
+            .find(|(_, amount)| amount.has_point() == has_point)
+    };
+    let (Some((line, with)), without) = (first(true), first(false)) else {
+        return Ok(());
+    };
+    let detail = if let Some((other_line, without)) = without {
+        format!(
+            "{name} \"{with}\" has a decimal point, but \"{without}\" in line {other_line} has none: write every {name} with a point"
+        )
+    } else if amounts.all(|(_, amount)| amount.is_whole_float()) {
+        format!(
+            "every {name} ends in .0, so the unit is unclear: write \"{with}0\", or minor units without a point"
+        )
+    } else {
+        return Ok(());
+    };
+    let remedy = Some(Remedy::MajorUnits);
+    Err(Problem {
+        line,
+        detail,
+        remedy,
+    }
+    .into())
 }
 
 /// Reads all accounts of a file without credit limits.
@@ -116,6 +130,36 @@ pub fn read_accounts_with_credit(
     options: &Options<'_>,
 ) -> Result<Vec<CreditAccount>, Unreadable> {
     rows(bytes, options)
+}
+
+/// Does the same as [`read_accounts_with_credit`], with the rules of [`read_with_decimals`] for the credit limits.
+///
+/// # Errors
+/// If any part of the file is wrong or ambiguous.
+#[doc(hidden)]
+pub fn read_accounts_with_decimals(
+    bytes: &[u8],
+    options: &Options<'_>,
+) -> Result<Vec<CreditAccount>, Unreadable> {
+    let mut accounts = read_accounts_with_credit(bytes, options)?;
+    if options.major_units {
+        for limit in accounts
+            .iter_mut()
+            .filter_map(|row| row.credit_limit.as_mut())
+        {
+            limit.take_as_major();
+        }
+    } else {
+        let limits = accounts
+            .iter()
+            .filter_map(|row| Some((row.account.line, row.credit_limit.as_ref()?)));
+        // Zero is the same in both units.
+        check_one_unit(
+            "credit_limit",
+            limits.filter(|(_, limit)| limit.minor(limit.places()) != Ok(0)),
+        )?;
+    }
+    Ok(accounts)
 }
 
 /// Reads the postings of a journal, as `hledger print -x -O csv`, `ledger csv` or `bean-query -f csv` writes them. They write the amount 0

@@ -306,14 +306,18 @@ are. The exit code is 5 if any account was refused, and 10 if the command stoppe
 pub struct CreateAll {
     #[command(flatten)]
     source: Source,
+    /// All credit limits are in the unit of the asset, also whole numbers.
+    #[arg(long)]
+    decimal: bool,
 }
 
 impl CreateAll {
     /// Reads the file, creates its accounts, and prints the results.
     pub async fn run(self, global: &Global) -> Result {
-        let file = self
-            .source
-            .read(false, quorate_interchange::read_accounts_with_credit)?;
+        let file = self.source.read(
+            self.decimal,
+            quorate_interchange::read_accounts_with_decimals,
+        )?;
         let client = global.client()?;
         let mut results = Results::default();
         let whole = file.rows.iter().find_map(|row| match row.credit_limit {

@@ -235,7 +235,7 @@ impl<'a> Draft<'a> {
             (
                 "amount",
                 refers && matches!(amount, Some(TransferAmount::Fixed(sent)) if sent.is_zero()),
-                "must be at least 1: leave it out for all that is left",
+                "must be at least 1. To take nothing of a hold, void it. Without an amount, a step takes all that is left",
             ),
             (
                 "amount",

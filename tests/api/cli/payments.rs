@@ -151,3 +151,50 @@ b,bob,bank,0.01
         nodes.end().await;
     });
 }
+
+#[test]
+fn no_file_changes_the_unit_of_an_amount_silently() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        for (rows, why) in [
+            ("a,usd,500\nb,usd,250.50", "has none"),
+            ("a,usd,500.0\nc,usd,0", "ends in .0"),
+        ] {
+            let (_dir, path) = file("accounts.csv", &format!("id,ledger,credit_limit\n{rows}\n"));
+            assert!(
+                expect(&url, 2, &format!("account batch {path}"))
+                    .await
+                    .err
+                    .contains(why)
+            );
+            expect(&url, 0, &format!("account batch {path} --decimal")).await;
+            assert_eq!(
+                nodes.get(1, "/v1/accounts/a").await.json()["credit_limit"],
+                "50000"
+            );
+        }
+        expect(&url, 0, "ledger create jpy --asset JPY --scale 0").await;
+        for id in ["x", "y"] {
+            expect(&url, 0, &format!("account create {id} --ledger jpy")).await;
+        }
+        for (rows, places, code) in [
+            ("t1,a,b,12.50", 8, 2),
+            ("t1,a,b,12.50\nt2,x,y,1200", 2, 2),
+            ("t3,x,y,12.50", 2, 0),
+        ] {
+            let (_dir, path) = file(
+                "rows.csv",
+                &format!("id,debit_account,credit_account,amount\n{rows}\n"),
+            );
+            let ran = expect(
+                &url,
+                code,
+                &format!("transfer batch {path} --decimal={places}"),
+            )
+            .await;
+            assert!(ran.err.contains("decimal places"), "{ran:?}");
+        }
+        assert_eq!(nodes.get(1, "/v1/transfers/t1").await.status, 404);
+        nodes.end().await;
+    });
+}
