@@ -9,7 +9,7 @@ use super::output::Result;
 /// Metadata to change.
 #[derive(Debug, Args)]
 pub struct Pairs {
-    /// Metadata to set. Without a value, as in `phone=`, it is removed.
+    /// Metadata to set. Without a value, as in `coupon=`, it is removed.
     #[arg(required = true, value_name = "KEY=VALUE", value_parser = pair)]
     pub pairs: Vec<(String, String)>,
 }

@@ -119,13 +119,13 @@ pub enum Account {
     },
     /// Change the metadata or the credit limit of an account.
     #[command(after_help = "Examples:
-  quorate account set users:alice customer=9 phone=
+  quorate account set users:alice customer=9 coupon=
   quorate account set users:alice --credit-limit 500.00")]
     Set {
         /// Id of the account.
         #[arg(value_parser = checked_id)]
         id: String,
-        /// Metadata to set. Without a value, as in `phone=`, it is removed.
+        /// Metadata to set. Without a value, as in `coupon=`, it is removed.
         #[arg(required_unless_present = "credit_limit", value_name = "KEY=VALUE", value_parser = pair)]
         pairs: Vec<(String, String)>,
         /// The amount by which the balance may go below zero, holds included.

@@ -34,7 +34,7 @@ The file contains the body of the request:
         transaction: String,
     },
     /// Set or remove metadata of all postings of a transaction.
-    #[command(after_help = "Example:\n  quorate transaction set order-77 invoice=A1 phone=")]
+    #[command(after_help = "Example:\n  quorate transaction set order-77 invoice=A1 coupon=")]
     Set {
         /// Id of the transaction.
         #[arg(value_parser = checked_id)]

@@ -29,7 +29,7 @@ pub enum Transfer {
     #[command(visible_alias = "import")]
     Batch(Import),
     /// Set or remove metadata of a transfer.
-    #[command(after_help = "Example:\n  quorate transfer set order-77 invoice=A1 phone=")]
+    #[command(after_help = "Example:\n  quorate transfer set order-77 invoice=A1 coupon=")]
     Set {
         /// Id of the transfer, or of a transaction for all of its postings.
         #[arg(value_parser = checked_transfer)]

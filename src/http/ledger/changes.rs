@@ -35,7 +35,7 @@ use crate::routes::Routes;
 const SHORT_MAX: usize = 16;
 
 pub fn routes() -> Routes {
-    let example = json!({ "metadata": { "invoice": "A1", "phone": null } });
+    let example = json!({ "metadata": { "invoice": "A1", "coupon": null } });
     let repeat = "Without an idempotency key, a repeated request can undo a newer change.";
     Routes::default()
         .route(

@@ -15,8 +15,8 @@
 //! # Original metadata
 //! A repeated create command is compared with the metadata that the account or the transfer got
 //! first. A change therefore never turns the reply *exists* into a refusal. For a transfer, this is
-//! the metadata in its record. Of an account, only a hash of it stays, so that a removed pair
-//! leaves the disks together with the journal records that contain it.
+//! the metadata in its record. Of an account, the state keeps only a hash of it. A removed pair is not
+//! erased: its record moves to a period file, and stays in the backups.
 //!
 //! # Auxiliary rows
 //! Positions and account numbers in keys are big-endian.
