@@ -131,3 +131,6 @@ class Forks:
         for scenario in ("watch", "lock"):
             with self.subTest(scenario):
                 run(PYTHON, HERE / "forks.py", scenario, CLUSTER.urls[0], self.name)
+
+    def test_a_client_moves_to_the_next_event_loop(self):
+        run(PYTHON, HERE / "loops.py", CLUSTER.urls[0], self.name)

@@ -47,5 +47,5 @@ def connect_async(
     endpoints: str | Sequence[str], *, token: str | None = None, token_file: File | None = None, ca: File | None = None,
     timeout: float | timedelta = 10, consistency: Level = "leader", session: str | None = None,
 ) -> AsyncClient:
-    """Creates a client for one event loop of asyncio. The arguments are those of `connect`."""
+    """Creates a client for one event loop of asyncio at a time. The arguments are those of `connect`."""
     return AsyncClient(Caller(AsyncIo, endpoints, token, token_file, ca, timeout, consistency, session))

@@ -8,11 +8,14 @@ from __future__ import annotations
 import ssl
 import threading
 import time
-from typing import Any, AsyncIterator, Callable, Coroutine, Iterator, TypeVar, Union
+from typing import TYPE_CHECKING, Any, AsyncIterator, Callable, Coroutine, Iterator, TypeVar, Union
 
 import httpx
 
 from ._pool import Pool
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop
 
 T = TypeVar("T")
 
@@ -89,8 +92,21 @@ class AsyncIo:
 
     def __init__(self, tls: ssl.SSLContext) -> None:
         self.pool = Pool(lambda: httpx.AsyncHTTPTransport(verify=tls))
+        self._loop: AbstractEventLoop | None = None
+
+    def _enter_loop(self) -> None:
+        """A connection of another event loop would send a request, and fail only afterwards."""
+        import asyncio
+
+        loop = asyncio.get_running_loop()
+        if loop is not self._loop:
+            if self._loop and self._loop.is_running():
+                raise RuntimeError("nothing was sent, because another event loop uses this client")
+            self.pool.forget_idle()
+            self._loop = loop
 
     async def send(self, request: httpx.Request, deadline: float) -> httpx.Response:
+        self._enter_loop()
         channel = self.pool.lend(request, deadline)
         request.extensions = {**request.extensions, "trace": channel.trace_async}
         try:
@@ -125,6 +141,7 @@ class AsyncIo:
         return asyncio.ensure_future(work).cancel
 
     async def close(self) -> None:
+        self._enter_loop()
         for transport in self.pool.transports():
             await transport.aclose()
 

@@ -73,6 +73,11 @@ class Pool(Generic[T]):
             self._idle.append(self._lent.pop(request))
             return self._idle.pop(0).transport if len(self._idle) > IDLE_MAX else None
 
+    def forget_idle(self) -> None:
+        """Leaves the idle transports to the garbage collector."""
+        with self._guard:
+            self._idle.clear()
+
     def transports(self) -> list[T]:
         """Returns all transports, also those in use."""
         with self._guard:
