@@ -334,7 +334,12 @@ impl Worker {
     }
 
     fn upload_log(&self, folder: &Repository<'_>) -> Result {
-        self.key_choice().record()?;
+        // A key must be recorded before its first use. Plain backups begin with the state before that entry.
+        if self.options.key_file.is_some()
+            || self.own_head().is_some_and(|head| head.full.is_some())
+        {
+            self.key_choice().record()?;
+        }
         let repository = &self.unlock(folder)?;
         let uploaded = Uploaded::find(repository, self.own_head().as_ref())?;
         let before = uploaded.head.clone();
@@ -536,6 +541,7 @@ impl Worker {
         let cleaned = self.clean_up(repository);
         let confirmed_ns = self.source.confirm_leadership().ok_or_else(deposed)?;
         let snapshot = self.source.snapshot()?;
+        self.key_choice().record()?;
         let (dir, manifest) = (snapshot.path(), snapshot.manifest());
         let full = Point::of(&manifest.applied, Some(confirmed_ns));
         upload_full(repository, full, dir, manifest, &|| {

@@ -220,3 +220,18 @@ fn a_key_file_survives_an_editor_but_no_typo() {
         Keys::load(Path::new(path)).unwrap_err();
     }
 }
+
+/// The package `cryptography` for Python has written this backup, as `docs/formats.md` describes it.
+#[test]
+fn another_implementation_of_the_format_is_understood() {
+    const KEY: &str = "1-357b7ce4 5384641575447284475cfb9bd2fe95fc2040d2039102d678592aab3ec14a894d";
+    const SAVED: &str = "51554f52454e430100000001357b7ce4c6263fcf549658d70e4acb620d4132f0b673e3a01803b12db9a7d4ba473c0fe5\
+                         8cc9895a16451ec6634d8cb3c9634d4e50dc7273b9bac8177f89c834a8469b8cabd46f7ef1fc01c77337750e7bb3e4";
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, KEY).unwrap();
+    let encryption = Encryption::new(Keys::load(file.path()).unwrap());
+    let content = encryption
+        .open_saved(Cursor::new(hex::decode(SAVED).unwrap()))
+        .unwrap();
+    assert_eq!(std::io::read_to_string(content).unwrap(), "content");
+}

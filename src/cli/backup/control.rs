@@ -18,7 +18,7 @@ const POLL: Duration = Duration::from_millis(250);
 
 async fn change(global: &Global, action: &str) -> Result<BackupChangeBody> {
     let ask = Ask::post(
-        &format!("/v1/cluster/backups/{action}"),
+        format!("/v1/cluster/backups/{action}"),
         &json!({}),
         Repeat::ById,
     );

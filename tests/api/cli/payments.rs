@@ -160,7 +160,7 @@ fn no_file_changes_the_unit_of_an_amount_silently() {
             ("a,usd,500\nb,usd,250.50", "has none"),
             ("a,usd,500.0\nc,usd,0", "ends in .0"),
         ] {
-            let (_dir, path) = file("accounts.csv", &format!("id,ledger,credit_limit\n{rows}\n"));
+            let (_dir, path) = file("accounts.csv", format!("id,ledger,credit_limit\n{rows}\n"));
             assert!(
                 expect(&url, 2, &format!("account batch {path}"))
                     .await
@@ -184,7 +184,7 @@ fn no_file_changes_the_unit_of_an_amount_silently() {
         ] {
             let (_dir, path) = file(
                 "rows.csv",
-                &format!("id,debit_account,credit_account,amount\n{rows}\n"),
+                format!("id,debit_account,credit_account,amount\n{rows}\n"),
             );
             let ran = expect(
                 &url,
