@@ -112,7 +112,8 @@ check_new() {
   on "$1" '[ ! -e /etc/quorate/tls ]' || die "$1 cannot be reached, or has the keys of another cluster in /etc/quorate/tls"
 }
 
-is_empty() { on "$1" '[ ! -e /var/lib/quorate/identity ]'; }
+# is_empty HOST: whether the host has no data of a cluster. A node that waits for one has an identity without a cluster id.
+is_empty() { on "$1" '! grep --quiet --no-messages --extended-regexp "^cluster_id [0-9a-f]{32}" /var/lib/quorate/identity'; }
 
 probe() { curl --silent --fail --max-time 2 --cacert "$DIR/certs/ca.pem" "$(url "$1")/$2"; }
 is_alive() { probe "$1" livez >/dev/null; }
@@ -353,17 +354,20 @@ restore() {
   first=$(sort --numeric-sort "$DIR/hosts" | awk 'NR == 1 { print $2 }')
   for host in $(all_hosts); do plan+=("$(steps "$host" "$(id_of "$host")")"); done
   confirm "$first: restore the backups into /var/lib/quorate" "${plan[@]}"
-  # The file tells a repeated command that the data on the first host is the restored one.
-  if [[ ! -f $DIR/restoring ]]; then
-    is_empty "$first" || die "$first cannot be reached, or still has data in /var/lib/quorate: set it aside, or see \`quorate recover\`"
-    : >"$DIR/restoring"
+  # The file tells a repetition of the same command that the data on the hosts is the restored one.
+  if [[ ! -f $DIR/restoring || $(<"$DIR/restoring") != "${RESTORE_FLAGS[*]}" ]] || is_empty "$first"; then
+    # Hosts with old data would run as a second cluster.
+    for host in $(all_hosts); do
+      is_empty "$host" || die "$host cannot be reached, or still has data in /var/lib/quorate: set it aside, or see \`quorate recover\`"
+    done
+    write_settings
+    prepare "$first"
+    # A node that already waits must be able to read the result.
+    on "$first" "set -a; cd /; [ ! -f /etc/quorate/backup.env ] || . /etc/quorate/backup.env
+      install --directory --owner=quorate --group=quorate --mode=0700 /var/lib/quorate
+      setpriv --reuid quorate --regid quorate --init-groups quorate restore --config /etc/quorate/quorate.toml ${RESTORE_FLAGS[*]@Q}"
+    printf '%s\n' "${RESTORE_FLAGS[*]}" >"$DIR/restoring"
   fi
-  write_settings
-  prepare "$first"
-  # A node that already waits must be able to read the result.
-  ! is_empty "$first" || on "$first" "set -a; cd /; [ ! -f /etc/quorate/backup.env ] || . /etc/quorate/backup.env
-    install --directory --owner=quorate --group=quorate --mode=0700 /var/lib/quorate
-    setpriv --reuid quorate --regid quorate --init-groups quorate restore --config /etc/quorate/quorate.toml ${RESTORE_FLAGS[*]@Q}"
   for host in $(all_hosts); do set_up "$host"; done
   for host in $(all_hosts); do
     await_ready "$host"

@@ -287,6 +287,7 @@ impl Node {
         if let Some(hosts) = &hosts {
             first_host::await_restore(hosts, &config.data_dir, &backup, &stage).await;
         }
+        await_unlocked(&config.data_dir).await;
         let dir = Arc::new(DataDir::open(&config.data_dir, config.node_id)?);
         let silence_max = quorate_raft::silence_max(&config.raft);
         let options = config.raft.clone();
@@ -499,6 +500,20 @@ async fn bind(address: SocketAddr, flag: &str) -> anyhow::Result<TcpListener> {
             );
             is_waiting = true;
         }
+        tokio::time::sleep(BUSY_ADDRESS_RETRY).await;
+    }
+}
+
+/// Waits as long as [`bind`] does, because a node that stops releases its data directory after its addresses.
+async fn await_unlocked(dir: &Path) {
+    let began = Instant::now();
+    if DataDir::is_locked(dir) {
+        tracing::warn!(
+            "another process uses {}; waiting until that process ends",
+            dir.display()
+        );
+    }
+    while DataDir::is_locked(dir) && began.elapsed() < BUSY_ADDRESS_MAX {
         tokio::time::sleep(BUSY_ADDRESS_RETRY).await;
     }
 }

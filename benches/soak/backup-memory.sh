@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures the memory for continuous backups of a state of 1 GB and of 10 GB: for the upload of a full backup, for its restore, and for
+# Measures the memory for encrypted backups of a state of 1 GB and of 10 GB: for the upload of a full backup, for its restore, and for
 # a restore of the same state from the log. Ends with 0 only if the larger state needs at most a quarter more. Takes about 8 minutes and
 # 35 GB in TMPDIR.
 #
@@ -16,7 +16,8 @@ build_fast_binary
 { has jq && [[ -x /usr/bin/time ]]; } || install_packages jq time
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-backup-memory.XXXXXX")
 export QUORATE_DIR=$WORK/cluster QUORATE_PORT=${QUORATE_PORT:-19400}
-export QUORATE_ENDPOINTS=http://127.0.0.1:$((QUORATE_PORT + 1)) QUORATE_BACKUP_TARGET=$WORK/target
+export QUORATE_ENDPOINTS=http://127.0.0.1:$((QUORATE_PORT + 1)) QUORATE_BACKUP_TARGET=$WORK/target QUORATE_BACKUP_KEY_FILE=$WORK/key
+"$(binary)" backup new-key "$WORK/key" >/dev/null 2>&1
 cluster() { "$ROOT/scripts/cluster.sh" "$@" >/dev/null; }
 trap 'cluster wipe; rm --recursive --force "$WORK"' EXIT
 

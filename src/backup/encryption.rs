@@ -82,6 +82,10 @@ impl Encryption {
         }
     }
 
+    pub(crate) fn has(&self, id: BackupKeyId) -> bool {
+        self.keys.get(id).is_some()
+    }
+
     /// Returns the key `id` for the object `name`.
     fn secret(&self, id: BackupKeyId, name: &str) -> Result<&Key256> {
         self.keys.get(id).ok_or_else(|| Error::WrongKey {

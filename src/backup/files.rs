@@ -93,16 +93,17 @@ impl<'a> Files<'a> {
         })
     }
 
-    /// Uploads the period `file` from its object with the key `old`, and reads it back.
-    pub fn copy(
-        &self,
-        file: &FileEntry,
-        old: Option<BackupKeyId>,
-        may_go_on: &MayGoOn<'_>,
-    ) -> Result {
-        let source = Files { key: old, ..*self };
-        self.send(file, source.content(file, may_go_on)?, may_go_on)?;
-        self.check(file, may_go_on)
+    /// Returns the place of the period files with another `key`.
+    pub fn with_key(self, key: Option<BackupKeyId>) -> Files<'a> {
+        Files { key, ..self }
+    }
+
+    /// Uploads the period `file` from `source`, and reads it back.
+    pub fn copy(&self, file: &FileEntry, source: Files<'_>, may_go_on: &MayGoOn<'_>) -> Result {
+        until_intact(|| {
+            self.send(file, source.content(file, may_go_on)?, may_go_on)?;
+            self.check(file, may_go_on)
+        })
     }
 
     fn send(&self, file: &FileEntry, content: impl Read, may_go_on: &MayGoOn<'_>) -> Result {

@@ -83,10 +83,13 @@ fn take_over(
         .into_iter()
         .filter(|key| *key != place.key)
     {
-        match place.copy(file, old, may_go_on) {
+        // A damaged source is skipped, whereas a failed copy must fail the backup.
+        let source = place.with_key(old);
+        match source.check(file, may_go_on) {
             Err(Error::Missing(_)) => {}
             Err(error) if error.is_loss() => tracing::warn!("{error}"),
-            copied => return copied.map(|()| true),
+            Err(error) => return Err(error),
+            Ok(()) => return place.copy(file, source, may_go_on).map(|()| true),
         }
     }
     Ok(false)

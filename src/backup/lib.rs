@@ -19,13 +19,14 @@
 //! | `read_ahead` | many reads at once |
 //! | `catalog`, `clocks` | the moments that these objects can restore |
 //! | `log_upload`, `full_upload`, `cleanup`, `scrub` | the steps that change a target |
-//! | `service` | the threads of a node that take these steps |
+//! | `dating`, `service` | the time of an upload; the threads of a node that take these steps |
 //! | `restore`, `check`, `key_use` | building a state; reading all objects; finding their keys |
 
 mod catalog;
 mod check;
 mod cleanup;
 mod clocks;
+mod dating;
 mod encryption;
 mod error;
 mod files;

@@ -7,7 +7,7 @@ use std::ops::Range;
 use quorate_storage::{Applied, LogEntry};
 
 use crate::catalog::{continuation, fork, fulls, segments};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::objects::{FORKS, Gap, HEAD, Head, Point, Segment, SegmentName};
 use crate::repository::Repository;
 
@@ -41,9 +41,15 @@ pub struct Round {
     pub gap: Option<Gap>,
 }
 
-/// Reads the head. A missing or damaged one is `None`, because the next round replaces it.
+/// Reads the head. A missing or damaged one is `None`, because the next round replaces it. So is a plain
+/// one from before the first key.
 pub fn usable_head(repository: &Repository<'_>) -> Result<Option<Head>> {
     match repository.head() {
+        // This node may run on a copy from before that key, and cannot compare the histories.
+        Err(Error::WrongKey { .. }) if repository.has_unknown_key(HEAD)? => {
+            let why = "it has a key that this node lacks. If that key is lost, choose another backup_target";
+            Err(repository.foreign(HEAD, why))
+        }
         Err(error) if error.is_loss() => Ok(None),
         head => head.map(Some),
     }

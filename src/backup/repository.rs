@@ -203,6 +203,12 @@ impl<'a> Repository<'a> {
         }
     }
 
+    pub(crate) fn has_unknown_key(&self, path: &str) -> Result<bool> {
+        Ok(self
+            .key_of(path)?
+            .is_some_and(|id| !self.encryption.has(id)))
+    }
+
     fn decode<T: DeserializeOwned>(&self, path: &str, plain: &[u8]) -> Result<T> {
         let body = plain
             .strip_prefix(TITLE)

@@ -20,6 +20,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::catalog::fork;
 use crate::cleanup::clean_up;
+use crate::dating::Dating;
 use crate::error::{Error, Result};
 use crate::full_upload::{Coverage, upload_full};
 use crate::keys::Keys;
@@ -142,6 +143,7 @@ impl Service {
             options,
             stopping,
             leading: Mutex::default(),
+            dating: Mutex::default(),
             is_refused: AtomicBool::new(false),
             due_from: Mutex::new(Instant::now()),
         });
@@ -200,6 +202,7 @@ struct Worker {
     options: BackupOptions,
     stopping: CancellationToken,
     leading: Mutex<Option<Leading>>,
+    dating: Mutex<Dating>,
     /// Set while the target refuses the log. It may be full, and only a clean-up would help then.
     is_refused: AtomicBool,
     /// When this node last made a full backup, or was last a follower.
@@ -277,7 +280,26 @@ impl Worker {
         }
     }
 
+    fn note_time(&self, head: Option<&Head>) {
+        if let Some(head) = head {
+            self.dating.lock().note(head.end.time_ns);
+        }
+    }
+
+    fn now_ns(&self) -> u64 {
+        self.dating
+            .lock()
+            .now_ns(self.source.agreed_ns(), self.source.now_ns())
+    }
+
+    /// Does the same as [`BackupSource::confirm_leadership`], with a time that is not in the future.
+    fn confirm_leadership(&self) -> Option<u64> {
+        let asked_ns = self.now_ns();
+        self.source.confirm_leadership().and(Some(asked_ns))
+    }
+
     fn show(&self, head: Option<&Head>) {
+        self.note_time(head);
         self.source.update(|status| {
             let restorable = head.and_then(|head| head.restorable);
             // The next leader needs the last uploaded entry to compare the histories.
@@ -343,7 +365,8 @@ impl Worker {
         let repository = &self.unlock(folder)?;
         let uploaded = Uploaded::find(repository, self.own_head().as_ref())?;
         let before = uploaded.head.clone();
-        let confirmed_ns = self.source.confirm_leadership();
+        self.note_time(before.as_ref());
+        let confirmed_ns = self.confirm_leadership();
         let present = Present {
             epoch: self.source.epoch(),
             applied: self.source.applied(),
@@ -505,7 +528,7 @@ impl Worker {
         };
         // The time of a backup is never before log time, which a wrong clock can have advanced.
         // Log time then stands still, and only the second condition keeps the schedule.
-        let now = Point::of(&self.source.applied(), Some(self.source.now_ns()));
+        let now = Point::of(&self.source.applied(), Some(self.now_ns()));
         now.time_ns.abs_diff(full.time_ns) >= nanos(self.options.full_every)
             || self.due_from.lock().elapsed() >= self.options.full_every
             || self.is_superseded(full)
@@ -539,7 +562,7 @@ impl Worker {
         }
         // The new backup may need the space. It is also made if the target refuses deletions.
         let cleaned = self.clean_up(repository);
-        let confirmed_ns = self.source.confirm_leadership().ok_or_else(deposed)?;
+        let confirmed_ns = self.confirm_leadership().ok_or_else(deposed)?;
         let snapshot = self.source.snapshot()?;
         self.key_choice().record()?;
         let (dir, manifest) = (snapshot.path(), snapshot.manifest());

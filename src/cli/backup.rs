@@ -103,7 +103,8 @@ keys that the target does not need, and ends with 1 if the file lacks one that i
   quorate backup forget
 
 Run this after you have removed backup_target or backup_key_file from all nodes, or replaced a lost key
-file. The leader then follows its settings. The command deletes no backup.")]
+file. The leader then follows its settings. Without the old key, it needs a new folder as its target. The
+command deletes no backup.")]
     Forget,
     /// List the moments that a backup target can restore.
     #[command(after_help = "Examples:

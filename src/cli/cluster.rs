@@ -105,8 +105,9 @@ impl Init {
         // The node that forms the cluster contacts the members one after another. If the time limit for one attempt
         // were shorter, the attempt could end before the last member answers.
         options.attempt = options.timeout;
+        let patience = options.timeout / 4;
         let client = global.connect(&endpoints, options)?;
-        warn_of_backups(&client).await;
+        warn_of_backups(&client, patience).await;
         let answer = global.ask_of(&client, &init_ask(&self.members)).await?;
         let Ok(body) = decode::<FormationBody>(&answer) else {
             // The cluster is formed, so the command must not fail.
@@ -142,11 +143,11 @@ impl Init {
 }
 
 /// Warns if a new node has found backups in its target, because the operator may want their data.
-async fn warn_of_backups(client: &Client) {
+async fn warn_of_backups(client: &Client, patience: Duration) {
     // The request that forms the cluster reports a node that cannot be used.
     let ask = view_ask();
     let asking = client.ask_one(&client.endpoints()[0], &ask);
-    if let Ok(Ok(answer)) = tokio::time::timeout(Duration::from_secs(2), asking).await
+    if let Ok(Ok(answer)) = tokio::time::timeout(patience, asking).await
         && let Ok(ClusterBody {
             backup: Some(backup),
             ..

@@ -15,7 +15,7 @@ use quorate_raft::run_blocking;
 use quorate_storage::identity::DataDir;
 use sd_notify::NotifyState;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::hosts::Hosts;
 use super::notify;
@@ -25,8 +25,8 @@ use crate::config::NodeConfig;
 const PAUSE: Duration = Duration::from_millis(300);
 /// Pause between two requests to a target that fails.
 const TARGET_PAUSE: Duration = Duration::from_secs(2);
-/// Maximum time for which a complete restore keeps the data directory locked.
-const RELEASE_MAX: Duration = Duration::from_secs(5);
+/// Maximum time for the answer of a host before a restore. A slow survivor must not count as lost.
+const SURVIVOR_ANSWER_MAX: Duration = Duration::from_secs(20);
 
 const FOR_TARGET: &str = "it waits for its backup target, which may have the data of these hosts";
 const FOR_RESTORE: &str = "it waits for `quorate restore` on this host, because its backup target has backups. An empty \
@@ -55,16 +55,9 @@ pub(super) async fn await_restore(
 }
 
 async fn until_restored(dir: &Path) {
-    while DataDir::is_unused(dir) {
+    while DataDir::is_unused(dir) || DataDir::is_locked(dir) {
         sleep(PAUSE).await;
     }
-    let released = async {
-        while DataDir::inspect(dir).is_err() {
-            sleep(PAUSE).await;
-        }
-    };
-    // The start reports an error that lasts.
-    let _ = timeout(RELEASE_MAX, released).await;
 }
 
 async fn until_cluster_found(hosts: &Hosts) {
@@ -108,7 +101,8 @@ pub(crate) async fn member_to_restore(mut config: NodeConfig) -> anyhow::Result<
     let base = &config.base;
     let me = base.member(base.listen, base.peer_listen)?;
     if let Some(list) = base.host_list()? {
-        let hosts = Hosts::new(list, base.node_id, &me, config.load_tls()?.as_ref());
+        let mut hosts = Hosts::new(list, base.node_id, &me, config.load_tls()?.as_ref());
+        hosts.answer_max = SURVIVOR_ANSWER_MAX;
         if !hosts.is_first() {
             bail!(
                 "run this command on {}, because a new member needs a higher id than all others",

@@ -11,7 +11,6 @@ use quorate_raft::Member;
 
 use crate::config::join::{HostList, ListedHost};
 
-/// Maximum time for the answer of a host.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
 /// A host with its view of the cluster, or with the reason why it has given none.
@@ -20,6 +19,8 @@ pub(super) type HostView<'a> = (&'a ListedHost, Result<ClusterBody, String>);
 /// The listed hosts, as one node reaches them.
 pub(super) struct Hosts {
     pub(super) list: HostList,
+    /// Maximum time for the answer of a host.
+    pub(super) answer_max: Duration,
     own_id: u64,
     scheme: String,
     /// Connects to other nodes, if connections are encrypted.
@@ -32,6 +33,7 @@ impl Hosts {
         let scheme = me.client_url.split_once("://");
         Hosts {
             list,
+            answer_max: ANSWER_MAX,
             own_id,
             scheme: scheme.map_or("http", |(scheme, _)| scheme).to_owned(),
             connector: tls.map(|tls| tls.connector().clone()),
@@ -68,7 +70,7 @@ impl Hosts {
 
     async fn ask(&self, host: &ListedHost) -> Result<ClusterBody, String> {
         let url = self.url(host);
-        let client = self.client(&[url.as_str()], ANSWER_MAX)?;
+        let client = self.client(&[url.as_str()], self.answer_max)?;
         let answer = client.ask_one(&authority(&url)?, &view_ask()).await;
         let answer = answer.map_err(|error| error.to_string())?;
         let json = answer.json();

@@ -43,6 +43,17 @@ impl DirLock {
             .transpose()
     }
 
+    /// Returns whether a process has locked the directory at `path` for writing.
+    pub fn is_held(path: &Path) -> bool {
+        let Ok(file) = File::open(path.join(LOCK)) else {
+            return false;
+        };
+        let is_held = matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock));
+        // See `drop`.
+        let _ = file.unlock();
+        is_held
+    }
+
     fn acquire(
         path: &Path,
         file: File,

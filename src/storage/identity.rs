@@ -181,6 +181,12 @@ impl DataDir {
         })
     }
 
+    /// Returns whether a node or a restore is using the directory at `path`.
+    #[doc(hidden)]
+    pub fn is_locked(path: &Path) -> bool {
+        DirLock::is_held(path)
+    }
+
     /// Returns whether `path` is known to have no data of a cluster yet. That includes a directory whose
     /// restore is not complete.
     #[doc(hidden)]

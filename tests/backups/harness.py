@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from gateway import Gateway, Rules
-from testbed import BINARY, ELECTIONS, NETWORK_ERRORS, Cluster, Node, ask, request, run, spare_port, wait_for
+from testbed import BINARY, ELECTIONS, NETWORK_ERRORS, PATIENCE, Cluster, Node, ask, request, run, spare_port, wait_for
 
 NODES = (1, 2, 3)
 # The reason why there is no S3 server, or nothing.
@@ -35,7 +35,16 @@ class Case(unittest.TestCase):
         return run(*command, status=status, env=self.env | env, cwd=self.dir)
 
     def quorate(self, *arguments):
-        return json.loads(self.run_command(BINARY, *arguments, "-o", "json").stdout)
+        return json.loads(self.run_command(BINARY, *arguments, "-o", "json", "--timeout", f"{4 * PATIENCE}s").stdout)
+
+    def wait_for_output(self, text, *arguments):
+        """Repeats a command until it prints `text`, whatever its exit code. Returns that code."""
+
+        def attempt():
+            done = subprocess.run([BINARY, *arguments], env=self.env, cwd=self.dir, capture_output=True, text=True, check=False)
+            return text in done.stdout + done.stderr and done
+
+        return wait_for(text, attempt).returncode
 
     def spawn(self, *command, **env):
         with (self.dir / f"{Path(command[0]).name}.log").open("a") as log:
@@ -60,7 +69,12 @@ class Case(unittest.TestCase):
         return self.quorate("backup", "new-key", self.keys)["key_id"]
 
     def leader(self):
-        return wait_for("a leader", lambda: next((node for node in NODES if get(self.cluster.url(node), "/v1/cluster")["role"] == "leader"), None))
+        def leads(node):
+            with suppress(*NETWORK_ERRORS):
+                return get(self.cluster.url(node), "/v1/cluster")["role"] == "leader"
+            return False
+
+        return wait_for("a leader", lambda: next(filter(leads, NODES), None))
 
     def status(self):
         return get(self.cluster.url(self.leader()), "/v1/cluster")

@@ -71,20 +71,19 @@ class Disturbed(Case):
         self.assertGreaterEqual(int(json.loads(done.stdout)["backup"]["summary"]["transfers"]), promised * load.BATCH, backup)
         shutil.rmtree(folder)
 
-    def check_until_current(self, load):
+    def check_until_current(self, load, down=None):
         """Restores each time that a node calls restorable, until the backups have caught up with the present."""
         load.go_on(0.5)
-        index, checked = int(self.status()["applied_index"]), {None}
+        index, promises = int(self.status()["applied_index"]), {}
 
         def is_current():
-            backups = [get(url, "/v1/cluster")["backup"] for url in self.cluster.urls]
-            for backup in backups:
-                if backup["restorable_at"] not in checked:
-                    checked.add(backup["restorable_at"])
-                    self.check_promise(load, backup)
+            backups = [get(url, "/v1/cluster")["backup"] for node, url in zip(NODES, self.cluster.urls, strict=True) if node != down]
+            promises.update((backup["restorable_at"], backup) for backup in backups if backup["restorable_at"])
             return any(backup["restorable_at"] and int(backup["restorable_index"]) >= index for backup in backups)
 
         wait_for("current backups", is_current, timers=120)
+        for backup in promises.values():
+            self.check_promise(load, backup)
 
     def test_each_time_that_the_status_calls_restorable_is_restored(self):
         self.target, self.ports = Bucket(self), {node: (spare_port(), spare_port()) for node in NODES}
@@ -103,6 +102,10 @@ class Disturbed(Case):
             if step % 4 == 3:
                 processes[leader := self.leader()].kill()
                 processes[leader].wait()
+                self.set_clocks({node: 100 * node for node in NODES})
+                # Neither of the two other clocks has a majority.
+                self.check_until_current(load, down=leader)
+                self.set_clocks({})
                 processes[leader] = self.boot(leader)
             self.check_until_current(load)
             self.set_clocks({})

@@ -1,5 +1,6 @@
 """Encryption, and what a cluster remembers about its backups."""
 
+import fcntl
 import json
 import shutil
 
@@ -44,7 +45,7 @@ class Encrypted(Case):
         moments.append(self.plant(2))
         load.stop()
         self.wait_backed_up()
-        self.assertIn(f"encrypted with the key {new}", self.run_command(BINARY, "status").stdout)
+        self.wait_for_output(f"encrypted with the key {new}", "status")
         self.cluster.do("down")
 
         self.assertEqual(revealed(*self.cluster.folder.glob("node1/**/*")), PLANTED)
@@ -101,7 +102,7 @@ class Policy(Case):
         self.node.start(*flags).wait_for("/readyz")
 
     def wait_for_warning(self, text):
-        wait_for(text, lambda: text in self.run_command(BINARY, "status").stderr)
+        self.wait_for_output(text, "status")
         self.assertIn(b"\nquorate_backup_failing 1", request(self.node.url, "GET", "/metrics"))
 
     def test_a_lost_target_is_reported_until_the_cluster_forgets_it(self):
@@ -110,7 +111,7 @@ class Policy(Case):
         self.wait_backed_up()
         self.restart()
         self.wait_for_warning("has had backups")
-        self.assertIn("not complete yet", self.run_command(BINARY, "backup", "now", "--timeout", "5s", status=10).stderr)
+        self.assertEqual(self.wait_for_output("not complete yet", "backup", "now", "--timeout", "2s"), 10)
         self.quorate("backup", "forget")
         wait_for("the end of the warning", lambda: not self.status().get("backup"))
 
@@ -138,6 +139,14 @@ class Policy(Case):
         self.restore()
         head.write_bytes(plain)
         self.assertRegex(self.restore(status=1)[1].stderr, "head cannot be used: it is not encrypted")
+
+    def test_a_start_waits_until_the_data_directory_is_released(self):
+        self.stop()
+        with (self.node.folder / "data/lock").open() as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            self.node.start()
+            wait_for("the wait", lambda: "data; waiting" in self.node.log.read_text() or not self.node.is_alive())
+        self.node.wait_for("/readyz")
 
     def test_init_warns_of_the_backups_of_another_cluster(self):
         self.restart(*self.flags)

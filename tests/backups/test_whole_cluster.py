@@ -41,7 +41,7 @@ class WholeCluster(Case):
         self.boot(*NODES)
         self.wait_whole()
         self.token = self.quorate("token", "create", "operator", "--scope", "admin", "--cert", "certs/user-admin.pem")["secret"]
-        self.run_command(BINARY, "kv", "put", "kept", "value", QUORATE_TOKEN=self.token)
+        self.run_command(BINARY, "kv", "put", "kept", "value", "--timeout", "2m", QUORATE_TOKEN=self.token)
         self.wait_backed_up()
 
     def boot(self, *nodes):
@@ -72,7 +72,7 @@ class WholeCluster(Case):
     def assert_restored(self):
         self.wait_whole()
         self.assertEqual([self.status()["epoch"], self.status()["backup"]["key_id"]], [2, self.key])
-        self.assertEqual(self.run_command(BINARY, "kv", "get", "kept", QUORATE_TOKEN=self.token).stdout.strip(), "value")
+        self.assertEqual(self.run_command(BINARY, "kv", "get", "kept", "--timeout", "2m", QUORATE_TOKEN=self.token).stdout.strip(), "value")
         self.run_command(BINARY, "kv", "get", "kept", status=8)
 
     def test_hosts_start_in_the_worst_order(self):

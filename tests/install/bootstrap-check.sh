@@ -221,10 +221,13 @@ wait "$PAYING" || die "a payment failed: $(<"$WORK/paid")"
 
 ask backup now --timeout "${PATIENCE}s" >/dev/null
 say "all hosts lose their disks"
-for host in 1 2 3 5; do
-  # shellcheck disable=SC2016
-  on "$host" 'read -r pid </tmp/quorate.pid; kill -KILL "$pid"; dpkg --purge quorate; rm -rf /var/lib/quorate /etc/quorate' >/dev/null 2>&1
-done
+# shellcheck disable=SC2016
+for host in 1 2 3 5; do on "$host" 'read -r pid </tmp/quorate.pid; kill -KILL "$pid"'; done
+lose() { on "$1" 'dpkg --purge quorate; rm --recursive --force /var/lib/quorate /etc/quorate' >/dev/null 2>&1; }
+lose 1
+(bootstrap --restore) 2>/dev/null && die "a restore has ignored the hosts with old data"
+grep --quiet 'still has data' "$WORK/log" || die "the refusal has another reason: $(<"$WORK/log")"
+for host in 2 3 5; do lose "$host"; done
 bootstrap --restore
 expect_voters 1 2 5 6
 ask backup now --timeout "${PATIENCE}s" >/dev/null

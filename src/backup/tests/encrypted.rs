@@ -142,10 +142,20 @@ fn a_period_file_stays_unless_it_has_a_new_copy() {
     )
     .unwrap();
     let new = node.rotate();
+    fs::remove_file(node.folder().join(HEAD)).unwrap();
     renew(&mut node);
     renew(&mut node);
     clean_up(&node.repository(), u64::MAX, 7).unwrap();
     assert_eq!(needed(&node), [lost, new]);
+}
+
+#[test]
+fn a_copy_from_before_the_key_adds_no_plain_text() {
+    let mut node = encrypted();
+    node.encryption = Encryption::default();
+    node.execute(put("key", PLANTED.as_bytes()));
+    assert!(matches!(node.upload_log(), Err(Error::Foreign { .. })));
+    assert!(!reveals_secret(&node));
 }
 
 #[test]
