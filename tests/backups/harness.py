@@ -80,7 +80,7 @@ class Case(unittest.TestCase):
         return get(self.cluster.url(self.leader()), "/v1/cluster")
 
     def wait_backed_up(self):
-        index = int(self.status()["applied_index"])
+        index = int(wait_for("an applied entry", lambda: self.status()["applied_index"]))
         wait_for(f"a backup of index {index}", lambda: int(self.status()["backup"]["restorable_index"] or -1) >= index)
         return index
 
