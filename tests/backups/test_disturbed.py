@@ -111,6 +111,8 @@ class Disturbed(Case):
             self.set_clocks({})
             self.check_until_current(load)
         wait_for("each kind of fault", lambda: {"error", "delay", "lost response", "short list"} <= set(trouble.seen))
+        # A failure of the store would take the place of the warning below.
+        self.target.rules = Rules()
 
         # If all clocks are ahead, nothing reveals it until they are corrected. No time is restorable then.
         self.set_clocks(dict.fromkeys(NODES, 600))
