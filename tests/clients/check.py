@@ -125,6 +125,14 @@ class Requests:
         self.assertEqual(self.balance(), "97.00")
         self.assertEqual(fields(self.q.refund(f"{self.tid}r", self.tid), "amount"), [("2.00",), ("1.00",)])
 
+    def test_records_name_their_asset_refusal_and_date(self):
+        with self.fails("Refused"):
+            self.pay(self.q, "100.01")
+        refused = self.connect(*CLUSTER.urls).get_transfer(self.tid)
+        self.assertEqual(fields([refused], "ledger", "asset", "refusal"), [(self.name, "USD", "exceeds_credits")])
+        self.q.transfer(f"{self.tid}2", self.wallet, self.bank, "1.00", metadata={"date": "2026-01-30"})
+        self.assertEqual(fields(self.q.statement(self.wallet), "date", "metadata")[-2:], [("2026-01-30", {"date": "2026-01-30"}), (None, {})])
+
     def test_lists_have_all_pages_and_keep_to_their_period(self):
         ids = [f"{self.tid}{number}" for number in range(1001)]
         batch = [{"id": id, "debit_account": self.wallet, "credit_account": self.bank, "amount": "1"} for id in ids]

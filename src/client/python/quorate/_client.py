@@ -12,15 +12,15 @@ from ._key_transactions import Comparison, KeyTransaction, Operation, comparison
 from ._lock import Lock, locked
 from ._records import (
     Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, Listing, NewTransaction, NewTransfer, Page, Posting, Response,
-    StatementLine, Sums, Transaction, Transfer, TrialBalance,
-    scale_of, to_account, to_batch_result, to_bytes, to_change, to_entry, to_lease, to_ledger, to_page, to_sums, to_transfer, to_trial_balance,
+    StatementLine, Sums, Transaction, Transfer, TrialBalance, Unit,
+    to_account, to_batch_result, to_bytes, to_change, to_entry, to_lease, to_ledger, to_page, to_sums, to_transfer, to_trial_balance, unit_of,
 )
 from ._times import Duration, Time, to_duration, to_time
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
-SCALES_MAX = 10_000
+UNITS_MAX = 10_000
 
 
 class AsyncClient:
@@ -30,7 +30,7 @@ class AsyncClient:
         self._caller = caller
         self._amounts = AmountWriter()
         # The decimal places of accounts and ledgers. They can differ only in another history of the cluster.
-        self._scales: dict[tuple[str, str, str], int] = {}
+        self._units: dict[tuple[str, str, str], Unit] = {}
 
     async def __aenter__(self) -> AsyncClient:
         return self
@@ -212,7 +212,10 @@ class AsyncClient:
         async for page in self._caller.pages(f"/v1/accounts/{segment(account)}/statement", to_query(period, Period)):
             for row in page["data"]:
                 debit, credit = (None if row.get(side) is None else Decimal(row[side]) for side in ("debit", "credit"))
-                yield StatementLine(row["type"], row["id"], row["time"], row["other_account"], debit, credit, Decimal(row["balance"]))
+                yield StatementLine(
+                    row["type"], row["id"], row["time"], row["other_account"], debit, credit, Decimal(row["balance"]), row.get("date"),
+                    row.get("metadata") or {},
+                )
 
     async def feed(self, *, ledger: str | None = None, since: Time | None = None) -> AsyncGenerator[Event, None]:
         """Follows the changes of one ledger or of all. `since` is the id of an event, a time, or "0" for all changes."""
@@ -318,18 +321,18 @@ class AsyncClient:
             return None
 
     def _account(self, row: Json) -> Account:
-        scale, history = scale_of(row), self._caller.history
-        if len(self._scales) > SCALES_MAX:
-            self._scales.clear()
-        self._scales[history, "account", row["id"]] = self._scales[history, "ledger", row["ledger"]] = scale
+        unit, history = unit_of(row), self._caller.history
+        if len(self._units) > UNITS_MAX:
+            self._units.clear()
+        self._units[history, "account", row["id"]] = self._units[history, "ledger", row["ledger"]] = unit
         return to_account(row)
 
-    async def _scale(self, row: Json, level: Level) -> int:
-        """Returns the decimal places of a transfer. It asks for accounts, because a token with a prefix cannot read ledgers."""
+    async def _unit(self, row: Json, level: Level) -> Unit:
+        """Returns the unit of a transfer. It asks for accounts, because a token with a prefix cannot read ledgers."""
         debit, credit, history = row["debit_account"], row["credit_account"], self._caller.history
         for kind, name in (("ledger", row.get("ledger", "")), ("account", debit), ("account", credit)):
-            if (scale := self._scales.get((history, kind, name))) is not None:
-                return scale
+            if (unit := self._units.get((history, kind, name))) is not None:
+                return unit
         try:
             answer = await self._caller.call("GET", f"/v1/accounts/{segment(credit)}", {"consistency": level})
         except Refused as refusal:
@@ -338,10 +341,10 @@ class AsyncClient:
                 raise
             answer = await self._caller.call("GET", f"/v1/accounts/{segment(debit)}", {"consistency": level})
         self._account(answer.data)
-        return scale_of(answer.data)
+        return unit_of(answer.data)
 
     async def _transfer(self, row: Json, created: bool = False) -> Transfer:
-        return to_transfer(row, await self._scale(row, self._caller.level), created)
+        return to_transfer(row, await self._unit(row, self._caller.level), created)
 
     async def _transaction(self, data: Json, created: bool = False) -> Transaction:
         return Transaction([await self._transfer(row, created) for row in data.get("postings", [data])])
@@ -351,7 +354,7 @@ class AsyncClient:
             return None
         # A follower may not know a new account or transfer yet.
         source = vars(posting) if posting.of is None else await self._read(f"/v1/transfers/{segment(posting.of)}", {"consistency": "leader"})
-        return await self._scale(source, "leader")
+        return (await self._unit(source, "leader")).scale
 
     def _posting(self, posting: Posting, scale: int | None = None) -> Json:
         """Returns a posting as the API takes it. A batch gives no `scale`, which would cost a read for each row."""

@@ -154,6 +154,11 @@ class Transfer:
     expires_at: str | None = field(default=None, compare=False)
     #: The name of the token that has posted it. Only a read of one transfer or transaction has it.
     author: str | None = field(default=None, compare=False)
+    #: None if the transfer was refused because an account did not exist.
+    ledger: str | None = field(default=None, compare=False)
+    asset: str | None = field(default=None, compare=False)
+    #: The code of the refusal, such as `exceeds_credits`, if the status is `refused`.
+    refusal: str | None = field(default=None, compare=False)
 
 
 class Transaction(list[Transfer]):
@@ -191,6 +196,9 @@ class StatementLine:
     debit: Decimal | None
     credit: Decimal | None
     balance: Decimal
+    #: The day in the metadata `date`, if there is one.
+    date: str | None = field(default=None, compare=False)
+    metadata: dict[str, str] = field(default_factory=dict, compare=False)
 
 
 @dataclass(frozen=True)
@@ -311,12 +319,25 @@ def to_batch_result(row: Json) -> BatchResult:
     return BatchResult(row["id"], row["result"], row.get("code"), row.get("detail"), row.get("posting"), moved)
 
 
-def to_transfer(row: Json, scale: int, created: bool) -> Transfer:
+@dataclass(frozen=True)
+class Unit:
+    """The asset of a ledger, and its decimal places."""
+
+    asset: str
+    scale: int
+
+
+def unit_of(account: Json) -> Unit:
+    return Unit(account["balance"]["asset"], scale_of(account))
+
+
+def to_transfer(row: Json, unit: Unit, created: bool) -> Transfer:
+    scale = unit.scale
     remaining, refunded, refundable = (to_optional_decimal(row.get(name), scale) for name in ("remaining", "refunded", "refundable"))
     return Transfer(
         row["id"], row.get("kind", "transfer"), row["status"], row["debit_account"], row["credit_account"], to_decimal(row["amount"], scale),
         remaining, row.get("of"), row["code"], row["metadata"] or {}, row["created_at"], created, refunded, refundable, row.get("expires_at"),
-        row.get("author"),
+        row.get("author"), row.get("ledger"), unit.asset, row.get("refusal"),
     )
 
 

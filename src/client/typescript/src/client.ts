@@ -8,12 +8,12 @@ import { type Comparison, type KeyTransaction, type Operation, comparisonRow, op
 import { type Lock, locked } from "./lock.js";
 import type {
   Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, Listing, Metadata, NewPosting, NewTransaction, NewTransfer, Page,
-  Response, StatementLine, Sums, Transaction, Transfer, TrialBalance,
+  Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Unit,
 } from "./records.js";
-import { scaleOf, toAccount, toBytes, toChange, toEntry, toLease, toLedger, toPage, toSums, toTransfer, toTrialBalance } from "./records.js";
+import { toAccount, toBytes, toChange, toEntry, toLease, toLedger, toPage, toSums, toTransfer, toTrialBalance, unitOf } from "./records.js";
 import { type Duration, type Time, toDuration, toSeconds, toTime } from "./times.js";
 
-const SCALES_MAX = 10_000;
+const UNITS_MAX = 10_000;
 
 type Described = { metadata?: Metadata };
 /** `signal` ends the iteration with its reason. */
@@ -40,8 +40,8 @@ function keyHeader({ idempotencyKey, ...rest }: Keyed): Record<string, string> {
 export class Client {
   readonly #caller: Caller;
   readonly #amounts = new AmountWriter();
-  /** The decimal places of accounts and ledgers. They can differ only in another history of the cluster. */
-  readonly #scales = new Map<string, number>();
+  /** The units of accounts and ledgers. They can differ only in another history of the cluster. */
+  readonly #units = new Map<string, Unit>();
 
   constructor(caller: Caller) {
     this.#caller = caller;
@@ -249,8 +249,8 @@ export class Client {
   /** Lists the opening balance, each transfer and the closing balance. */
   async *statement(account: string, period: Period = {}): AsyncGenerator<StatementLine, void> {
     const rows = this.#caller.rows(`/v1/accounts/${segment(account)}/statement`, periodQuery(period));
-    for await (const { type, id, time, other_account, debit, credit, balance } of rows) {
-      yield { type, id, time, otherAccount: other_account, debit, credit, balance };
+    for await (const { type, id, time, other_account, debit, credit, balance, date, metadata } of rows) {
+      yield { type, id, time, otherAccount: other_account, debit, credit, balance, date: date ?? null, metadata: metadata ?? {} };
     }
   }
 
@@ -381,9 +381,9 @@ export class Client {
 
   #account(row: Json): Account {
     const { id, ledger } = row;
-    const [scale, history] = [scaleOf(row), this.#caller.history];
-    if (this.#scales.size > SCALES_MAX) this.#scales.clear();
-    this.#scales.set(`${history} account ${id}`, scale).set(`${history} ledger ${ledger}`, scale);
+    const [unit, history] = [unitOf(row), this.#caller.history];
+    if (this.#units.size > UNITS_MAX) this.#units.clear();
+    this.#units.set(`${history} account ${id}`, unit).set(`${history} ledger ${ledger}`, unit);
     return toAccount(row);
   }
 
@@ -391,11 +391,11 @@ export class Client {
     return page.data.map((row: Json) => this.#account(row));
   }
 
-  /** Returns the decimal places of a transfer. It asks for accounts, because a token with a prefix cannot read ledgers. */
-  async #scale(row: Json, consistency: Level): Promise<number> {
-    const known = (kind: string, name = "") => this.#scales.get(`${this.#caller.history} ${kind} ${name}`);
-    const scale = known("ledger", row.ledger ?? "") ?? known("account", row.debit_account) ?? known("account", row.credit_account);
-    if (scale !== undefined) return scale;
+  /** Returns the unit of a transfer. It asks for accounts, because a token with a prefix cannot read ledgers. */
+  async #unit(row: Json, consistency: Level): Promise<Unit> {
+    const known = (kind: string, name = "") => this.#units.get(`${this.#caller.history} ${kind} ${name}`);
+    const unit = known("ledger", row.ledger ?? "") ?? known("account", row.debit_account) ?? known("account", row.credit_account);
+    if (unit !== undefined) return unit;
     const read = (id: string) => this.#caller.call("GET", `/v1/accounts/${segment(id)}`, { query: { consistency } });
     const account = await read(row.credit_account).catch((error) => {
       // One account is enough. The other one may be missing, or hidden from the token.
@@ -403,11 +403,11 @@ export class Client {
       throw error;
     });
     this.#account(account);
-    return scaleOf(account);
+    return unitOf(account);
   }
 
   async #transfer(row: Json, created = false): Promise<Transfer> {
-    return toTransfer(row, await this.#scale(row, this.#caller.level), created);
+    return toTransfer(row, await this.#unit(row, this.#caller.level), created);
   }
 
   async #transfers(rows: Json[], created = false): Promise<Transfer[]> {
@@ -424,8 +424,8 @@ export class Client {
   async #postingScale({ debitAccount, creditAccount, amount, of, fee }: NewPosting): Promise<number | undefined> {
     if (amount === undefined && fee?.amount === undefined) return undefined;
     // A follower may not know a new account or transfer yet.
-    if (of === undefined) return this.#scale({ debit_account: debitAccount, credit_account: creditAccount }, "leader");
-    return this.#scale(await this.#read(`/v1/transfers/${segment(of)}`, { consistency: "leader" }), "leader");
+    if (of === undefined) return (await this.#unit({ debit_account: debitAccount, credit_account: creditAccount }, "leader")).scale;
+    return (await this.#unit(await this.#read(`/v1/transfers/${segment(of)}`, { consistency: "leader" }), "leader")).scale;
   }
 
   /** Returns a posting as the API takes it. A batch gives no `scale`, which would cost a read for each row. */

@@ -131,6 +131,11 @@ export interface Transfer {
   expiresAt?: string | null;
   /** The name of the token that has posted it. Only a read of one transfer or transaction has it. */
   author?: string | null;
+  /** Null if the transfer was refused because an account did not exist. */
+  ledger?: string | null;
+  asset?: string;
+  /** The code of the refusal, such as `exceeds_credits`, if the status is `refused`. */
+  refusal?: string | null;
 }
 
 /** An array of postings, with `id` and `created` as a single transfer has them. */
@@ -156,6 +161,9 @@ export interface StatementLine {
   debit: Amount | null;
   credit: Amount | null;
   balance: Amount;
+  /** The day in the metadata `date`, if there is one. */
+  date?: string | null;
+  metadata?: Metadata;
 }
 
 /** A change of the ledger. `data` is the object as the API has it, with amounts in minor units. */
@@ -236,7 +244,7 @@ export function toSums(row: Json): Sums {
   return { ...toGroup(row, row.scale), asset: row.asset, index: row.index, final: row.final ?? null };
 }
 
-export function scaleOf(account: Json): number {
+function scaleOf(account: Json): number {
   return account.balance.display.split(".")[1]?.length ?? 0;
 }
 
@@ -259,7 +267,17 @@ export function toAccount(row: Json): Account {
   };
 }
 
-export function toTransfer(row: Json, scale: number, created: boolean): Transfer {
+/** The asset of a ledger, and its decimal places. */
+export interface Unit {
+  asset: string;
+  scale: number;
+}
+
+export function unitOf(account: Json): Unit {
+  return { asset: account.balance.asset, scale: scaleOf(account) };
+}
+
+export function toTransfer(row: Json, { asset, scale }: Unit, created: boolean): Transfer {
   return {
     id: row.id,
     kind: row.kind ?? "transfer",
@@ -277,6 +295,9 @@ export function toTransfer(row: Json, scale: number, created: boolean): Transfer
     refundable: toOptionalDecimal(row.refundable, scale),
     expiresAt: row.expires_at ?? null,
     author: row.author ?? null,
+    ledger: row.ledger ?? null,
+    asset,
+    refusal: row.refusal ?? null,
   };
 }
 
