@@ -137,9 +137,13 @@ stopped() {
   # After the name come the state and, 17 fields later, the number of threads. A zombie without threads keeps nothing.
   read -r -a fields <<<"${stat##*) }"
   if [[ ${fields[0]} =~ [ZX] && ${fields[17]} -le 1 ]]; then return 0; fi
-  { read -r -d '' argument <"/proc/$pid/cmdline"; } 2>/dev/null || true
-  if [[ -z $argument && $name == "$(process_name)" ]]; then return 1; fi
-  ! serves "$pid" "$1"
+  # A start passes through two more programs: nohup executes the node, and the node executes itself. Each time, the arguments vanish
+  # for a moment, which can spoil one look at them.
+  for _ in 1 2 3; do
+    argument=
+    { read -r -d '' argument <"/proc/$pid/cmdline"; } 2>/dev/null || true
+    if [[ -z $argument && ($name == nohup || $name == "$(process_name)") ]] || serves "$pid" "$1"; then return 1; fi
+  done
 }
 
 # process_name: the name that the system stores for a process of the binary, at most 15 characters.
@@ -256,14 +260,14 @@ membership() {
   curl --silent --max-time 2 "$(client_url "$1")/readyz" | sed --quiet 's/^\(\[.\]\)member .*/\1/p' || true
 }
 
-knows_membership() { ! running "$1" || [[ -n $(membership "$1") ]]; }
+knows_membership() { stopped "$1" || [[ -n $(membership "$1") ]]; }
 
 # any_settled N...: whether one of the nodes is ready, or all have ended.
 any_settled() {
   local node dead=0
   for node in "$@"; do
     ! ready "$node" || return 0
-    running "$node" || dead=$((dead + 1))
+    ! stopped "$node" || dead=$((dead + 1))
   done
   ((dead == $#))
 }
