@@ -5,7 +5,7 @@ use crate::commands::{Command, ModIndex, Reviser, Touched, cluster_version, time
 use crate::record::Record;
 use crate::reply::{Rejection, Reply};
 use crate::store::{Fault, Store};
-use crate::{entry, idempotency};
+use crate::{entry, idempotency, since};
 
 /// The result of applying a log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,7 +58,7 @@ pub fn apply_in_term<S: Store>(
     let mut replies =
         Vec::with_capacity(usize::try_from(entry.count).map_err(|err| wrong(err.to_string()))?);
     let mut touched = Touched::default();
-    let mut authors = AuthorList::default();
+    let (mut authors, mut has_transfers) = (AuthorList::default(), false);
     for (command, position) in entry.authored().zip(0..) {
         let at = ModIndex {
             index,
@@ -85,15 +85,22 @@ pub fn apply_in_term<S: Store>(
         };
         if let Some(author) = author {
             authors.add(first_record..store.record_count(), author);
+            has_transfers |= matches!(reply, Reply::Transfers(_));
         }
         replies.push(reply);
     }
     if time_ns == entry.stamp_ns {
         timers::follow_clock(store, term)?;
     }
+    let authors_last = has_transfers && reviser.cluster_version(store)? >= since::LASTING_DETAILS;
     reviser.end(store)?;
     if let Some(list) = authors.encode() {
-        store.append(&Record::Authors(AuthorsRecord(&list)))?;
+        let record = if authors_last {
+            Record::LedgerAuthors
+        } else {
+            Record::Authors
+        };
+        store.append(&record(AuthorsRecord(&list)))?;
     }
     touched.assert_balanced(store);
     Ok(Outcome {

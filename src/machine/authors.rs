@@ -84,9 +84,14 @@ impl<'a> AuthorsRecord<'a> {
 
     /// Returns the author of the record with this `number`.
     pub fn of(self, number: u32) -> Option<&'a str> {
+        self.items()
+            .find_map(|(records, name)| records.contains(&number).then_some(name))
+    }
+
+    /// Returns ranges of record numbers with their authors, in order.
+    pub fn items(self) -> impl Iterator<Item = (Range<u32>, &'a str)> {
         let mut reader = Reader::new(self.0);
-        let mut items = std::iter::from_fn(|| next_item(&mut reader).ok());
-        items.find_map(|(records, name)| records.contains(&number).then_some(name))
+        std::iter::from_fn(move || next_item(&mut reader).ok())
     }
 }
 

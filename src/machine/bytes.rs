@@ -2,6 +2,9 @@
 
 use std::fmt::Display;
 
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
 use super::id;
 
 /// Bytes are not a valid encoding. Callers treat all causes alike, so there is only a description.
@@ -165,6 +168,22 @@ pub(super) fn fixed<const N: usize>(layout: &[u8], at: usize) -> [u8; N] {
     *layout[at..]
         .first_chunk()
         .expect("a field lies inside its fixed layout")
+}
+
+/// Encodes a command or an auxiliary row that needs no fixed layout.
+pub(super) fn to_postcard(value: &impl Serialize) -> Vec<u8> {
+    postcard::to_allocvec(value).expect("plain data into memory")
+}
+
+/// Decodes the result of [`to_postcard`], and refuses every other encoding of the same value.
+pub(super) fn from_postcard<T: Serialize + DeserializeOwned>(
+    bytes: &[u8],
+    what: &str,
+) -> Result<T, DecodeError> {
+    let value = postcard::from_bytes(bytes)
+        .ok()
+        .filter(|value| to_postcard(value) == bytes);
+    value.ok_or_else(|| DecodeError::new(format!("the encoding of the {what} is not valid")))
 }
 
 /// Appends `byte` to `out`, and returns `out`.

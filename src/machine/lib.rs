@@ -24,6 +24,7 @@ pub mod authors;
 mod bytes;
 pub mod calendar;
 pub mod commands;
+pub mod day;
 pub mod decimal;
 pub mod digest;
 pub mod entry;
@@ -46,6 +47,7 @@ pub mod store;
 pub mod testing;
 pub mod text;
 pub mod units;
+pub mod zone;
 
 pub use apply::{Outcome, apply, apply_in_term, log_time};
 pub use commands::*;

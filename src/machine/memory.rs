@@ -208,7 +208,11 @@ impl Memory {
                 !self.transfers.contains_key(new.transfer.id)
                     && new.check(|number| self.account(number)).is_ok()
             }
-            Record::Ended(_) | Record::Changed(_) | Record::Authors(_) => true,
+            Record::Ended(_)
+            | Record::Changed(_)
+            | Record::Authors(_)
+            | Record::LedgerAuthors(_)
+            | Record::LedgerRow(..) => true,
             Record::CreditLimit(new) => self.account(new.account).is_some(),
             Record::Answered(new) => !self.replies.contains_key(new.key),
             Record::StoodStill { .. } | Record::Window(_) | Record::Cut { .. } => true,
@@ -287,6 +291,8 @@ impl Memory {
             | Record::Changed(_)
             | Record::CreditLimit(_)
             | Record::Authors(_)
+            | Record::LedgerAuthors(_)
+            | Record::LedgerRow(..)
             | Record::Window(_)
             | Record::Cut { .. } => {}
             Record::KvPut(put) => {

@@ -23,6 +23,8 @@
 //! | 19 truncation | last truncated log index u64 |
 //! | 20 credit limit | 1 if the account is new u8, account u64, credit limit u128 |
 //! | 21 authors | see `authors.rs` |
+//! | 22 authors of an entry with transfers | as kind 21 |
+//! | 23, 24 auxiliary row of the books set, removed | as kinds 15 and 16 |
 //!
 //! A modification index has 12 bytes: entry u64, command u32.
 //!
@@ -94,6 +96,10 @@ pub enum Record<'a> {
     CreditLimit(CreditLimitRecord),
     /// The authors of the earlier records. It is the last record of its entry.
     Authors(AuthorsRecord<'a>),
+    /// The same as [`Record::Authors`], as a part of the books.
+    LedgerAuthors(AuthorsRecord<'a>),
+    /// The same as [`Record::Row`], as a part of the books.
+    LedgerRow(&'a [u8], Option<&'a [u8]>),
 }
 
 const PUT: u8 = 1;
@@ -116,6 +122,9 @@ const RETENTION: u8 = 18;
 const TRUNCATION: u8 = 19;
 const CREDIT_LIMIT: u8 = 20;
 const AUTHORS: u8 = 21;
+const LEDGER_AUTHORS: u8 = 22;
+const LEDGER_ROW_SET: u8 = 23;
+const LEDGER_ROW_REMOVED: u8 = 24;
 
 impl<'a> Record<'a> {
     /// Appends the encoded record to `out`.
@@ -140,12 +149,14 @@ impl<'a> Record<'a> {
                 out.extend_from_slice(key.as_bytes());
             }
             Record::KvWas(old) => old.encode_revised(push(WAS, out)),
-            Record::Row(key, Some(value)) => {
-                let len = u16::try_from(key.len()).expect("the key of an auxiliary row is short");
-                push(ROW_SET, out).extend_from_slice(&len.to_le_bytes());
-                out.extend_from_slice(key);
-                out.extend_from_slice(value);
+            Record::LedgerAuthors(authors) => {
+                push(LEDGER_AUTHORS, out).extend_from_slice(authors.0)
             }
+            Record::LedgerRow(key, Some(value)) => {
+                encode_row(key, value, push(LEDGER_ROW_SET, out))
+            }
+            Record::LedgerRow(key, None) => push(LEDGER_ROW_REMOVED, out).extend_from_slice(key),
+            Record::Row(key, Some(value)) => encode_row(key, value, push(ROW_SET, out)),
             Record::Row(key, None) => push(ROW_REMOVED, out).extend_from_slice(key),
             Record::LedgerCreated(ledger) => ledger.encode(push(LEDGER, out)),
             Record::AccountCreated(account) => account.encode(push(ACCOUNT, out)),
@@ -186,6 +197,8 @@ impl<'a> Record<'a> {
                 | Record::Ended(_)
                 | Record::Changed(_)
                 | Record::CreditLimit(_)
+                | Record::LedgerAuthors(_)
+                | Record::LedgerRow(..)
         )
     }
 
@@ -225,9 +238,12 @@ impl<'a> Record<'a> {
             | Record::LedgerCreated(_)
             | Record::AccountCreated(_)
             | Record::Authors(_)
+            | Record::LedgerAuthors(_)
             | Record::Answered(_)
             | Record::AnswerForgotten(_) => Vec::new(),
-            Record::Row(key, value) => vec![RowWrite::copied(key, *value)],
+            Record::Row(key, value) | Record::LedgerRow(key, value) => {
+                vec![RowWrite::copied(key, *value)]
+            }
             Record::Step(step) => step.rows(at),
             Record::Ended(ended) => ended.rows(),
             Record::Changed(change) => copied(&change.rows()),
@@ -270,6 +286,12 @@ impl<'a> Record<'a> {
                 let len = reader.u16("key length")?;
                 Record::Row(reader.take(len.into(), "key")?, Some(reader.remainder()))
             }
+            LEDGER_ROW_SET => {
+                let len = reader.u16("key length")?;
+                Record::LedgerRow(reader.take(len.into(), "key")?, Some(reader.remainder()))
+            }
+            LEDGER_ROW_REMOVED => Record::LedgerRow(reader.remainder(), None),
+            LEDGER_AUTHORS => Record::LedgerAuthors(AuthorsRecord::decode(reader.remainder())?),
             ROW_REMOVED => Record::Row(reader.remainder(), None),
             LEDGER => Record::LedgerCreated(LedgerRecord::decode(&mut reader)?),
             ACCOUNT => Record::AccountCreated(AccountRecord::decode(&mut reader)?),
@@ -289,6 +311,13 @@ impl<'a> Record<'a> {
             kind => return Err(format!("unknown record kind {kind}")),
         })
     }
+}
+
+fn encode_row(key: &[u8], value: &[u8], out: &mut Vec<u8>) {
+    let len = u16::try_from(key.len()).expect("the key of an auxiliary row is short");
+    out.extend_from_slice(&len.to_le_bytes());
+    out.extend_from_slice(key);
+    out.extend_from_slice(value);
 }
 
 fn check_revision(revision: u64) -> Result<u64, DecodeError> {

@@ -4,6 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::commands::{Balance, Done, Ending, KvMeta, ModIndex, TransferRecord, refusal};
+use super::day::Day;
 use super::record::Position;
 
 /// The reply to one command.
@@ -93,6 +94,8 @@ pub enum TransferResult {
     Exists(Position),
     /// This command did not post the transfer. The field contains the reason.
     Refused(Rejection),
+    /// The posting had nothing to move. Only [`Command::Postings`](crate::Command::Postings) has this result.
+    Skipped,
 }
 
 impl TransferResult {
@@ -101,7 +104,7 @@ impl TransferResult {
     pub fn position(&self) -> Option<Position> {
         match *self {
             TransferResult::Created(at) | TransferResult::Exists(at) => Some(at),
-            TransferResult::Refused(_) => None,
+            TransferResult::Refused(_) | TransferResult::Skipped => None,
         }
     }
 }
@@ -220,6 +223,18 @@ pub enum Rejection {
     /// or the entry has no room to copy the value that a put or a delete replaces. The command can
     /// succeed in another entry, so this refusal is not stored under the idempotency key.
     Deferred,
+    /// One of the accounts is frozen on the side that the transfer needs.
+    AccountFrozen {
+        /// True if this is the debit account.
+        is_debit: bool,
+    },
+    /// The date of the transfer is closed.
+    DateClosed {
+        /// The first open day of the ledger.
+        before: Day,
+    },
+    /// The fee and the splits of a payment are more than the payment.
+    PartsExceedPayment,
 }
 
 /// The limit of an account that a refused transfer would have exceeded.
@@ -339,6 +354,9 @@ impl Rejection {
             | Rejection::AccountNotFound
             | Rejection::TransferNotFound
             | Rejection::MetadataTooLarge
+            | Rejection::AccountFrozen { .. }
+            | Rejection::DateClosed { .. }
+            | Rejection::PartsExceedPayment
             | Rejection::LeaseNotFound
             | Rejection::LeaseExists
             | Rejection::DuplicateKey
@@ -441,6 +459,9 @@ impl Rejection {
             Rejection::FutureRevision => "index_not_reached",
             Rejection::TooManyLeases => "too_many_leases",
             Rejection::Deferred => "overloaded",
+            Rejection::AccountFrozen { .. } => "account_frozen",
+            Rejection::DateClosed { .. } => "date_closed",
+            Rejection::PartsExceedPayment => "invalid_value",
         }
     }
 }

@@ -45,3 +45,13 @@ pub(crate) const STANDSTILL_AT_ELECTION: u8 = 4;
 pub const BACKUP_POLICY: u8 = 5;
 /// A skip of revisions also changes the range of the version tags.
 pub(crate) const TAG_RANGES: u8 = 5;
+/// Names, parts and force of postings: [`Command::Postings`](crate::Command::Postings).
+pub const POSTING_TERMS: u8 = 5;
+/// [`Command::Freeze`](crate::Command::Freeze).
+pub const FREEZES: u8 = 5;
+/// [`Command::Close`](crate::Command::Close).
+pub const CLOSES: u8 = 5;
+/// The authors of transfers and the ids of holds outlast their period files.
+pub const LASTING_DETAILS: u8 = 5;
+/// Transfers can be found by their kind, their refusal, their expiry and their author.
+pub const CLASS_LISTS: u8 = 5;

@@ -144,6 +144,8 @@ pub const HAS_METADATA: u8 = 4;
 pub const HAS_CHANGES: u8 = 8;
 /// Mark of an account that has a credit limit. The auxiliary row contains the credit limit.
 pub const HAS_CREDIT_LIMIT: u8 = 16;
+/// Mark of an account that is frozen. The auxiliary row contains the sides.
+pub const FROZEN: u8 = 32;
 
 /// First byte of the keys of auxiliary rows that mark an account.
 const MARK: u8 = b'm';
@@ -182,7 +184,24 @@ pub fn parse_amount(row: Option<Vec<u8>>) -> Result<Option<u128>, Fault> {
         .map_err(|_| Fault::damage("an auxiliary row with an amount has the wrong length"))
 }
 
+/// Decodes an auxiliary row that is encoded with `postcard`.
+pub fn parse_row<T: serde::de::DeserializeOwned>(row: &[u8]) -> Result<T, Fault> {
+    postcard::from_bytes(row)
+        .map_err(|error| Fault::damage(format!("an auxiliary row cannot be read: {error}")))
+}
+
 impl Account {
+    /// Returns true if the balance is below zero on the normal side of the account.
+    #[doc(hidden)]
+    #[inline]
+    pub fn is_below_zero(&self) -> bool {
+        if self.limits.has_debit_as_normal_side() {
+            self.balance.debits < self.balance.credits
+        } else {
+            self.balance.credits < self.balance.debits
+        }
+    }
+
     /// Sets or removes a mark.
     #[inline]
     pub fn set_mark(&mut self, mark: u8, is_set: bool) {

@@ -40,6 +40,13 @@ pub struct Limits {
 }
 
 impl Limits {
+    /// Returns true if the balance of an account with these limits is debits minus credits.
+    #[doc(hidden)]
+    #[inline]
+    pub fn has_debit_as_normal_side(self) -> bool {
+        self.credits_must_not_exceed_debits && !self.debits_must_not_exceed_credits
+    }
+
     /// Encodes the limits as a number: bit 0 is [`Limits::debits_must_not_exceed_credits`], and bit 1 is
     /// [`Limits::credits_must_not_exceed_debits`].
     #[inline]

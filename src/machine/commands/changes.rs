@@ -5,7 +5,7 @@
 //! account takes part in no new transfer, hold or refund. Its open holds can still be captured and voided.
 //!
 //! The possible refusals are `account_not_found` or `transfer_not_found`, `wrong_kind` for a refused transfer or for other
-//! original metadata, and `metadata_too_large`, checked in this order.
+//! original metadata, `metadata_too_large` and `date_closed`, checked in this order.
 //!
 //! # Transactions
 //! Each posting of a transaction has its own copy of the metadata. From cluster version 4 on, one
@@ -49,10 +49,10 @@
 use std::collections::BTreeMap;
 use std::iter::once;
 
-use super::Past;
 use super::credit::{self, CreditLimitRecord};
 use super::holds::{parse_position, position_bytes};
 use super::transfers::{METADATA_LEN_MAX, METADATA_PAIRS_MAX, account};
+use super::{Past, closes};
 use crate::bytes::{DecodeError, Reader};
 use crate::id::{self, AccountNumber};
 use crate::metadata::pairs;
@@ -349,6 +349,12 @@ impl<'a> Change<'a> {
                 return too_large;
             }
             for target in alike {
+                if let Changed::Transfer { at, debit } = target.of
+                    && let Some(rejection) =
+                        closes::refusal_of_change(store, at, debit, &target.old, &new)?
+                {
+                    return Ok(Reply::Rejected(rejection));
+                }
                 total = total
                     .saturating_sub(target.old.len())
                     .saturating_add(new.len());

@@ -41,16 +41,17 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::notes::ByPosition;
 use super::timers::{Clock, Timer};
-use super::transfers::account;
-use super::{Balance, NewTransfer, TransferRecord, credit, sweeps};
+use super::transfers::{Waiver, account};
+use super::{Balance, NewTransfer, TransferRecord, cluster_version, credit, freezes, sweeps};
 use crate::bytes::{DecodeError, Reader, fixed};
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
 use crate::reply::fields;
 use crate::row_write::{RowBefore, RowKey, RowValue, RowWrite};
 use crate::store::{self, CLOSED, HELD, Side, mark_row_key};
-use crate::{Account, Fault, Position, Record, Rejection, Store};
+use crate::{Account, Fault, Position, Record, Rejection, Store, since};
 
 /// Effect of a transfer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -175,16 +176,21 @@ pub(super) fn plan<S: Store>(
     store: &mut S,
     transfer: &NewTransfer<'_>,
     accounts: [AccountNumber; 2],
+    waiver: &Waiver,
     time_ns: u64,
 ) -> Result<Result<Plan, Rejection>, Fault> {
     let marks = [account(store, accounts[0])?, account(store, accounts[1])?];
-    let closed = marks.iter().position(|own| own.marks & CLOSED != 0);
+    let closed = marks
+        .iter()
+        .position(|own| own.marks & CLOSED != 0 && !waiver.closing);
     let closed = closed.filter(|side| *side > 0 || !mutants::on(Mutant::ClosedAccountPays));
     let closed = closed.map(|side| Rejection::AccountClosed {
         is_debit: side == 0,
     });
+    let frozen = freezes::refusal(store, accounts, &marks, waiver.freeze)?;
     // Held money was promised before the account was closed. A refund is first compared with what is left, which never grows.
-    if let (Step::Transfer | Step::Hold { .. }, Some(refusal)) = (transfer.step.recorded(), closed)
+    if let (Step::Transfer | Step::Hold { .. }, Some(refusal)) =
+        (transfer.step.recorded(), closed.or(frozen))
     {
         return Ok(Err(refusal));
     }
@@ -199,8 +205,8 @@ pub(super) fn plan<S: Store>(
             [u128::MAX; 2]
         } else {
             [
-                credit::debt_max(store, accounts[0], &marks[0])?,
-                credit::debt_max(store, accounts[1], &marks[1])?,
+                credit::debt_max(store, accounts[0], &marks[0])?.saturating_add(waiver.debt[0]),
+                credit::debt_max(store, accounts[1], &marks[1])?.saturating_add(waiver.debt[1]),
             ]
         },
     };
@@ -269,7 +275,14 @@ pub(super) fn plan<S: Store>(
         let remaining = left.amount;
         return Ok(Err(Rejection::ExceedsRemaining { remaining }));
     };
-    if let Some(refusal) = closed.filter(|_| is_refund) {
+    let blocked = if is_refund {
+        closed.or(frozen)
+    } else if transfer.step.moves() && !mutants::on(Mutant::FrozenHoldCaptured) {
+        frozen
+    } else {
+        None
+    };
+    if let Some(refusal) = blocked {
         return Ok(Err(refusal));
     }
     plan.ends_ns = ends_ns;
@@ -334,6 +347,12 @@ pub(super) fn expire<S: Store>(store: &mut S, timer: &Timer<'_>) -> Result<(), F
         ends_ns: timer.due_ns,
         pending,
     }))?;
+    if cluster_version::of(store)? >= since::CLASS_LISTS {
+        store.append(&Record::LedgerRow(
+            &ByPosition::Expired.key(hold),
+            Some(&[]),
+        ))?;
+    }
     Ok(())
 }
 
@@ -411,7 +430,7 @@ fn hold_row_key(account: AccountNumber, at: Position) -> RowKey {
 
 /// Returns the position of the hold in the key of its auxiliary row.
 pub fn parse_hold_key(key: &[u8]) -> Option<Position> {
-    parse_position(key.get(9..)?)
+    parse_position(key.strip_prefix(OPEN_HOLD)?.get(8..)?)
 }
 
 pub(super) fn position_bytes(at: Position) -> [u8; 12] {

@@ -23,6 +23,9 @@
 //! | create an account with a credit limit | 13, credit limit u128, then as after kind 4 |
 //! | any command with its author | 14, then see [`crate::authors`] |
 //! | change of the backup policy | 15, then 1 and the id of a key u64, or 2 (full backup), or 3 (forget) |
+//! | postings with terms | 16, then see `commands/postings.rs` |
+//! | freeze | 17, then the [`FreezeCommand`], encoded with `postcard` |
+//! | step of a close | 18, then the [`CloseCommand`], encoded with `postcard` |
 //! | change with a credit limit | as a change of an account, with 8 added to the object, and the credit limit u128 after the id |
 //!
 //! A command borrows its strings: from the request body when it is encoded, and from the bytes of the log entry when it
@@ -33,14 +36,18 @@
 mod accounts;
 mod backups;
 mod changes;
+pub mod closes;
 pub(super) mod cluster_version;
 mod copies;
 mod credit;
+mod freezes;
 mod holds;
 mod keys;
 mod leases;
 mod ledgers;
+pub mod notes;
 mod owners;
+pub mod postings;
 mod retention;
 mod revisions;
 mod selection;
@@ -55,6 +62,7 @@ pub use backups::{BackupCommand, BackupKeyId, BackupPolicy};
 pub use changes::*;
 pub use copies::{COPIED_LEN_MAX, COPY_BUDGET};
 pub use credit::CreditLimitRecord;
+pub use freezes::{Freeze, FreezeCommand};
 pub use holds::*;
 pub use keys::*;
 pub use leases::*;
@@ -68,7 +76,9 @@ pub use transfers::*;
 pub use txn::*;
 pub use work::{Effort, TXN_WORK_MAX};
 
-use super::bytes::{DecodeError, Reader, push};
+use self::closes::CloseCommand;
+use self::postings::Posting;
+use super::bytes::{DecodeError, Reader, from_postcard, push, to_postcard};
 use super::idempotency::KeyedCommand;
 use super::record::Record;
 use super::reply::{Rejection, Reply};
@@ -121,6 +131,12 @@ pub enum Command<'a> {
     },
     /// Change what the cluster remembers about its continuous backups.
     Backups(BackupCommand),
+    /// The same as [`Command::Transfers`], with terms for each transfer.
+    Postings(Vec<Posting<'a>>),
+    /// Freeze an account, or lift its freeze.
+    Freeze(FreezeCommand),
+    /// Take a step of the close of a ledger.
+    Close(CloseCommand),
 }
 
 const PUT: u8 = 1;
@@ -137,6 +153,9 @@ const KEYS_FROM: u8 = 11;
 const SKIP_REVISIONS: u8 = 12;
 const ACCOUNT_WITH_CREDIT: u8 = 13;
 const BACKUPS: u8 = 15;
+const POSTINGS: u8 = 16;
+const FREEZE: u8 = 17;
+const CLOSE: u8 = 18;
 
 /// The decision about a command: the record of its result, or `None` if the command changes nothing, and the reply.
 type Decision<'a> = (Option<Record<'a>>, Reply);
@@ -172,6 +191,9 @@ impl<'a> Command<'a> {
                 push(SKIP_REVISIONS, out).extend_from_slice(&to.to_le_bytes());
             }
             Command::Backups(command) => command.encode(push(BACKUPS, out)),
+            Command::Postings(postings) => postings::encode(postings, push(POSTINGS, out)),
+            Command::Freeze(command) => push(FREEZE, out).extend(to_postcard(command)),
+            Command::Close(command) => push(CLOSE, out).extend(to_postcard(command)),
             Command::Keyed(once) => once.encode(push(ONCE, out)),
         }
     }
@@ -206,6 +228,9 @@ impl<'a> Command<'a> {
                 to: reader.u64("revision")?,
             },
             BACKUPS => Command::Backups(BackupCommand::decode(reader)?),
+            POSTINGS => Command::Postings(postings::decode(reader)?),
+            FREEZE => Command::Freeze(from_postcard(reader.remainder(), "freeze")?),
+            CLOSE => Command::Close(from_postcard(reader.remainder(), "close")?),
             RETENTION => Command::Window(Window::decode(reader)?),
             TRUNCATION => Command::Cut {
                 last: reader.u64("last closed index")?,
@@ -259,8 +284,15 @@ impl<'a> Command<'a> {
                 credit_limit,
             } => return account.execute(store, Some(*credit_limit)),
             Command::Transfers(batch) => {
-                return post_batch(store, batch, (at.index, time_ns), touched);
+                return post_batch(store, batch, (at.index, time_ns), touched)
+                    .map(Reply::Transfers);
             }
+            Command::Postings(postings) => {
+                return postings::execute(store, postings, (at.index, time_ns), touched)
+                    .map(Reply::Transfers);
+            }
+            Command::Freeze(command) => return command.execute(store),
+            Command::Close(command) => return command.execute(store, at.index),
             Command::Change(change) => return change.execute(store),
             Command::Window(retention) => (Some(Record::Window(*retention)), Reply::Changed),
             Command::Cut { last } => return truncate(store, reviser, *last),
@@ -283,6 +315,9 @@ impl<'a> Command<'a> {
             Command::KeysFrom(_) => since::KEYS_FROM,
             Command::SkipRevisions { .. } => since::SKIP_REVISIONS,
             Command::Backups(_) => since::BACKUP_POLICY,
+            Command::Postings(_) => since::POSTING_TERMS,
+            Command::Freeze(_) => since::FREEZES,
+            Command::Close(_) => since::CLOSES,
             Command::Keys(command) => command.level(),
             Command::KvPut(put) if put.value.len() > VALUE_LEN_MAX => since::LARGE_VALUES,
             Command::Transfers(batch) if batch.iter().any(NewTransfer::is_step_or_posting) => {
@@ -327,6 +362,9 @@ impl<'a> Command<'a> {
             | Command::CreateAccount(_)
             | Command::CreateAccountWithCredit { .. }
             | Command::Transfers(_)
+            | Command::Postings(_)
+            | Command::Freeze(_)
+            | Command::Close(_)
             | Command::Change(_) => false,
         }
     }

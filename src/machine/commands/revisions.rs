@@ -235,7 +235,7 @@ impl Reviser {
 
     /// Returns the cluster version. One read is enough, because an entry raises it first of all.
     #[inline]
-    pub(super) fn cluster_version<S: Store>(&mut self, store: &mut S) -> Result<u8, Fault> {
+    pub(crate) fn cluster_version<S: Store>(&mut self, store: &mut S) -> Result<u8, Fault> {
         match self.cluster_version {
             Some(version) => Ok(version),
             None => Ok(*self.cluster_version.insert(cluster_version::of(store)?)),

@@ -20,12 +20,13 @@
 //! | 4 | its id is known: the reply is *exists*, the remembered refusal, or `exists_with_different_fields` | |
 //! | 5 | `accounts_must_differ` | |
 //! | 6 | `debit_account_not_found`, then `credit_account_not_found` | yes |
-//! | 7 | `ledger_mismatch` | |
+//! | 7 | `ledger_mismatch`, then `date_closed` (`commands/closes.rs`) | |
 //! | 8 | `account_closed`: of one of the accounts, unless the transfer captures or voids a hold | yes |
 //! | 9 | `amount_overflow`: of a balance or of the ledger's totals | yes |
 //! | 10 | `exceeds_credits`: of the debit account, if it has this limit | yes |
 //! | 11 | `exceeds_debits`: of the credit account, if it has this limit | yes |
 //!
+//! Freezes (`commands/freezes.rs`) come after row 8.
 //! Credit limits (`commands/credit.rs`) and sweeps (`commands/sweeps.rs`) extend the last two rows.
 //!
 //! A refusal that depends on the current state is *remembered*: it is journaled under the id of the transfer. Every
@@ -57,25 +58,6 @@
 //! If the refusal of a later posting is remembered, the first posting is journaled too, with the refusal `chain_failed`. The id of the
 //! transaction therefore stays refused, also for a request with fewer or other postings.
 //!
-//! # Encoding for the log
-//! A batch has the number of transfers (u32), a row of 64 bytes for each transfer, and then the strings of all transfers
-//! in the same order.
-//!
-//! | row bytes | field |
-//! |---|---|
-//! | 0..16 | amount u128 |
-//! | 16..24 | debit account: its number u64, or the length of its id if flag 2 is set |
-//! | 24..32 | credit account: its number u64, or the length of its id if flag 4 is set |
-//! | 32..36 | code u32 |
-//! | 36..38 | flags u16: 1 linked, 2 debit account by id, 4 credit account by id |
-//! | 38..40 | length of the transfer's id u16 |
-//! | 40..42 | length of its metadata u16 |
-//! | 42..56 | what the transfer does: see `commands/holds.rs` (0 for an ordinary transfer) |
-//! | 56..64 | reserved (0) |
-//!
-//! The strings of a transfer are stored without separators. They are its id, the id of the debit account, the id of the
-//! credit account, and the metadata. The id of an account is left out if the row contains the number of the account.
-//!
 //! # Encoding for the journal
 //! The first 112 bytes of a record have a fixed layout, so that balances and accounts can be read without decoding the
 //! strings. The id, the debit id, the credit id and the metadata follow.
@@ -95,17 +77,19 @@
 //! | 48..80 | the debit account's debits and credits after the transfer, u128 each |
 //! | 80..112 | the same for the credit account |
 
+mod encoding;
 pub mod refusal;
 
-use super::holds::{self, Plan, STEP_LEN, Step, StepRecord};
+pub(super) use self::encoding::{decode_batch, encode_batch};
+use super::holds::{self, Plan, Step, StepRecord};
 use super::ledgers::bit;
-use super::{Balance, Past, sweeps};
+use super::{Balance, Past, closes, sweeps};
 use crate::bytes::{DecodeError, Reader, fixed};
 use crate::id::{self, AccountNumber, LedgerNumber};
 use crate::mutants::{self, Mutant};
 use crate::reply::fields;
-use crate::store::{CLOSED, HAS_CREDIT_LIMIT, HELD};
-use crate::{Account, Fault, Position, Record, Rejection, Reply, Store, TransferResult};
+use crate::store::{CLOSED, FROZEN, HAS_CREDIT_LIMIT, HELD};
+use crate::{Account, Fault, Position, Record, Rejection, Store, TransferResult};
 
 /// Maximum number of transfers in one command.
 pub const BATCH_LEN_MAX: usize = 8190;
@@ -222,6 +206,26 @@ impl Touched {
     }
 }
 
+/// The rules of its accounts that a transfer may ignore. Each pair has the debit account first.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Waiver {
+    /// How far the accounts may exceed their limits and credit limits.
+    pub debt: [u128; 2],
+    /// Whether the accounts may be frozen.
+    pub freeze: [bool; 2],
+    /// Whether the accounts may be closed.
+    pub closing: bool,
+}
+
+impl Waiver {
+    /// The waiver of a forced posting.
+    pub(super) const FORCED: Waiver = Waiver {
+        debt: [u128::MAX; 2],
+        freeze: [true; 2],
+        closing: true,
+    };
+}
+
 /// The decision about one transfer.
 enum Verdict<'a> {
     /// Post the transfer, whose accounts belong to this ledger.
@@ -240,7 +244,7 @@ pub(super) fn post_batch<S: Store>(
     batch: &[NewTransfer<'_>],
     entry: (u64, u64),
     touched: &mut Touched,
-) -> Result<Reply, Fault> {
+) -> Result<Vec<TransferResult>, Fault> {
     check_numbers(store, batch)?;
     store.expect(batch)?;
     let mut results = Vec::with_capacity(batch.len());
@@ -266,7 +270,7 @@ pub(super) fn post_batch<S: Store>(
             }
         }
     }
-    Ok(Reply::Transfers(results))
+    Ok(results)
 }
 
 /// Checks that an account exists for every account number in the batch. The numbers come from the leader, so an unknown
@@ -295,7 +299,7 @@ fn post_one<S: Store>(
     time_ns: u64,
     touched: &mut Touched,
 ) -> Result<TransferResult, Fault> {
-    let (result, refusal) = try_post(store, transfer, time_ns, touched)?;
+    let (result, refusal) = try_post(store, transfer, None, time_ns, touched)?;
     if let Some(refusal) = refusal {
         remember(store, transfer, refusal)?;
     }
@@ -304,13 +308,14 @@ fn post_one<S: Store>(
 
 /// Posts a transfer, unless it must be refused. Also returns the refusal that the caller must [`remember`].
 #[inline]
-fn try_post<S: Store>(
+pub(super) fn try_post<S: Store>(
     store: &mut S,
     transfer: &NewTransfer<'_>,
+    waiver: Option<&Waiver>,
     time_ns: u64,
     touched: &mut Touched,
 ) -> Result<(TransferResult, Option<u16>), Fault> {
-    let (ledger, at) = match decide(store, transfer, time_ns)? {
+    let (ledger, at) = match decide(store, transfer, waiver, time_ns)? {
         Verdict::Post(ledger, record) => (ledger, store.append(&Record::Transfer(record))?),
         Verdict::Step(ledger, record) => (ledger, store.append(&Record::Step(*record))?),
         Verdict::Known(result) => return Ok((result, None)),
@@ -345,7 +350,7 @@ fn post_chain<S: Store>(
     let mark = store.mark();
     let start = results.len();
     for transfer in chain {
-        let (result, refusal) = try_post(store, transfer, time_ns, touched)?;
+        let (result, refusal) = try_post(store, transfer, None, time_ns, touched)?;
         if result.position().is_some() {
             results.push(result);
             continue;
@@ -365,7 +370,9 @@ fn post_chain<S: Store>(
                 // A chain may contain the same transfer twice. The second one then got the result `Exists`, although
                 // this chain itself had posted the first one, which is now undone.
                 TransferResult::Exists(at) => at.index != index || at.record < mark,
-                TransferResult::Created(_) | TransferResult::Refused(_) => false,
+                TransferResult::Created(_)
+                | TransferResult::Refused(_)
+                | TransferResult::Skipped => false,
             };
             if !stays {
                 *result = failed;
@@ -379,7 +386,7 @@ fn post_chain<S: Store>(
 }
 
 /// Refusal of a transfer whose id belongs to a chain with other transfers.
-const OTHER_CHAIN: Rejection = Rejection::ExistsWithDifferentFields {
+pub(super) const OTHER_CHAIN: Rejection = Rejection::ExistsWithDifferentFields {
     fields: fields::LINKED,
 };
 
@@ -419,6 +426,7 @@ fn repeat_transaction<S: Store>(
 fn decide<'a, S: Store>(
     store: &mut S,
     transfer: &NewTransfer<'a>,
+    waiver: Option<&Waiver>,
     time_ns: u64,
 ) -> Result<Verdict<'a>, Fault> {
     let refuse = |rejection| Ok(Verdict::Refuse(rejection));
@@ -462,18 +470,27 @@ fn decide<'a, S: Store>(
     let ledger = store
         .ledger(number)
         .ok_or_else(|| Fault::new(format!("ledger number {number} does not exist")))?;
+    if !transfer.metadata.is_empty()
+        && transfer.step.moves()
+        && let Some(rejection) = closes::refusal(store, number, transfer.metadata)?
+    {
+        return refuse(rejection);
+    }
     // This is the only test that an ordinary transfer needs because of holds, credit limits and
-    // closed accounts.
-    let marks = (debit.marks | credit.marks) & (HELD | CLOSED | HAS_CREDIT_LIMIT);
+    // closed or frozen accounts.
+    let marks = (debit.marks | credit.marks) & (HELD | CLOSED | FROZEN | HAS_CREDIT_LIMIT);
     let (numbers, accounts) = ([debit_number, credit_number], [&debit, &credit]);
     let totals = [ledger.debits, ledger.credits];
-    if transfer.step == Step::Transfer && marks == 0 {
+    if transfer.step == Step::Transfer && marks == 0 && waiver.is_none() {
         return Ok(settle(transfer, numbers, accounts, totals, None));
     }
-    Ok(match holds::plan(store, transfer, numbers, time_ns)? {
-        Ok(plan) => settle(transfer, numbers, accounts, totals, Some(plan)),
-        Err(rejection) => Verdict::Refuse(rejection),
-    })
+    let waiver = waiver.copied().unwrap_or_default();
+    Ok(
+        match holds::plan(store, transfer, numbers, &waiver, time_ns)? {
+            Ok(plan) => settle(transfer, numbers, accounts, totals, Some(plan)),
+            Err(rejection) => Verdict::Refuse(rejection),
+        },
+    )
 }
 
 /// Checks the sums and the limits after a transfer between these accounts, and creates its record. `totals` are the debits and the credits
@@ -560,7 +577,7 @@ fn settle<'a>(
 
 /// Journals the refusal of a transfer, as a constant of [`refusal`]. The id of the transfer must not be recorded yet. If the
 /// transfer belongs to a linked chain, the caller must first undo the posted transfers of the chain.
-fn remember<S: Store>(
+pub(super) fn remember<S: Store>(
     store: &mut S,
     transfer: &NewTransfer<'_>,
     refusal: u16,
@@ -610,7 +627,10 @@ fn as_it_is<'a, S: Store>(
 /// Returns the number of an account, or `None` if no account has the given id. If a number is given, it is returned
 /// without a check, because [`account`] checks it.
 #[inline]
-fn resolve<S: Store>(store: &mut S, given: AccountRef<'_>) -> Result<Option<AccountNumber>, Fault> {
+pub(super) fn resolve<S: Store>(
+    store: &mut S,
+    given: AccountRef<'_>,
+) -> Result<Option<AccountNumber>, Fault> {
     match given {
         AccountRef::Number(number) => Ok(Some(number)),
         AccountRef::Id(id) => store.find_account(id),
@@ -693,152 +713,6 @@ fn is_account<S: Store>(
         AccountRef::Id(given) if number != 0 => store.find_account(given)? == Some(number),
         AccountRef::Id(given) => given == id,
     })
-}
-
-/// Length of a row in the log, in bytes.
-const ROW_LEN: usize = 64;
-/// Offset of the first reserved byte in a row.
-const ROW_END: usize = STEP_AT + STEP_LEN;
-/// Offset of the step in a row.
-const STEP_AT: usize = 42;
-
-const LINKED: u16 = 1;
-const DEBIT_BY_ID: u16 = 2;
-const CREDIT_BY_ID: u16 = 4;
-
-/// Appends the encoded `batch` to `out`. Panics if the batch exceeds a limit, so the caller must check the limits
-/// first.
-pub(super) fn encode_batch(batch: &[NewTransfer<'_>], out: &mut Vec<u8>) {
-    assert!(
-        (1..=BATCH_LEN_MAX).contains(&batch.len()),
-        "a batch is 1 to {BATCH_LEN_MAX} transfers"
-    );
-    out.reserve(batch.len().saturating_mul(ROW_LEN + 32));
-    let count = u32::try_from(batch.len()).expect("checked above");
-    out.extend_from_slice(&count.to_le_bytes());
-    for transfer in batch {
-        out.extend_from_slice(&encode_row(transfer));
-    }
-    for transfer in batch {
-        out.extend_from_slice(transfer.id.as_bytes());
-        for account in [transfer.debit, transfer.credit] {
-            if let AccountRef::Id(id) = account {
-                out.extend_from_slice(id.as_bytes());
-            }
-        }
-        out.extend_from_slice(transfer.metadata.as_bytes());
-    }
-}
-
-fn encode_row(transfer: &NewTransfer<'_>) -> [u8; ROW_LEN] {
-    let metadata_len = transfer.metadata.len();
-    assert!(
-        metadata_len <= METADATA_LEN_MAX,
-        "metadata is at most {METADATA_LEN_MAX} bytes"
-    );
-    let metadata_len = u16::try_from(metadata_len).expect("checked above");
-    let (debit, debit_by_id) = encode_account(transfer.debit);
-    let (credit, credit_by_id) = encode_account(transfer.credit);
-    let flags = bit(transfer.linked, LINKED)
-        | bit(debit_by_id, DEBIT_BY_ID)
-        | bit(credit_by_id, CREDIT_BY_ID);
-
-    let mut row = [0; ROW_LEN];
-    row[0..16].copy_from_slice(&transfer.amount.to_le_bytes());
-    row[16..24].copy_from_slice(&debit.to_le_bytes());
-    row[24..32].copy_from_slice(&credit.to_le_bytes());
-    row[32..36].copy_from_slice(&transfer.code.to_le_bytes());
-    row[36..38].copy_from_slice(&flags.to_le_bytes());
-    row[38] = id::encoded_transfer_len(transfer.id);
-    row[40..42].copy_from_slice(&metadata_len.to_le_bytes());
-    if transfer.step != Step::Transfer {
-        row[STEP_AT..ROW_END].copy_from_slice(&transfer.step.encode());
-    }
-    row
-}
-
-fn encode_account(account: AccountRef<'_>) -> (u64, bool) {
-    match account {
-        AccountRef::Number(number) => {
-            assert!(number != 0, "account numbers start at 1");
-            (number, false)
-        }
-        AccountRef::Id(id) => (id::encoded_len(id).into(), true),
-    }
-}
-
-/// Decodes a batch from all unread bytes of `reader`.
-pub(super) fn decode_batch<'a>(
-    reader: &mut Reader<'a>,
-) -> Result<Vec<NewTransfer<'a>>, DecodeError> {
-    let count = reader.u32("transfer count")? as usize;
-    if !(1..=BATCH_LEN_MAX).contains(&count) {
-        return Err(DecodeError::new(format!(
-            "a batch of {count} transfers is not allowed"
-        )));
-    }
-    // Memory is allocated only after the input has proved long enough for `count` rows. The allocation is therefore
-    // never more than twice the size of the input.
-    let rows = reader.take(count.saturating_mul(ROW_LEN), "transfer rows")?;
-    let (rows, _) = rows.as_chunks::<ROW_LEN>();
-    let mut heap = Reader::new(reader.remainder());
-    let mut batch = Vec::with_capacity(count);
-    for (position, row) in rows.iter().enumerate() {
-        batch.push(decode_row(row, &mut heap).map_err(|error| error.within("transfer", position))?);
-    }
-    heap.end("the batch's texts")?;
-    Ok(batch)
-}
-
-#[inline]
-fn decode_row<'a>(
-    row: &[u8; ROW_LEN],
-    heap: &mut Reader<'a>,
-) -> Result<NewTransfer<'a>, DecodeError> {
-    let flags = u16::from_le_bytes(fixed(row, 36));
-    if flags & !(LINKED | DEBIT_BY_ID | CREDIT_BY_ID) != 0 {
-        return Err(DecodeError::new(format!("unknown flags {flags:#x}")));
-    }
-    let step = match row[STEP_AT..] == [0; ROW_LEN - STEP_AT] {
-        true => Step::Transfer,
-        false if row[ROW_END..] == [0; ROW_LEN - ROW_END] => Step::decode(&fixed(row, STEP_AT))?,
-        false => return Err(DecodeError::new("reserved bytes are not zero")),
-    };
-    let id_len = usize::from(u16::from_le_bytes(fixed(row, 38)));
-    let metadata_len = usize::from(u16::from_le_bytes(fixed(row, 40)));
-    if metadata_len > METADATA_LEN_MAX {
-        return Err(DecodeError::new(format!(
-            "metadata has {metadata_len} bytes, more than {METADATA_LEN_MAX}"
-        )));
-    }
-    Ok(NewTransfer {
-        id: heap.transfer_id(id_len)?,
-        debit: decode_account(fixed(row, 16), flags & DEBIT_BY_ID != 0, heap)?,
-        credit: decode_account(fixed(row, 24), flags & CREDIT_BY_ID != 0, heap)?,
-        amount: u128::from_le_bytes(fixed(row, 0)),
-        code: u32::from_le_bytes(fixed(row, 32)),
-        linked: flags & LINKED != 0,
-        metadata: heap.text(metadata_len, "metadata")?,
-        step,
-    })
-}
-
-#[inline]
-fn decode_account<'a>(
-    field: [u8; 8],
-    by_id: bool,
-    heap: &mut Reader<'a>,
-) -> Result<AccountRef<'a>, DecodeError> {
-    let field = u64::from_le_bytes(field);
-    if by_id {
-        let len =
-            usize::try_from(field).map_err(|_| DecodeError::new("account id is out of range"))?;
-        Ok(AccountRef::Id(heap.id(len, "account id")?))
-    } else if field == 0 {
-        Err(DecodeError::new("account number 0 is not valid"))
-    } else {
-        Ok(AccountRef::Number(field))
-    }
 }
 
 impl<'a> NewTransfer<'a> {

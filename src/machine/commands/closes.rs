@@ -1,0 +1,282 @@
+//! Closes of a ledger. A close fixes the set of transfers whose dates are before a day: no money
+//! moves with such a date any more, and no change of metadata gives or takes such a date. The refusal
+//! is `date_closed`. It holds for ever, so it need not be remembered.
+//!
+//! A close has three steps, because adding up a ledger would hold up the log for too long:
+//! 1. [`CloseCommand::Begin`] fixes the set.
+//! 2. The leader adds it up, and stores the results with [`CloseCommand::Store`]. They follow from
+//!    the set alone, so any later leader can repeat or continue this step.
+//! 3. [`CloseCommand::Complete`] lets reports use the results instead of the transfers.
+//!
+//! Numbers in keys are big-endian, and values are encoded with `postcard`.
+//!
+//! | key | value |
+//! |---|---|
+//! | `C`, ledger u32 | the [`Boundary`] of the last close |
+//! | `D`, ledger u32, day of a close | the [`Close`] |
+//! | `S`, account u64, day, code u32 | a [`DaySum`] |
+//! | `B`, account u64, day of a close | the [`Opening`], if the close has added transfers of the account |
+//! | `K`, account u64, day of a close, page u32 | positions: see [`Opening::pages`] |
+
+use serde::{Deserialize, Serialize};
+
+use super::transfers::account;
+use crate::bytes::to_postcard;
+use crate::day::Day;
+use crate::id::{AccountNumber, LedgerNumber};
+use crate::mutants::{self, Mutant};
+use crate::store::parse_row;
+use crate::{Balance, Fault, Position, Record, Rejection, Reply, Store};
+
+/// The end of the closed days.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Boundary {
+    /// The first open day.
+    pub before: Day,
+    /// Log index of the last entry before this day began. The leader has seen a later entry, so new
+    /// transfers without a day in their metadata are open.
+    pub last_entry: u64,
+}
+
+/// A close of a ledger.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Close {
+    /// The first open day.
+    pub before: Day,
+    /// Name of the time zone of the days. It is the same in all closes of a ledger.
+    pub time_zone: String,
+    /// Log index of the entry that began the close.
+    pub index: u64,
+    /// Set once the close is complete: no transfer before this position has an open date.
+    pub open_from: Option<Position>,
+}
+
+/// The transfers of one account with one closed date and one code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DaySum {
+    /// The date.
+    pub day: Day,
+    /// The code of the transfers.
+    pub code: u32,
+    /// Their debits and credits.
+    pub own: Balance,
+    /// The same including all earlier days and the lower codes of this day.
+    pub running: Balance,
+}
+
+/// The state of an account at the beginning of the first open day.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Opening {
+    /// The first open day.
+    pub before: Day,
+    /// The sums of all closed transfers.
+    pub balance: Balance,
+    /// Position of the last closed transfer.
+    pub last: Position,
+    /// Number of rows that list the open transfers before `last`.
+    pub pages: u32,
+}
+
+/// A result of adding up an account.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ClosedRow {
+    /// The sums of a day.
+    Sum(DaySum),
+    /// Open transfers that were posted before a closed one.
+    Carried {
+        /// The first open day.
+        before: Day,
+        /// Number of the row, from 0.
+        page: u32,
+        /// Their positions, in order.
+        positions: Vec<Position>,
+    },
+    /// It comes last, and so shows that the account is done.
+    Opening(Opening),
+}
+
+/// A step of a close.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CloseCommand {
+    /// Closes days, unless they are closed. Another time zone than before is refused with `wrong_kind`.
+    Begin {
+        /// Number of the ledger.
+        ledger: LedgerNumber,
+        /// The end of these days.
+        boundary: Boundary,
+        /// Name of their time zone.
+        time_zone: String,
+    },
+    /// Stores results for accounts.
+    Store(Vec<(AccountNumber, ClosedRow)>),
+    /// Records that all results are stored.
+    Complete {
+        /// Number of the ledger.
+        ledger: LedgerNumber,
+        /// The day of the close.
+        before: Day,
+        /// See [`Close::open_from`].
+        open_from: Position,
+    },
+}
+
+fn boundary_key(ledger: LedgerNumber) -> Vec<u8> {
+    [b"C", &ledger.to_be_bytes()[..]].concat()
+}
+
+/// Returns the key of a [`Close`].
+pub fn close_key(ledger: LedgerNumber, before: Day) -> Vec<u8> {
+    [b"D", &ledger.to_be_bytes()[..], &before.key()].concat()
+}
+
+/// Returns the key of a [`DaySum`].
+pub fn sum_key(account: AccountNumber, day: Day, code: u32) -> Vec<u8> {
+    [
+        b"S",
+        &account.to_be_bytes()[..],
+        &day.key(),
+        &code.to_be_bytes(),
+    ]
+    .concat()
+}
+
+/// Returns the key of an [`Opening`].
+pub fn opening_key(account: AccountNumber, before: Day) -> Vec<u8> {
+    [b"B", &account.to_be_bytes()[..], &before.key()].concat()
+}
+
+/// Returns the key of the positions in a [`ClosedRow::Carried`].
+pub fn carried_key(account: AccountNumber, before: Day, page: u32) -> Vec<u8> {
+    [
+        b"K",
+        &account.to_be_bytes()[..],
+        &before.key(),
+        &page.to_be_bytes(),
+    ]
+    .concat()
+}
+
+fn set<S: Store>(store: &mut S, key: &[u8], value: &impl Serialize) -> Result<(), Fault> {
+    store
+        .append(&Record::LedgerRow(key, Some(&to_postcard(value))))
+        .map(drop)
+}
+
+fn last_boundary<S: Store>(store: &mut S, ledger: LedgerNumber) -> Result<Option<Boundary>, Fault> {
+    store
+        .row(&boundary_key(ledger))?
+        .as_deref()
+        .map(parse_row)
+        .transpose()
+}
+
+fn close<S: Store>(
+    store: &mut S,
+    ledger: LedgerNumber,
+    before: Day,
+) -> Result<Option<Close>, Fault> {
+    store
+        .row(&close_key(ledger, before))?
+        .as_deref()
+        .map(parse_row)
+        .transpose()
+}
+
+impl CloseCommand {
+    pub(super) fn execute<S: Store>(&self, store: &mut S, index: u64) -> Result<Reply, Fault> {
+        match *self {
+            CloseCommand::Begin {
+                ledger,
+                boundary,
+                ref time_zone,
+            } => {
+                if store.ledger(ledger).is_none() {
+                    return Ok(Reply::Rejected(Rejection::LedgerNotFound));
+                }
+                let before = boundary.before;
+                if let Some(last) = last_boundary(store, ledger)? {
+                    if close(store, ledger, last.before)?
+                        .is_some_and(|last| last.time_zone != *time_zone)
+                    {
+                        return Ok(Reply::Rejected(Rejection::WrongKind));
+                    }
+                    if before <= last.before {
+                        return Ok(Reply::Changed);
+                    }
+                }
+                let close = Close {
+                    before,
+                    time_zone: time_zone.clone(),
+                    index,
+                    open_from: None,
+                };
+                set(store, &boundary_key(ledger), &boundary)?;
+                set(store, &close_key(ledger, before), &close)?;
+            }
+            CloseCommand::Store(ref rows) => {
+                for (account, row) in rows {
+                    match row {
+                        ClosedRow::Sum(sum) => {
+                            set(store, &sum_key(*account, sum.day, sum.code), sum)
+                        }
+                        ClosedRow::Carried {
+                            before,
+                            page,
+                            positions,
+                        } => set(store, &carried_key(*account, *before, *page), positions),
+                        ClosedRow::Opening(opening) => {
+                            set(store, &opening_key(*account, opening.before), opening)
+                        }
+                    }?;
+                }
+            }
+            CloseCommand::Complete {
+                ledger,
+                before,
+                open_from,
+            } => {
+                if let Some(mut close) = close(store, ledger, before)? {
+                    close.open_from.get_or_insert(open_from);
+                    set(store, &close_key(ledger, before), &close)?;
+                }
+            }
+        }
+        Ok(Reply::Changed)
+    }
+}
+
+/// Returns the refusal of a new transfer with this `metadata`, if its date is closed.
+pub(super) fn refusal<S: Store>(
+    store: &mut S,
+    ledger: LedgerNumber,
+    metadata: &str,
+) -> Result<Option<Rejection>, Fault> {
+    let Some(day) = Day::in_metadata(metadata) else {
+        return Ok(None);
+    };
+    let closed = last_boundary(store, ledger)?
+        .filter(|last| day < last.before && !mutants::on(Mutant::ClosedDatePosted));
+    Ok(closed.map(|Boundary { before, .. }| Rejection::DateClosed { before }))
+}
+
+/// Returns the refusal of a change from the metadata `old` to `new`, if it gives or takes a closed
+/// date. The transfer is at `at`, and debits the account `debit`.
+pub(super) fn refusal_of_change<S: Store>(
+    store: &mut S,
+    at: Position,
+    debit: AccountNumber,
+    old: &str,
+    new: &str,
+) -> Result<Option<Rejection>, Fault> {
+    let [old, new] = [old, new].map(Day::in_metadata);
+    if old == new {
+        return Ok(None);
+    }
+    let Some(Boundary { before, last_entry }) =
+        last_boundary(store, account(store, debit)?.ledger)?
+    else {
+        return Ok(None);
+    };
+    let is_closed = |day: Option<Day>| day.map_or(at.index <= last_entry, |day| day < before);
+    Ok((is_closed(old) || is_closed(new)).then_some(Rejection::DateClosed { before }))
+}

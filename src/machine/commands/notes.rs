@@ -1,0 +1,87 @@
+//! Notes: what the state knows about a posting beyond its record. They stay when a period file is
+//! deleted. Positions in keys are big-endian.
+//!
+//! | key | value |
+//! |---|---|
+//! | `n`, position of a posting | its [`Note`], encoded with `postcard` |
+//! | `F`, position of a posting | empty; it was forced |
+//! | `E`, position of a hold | empty; it has expired at cluster version 5 or later |
+
+use serde::{Deserialize, Serialize};
+
+use super::holds::{parse_position, position_bytes};
+use crate::Position;
+
+/// The role of a *part*: a posting with which the payee passes on some of a payment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Role {
+    /// The part of a further payee.
+    Split,
+    /// The fee.
+    Fee,
+}
+
+impl Role {
+    /// Returns the name of the role, as clients see it.
+    pub fn name(self) -> &'static str {
+        match self {
+            Role::Split => "split",
+            Role::Fee => "fee",
+        }
+    }
+}
+
+/// What a posting says about itself. A step takes the name and the role of its earlier transfer.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Label {
+    /// The name within the transaction, chosen by the client.
+    pub name: Option<String>,
+    /// The role, unless the posting is a payment.
+    pub role: Option<Role>,
+    /// Set if the posting ignores the limits, freezes and closings of its accounts.
+    pub is_forced: bool,
+}
+
+/// The note of a posting.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Note {
+    /// Name, role and force.
+    pub label: Label,
+    /// For a part, the number of its payment among the postings of the transaction, from 1.
+    pub part_of: Option<usize>,
+    /// Only the first posting has this.
+    pub request: Option<Request>,
+}
+
+/// What the state remembers of the request for a transaction.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Request {
+    /// The beginning of the BLAKE3 hash of all requested postings with their terms.
+    pub hash: [u8; 16],
+    /// The places of the requested postings that had nothing to move, in order and from 0.
+    pub skipped: Vec<usize>,
+}
+
+/// A kind of auxiliary rows whose keys are positions of transfers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub enum ByPosition {
+    /// The notes.
+    Notes = b'n',
+    /// The postings that were forced.
+    Forced = b'F',
+    /// The holds that have expired.
+    Expired = b'E',
+}
+
+impl ByPosition {
+    /// Returns the key of the row for the transfer at `at`.
+    pub fn key(self, at: Position) -> Vec<u8> {
+        [&[self as u8], &position_bytes(at)[..]].concat()
+    }
+
+    /// Returns the position in the result of [`ByPosition::key`].
+    pub fn position(key: &[u8]) -> Option<Position> {
+        parse_position(key.get(1..)?)
+    }
+}

@@ -1,0 +1,242 @@
+//! Decides which postings of a group are posted, with which amounts, and how far they may exceed the
+//! limits of their accounts meanwhile.
+
+use std::collections::BTreeMap;
+
+use super::shares::{divide, returned};
+use super::{Posting, Tie};
+use crate::commands::transfers::{Waiver, resolve};
+use crate::id::AccountNumber;
+use crate::mutants::{self, Mutant};
+use crate::{Balance, Fault, Left, NewTransfer, Rejection, Step, Store, left_key};
+
+/// A posting that has something to move or to release.
+pub(super) struct Planned<'a> {
+    /// Place in the group.
+    pub place: usize,
+    /// The transfer, with its amount unless it takes all that is left.
+    pub transfer: NewTransfer<'a>,
+    /// For a part, the place of its payment in the plan.
+    pub payment: Option<usize>,
+    pub waiver: Waiver,
+    amount: u128,
+}
+
+/// Plans at least one posting of `group`, or returns the reason to refuse the group.
+pub(super) fn plan<'a, S: Store>(
+    store: &mut S,
+    group: &[Posting<'a>],
+    time_ns: u64,
+) -> Result<Result<Vec<Planned<'a>>, Rejection>, Fault> {
+    let (mut plan, mut places) = (Vec::new(), 0..);
+    for family in group.chunk_by(|_, next| next.terms.tie == Tie::Part) {
+        let Some(amounts) = amounts(store, family, time_ns)? else {
+            return Ok(Err(Rejection::PartsExceedPayment));
+        };
+        let (mut payment, takes_all) = (None, family[0].transfer.amount == 0);
+        for ((posting, amount), place) in family.iter().zip(amounts).zip(&mut places) {
+            if amount == 0 {
+                continue;
+            }
+            let mut transfer = posting.transfer;
+            if !takes_all || transfer.step.of().is_none() {
+                transfer.amount = amount;
+            }
+            let next = Planned {
+                place,
+                transfer,
+                payment,
+                waiver: Waiver::default(),
+                amount,
+            };
+            if posting.terms.tie != Tie::Part {
+                payment = Some(plan.len());
+            }
+            plan.push(next);
+        }
+    }
+    if plan.is_empty() {
+        // The rules of transfers refuse the first posting, and give the reason.
+        plan.push(Planned {
+            place: 0,
+            transfer: group[0].transfer,
+            payment: None,
+            waiver: Waiver::default(),
+            amount: 0,
+        });
+    }
+    waive(store, group, &mut plan)?;
+    Ok(Ok(plan))
+}
+
+/// Returns the amounts of a payment and of its parts, or `None` if the parts exceed the payment.
+fn amounts<S: Store>(
+    store: &mut S,
+    family: &[Posting<'_>],
+    time_ns: u64,
+) -> Result<Option<Vec<u128>>, Fault> {
+    let earlier = family
+        .iter()
+        .map(|posting| Earlier::of(store, &posting.transfer, time_ns));
+    let earlier = earlier.collect::<Result<Vec<_>, _>>()?;
+    let (payment, parts) = (&family[0].transfer, &family[1..]);
+    let paid = if payment.amount == 0 {
+        earlier[0].left
+    } else {
+        payment.amount
+    };
+    let of_parts = if !matches!(payment.step, Step::Refund { .. }) {
+        if paid == 0 {
+            return Ok(Some(vec![0; family.len()]));
+        }
+        let mut amounts = divide(
+            paid,
+            parts
+                .iter()
+                .map(|part| (part.transfer.amount, part.terms.share)),
+        );
+        if mutants::on(Mutant::SplitLosesUnit)
+            && let Some([_, .., last]) = amounts.as_deref_mut()
+        {
+            *last = last.saturating_sub(1);
+        }
+        amounts
+    } else if payment.amount == 0 {
+        Some(earlier[1..].iter().map(|part| part.left).collect())
+    } else {
+        Some(refunds_of_parts(paid, &earlier[0], &earlier[1..]))
+    };
+    Ok(of_parts.map(|of_parts| [vec![paid], of_parts].concat()))
+}
+
+/// Returns what a refund of `amount` of `payment` returns of each of its `parts`.
+fn refunds_of_parts(amount: u128, payment: &Earlier, parts: &[Earlier]) -> Vec<u128> {
+    let wholes = Vec::from_iter(parts.iter().map(|part| part.whole));
+    let refunded = if mutants::on(Mutant::RefundsRoundAlone) {
+        0
+    } else {
+        payment.whole.saturating_sub(payment.left)
+    };
+    let [before, after] = [refunded, refunded.saturating_add(amount)]
+        .map(|sum| returned(payment.whole, sum, &wholes));
+    let due = after
+        .into_iter()
+        .zip(before)
+        .map(|(after, before)| after.saturating_sub(before));
+    // A part may have had refunds of its own.
+    due.zip(parts)
+        .map(|(due, part)| due.min(part.left))
+        .collect()
+}
+
+/// The amounts of the transfer that a step refers to.
+#[derive(Default)]
+struct Earlier {
+    whole: u128,
+    left: u128,
+}
+
+impl Earlier {
+    fn of<S: Store>(
+        store: &mut S,
+        transfer: &NewTransfer<'_>,
+        time_ns: u64,
+    ) -> Result<Earlier, Fault> {
+        let Some(at) = transfer.step.of() else {
+            return Ok(Earlier::default());
+        };
+        let past = store.past(at)?;
+        // The timer of the hold may not have fired yet.
+        let is_over =
+            matches!(past.step, Step::Hold { .. }) && (1..=time_ns).contains(&past.ends_ns);
+        let left = Left::of(store.row(&left_key(at))?.as_deref(), past.amount).amount;
+        Ok(Earlier {
+            whole: past.amount,
+            left: if is_over { 0 } else { left },
+        })
+    }
+}
+
+/// The sums of a group for one account.
+#[derive(Clone, Copy, Default)]
+struct Flow {
+    /// All that the group moves.
+    moved: Balance,
+    /// The same without captures, which the limits have counted since their holds.
+    counted: Balance,
+    /// What the postings after the present one move.
+    later: Balance,
+}
+
+/// Sets the waivers, so that the limits apply to the effect of the whole group.
+fn waive<S: Store>(
+    store: &mut S,
+    group: &[Posting<'_>],
+    plan: &mut [Planned<'_>],
+) -> Result<(), Fault> {
+    let add = |sum: &mut u128, amount| *sum = sum.saturating_add(amount);
+    let mut flows: BTreeMap<Option<AccountNumber>, Flow> = BTreeMap::new();
+    let mut accounts = Vec::with_capacity(plan.len());
+    for &Planned {
+        transfer, amount, ..
+    } in &*plan
+    {
+        let [debit, credit] = [
+            resolve(store, transfer.debit)?,
+            resolve(store, transfer.credit)?,
+        ];
+        let moved = if transfer.step.moves() { amount } else { 0 };
+        let counted = if matches!(transfer.step, Step::Capture { .. }) {
+            0
+        } else {
+            amount
+        };
+        let flow = flows.entry(debit).or_default();
+        add(&mut flow.moved.debits, moved);
+        add(&mut flow.counted.debits, counted);
+        let flow = flows.entry(credit).or_default();
+        add(&mut flow.moved.credits, moved);
+        add(&mut flow.counted.credits, counted);
+        accounts.push(([debit, credit], moved));
+    }
+    for (planned, &([debit, credit], moved)) in plan.iter_mut().zip(&accounts).rev() {
+        let (from, to) = (flows[&debit], flows[&credit]);
+        let is_covered = [
+            from.counted.debits <= from.moved.credits,
+            to.counted.credits <= to.moved.debits,
+        ];
+        let payment = planned.payment.map(|place| accounts[place].0);
+        planned.waiver = if group[planned.place].terms.label.is_forced {
+            Waiver::FORCED
+        } else {
+            Waiver {
+                debt: [
+                    if is_covered[0] {
+                        u128::MAX
+                    } else {
+                        from.later.credits
+                    },
+                    if is_covered[1] {
+                        u128::MAX
+                    } else {
+                        to.later.debits
+                    },
+                ],
+                // A part only passes through the account that it shares with its payment.
+                freeze: payment.map_or([false; 2], |[payer, payee]| {
+                    [
+                        is_covered[0] && debit == payee,
+                        is_covered[1] && credit == payer,
+                    ]
+                }),
+                closing: false,
+            }
+        };
+        if planned.waiver.closing && mutants::on(Mutant::ForceLimited) {
+            planned.waiver.debt = [0; 2];
+        }
+        add(&mut flows.entry(debit).or_default().later.debits, moved);
+        add(&mut flows.entry(credit).or_default().later.credits, moved);
+    }
+    Ok(())
+}

@@ -1,0 +1,117 @@
+//! The arithmetic of fees and splits. No minor unit is lost or invented.
+
+use serde::{Deserialize, Serialize};
+
+/// Maximum number of decimal places of a percentage.
+pub const SHARE_PLACES: u8 = 9;
+/// The share that stands for 100%.
+pub const WHOLE_SHARE: u64 = 100 * 10u64.pow(SHARE_PLACES as u32);
+
+/// A share of a payment.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Share {
+    /// The size, from 0 to [`WHOLE_SHARE`].
+    pub size: u64,
+    /// Set if the part gets the fraction of a minor unit.
+    pub rounds_up: bool,
+}
+
+/// Returns the amounts of the `parts` of a payment, each of which has a fixed amount and a share.
+/// Returns `None` if they exceed `paid` together.
+///
+/// The running total of the shares is rounded, so shares of 100% leave nothing over.
+pub fn divide(paid: u128, parts: impl Iterator<Item = (u128, Share)>) -> Option<Vec<u128>> {
+    let (mut shares, mut shared, mut rest) = (0u64, 0u128, paid);
+    let amount = |(fixed, share): (u128, Share)| {
+        shares = shares
+            .checked_add(share.size)
+            .filter(|sum| *sum <= WHOLE_SHARE)?;
+        let total = if share.rounds_up {
+            let others = WHOLE_SHARE.saturating_sub(shares);
+            paid.saturating_sub(fraction(paid, others.into(), WHOLE_SHARE.into()))
+        } else {
+            fraction(paid, shares.into(), WHOLE_SHARE.into())
+        };
+        let amount = total.saturating_sub(shared).checked_add(fixed)?;
+        shared = shared.max(total);
+        rest = rest.checked_sub(amount)?;
+        Some(amount)
+    };
+    parts.map(amount).collect()
+}
+
+/// Returns how much of each of its `parts` belongs to the first `refunded` minor units of a payment
+/// of `paid`. A refund returns the difference between this result after it and before it.
+///
+/// Each part takes its fraction of what the later parts leave. The amounts and the rest of the payee
+/// therefore never fall as `refunded` grows. A fee is the first part, so it affects no split.
+pub(super) fn returned(mut paid: u128, mut refunded: u128, parts: &[u128]) -> Vec<u128> {
+    let mut amounts = parts.to_vec();
+    for amount in amounts.iter_mut().rev() {
+        let part = paid.min(*amount);
+        *amount = fraction(part, refunded, paid);
+        paid = paid.saturating_sub(part);
+        refunded = refunded.saturating_sub(*amount);
+    }
+    amounts
+}
+
+/// Returns `amount * numerator / denominator`, rounded down and at most `amount`.
+#[expect(
+    clippy::arithmetic_side_effects,
+    reason = "remainders stay below the denominator, and quotients below the amount"
+)]
+fn fraction(amount: u128, numerator: u128, denominator: u128) -> u128 {
+    if numerator >= denominator {
+        return amount;
+    }
+    if let Some(product) = amount.checked_mul(numerator) {
+        return product / denominator;
+    }
+    // The product needs up to 256 bits, so it is built bit by bit as a quotient and a remainder.
+    let add = |(quotient, remainder): (u128, u128), addend: u128| match remainder
+        .checked_sub(denominator - addend)
+    {
+        Some(beyond) => (quotient + 1, beyond),
+        None => (quotient, remainder + addend),
+    };
+    let (mut quotient, mut remainder) = (0, 0);
+    for bit in (0..u128::BITS).rev() {
+        (quotient, remainder) = add((2 * quotient, remainder), remainder);
+        if amount >> bit & 1 == 1 {
+            (quotient, remainder) = add((quotient, remainder), numerator);
+        }
+    }
+    quotient
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fractions_of_the_largest_amounts_are_exact() {
+        const MAX: u128 = u128::MAX;
+        assert_eq!(fraction(MAX, MAX - 1, MAX), MAX - 1);
+        assert_eq!(fraction(MAX - 1, MAX - 1, MAX), MAX - 2);
+        assert_eq!(fraction(MAX, 2, 3), MAX / 3 * 2);
+        assert_eq!(fraction(1 << 127, 3 << 100, 1 << 120), 3 << 107);
+    }
+
+    #[test]
+    fn each_refunded_unit_comes_from_exactly_one_part() {
+        let parts = [3, 33, 1, 33, 30];
+        for refunded in 1..=100 {
+            let [before, after] = [refunded - 1, refunded].map(|sum| returned(100, sum, &parts));
+            assert!(
+                before
+                    .iter()
+                    .zip(&after)
+                    .all(|(before, after)| before <= after)
+            );
+            assert_eq!(after.iter().sum::<u128>(), refunded);
+            assert_eq!(returned(100, refunded, &parts[1..]), after[1..]);
+        }
+        assert_eq!(returned(100, 100, &parts), parts);
+    }
+}
