@@ -317,7 +317,9 @@ impl<'a> EntryLines<'a> {
             before.is_some_and(|at| at.index < blank.index) || self.recorded.contains(new.id);
         let refusal = match result {
             TransferResult::Refused(rejection) => rejection.remembered_as(),
-            TransferResult::Created(_) | TransferResult::Exists(_) => None,
+            TransferResult::Created(_) | TransferResult::Exists(_) | TransferResult::Skipped => {
+                None
+            }
         };
         if matches!(result, TransferResult::Created(_)) || refusal.is_some() {
             self.recorded.insert(new.id.to_owned());

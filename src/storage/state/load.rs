@@ -6,9 +6,10 @@ use std::sync::mpsc;
 use std::thread::ScopedJoinHandle;
 
 use quorate_machine::store::mark_range;
-use quorate_machine::{ACCESS_KEY, Account, COUNTER_KEY, Fault, ModIndex, Record};
+use quorate_machine::{ACCESS_KEY, Account, COUNTER_KEY, Fault, ModIndex, Record, holds_key};
 
 use super::core::{ApplierState, Loaded};
+use super::db::classes::ClassLists;
 use super::db::journal::{CHUNK_RECORDS, Chunk, Trail};
 use super::db::layout::{
     KvCell, LedgerFixed, as_index, auxiliary_row_key, journal_key, page_key,
@@ -38,6 +39,7 @@ pub struct Stamps {
     pub replies: AnswersRow,
     pub searchable: Option<Searchable>,
     pub step_lists: Option<StepLists>,
+    pub class_lists: Option<ClassLists>,
     pub indexed: Indexed,
     pub indexing: Option<Indexing>,
     pub floor: Floor,
@@ -60,6 +62,7 @@ impl Stamps {
             replies: meta::get(db)?.unwrap_or_default(),
             searchable: meta::get(db)?,
             step_lists: meta::get(db)?,
+            class_lists: meta::get(db)?,
             indexed: meta::get(db)?.unwrap_or_default(),
             indexing: meta::get(db)?,
             floor: meta::get(db)?.unwrap_or_default(),
@@ -86,6 +89,7 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
     live.replies.row = stamps.replies;
     live.searchable = stamps.searchable;
     live.step_lists = stamps.step_lists;
+    live.class_lists = stamps.class_lists;
     live.anchored_after = stamps.anchored_after;
     let counter = db.get(Table::KeyedCommand, &auxiliary_row_key(COUNTER_KEY))?;
     live.stored_counter = counter.map(|row| row.to_vec());
@@ -125,12 +129,14 @@ fn load_access(db: &Db) -> Result<Option<ModIndex>, Fault> {
     Ok(Some(cell.meta.modified))
 }
 
-/// Sets the marks of all accounts, which follow from auxiliary rows.
+/// Loads the marks of all accounts and the set of open holds, which follow from auxiliary rows.
 fn load_marks(db: &Db, live: &mut Live) -> Result<(), Fault> {
-    let [from, to] = mark_range().map(auxiliary_row_key);
-    let mut rows = db.rows(Table::KeyedCommand, Range::from(&from).to(&to), None);
-    while let Some((key, _)) = rows.next()? {
-        live.mark(parse_auxiliary_row_key(key).unwrap_or_default(), true);
+    let holds = [0, u64::MAX].map(|account| auxiliary_row_key(&holds_key(account)));
+    for [from, to] in [mark_range().map(auxiliary_row_key), holds] {
+        let mut rows = db.rows(Table::KeyedCommand, Range::from(&from).to(&to), None);
+        while let Some((key, _)) = rows.next()? {
+            live.mark(parse_auxiliary_row_key(key).unwrap_or_default(), true);
+        }
     }
     Ok(())
 }

@@ -25,7 +25,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use quorate_machine::mutants::{self, Mutant};
-use quorate_machine::{Fault, Position, Record, WINDOW_KEY, Window, cuts_after, parse_cut_key};
+use quorate_machine::{
+    Fault, Position, Record, WINDOW_KEY, Window, cuts_after, parse_cut_key, since,
+};
 
 use super::periods::{Block, Period, Stored, Writer};
 use super::rows::{Stub, StubRow, after, checksummed};
@@ -185,6 +187,8 @@ impl Archiver {
         // The removal of these replies must reach the tables before the floor does. Otherwise, a
         // crash could bring their keys back.
         let mut forgotten = core.read()?.replies.row.forgotten;
+        // The same holds for the cluster version that permits newer stubs.
+        let keeps_ids = core.cluster_version.load(Ordering::Acquire) >= since::LASTING_DETAILS;
         core.write_held()?;
         if mutants::on(Mutant::AnswerNotKept) {
             forgotten = Some(after(last));
@@ -201,7 +205,7 @@ impl Archiver {
                 // On Linux, this changes only the calling thread. If it fails, the scan merely competes with other work.
                 let _ = rustix::process::setpriority_process(None, NICE);
             }
-            PeriodScan::new(core, before, last, forgotten).run(&goes_on)
+            PeriodScan::new(core, before, last, forgotten, keeps_ids).run(&goes_on)
         };
         let scanned = std::thread::scope(|scope| {
             let thread = std::thread::Builder::new().name("close".to_owned());
@@ -335,6 +339,8 @@ struct PeriodScan<'a> {
     period: Period,
     /// Replies up to this position have expired.
     forgotten: Option<Position>,
+    /// Set if the stubs of holds get their ids.
+    keeps_ids: bool,
     /// The file, from the first block on.
     file: Option<Writer>,
     /// The next block of the file, and the items of its stub row.
@@ -352,6 +358,7 @@ impl<'a> PeriodScan<'a> {
         before: Floor,
         last: u64,
         forgotten: Option<Position>,
+        keeps_ids: bool,
     ) -> PeriodScan<'a> {
         let many = core.journal_bytes(before.index, last) >= core.tuning.ingest_archived_min;
         let number = core.catalog.last_period().map_or(0, |last| last.number) + 1;
@@ -368,6 +375,7 @@ impl<'a> PeriodScan<'a> {
                 ..Period::default()
             },
             forgotten,
+            keeps_ids,
             file: None,
             blocks: Default::default(),
             originals: Default::default(),
@@ -456,7 +464,12 @@ impl<'a> PeriodScan<'a> {
         self.period.times_ns = [first_ns.unwrap_or(time_ns), time_ns];
         self.period.transfers += u64::from(record.transfer().is_some());
         self.blocks[0].push(at, time_ns, &Stored::of(record, bytes));
-        self.blocks[1].push(at, time_ns, &Stub::of(record));
+        let stub = if self.keeps_ids {
+            Stub::with_id_of_hold(record)
+        } else {
+            Stub::of(record)
+        };
+        self.blocks[1].push(at, time_ns, &stub);
         self.originals.0 += 1;
         self.originals.1.extend_from_slice(bytes);
         match self.originals.0 {

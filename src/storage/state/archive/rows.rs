@@ -1,8 +1,8 @@
 //! Reads of the archived part of the journal. Two kinds of rows stay of it, in [`Table::History`]:
 //!
 //! - A *stub row* has an item for each record in one block of a period file: the [`Past`] of a
-//!   transfer, and nothing for other records. Before them is the place of the block. Stub rows stay
-//!   for ever.
+//!   transfer, the authors of an entry, and nothing for other records. Before them is the place of
+//!   the block. Stub rows stay for ever.
 //! - A *kept reply* is the record of a reply to a command with an idempotency key. It stays until
 //!   the key expires.
 //!
@@ -10,7 +10,7 @@
 //! interrupted archiving, and are ignored.
 
 use quorate_machine::mutants::{self, Mutant};
-use quorate_machine::{Fault, Past, Position, Record};
+use quorate_machine::{Fault, Past, Position, Record, Step};
 use serde::{Deserialize, Serialize};
 
 use super::periods::{Block, BlockAt, Item, Period, Stored};
@@ -27,6 +27,10 @@ pub enum Stub {
     Plain([u64; 2], u128, u32),
     /// Any other transfer.
     Other(Box<Past>),
+    /// A hold with its id, which the list of open holds needs.
+    Hold(Box<Past>, String),
+    /// The whole record with the authors of an entry.
+    Authors(Vec<u8>),
 }
 
 impl Stub {
@@ -37,6 +41,11 @@ impl Stub {
         {
             return Stub::Plain([new.debit, new.credit], new.amount, new.code);
         }
+        if let Record::LedgerAuthors(_) = record {
+            let mut bytes = Vec::new();
+            record.encode(&mut bytes);
+            return Stub::Authors(bytes);
+        }
         let Some(mut past) = Past::of(record) else {
             return Stub::Nothing;
         };
@@ -46,10 +55,30 @@ impl Stub {
         Stub::Other(Box::new(past))
     }
 
+    /// Does the same as [`Stub::of`], but keeps the id of a hold. Programs from before
+    /// [`LASTING_DETAILS`](quorate_machine::since::LASTING_DETAILS) cannot read the result.
+    pub fn with_id_of_hold(record: &Record<'_>) -> Stub {
+        match (Stub::of(record), record.transfer()) {
+            (Stub::Other(past), Some(hold)) if matches!(past.step, Step::Hold { .. }) => {
+                Stub::Hold(past, hold.id.to_owned())
+            }
+            (stub, _) => stub,
+        }
+    }
+
+    /// Returns whether this is what stays of `record`.
+    pub fn fits(&self, record: &Record<'_>) -> bool {
+        *self == Stub::with_id_of_hold(record) || *self == Stub::of(record)
+    }
+
     /// Returns the transfer, if the record is one.
     pub fn past(&self) -> Option<Past> {
         match *self {
-            Stub::Nothing => None,
+            Stub::Nothing | Stub::Authors(_) => None,
+            Stub::Hold(ref past, ref id) => Some(Past {
+                id: Some(id.clone()),
+                ..Past::clone(past)
+            }),
             Stub::Plain(accounts, amount, code) => Some(Past {
                 accounts,
                 amount,

@@ -30,7 +30,7 @@ pub fn next_position(at: Position) -> Position {
     match at.record.checked_add(1) {
         Some(record) => Position { record, ..at },
         None => Position {
-            index: at.index + 1,
+            index: at.index.saturating_add(1),
             record: 0,
         },
     }

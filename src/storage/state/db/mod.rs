@@ -18,6 +18,7 @@
 //! | `table_checksum.rs` | checksums over all rows of a table |
 
 pub mod anchors;
+pub mod classes;
 pub mod dirs;
 pub mod journal;
 pub mod layout;

@@ -13,6 +13,7 @@ use hashbrown::HashTable;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Account, Fault};
 
+use super::bit_sets::AccountSet;
 use super::transfer_index::Posting;
 use crate::state::db::layout::{PAGE_ACCOUNTS, as_index, page_key, parse_page_row};
 use crate::state::db::{Db, Table};
@@ -54,6 +55,8 @@ pub struct Accounts {
     spilled: HashTable<AccountState>,
     /// Marks by account. Accounts beyond the end have none.
     marks: Vec<u8>,
+    /// The accounts whose balance is below zero. Code that changes a balance keeps it up to date.
+    pub below_zero: AccountSet,
     /// Number of the current round. A round ends when an index flush begins.
     round: u32,
     /// Last round whose changes are in the table.
@@ -82,6 +85,7 @@ impl Accounts {
             slots: Vec::new(),
             spilled: HashTable::new(),
             marks: Vec::new(),
+            below_zero: AccountSet::default(),
             round: 1,
             written: 0,
             dirty: Vec::new(),
@@ -203,6 +207,7 @@ impl Accounts {
     /// Adds the next account as it is in the table. If it `will_change`, it is pinned. Otherwise, it stays in memory only if a slot is free.
     pub fn push_stored(&mut self, account: Account, will_change: bool) {
         self.count += 1;
+        self.below_zero.set(self.count, account.is_below_zero());
         if will_change {
             self.insert(self.count, account, self.round);
         } else if self.has_room(self.count) {

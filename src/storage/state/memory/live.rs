@@ -14,16 +14,18 @@ use quorate_machine::timers::Upcoming;
 use quorate_machine::{
     ACCESS_KEY, Account, Balance, COUNTER_KEY, Counter, Fault, ForgottenRecord, KvPutRecord,
     Ledger, ModIndex, OldReply, Position, Record, ReplyRecord, StoredReply, TransferRecord,
-    metadata, since, store,
+    metadata, parse_hold_key, since, store,
 };
 
 use super::accounts::{ACCOUNTS_MAX, AccountState, Accounts, slot};
+use super::bit_sets::PositionSet;
 use super::cache::{BoundedCache, Held};
 use super::filter::Filter;
 use super::lease_rows::LeaseRows;
 use super::stored_rows::{AuxiliaryRowState, StoredRows};
 use super::transfer_index::TransferIndex;
 use crate::state::db::anchors::{Anchor, ChangeSummary};
+use crate::state::db::classes::ClassLists;
 use crate::state::db::journal::EntryRows;
 use crate::state::db::layout::{
     AccountFixed, KvCell, LedgerFixed, account_id_key, as_index, auxiliary_row_key,
@@ -137,6 +139,10 @@ pub struct Live {
     pub searchable: Option<Searchable>,
     /// Steps that can be found. `None` until the cluster has the version for their lists.
     pub step_lists: Option<StepLists>,
+    /// The same for the lists of classes.
+    pub class_lists: Option<ClassLists>,
+    /// The open holds of all accounts. Their auxiliary rows are sorted by account.
+    pub open_holds: PositionSet,
     /// Log index of the last entry whose transfers are all in the tables.
     pub indexed: u64,
     /// Filter over the ids of the transfers that are in the tables.
@@ -177,6 +183,8 @@ impl Live {
             frozen: None,
             searchable: None,
             step_lists: None,
+            class_lists: None,
+            open_holds: PositionSet::default(),
             indexed: 0,
             filter: Filter::default(),
             balanced: 0,
@@ -268,6 +276,16 @@ impl Live {
             // All other records only change auxiliary rows.
             _ => {}
         }
+        if reach.transfer_index
+            && let Some(lists) = self.class_lists
+        {
+            lists.each_of(record, at, |class| {
+                // An entry with authors has no transfer if all of them existed.
+                if self.transfer_index.newest_entry() == Some(at.index) {
+                    self.transfer_index.push_pair(class.list(self.seed));
+                }
+            });
+        }
         if reach.auxiliary_rows {
             for write in record.row_writes(at) {
                 let before = RowBefore::Absent;
@@ -330,10 +348,12 @@ impl Live {
         Ok(RowWrite::new(key, old))
     }
 
-    /// Sets or removes the mark of an account if the auxiliary row `key` stands for one.
+    /// Sets or removes the mark of an account, or an open hold, if the auxiliary row `key` stands for one.
     pub fn mark(&mut self, key: &[u8], is_set: bool) {
         if let Some((account, mark)) = store::parse_mark(key) {
             self.accounts.set_mark(account, mark, is_set);
+        } else if let Some(hold) = parse_hold_key(key) {
+            self.open_holds.set(hold, is_set);
         }
     }
 
@@ -407,6 +427,8 @@ impl Live {
             if reach.transfer_index {
                 *head = std::mem::replace(&mut account.head, posting);
             }
+            let is_below_zero = account.account.is_below_zero();
+            self.accounts.below_zero.set(side.account, is_below_zero);
         }
         if reach.transfer_index {
             let floor = self
@@ -467,6 +489,8 @@ impl Live {
             } else {
                 account.head - u64::from(back)
             };
+            let is_below_zero = account.account.is_below_zero();
+            self.accounts.below_zero.set(side.account, is_below_zero);
         }
     }
 
@@ -482,6 +506,9 @@ impl Live {
         }
         if cluster_version >= since::STEP_LISTS {
             self.step_lists.get_or_insert(StepLists(later));
+        }
+        if cluster_version >= since::CLASS_LISTS {
+            self.class_lists.get_or_insert(ClassLists(later));
         }
     }
 

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `live.rs` | the live state, and how each record changes it |
 //! | `accounts.rs` | the cache of balances |
+//! | `bit_sets.rs` | the sets of open holds and of accounts below zero |
 //! | `transfer_index.rs` | the transfers since the last index flush |
 //! | `filter.rs` | Bloom filters over the ids of older transfers |
 //! | `cache.rs` | the bounded cache for keys and account ids |
@@ -12,6 +13,7 @@
 //! | `stored_rows.rs` | look-ups of auxiliary rows, and the cache of pending sums and credit limits |
 
 pub mod accounts;
+pub mod bit_sets;
 pub mod cache;
 pub mod filter;
 pub mod key_counts;

@@ -210,6 +210,11 @@ impl TransferIndex {
         slot.back
     }
 
+    /// Returns the log index of the newest transfer.
+    pub fn newest_entry(&self) -> Option<u64> {
+        self.slots.last().map(|slot| slot.index)
+    }
+
     /// Adds a pair of the newest transfer to its transfer list.
     pub fn push_pair(&mut self, list: u64) {
         let slot = u32::try_from(self.slots.len() - 1).expect("push() checked it");

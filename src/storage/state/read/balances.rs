@@ -1,20 +1,18 @@
 //! The balances of many accounts at one log index, while later entries are being applied.
 //!
 //! The state is locked only for a few accounts at a time. If an account has changed since the log
-//! index, its next transfer has recorded the balance before it. A sum over selected transfers
-//! follows the transfer lists of its accounts, so the pages of a ledger together read each transfer
-//! at most twice, and need no state between them.
+//! index, its next transfer has recorded the balance before it.
 
 use std::collections::BTreeMap;
 
 use quorate_machine::id::AccountNumber;
-use quorate_machine::store::HAS_CHANGES;
-use quorate_machine::{Balance, Changed, Fault, Position, Record, metadata_key, parse_metadata};
+use quorate_machine::{Balance, Fault, Position};
 
+use super::movements::Proceed;
+use super::selection::{Selection, Span};
 use super::transfers::partition_point;
 use super::{Order, View, Wanted, list_tables, overlaid};
 use crate::state::archive::rows::Found;
-use crate::state::core::Core;
 use crate::state::db::Table;
 use crate::state::db::layout::{PAGE_ACCOUNTS, page_key, parse_page_row};
 use crate::state::memory::accounts::slot;
@@ -22,13 +20,6 @@ use crate::state::memory::live::Live;
 
 /// Number of accounts that are read under one lock. It is small in tests, so that they need several.
 const ACCOUNTS_AT_ONCE: usize = if cfg!(test) { 3 } else { 1024 };
-/// Number of transfers that are sorted and read together, because they share chunks of the journal.
-const TRANSFERS_AT_ONCE: usize = if cfg!(test) { 5 } else { 4096 };
-
-/// Function that a long read calls between its parts. An error ends the read.
-type Proceed<'a, E> = &'a dyn Fn() -> Result<(), E>;
-/// Function that tells from the metadata and the log time of a transfer whether it counts.
-type Counts = Box<dyn Fn(&str, u64) -> bool + Send>;
 
 /// A reader of the balances at one log index. Its methods may wait for the disk.
 pub struct BalanceReader {
@@ -69,14 +60,17 @@ impl BalanceReader {
         self.index
     }
 
-    /// Limits the balances to the transfers that `counts` accepts. It gets their metadata as of the
-    /// log index, and their log time. A read fails if such metadata is in a missing period file.
-    pub fn select(&mut self, counts: impl Fn(&str, u64) -> bool + Send + 'static) {
-        self.selection = Some(Selection {
-            counts: Box::new(counts),
-            followed: self.index,
-            changed: BTreeMap::new(),
-        });
+    /// Limits the balances to the transfers in `span`, with their dates as of the log index. A read
+    /// fails if it needs a date from a missing period file. [`Span::Before`] excludes a `code`.
+    pub fn select(&mut self, span: Span, code: Option<u32>) {
+        self.selection = Some(Selection::new(span, code, self.index));
+    }
+
+    /// Returns the selected sums of all accounts that were read, by the codes of the transfers.
+    pub fn into_codes(self) -> BTreeMap<u32, Balance> {
+        self.selection
+            .map(|selection| selection.sums.by_code)
+            .unwrap_or_default()
     }
 
     /// Calls `each` for the accounts of `ledger` whose ids start with `prefix`, sorted by id.
@@ -140,7 +134,7 @@ impl BalanceReader {
         proceed: Proceed<'_, E>,
     ) -> Result<Vec<Balance>, E> {
         match &mut self.selection {
-            Some(selection) => selection.sums(&self.view.core, numbers, self.index, proceed),
+            Some(selection) => selection.read(&self.view, numbers, proceed),
             None => Ok(self.recorded(numbers)?),
         }
     }
@@ -221,143 +215,4 @@ fn may_have_changed(live: &Live, number: AccountNumber, index: u64) -> bool {
         posting.or_else(|| live.frozen.as_ref()?.posting(head))
     };
     live.index > index && (live.indexed > index || newest().is_some_and(|(at, _)| at.index > index))
-}
-
-/// Decides which transfers count.
-struct Selection {
-    counts: Counts,
-    /// Log index up to which `changed` is complete.
-    followed: u64,
-    /// The decisions for the transfers whose metadata has changed after the log index of the reader.
-    /// Without them, a transfer could count for only one of its accounts.
-    changed: BTreeMap<Position, bool>,
-}
-
-impl Selection {
-    /// Adds up the transfers that count for each account in `numbers`, up to the entry at `index`.
-    fn sums<E: From<Fault>>(
-        &mut self,
-        core: &Core,
-        numbers: &[AccountNumber],
-        index: u64,
-        proceed: Proceed<'_, E>,
-    ) -> Result<Vec<Balance>, E> {
-        let mut sums = BTreeMap::new();
-        let mut postings = Vec::new();
-        for &number in numbers {
-            let mut after = None;
-            loop {
-                let found =
-                    core.positions_of(number, Order::Ascending, after, TRANSFERS_AT_ONCE)?;
-                let mut positions = found.value;
-                positions.retain(|at| at.index <= index);
-                after = positions.get(TRANSFERS_AT_ONCE - 1).copied();
-                postings.extend(positions.into_iter().map(|at| (at, number)));
-                if postings.len() >= TRANSFERS_AT_ONCE {
-                    self.add(core, std::mem::take(&mut postings), &mut sums, proceed)?;
-                    proceed()?;
-                }
-                if after.is_none() {
-                    break;
-                }
-            }
-        }
-        self.add(core, postings, &mut sums, proceed)?;
-        let sum_of = |number| sums.get(number).copied().unwrap_or_default();
-        Ok(numbers.iter().map(sum_of).collect())
-    }
-
-    /// Adds the `postings` that count to `sums`. Each is a transfer with one of its accounts.
-    fn add<E: From<Fault>>(
-        &mut self,
-        core: &Core,
-        mut postings: Vec<(Position, AccountNumber)>,
-        sums: &mut BTreeMap<AccountNumber, Balance>,
-        proceed: Proceed<'_, E>,
-    ) -> Result<(), E> {
-        postings.sort_unstable();
-        let positions: Vec<Position> = postings.iter().map(|(at, _)| *at).collect();
-        let mut transfers = Vec::with_capacity(positions.len());
-        core.records(&positions, &mut |at, time_ns, found| {
-            transfers.push(self.judge(core, at, time_ns, &found)?);
-            Ok(())
-        })?;
-        let newest = transfers
-            .iter()
-            .filter_map(|transfer| transfer.read_at)
-            .max();
-        while Some(self.followed) < newest {
-            proceed()?;
-            self.follow(core)?;
-        }
-        for ((at, number), transfer) in postings.into_iter().zip(transfers) {
-            if self.changed.get(&at).copied().unwrap_or(transfer.counts) {
-                // A sum cannot overflow, because it is at most the total of the account.
-                let sum = sums.entry(number).or_default();
-                if number == transfer.debit {
-                    sum.debits += transfer.amount;
-                } else {
-                    sum.credits += transfer.amount;
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Decides by its present metadata whether the transfer at `at` counts.
-    fn judge(
-        &self,
-        core: &Core,
-        at: Position,
-        time_ns: u64,
-        found: &Found<'_>,
-    ) -> Result<Judged, Fault> {
-        let (record, missing) = match found {
-            Found::Whole(record) => (*record, None),
-            Found::Archived(past, period) => (past.record(), past.metadata.map(|_| period)),
-        };
-        let transfer = core.db.intact(Table::History, at, record.transfer())?;
-        let (mut changed, mut read_at) = (None, None);
-        let live = core.read()?;
-        if live.accounts.marks(transfer.debit) & HAS_CHANGES != 0 {
-            changed = parse_metadata(core.auxiliary_row(&live, &metadata_key(at))?)?;
-            read_at = Some(live.index);
-        }
-        drop(live);
-        if let (None, Some(period)) = (&changed, missing) {
-            return Err(period.archived().into());
-        }
-        Ok(Judged {
-            debit: transfer.debit,
-            amount: transfer.amount,
-            counts: (self.counts)(changed.as_deref().unwrap_or(transfer.metadata), time_ns),
-            read_at,
-        })
-    }
-
-    /// Reads the next part of the journal for changes of metadata.
-    fn follow(&mut self, core: &Core) -> Result<(), Fault> {
-        self.followed = core.follow_ledger(self.followed, &mut |_, record| {
-            if let Record::Changed(change) = record
-                && let Changed::Transfer { at, .. } = change.of
-            {
-                core.records(&[at], &mut |_, time_ns, _| {
-                    let counted = (self.counts)(change.old, time_ns);
-                    self.changed.entry(at).or_insert(counted);
-                    Ok(())
-                })?;
-            }
-            Ok(())
-        })?;
-        Ok(())
-    }
-}
-
-/// The fields of a transfer that a sum needs.
-struct Judged {
-    debit: AccountNumber,
-    amount: u128,
-    counts: bool,
-    /// Log index at which the metadata was read. `None` if it is certainly the original one.
-    read_at: Option<u64>,
 }

@@ -8,6 +8,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use quorate_machine::rows::LedgerRow;
+use quorate_machine::store::{FROZEN, parse_mark};
 use quorate_machine::{Changed, Fault, Position, Record};
 
 use super::links::{KeyChange, PastError};
@@ -30,7 +31,7 @@ pub enum StateChange {
     Ledger(LedgerRow),
     /// An account was created.
     Account(AccountRow),
-    /// An account was closed or opened again, or its metadata or its credit limit was changed.
+    /// An account was closed or opened again, or its metadata, credit limit or freeze was changed.
     AccountChanged(AccountRow),
     /// A transfer, a hold or a step was accepted.
     Transfer(TransferRow),
@@ -119,6 +120,13 @@ impl View {
                 let id = self.core.fixed(limit.account)?.id;
                 self.account(&id)?.value.map(StateChange::AccountChanged)
             }
+            Record::LedgerRow(key, _) => match parse_mark(key) {
+                Some((number, FROZEN)) => self
+                    .account(&self.core.fixed(number)?.id)?
+                    .value
+                    .map(StateChange::AccountChanged),
+                _ => None,
+            },
             Record::Changed(change) => match change.of {
                 // The change that creates the account already shows its metadata.
                 Changed::Account { is_new: true, .. } => None,

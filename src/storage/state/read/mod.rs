@@ -10,8 +10,13 @@
 //! |---|---|
 //! | `mod.rs` | ledgers, accounts, stored replies, and the types of the results |
 //! | `balances.rs` | the balances of many accounts at one log index |
+//! | `selection.rs`, `movements.rs` | sums over a period, and the debits and credits for them |
+//! | `closes.rs` | the closes of a ledger |
+//! | `standing.rs` | accounts that are below zero, frozen or closed |
 //! | `transfers.rs` | single transfers, and the transfer lists of accounts |
 //! | `search.rs` | transfers by ledger, time and metadata |
+//! | `sources.rs`, `inheritance.rs` | transfers by kind, status, author, prefix and inherited metadata |
+//! | `provenance.rs` | the authors of records |
 //! | `steps.rs` | the steps of payments, and refunded amounts |
 //! | `keys.rs` | single keys and leases |
 //! | `key_ranges.rs` | scans and counts of keys, now and in the past |
@@ -23,15 +28,21 @@
 
 pub mod balances;
 pub mod changes;
+pub mod closes;
 mod first_changes;
+pub mod inheritance;
 pub mod key_history;
 pub mod key_ranges;
 mod key_snapshot;
 pub mod keys;
 pub mod links;
+mod movements;
 pub mod provenance;
 pub mod retention;
 pub mod search;
+pub mod selection;
+pub mod sources;
+pub mod standing;
 pub mod steps;
 pub mod transfers;
 
@@ -43,11 +54,11 @@ use std::sync::atomic::Ordering;
 use quorate_machine::id::FINGERPRINT_LEN;
 use quorate_machine::rows::{LedgerRow, TrialBalance};
 use quorate_machine::store::{
-    CLOSED, HAS_CREDIT_LIMIT, HAS_METADATA, HELD, mark_key, parse_amount,
+    CLOSED, FROZEN, HAS_CREDIT_LIMIT, HAS_METADATA, HELD, mark_key, parse_amount, parse_row,
 };
 use quorate_machine::{
-    Account, Archived, Balance, Fault, Left, Limits, Position, Record, Reply, ReplyRecord, Step,
-    account_pair_key, parse_metadata, parse_pending,
+    Account, Archived, Balance, Fault, Freeze, Left, Limits, Position, Record, Reply, ReplyRecord,
+    Step, account_pair_key, parse_metadata, parse_pending,
 };
 
 use super::archive::rows::{EachRecord, Found};
@@ -304,13 +315,25 @@ pub struct AccountRow {
     pub created_ns: u64,
 }
 
-/// An account and its credit limit, as of the same log entry.
+/// An account with its credit limit and its freeze, as of the same log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccountWithCredit {
     /// The account.
     pub row: AccountRow,
     /// How far the balance may go below zero, in minor units. `None` if it was never set.
     pub credit_limit: Option<u128>,
+    /// The frozen sides.
+    pub freeze: Option<Freeze>,
+}
+
+impl From<AccountRow> for AccountWithCredit {
+    fn from(row: AccountRow) -> AccountWithCredit {
+        AccountWithCredit {
+            row,
+            credit_limit: None,
+            freeze: None,
+        }
+    }
 }
 
 /// A transfer that was posted or permanently refused.
@@ -652,7 +675,16 @@ fn account_row(
         created: fixed.created,
         created_ns: fixed.created_ns,
     };
-    Ok(AccountWithCredit { row, credit_limit })
+    let freeze = match account.marks & FROZEN {
+        0 => None,
+        _ => core.auxiliary_row(live, &mark_key(FROZEN, number))?,
+    };
+    let freeze = freeze.as_deref().map(parse_row).transpose()?;
+    Ok(AccountWithCredit {
+        row,
+        credit_limit,
+        freeze,
+    })
 }
 
 /// Returns the accounts that match `wanted` and are not in the tables yet.

@@ -46,6 +46,15 @@ pub struct Query<'a> {
     pub entries: RangeInclusive<u64>,
 }
 
+/// The transfers that a list can have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recorded {
+    /// Those that moved money.
+    Posted,
+    /// Also holds, voids and remembered refusals.
+    All,
+}
+
 /// A part of a list of transfers.
 #[derive(Debug)]
 pub struct Part<T = TransferRow> {
@@ -189,7 +198,7 @@ impl Core {
             }
         }
         let Some(At { index, value: rows }) = best else {
-            return self.posted(ledger, query, after, limit);
+            return self.recorded(ledger, Recorded::Posted, query, after, limit);
         };
         let more = rows.last().copied().filter(|_| rows.len() == limit);
         let value = Part {
@@ -202,7 +211,7 @@ impl Core {
 
     /// Returns the positions of up to `limit` transfers that may have `pair` in their metadata, in the given order, beginning
     /// after the position `after`.
-    fn positions_with(
+    pub(super) fn positions_with(
         &self,
         pair: &str,
         order: Order,
@@ -234,11 +243,12 @@ impl Core {
         Ok(At { index, value })
     }
 
-    /// Returns the positions of posted transfers in the journal. Reads at most about [`PART_BYTES`] of it, so the part can be short
+    /// Returns the positions of the transfers in the journal. Reads at most about [`PART_BYTES`] of it, so the part can be short
     /// although more transfers follow.
-    fn posted(
+    pub(super) fn recorded(
         &self,
         ledger: OfLedger<'_>,
+        recorded: Recorded,
         query: &Query<'_>,
         after: Option<Position>,
         limit: usize,
@@ -268,6 +278,7 @@ impl Core {
             limit,
             ledger,
             skipped: 0,
+            recorded,
             ended_at: None,
         };
         let add_recent = |posted: &mut Posted<'_>| {
@@ -303,7 +314,7 @@ impl Core {
         let mut rows = self.db.rows(Table::Journal, range, None);
         // A cursor keeps the rows that existed when it was created.
         if self.floor() != floor {
-            return self.posted(posted.ledger, query, after, limit);
+            return self.recorded(posted.ledger, recorded, query, after, limit);
         }
         let (mut bytes, mut more) = (0, None);
         while has_room && let Some((key, value)) = rows.next()? {
@@ -378,7 +389,9 @@ impl Core {
                 items.reverse();
             }
             for (at, _, stub) in items {
-                if let Some(past) = stub.past().filter(|past| past.is_posted())
+                if let Some(past) = stub
+                    .past()
+                    .filter(|past| posted.recorded == Recorded::All || past.is_posted())
                     && (from..to).contains(&at)
                     && posted.after != Some(at)
                     && !posted.add_one(at, past.accounts[0])?
@@ -391,7 +404,7 @@ impl Core {
 }
 
 /// Selects the accounts of one ledger, or all accounts.
-struct OfLedger<'a> {
+pub(super) struct OfLedger<'a> {
     core: &'a Core,
     number: Option<LedgerNumber>,
     /// Log index of the entry that created the ledger, or 0. No earlier entry has one of its transfers.
@@ -401,7 +414,7 @@ struct OfLedger<'a> {
 }
 
 impl<'a> OfLedger<'a> {
-    fn new(core: &'a Core, id: Option<&str>) -> Result<OfLedger<'a>, Fault> {
+    pub(super) fn new(core: &'a Core, id: Option<&str>) -> Result<OfLedger<'a>, Fault> {
         let live = core.read()?;
         let number = id.and_then(|id| live.ledger_numbers.get(id)).copied();
         let ledger = number.and_then(|number| live.ledger(number));
@@ -409,7 +422,8 @@ impl<'a> OfLedger<'a> {
             core,
             number,
             created: ledger.map_or(0, |ledger| ledger.fixed.created.index),
-            known: BTreeMap::new(),
+            // The number 0 stands for an account that did not exist.
+            known: BTreeMap::from([(0, false)]),
         })
     }
 
@@ -434,6 +448,7 @@ struct Posted<'a> {
     is_ascending: bool,
     after: Option<Position>,
     limit: usize,
+    recorded: Recorded,
     ledger: OfLedger<'a>,
     /// Number of transfers of other ledgers so far.
     skipped: usize,
@@ -452,8 +467,10 @@ impl Posted<'_> {
         for (at, bytes) in records {
             let is_next = |after| after != at && (after < at) == self.is_ascending;
             if self.after.is_none_or(is_next)
-                && let Some([debit, _]) = Record::decode(bytes).map_err(damaged)?.sides()
-                && !self.add_one(at, debit.account)?
+                && let record = Record::decode(bytes).map_err(damaged)?
+                && let Some(transfer) = record.transfer()
+                && (self.recorded == Recorded::All || record.sides().is_some())
+                && !self.add_one(at, transfer.debit)?
             {
                 return Ok(false);
             }

@@ -7,6 +7,8 @@
 
 use std::collections::BTreeSet;
 
+use quorate_machine::notes::{ByPosition, Note};
+use quorate_machine::store::parse_row;
 use quorate_machine::{Fault, Left, Position, Record, id, left_key};
 
 use super::{At, Order, TransferRow, View};
@@ -88,7 +90,7 @@ impl View {
     /// transfer that moved no money. Until an upgrade has ended, later refunds count too.
     #[doc(hidden)]
     pub fn refunded(&self, rows: &[TransferRow], last: u64) -> Result<Vec<Option<u128>>, Fault> {
-        let may_have_refunds = self.core.may_have_remainders(rows)?;
+        let may_have_refunds = self.core.may_have_rows(rows, left_key)?;
         let refunded = |row: &TransferRow| {
             if row.is_posted() && may_have_refunds {
                 return self.core.refunded(row, last).map(Some);
@@ -96,6 +98,22 @@ impl View {
             Ok(row.is_posted().then_some(0))
         };
         rows.iter().map(refunded).collect()
+    }
+
+    /// Returns the note of each transfer. It is empty for a transfer without terms.
+    #[doc(hidden)]
+    pub fn notes(&self, rows: &[TransferRow]) -> Result<Vec<Note>, Fault> {
+        let key = |at| ByPosition::Notes.key(at);
+        if !self.core.may_have_rows(rows, key)? {
+            return Ok(vec![Note::default(); rows.len()]);
+        }
+        let note = |row: &TransferRow| {
+            let note = self
+                .core
+                .auxiliary_row(&*self.core.read()?, &key(row.position))?;
+            note.map_or_else(|| Ok(Note::default()), |note| parse_row(&note))
+        };
+        rows.iter().map(note).collect()
     }
 }
 
@@ -136,8 +154,9 @@ struct Relations {
 }
 
 /// A capture, a void or a refund.
-struct LaterStep {
-    at: Position,
+pub(super) struct LaterStep {
+    pub at: Position,
+    pub is_linked: bool,
     amount: u128,
 }
 
@@ -181,7 +200,7 @@ impl Core {
     }
 
     /// Returns up to `limit` steps that refer to the transfer at `of`, beginning after `after`.
-    fn later_steps(
+    pub(super) fn later_steps(
         &self,
         of: Position,
         after: Option<Position>,
@@ -197,8 +216,11 @@ impl Core {
             };
             // The number of a list is a hash, so two lists can share it.
             if earlier_transfer(&record) == Some(of) {
-                let amount = record.transfer().map(|step| step.amount);
-                steps.extend(amount.map(|amount| LaterStep { at, amount }));
+                steps.extend(record.transfer().map(|step| LaterStep {
+                    at,
+                    is_linked: step.linked,
+                    amount: step.amount,
+                }));
             }
             Ok(())
         })?;
@@ -206,20 +228,24 @@ impl Core {
     }
 
     /// Returns the auxiliary row with the remainder of the transfer at `at`.
-    fn remainder_row(&self, at: Position) -> Result<At<Option<Vec<u8>>>, Fault> {
+    pub(super) fn remainder_row(&self, at: Position) -> Result<At<Option<Vec<u8>>>, Fault> {
         let live = self.read()?;
         Ok(live.at(self.auxiliary_row(&live, &left_key(at))?))
     }
 
-    /// Returns false if one seek shows that none of `rows` has a row with a remainder. A list of
+    /// Returns false if one seek shows that none of `rows` has an auxiliary row with this `key`. A list of
     /// plain transfers then needs no look-up for each of them.
-    fn may_have_remainders(&self, rows: &[TransferRow]) -> Result<bool, Fault> {
+    fn may_have_rows(
+        &self,
+        rows: &[TransferRow],
+        key: impl Fn(Position) -> Vec<u8>,
+    ) -> Result<bool, Fault> {
         let positions = || rows.iter().map(|row| row.position);
         let ends = positions().min().zip(positions().max());
         let Some((first, last)) = ends.filter(|(first, last)| first < last) else {
             return Ok(true);
         };
-        let [from, to] = [first, next_position(last)].map(left_key);
+        let [from, to] = [first, next_position(last)].map(key);
         let found = self.auxiliary_rows(&*self.read()?, &from, &to, 1)?;
         Ok(!found.is_empty())
     }

@@ -67,7 +67,7 @@ impl View {
         })
     }
 
-    /// Returns the transfers at these journal positions: see [`View::transfer_at`]. An archived transfer has an empty id.
+    /// Returns the transfers at these journal positions: see [`View::transfer_at`]. An archived transfer can have an empty id.
     pub fn transfers_at(&self, positions: &[Position]) -> Result<Vec<TransferRow>, Fault> {
         self.rows(positions)
     }
@@ -181,7 +181,7 @@ impl View {
         Ok(last.map(|row| *row.balance_of(account)))
     }
 
-    fn row_at(&self, at: Position, id: &str) -> Result<TransferRow, Fault> {
+    pub(super) fn row_at(&self, at: Position, id: &str) -> Result<TransferRow, Fault> {
         let mut row = self.rows(&[at])?.pop().expect("each position has a row");
         if row.archived.is_some() {
             id.clone_into(&mut row.id);
@@ -244,7 +244,10 @@ impl View {
             let debit = account(record.debit, record.debit_id)?;
             let credit = account(record.credit, record.credit_id)?;
             each(TransferRow {
-                id: record.id.to_owned(),
+                id: match &found {
+                    Found::Whole(_) => record.id.to_owned(),
+                    Found::Archived(past, _) => past.id.clone().unwrap_or_default(),
+                },
                 debit_account: debit.id,
                 credit_account: credit.id,
                 ledger: debit.ledger.filter(|_| credit.ledger.is_some()),

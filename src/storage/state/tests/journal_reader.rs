@@ -50,7 +50,7 @@ fn transfer_told(result: &TransferResult) -> Told {
         TransferResult::Created(_) => (Some(true), Some(false), None),
         TransferResult::Exists(_) => (Some(true), Some(true), None),
         // Whether it was remembered from before, the reply does not say.
-        TransferResult::Refused(_) => (Some(false), None, None),
+        TransferResult::Refused(_) | TransferResult::Skipped => (Some(false), None, None),
     }
 }
 

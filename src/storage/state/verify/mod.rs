@@ -44,7 +44,7 @@ use quorate_machine::{
 };
 
 use super::archive::periods::{Folders, Period};
-use super::archive::rows::{Stub, StubRows, after, kept_reply};
+use super::archive::rows::{StubRows, after, kept_reply};
 use super::core::Loaded;
 use super::db::journal::{Chunk, Trail};
 use super::db::layout::{
@@ -290,6 +290,8 @@ struct Rebuilt<'a> {
     list: Vec<Sequence>,
     /// Checksum of the journal positions in the transfer lists of metadata and steps.
     pairs: TableChecksum,
+    /// Position of the newest transfer so far.
+    newest: Position,
     /// Checksum of the anchors of keys.
     anchors: TableChecksum,
     /// Expected filter segments over the ids of the transfers in the tables. Each segment has the same size as the stored one.
@@ -328,6 +330,7 @@ impl<'a> Rebuilt<'a> {
             segments: Vec::new(),
             segment_ids: Sequence::default(),
             gaps: Vec::new(),
+            newest: FIRST,
         }
     }
 
@@ -410,9 +413,7 @@ impl<'a> Rebuilt<'a> {
                 let followed = match stored.as_ref().map(|stored| stored[place]) {
                     Some((same, same_ns, stored)) => stored
                         .record()
-                        .filter(|record| {
-                            (same, same_ns, &Stub::of(record)) == (*at, *time_ns, stub)
-                        })
+                        .filter(|record| (same, same_ns) == (*at, *time_ns) && stub.fits(record))
                         .ok_or_else(|| format!("record {at} differs from its short row"))
                         .and_then(|record| self.record(&record, *at)),
                     None => stub.past().map_or(Ok(()), |past| self.past(&past, *at)),
@@ -556,6 +557,17 @@ impl<'a> Rebuilt<'a> {
         self.report.records += 1;
         if let Some(transfer) = record.transfer() {
             self.transfer(transfer, record.sides().is_some(), at);
+            self.newest = at;
+        }
+        if let Some(lists) = self.stamps.class_lists
+            && self.newest.index == at.index
+            && at.index <= self.stamps.indexed.transfers.index
+        {
+            let seed = self.live.seed;
+            lists.each_of(record, at, |class| {
+                self.pairs
+                    .add(seed.row(&class.list(seed).to_be_bytes(), &position(self.newest)));
+            });
         }
         if let Record::Step(step) = record
             && let Some(lists) = self.stamps.step_lists

@@ -320,6 +320,11 @@ impl Core {
             {
                 meta::put(&mut batch, lists);
             }
+            if let Some(lists) = &live.class_lists
+                && live.overlay.entries.contains_key(&lists.0.after)
+            {
+                meta::put(&mut batch, lists);
+            }
             (journal_bytes, hashes)
         };
         let encoded = self.counters.encode_ns.since(start);

@@ -1,0 +1,245 @@
+//! Reads the closes of a ledger, and adds up the transfers of a new one: see
+//! [`quorate_machine::closes`].
+
+use std::collections::BTreeMap;
+
+use quorate_machine::closes::{
+    Close, ClosedRow, DaySum, Opening, carried_key, close_key, opening_key,
+};
+use quorate_machine::day::Day;
+use quorate_machine::id::{AccountNumber, LedgerNumber};
+use quorate_machine::store::parse_row;
+use quorate_machine::zone::Zone;
+use quorate_machine::{Balance, Fault, Position};
+use serde::de::DeserializeOwned;
+
+use super::movements::{Days, Movements, Proceed, Unread, add};
+use super::{View, Wanted, list_tables, overlaid};
+use crate::state::core::Core;
+use crate::state::db::Table;
+
+/// Number of accounts that are added up together.
+const ACCOUNTS_AT_ONCE: usize = if cfg!(test) { 3 } else { 512 };
+/// Number of positions in a [`ClosedRow::Carried`].
+const CARRIED_PER_ROW: usize = if cfg!(test) { 2 } else { 128 };
+
+/// The closes of a ledger.
+#[derive(Clone, Debug)]
+pub struct Closes {
+    /// Number of the ledger.
+    pub ledger: LedgerNumber,
+    /// The time zone of the closes, or UTC if there is none.
+    pub zone: Zone,
+    /// The closes, the earliest first. They become complete in this order.
+    pub all: Vec<Close>,
+}
+
+impl Closes {
+    /// Returns the complete closes, the earliest first, if they apply to days in `zone`. `None`
+    /// stands for the time zone of the ledger.
+    pub fn usable(&self, zone: Option<Zone>) -> impl DoubleEndedIterator<Item = &Close> {
+        let all = if zone.is_none_or(|zone| zone == self.zone) {
+            &self.all[..]
+        } else {
+            &[]
+        };
+        all.iter().filter(|close| close.open_from.is_some())
+    }
+}
+
+/// The results of a close for some accounts.
+#[derive(Debug, Default)]
+pub struct ClosedPart {
+    /// The rows that are not stored yet.
+    pub rows: Vec<(AccountNumber, ClosedRow)>,
+    /// The oldest transfer of these accounts that was open at the close.
+    pub first_open: Option<Position>,
+    /// Id of the last of these accounts, if more may follow.
+    pub more: Option<String>,
+}
+
+/// The transfers of an account that its previous opening lacks.
+#[derive(Default)]
+struct Tally {
+    previous: Option<Opening>,
+    closed: BTreeMap<(Day, u32), Balance>,
+    last_closed: Option<Position>,
+    open: Vec<Position>,
+}
+
+impl Tally {
+    fn into_rows(mut self, before: Day) -> Vec<ClosedRow> {
+        let Some(last) = self.last_closed else {
+            return Vec::new();
+        };
+        let last = self
+            .previous
+            .map_or(last, |previous| previous.last.max(last));
+        let mut running = self
+            .previous
+            .map(|previous| previous.balance)
+            .unwrap_or_default();
+        let mut rows = Vec::new();
+        for ((day, code), own) in self.closed {
+            add(&mut running, own);
+            rows.push(ClosedRow::Sum(DaySum {
+                day,
+                code,
+                own,
+                running,
+            }));
+        }
+        self.open.retain(|at| *at < last);
+        let mut pages = 0;
+        for positions in self.open.chunks(CARRIED_PER_ROW) {
+            rows.push(ClosedRow::Carried {
+                before,
+                page: pages,
+                positions: positions.to_vec(),
+            });
+            pages += 1;
+        }
+        rows.push(ClosedRow::Opening(Opening {
+            before,
+            balance: running,
+            last,
+            pages,
+        }));
+        rows
+    }
+}
+
+impl View {
+    /// Returns the closes of the ledger `id`, if it exists.
+    #[doc(hidden)]
+    pub fn closes(&self, id: &str) -> Result<Option<Closes>, Fault> {
+        let number = self.core.read()?.ledger_numbers.get(id).copied();
+        number.map(|number| self.core.closes(number)).transpose()
+    }
+
+    /// Adds up the next accounts after the id `after` for `close`, one of `closes`. All earlier
+    /// closes must be complete.
+    #[doc(hidden)]
+    pub fn add_up_close<E: From<Fault>>(
+        &self,
+        closes: &Closes,
+        close: &Close,
+        after: Option<&str>,
+        proceed: Proceed<'_, E>,
+    ) -> Result<ClosedPart, E> {
+        let core = &self.core;
+        let wanted = Wanted {
+            ledger: Some(closes.ledger),
+            prefix: "",
+            ids: None,
+            after,
+            limit: ACCOUNTS_AT_ONCE,
+        };
+        let mut listed = overlaid(&*core.read()?, wanted);
+        listed.extend(list_tables(core, wanted)?);
+        let (mut tallies, mut unread) = (BTreeMap::new(), Vec::new());
+        for &(account, _) in listed.values().take(ACCOUNTS_AT_ONCE) {
+            // If an earlier attempt has finished this account, no closed transfer is left.
+            let previous = core.opening(account, close.before)?;
+            unread.push(core.unread(account, previous)?);
+            tallies.insert(
+                account,
+                Tally {
+                    previous,
+                    ..Tally::default()
+                },
+            );
+        }
+        // A closed date cannot change, and an open one stays open.
+        Movements::new(close.index, Days::Latest).for_each(core, unread, proceed, |movement| {
+            let tally = tallies.entry(movement.account).or_default();
+            let day = movement
+                .day
+                .unwrap_or_else(|| closes.zone.day(movement.time_ns));
+            if day < close.before {
+                add(
+                    tally.closed.entry((day, movement.code)).or_default(),
+                    movement.amount,
+                );
+                tally.last_closed = Some(movement.at);
+            } else {
+                tally.open.push(movement.at);
+            }
+        })?;
+        let first_open = tallies
+            .values()
+            .filter_map(|tally| tally.open.first().copied())
+            .min();
+        let rows = tallies.into_iter().flat_map(|(account, tally)| {
+            tally
+                .into_rows(close.before)
+                .into_iter()
+                .map(move |row| (account, row))
+        });
+        Ok(ClosedPart {
+            rows: rows.collect(),
+            first_open,
+            more: listed.into_keys().nth(ACCOUNTS_AT_ONCE - 1),
+        })
+    }
+}
+
+impl Core {
+    pub(super) fn closes(&self, ledger: LedgerNumber) -> Result<Closes, Fault> {
+        let [from, to] = [Day::FIRST, Day::LAST].map(|day| close_key(ledger, day));
+        let rows = self.auxiliary_rows(&*self.read()?, &from, &to, usize::MAX)?;
+        let all = rows
+            .iter()
+            .map(|(_, row)| parse_row(row))
+            .collect::<Result<Vec<Close>, _>>()?;
+        let zone = match all.first() {
+            None => Zone::default(),
+            Some(Close { time_zone, .. }) => Zone::parse(time_zone).ok_or_else(|| {
+                Fault::new(format!("the time zone {time_zone} needs a newer version"))
+            })?,
+        };
+        Ok(Closes { ledger, zone, all })
+    }
+
+    /// Returns the value of the last auxiliary row from `from` (inclusive) to `to` (exclusive).
+    pub(super) fn last_row<T: DeserializeOwned>(
+        &self,
+        from: &[u8],
+        to: &[u8],
+    ) -> Result<Option<T>, Fault> {
+        let rows = self.auxiliary_rows_in(&*self.read()?, [from, to], true, 1)?;
+        rows.first().map(|(_, row)| parse_row(row)).transpose()
+    }
+
+    /// Returns the opening of an account that applies after the close of the day `before`.
+    pub(super) fn opening(
+        &self,
+        account: AccountNumber,
+        before: Day,
+    ) -> Result<Option<Opening>, Fault> {
+        let to = [&opening_key(account, before)[..], &[0]].concat();
+        self.last_row(&opening_key(account, Day::FIRST), &to)
+    }
+
+    /// Returns the transfers of an account that its `opening` lacks.
+    pub(super) fn unread(
+        &self,
+        account: AccountNumber,
+        opening: Option<Opening>,
+    ) -> Result<Unread, Fault> {
+        let mut carried = Vec::new();
+        if let Some(Opening { before, pages, .. }) = opening {
+            for page in 0..pages {
+                let row =
+                    self.auxiliary_row(&*self.read()?, &carried_key(account, before, page))?;
+                let row = self.db.intact(Table::KeyedCommand, "of a close", row)?;
+                carried.extend(parse_row::<Vec<Position>>(&row)?);
+            }
+        }
+        Ok(Unread {
+            account,
+            carried,
+            after: opening.map(|opening| opening.last),
+        })
+    }
+}

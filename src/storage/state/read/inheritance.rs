@@ -1,0 +1,135 @@
+//! Searches in which later steps count as if they had the metadata of their earlier transfers.
+//!
+//! A capture, a void or a refund is an *heir* of the transfer that it refers to. So are the ordinary
+//! postings that follow it in its transaction, such as its fee.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_machine::id::{is_posting, posting};
+use quorate_machine::{Fault, Position, metadata};
+
+use super::sources::Source;
+use super::{Order, TransferRow, View};
+use crate::state::db::layout::next_position;
+
+/// Maximum number of matches and heirs that are found in advance. Beyond it, matches are so frequent
+/// that a list compares all heirs of the cluster instead.
+const LISTED_MAX: usize = 10_000;
+
+impl View {
+    /// Returns a source with the accepted transfers that have or inherit `pair`.
+    #[doc(hidden)]
+    pub fn source_of_inherited(&self, pair: &str) -> Result<Source, Fault> {
+        let core = &self.core;
+        let mut unread = core
+            .positions_with(pair, Order::Ascending, None, LISTED_MAX + 1)?
+            .value;
+        let mut found = BTreeSet::from_iter(unread.iter().copied());
+        while found.len() <= LISTED_MAX {
+            let Some(at) = unread.pop() else {
+                return Ok(Source::Listed(found.into_iter().collect()));
+            };
+            // Each step writes the remainder of its earlier transfer.
+            if core.remainder_row(at)?.value.is_none() {
+                continue;
+            }
+            for step in core.later_steps(at, None, LISTED_MAX)? {
+                let (mut heir, mut is_linked) = (step.at, step.is_linked);
+                unread.extend(found.insert(heir).then_some(heir));
+                while is_linked
+                    && found.len() <= LISTED_MAX
+                    && let Some(next) = self.posting_after(heir)?
+                    && next.step.is_none()
+                {
+                    (heir, is_linked) = (next.position, next.linked);
+                    unread.extend(found.insert(heir).then_some(heir));
+                }
+            }
+        }
+        Ok(Source::PairAndHeirs(pair.to_owned()))
+    }
+
+    /// Returns the next posting of the transaction with the transfer at `at`. The next member of a
+    /// chain may have existed before, so only the id shows whether a transfer follows.
+    fn posting_after(&self, at: Position) -> Result<Option<TransferRow>, Fault> {
+        let id = self.row_at(at, "")?.id;
+        let (transaction, number) = id.split_once('/').unwrap_or((&id, "1"));
+        let next = posting(transaction, number.parse().unwrap_or(0) + 1);
+        Ok(self.transfer(&next)?.value)
+    }
+}
+
+/// Tells which transfers have or inherit some metadata.
+pub struct Inheritance<'a> {
+    view: &'a View,
+    /// The wanted pairs, as a canonical JSON object.
+    wanted: &'a str,
+    /// Whether the transfers that were compared so far inherit them.
+    inherits: BTreeMap<Position, bool>,
+}
+
+impl<'a> Inheritance<'a> {
+    /// Prepares the search for the pairs in `wanted`, a canonical JSON object.
+    pub fn new(view: &'a View, wanted: &'a str) -> Inheritance<'a> {
+        Inheritance {
+            view,
+            wanted,
+            inherits: BTreeMap::new(),
+        }
+    }
+
+    /// Returns whether `row`, or a transfer of which it is a direct or indirect heir, has all pairs.
+    pub fn matches(&mut self, row: &TransferRow) -> Result<bool, Fault> {
+        if self.has_pairs(row)? {
+            return Ok(true);
+        }
+        let (mut path, mut row) = (Vec::new(), row.clone());
+        let inherits = loop {
+            if let Some(known) = self.inherits.get(&row.position) {
+                break *known;
+            }
+            path.push(row.position);
+            if let Some(of) = row.step.as_ref().and_then(|step| step.step.of()) {
+                row = self.view.row_at(of, "")?;
+                if self.has_pairs(&row)? {
+                    break true;
+                }
+            } else if row.step.is_none() && row.refusal == 0 && is_posting(&row.id) {
+                // The postings of an accepted transaction have consecutive positions.
+                let record = row.position.record - 1;
+                row = self.view.row_at(
+                    Position {
+                        record,
+                        ..row.position
+                    },
+                    "",
+                )?;
+            } else {
+                break false;
+            }
+        };
+        self.inherits
+            .extend(path.into_iter().map(|at| (at, inherits)));
+        Ok(inherits)
+    }
+
+    fn has_pairs(&self, row: &TransferRow) -> Result<bool, Fault> {
+        for pair in metadata::pairs(self.wanted) {
+            let has_pair = if row.lacks_metadata {
+                // The list of the pair has outlasted the period file.
+                let end = Some(next_position(row.position));
+                self.view
+                    .core
+                    .positions_with(pair, Order::Descending, end, 1)?
+                    .value
+                    == [row.position]
+            } else {
+                metadata::pairs(&row.metadata).any(|own| own == pair)
+            };
+            if !has_pair {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
