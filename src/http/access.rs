@@ -69,6 +69,10 @@ impl Need {
 pub enum Scope {
     /// Ledgers, accounts and transfers.
     Ledger,
+    /// Postings that ignore limits, freezes and closed accounts. They also need writes of [`Scope::Ledger`].
+    Force,
+    /// Freezes of accounts, and closes of ledgers. This scope includes reads of the same accounts.
+    Freeze,
     /// The key-value store.
     Keys,
     /// Status and membership of the cluster.
@@ -91,10 +95,12 @@ pub enum Access {
 }
 
 /// The texts of all scopes, with their meaning.
-const SCOPES: [(&str, Scope, Access); 9] = [
+const SCOPES: [(&str, Scope, Access); 11] = [
     ("admin", Scope::Admin, Access::Write),
     ("ledger:write", Scope::Ledger, Access::Write),
     ("ledger:read", Scope::Ledger, Access::Read),
+    ("ledger:force", Scope::Force, Access::Write),
+    ("ledger:freeze", Scope::Freeze, Access::Write),
     ("keys:write", Scope::Keys, Access::Write),
     ("keys:read", Scope::Keys, Access::Read),
     ("cluster:write", Scope::Cluster, Access::Write),
@@ -139,7 +145,12 @@ impl Grant {
             };
             let prefix = match rest.strip_prefix(':') {
                 None if rest.is_empty() => None,
-                Some(prefix) if matches!(scope, Scope::Ledger | Scope::Keys) => {
+                Some(prefix)
+                    if matches!(
+                        scope,
+                        Scope::Ledger | Scope::Force | Scope::Freeze | Scope::Keys
+                    ) =>
+                {
                     // An empty prefix would permit everything, which is hardly the intention.
                     if prefix.is_empty() {
                         return Err(format!("{text:?} ends without a prefix"));
@@ -167,6 +178,7 @@ impl Grant {
         match self.scope {
             Scope::Admin => true,
             Scope::Backup if matches!(scope, Scope::Ledger | Scope::Keys) => access == Access::Read,
+            Scope::Freeze if scope == Scope::Ledger => access == Access::Read,
             own => own == scope && self.access >= access,
         }
     }
@@ -287,16 +299,19 @@ impl Caller {
             Command::CreateAccount(account) | Command::CreateAccountWithCredit { account, .. } => {
                 ledger(account.id)
             }
-            Command::Transfers(transfers) => {
-                let account = |account: &AccountRef<'_>| match account {
-                    AccountRef::Id(id) => ledger(id),
-                    AccountRef::Number(_) => ledger(""),
-                };
-                transfers.iter().try_for_each(|transfer: &NewTransfer<'_>| {
-                    account(&transfer.debit)?;
-                    account(&transfer.credit)
-                })
+            Command::Transfers(transfers) => transfers
+                .iter()
+                .try_for_each(|transfer| self.check_accounts(Scope::Ledger, transfer)),
+            Command::Postings(postings) => postings.iter().try_for_each(|posting| {
+                if posting.terms.label.is_forced {
+                    self.check_accounts(Scope::Force, &posting.transfer)?;
+                }
+                self.check_accounts(Scope::Ledger, &posting.transfer)
+            }),
+            Command::Freeze(freeze) => {
+                self.check_start(Scope::Freeze, Access::Write, &freeze.account)
             }
+            Command::Close(_) => self.check_start(Scope::Freeze, Access::Write, ""),
             Command::Change(change) => match change.of {
                 ChangeOf::Account { id, .. } => ledger(id),
                 // A token that may spend from an account must not give credit to that account.
@@ -311,6 +326,16 @@ impl Caller {
             | Command::Backups(_) => Ok(()),
             Command::Keyed(once) => self.check_command(&once.command),
         }
+    }
+
+    /// Checks that the caller has `scope` for both accounts of a transfer.
+    fn check_accounts(&self, scope: Scope, transfer: &NewTransfer<'_>) -> Result<(), String> {
+        [transfer.debit, transfer.credit]
+            .iter()
+            .try_for_each(|account| match account {
+                AccountRef::Id(id) => self.check_start(scope, Access::Write, id),
+                AccountRef::Number(_) => self.check_start(scope, Access::Write, ""),
+            })
     }
 
     /// Checks the keys that `command` names. The endpoint checks its leases.

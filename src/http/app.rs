@@ -14,7 +14,7 @@ use tokio::time::timeout_at;
 use crate::access::AccessRules;
 use crate::core::error::no_turn;
 use crate::core::{
-    Budget, ClientRequest, Limits, Permitted, ReadTerms, Result, Share, Turn, deadline,
+    ApiError, Budget, ClientRequest, Limits, Permitted, ReadTerms, Result, Share, Turn, deadline,
 };
 use crate::listener::Phase;
 use crate::meter::Meter;
@@ -84,6 +84,8 @@ pub struct Served {
     pub access_changes: tokio::sync::Mutex<()>,
     /// See [`Served::turn_for_large_write`].
     pub large_writes: tokio::sync::Mutex<()>,
+    /// Held while this node adds up a close. It has the errors that no client has got yet, by ledger.
+    pub closing: Arc<tokio::sync::Mutex<BTreeMap<String, ApiError>>>,
     /// The newest changes of keys, for the clients that follow them.
     pub key_changes: Hub,
     /// The same for the ledger.
@@ -142,7 +144,7 @@ impl Served {
     /// Waits until this node can serve a read that meets `terms` from its own state.
     ///
     /// # Errors
-    /// If this node cannot serve the read. If the error is [`NotLeader`](crate::core::ApiError::NotLeader), the caller returns it,
+    /// If this node cannot serve the read. If the error is [`ApiError::NotLeader`], the caller returns it,
     /// and the read is forwarded to the leader.
     pub async fn permit(&self, terms: ReadTerms) -> Result<Permitted> {
         let asked = Instant::now();

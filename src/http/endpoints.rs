@@ -4,7 +4,8 @@ use crate::admin::{backup, backup_policy, cluster, faults, pages, replication, r
 use crate::core::Limits;
 use crate::kv::{keys, revision, txn};
 use crate::ledger::{
-    account_reads, batch, changes, ledgers, statement, sums, transactions, transfer_list, transfers,
+    account_reads, batch, changes, closes, freezes, ledgers, statement, sums, transaction_list,
+    transactions, transfer_list, transfers, turnover,
 };
 use crate::routes::Routes;
 use crate::watch::events;
@@ -20,7 +21,11 @@ pub fn routes(limits: &Limits) -> Routes {
         .merge(transactions::routes())
         .merge(changes::routes())
         .merge(transfer_list::routes())
+        .merge(transaction_list::routes())
         .merge(statement::routes())
+        .merge(turnover::routes())
+        .merge(freezes::routes())
+        .merge(closes::routes())
         .merge(keys::routes(limits))
         .merge(txn::routes())
         .merge(revision::routes())

@@ -55,8 +55,7 @@ fn access(bytes: &[u8]) {
 /// Reads the body of a batch of transfers.
 fn batch(bytes: &[u8]) {
     if let Ok(drafts) = batch::read(bytes, BATCH_LEN_MAX) {
-        let transfers = drafts.iter().map(draft::Draft::command).collect();
-        check_command(Command::Transfers(transfers));
+        check_command(draft::command(&drafts));
     }
 }
 
@@ -90,7 +89,7 @@ fn json(bytes: &[u8]) {
         ),
         b'0' => {
             if let Ok(draft) = read_object(body, draft::Draft::read) {
-                check_command(Command::Transfers(vec![draft.command()]));
+                check_command(draft::command(&[draft]));
             }
         }
         b'1' => {
@@ -117,8 +116,7 @@ fn json(bytes: &[u8]) {
         b'4' => drop(read_object(body, read_addition)),
         b'5' => {
             if let Ok(chain) = read_object(body, transactions::read) {
-                let chain = chain.iter().map(draft::Draft::command).collect();
-                check_command(Command::Transfers(chain));
+                check_command(draft::command(&chain));
             }
             drop(batch::read_transactions(body, 8));
         }

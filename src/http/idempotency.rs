@@ -235,7 +235,7 @@ fn result(reply: &Reply) -> Value {
             json!({ "result": created_status(*existence).1 })
         }
         Reply::Transfers(results) => {
-            let each: Vec<Value> = results.iter().map(transfer).collect();
+            let each: Vec<Value> = results.iter().filter_map(transfer).collect();
             json!({ "result": "transfers", "transfers": each })
         }
         Reply::Changed => json!({ "result": "changed" }),
@@ -246,13 +246,14 @@ fn result(reply: &Reply) -> Value {
     }
 }
 
-fn transfer(result: &TransferResult) -> Value {
+fn transfer(result: &TransferResult) -> Option<Value> {
     let (name, at) = match result {
         TransferResult::Created(at) => ("created", at),
         TransferResult::Exists(at) => ("exists", at),
-        TransferResult::Refused(rejection) => return refusal(rejection),
+        TransferResult::Refused(rejection) => return Some(refusal(rejection)),
+        TransferResult::Skipped => return None,
     };
-    json!({ "result": name, "created_index": at.index.to_string(), "seq": at.record })
+    Some(json!({ "result": name, "created_index": at.index.to_string(), "seq": at.record }))
 }
 
 fn refusal(rejection: &Rejection) -> Value {

@@ -101,6 +101,7 @@ impl ClientService {
             peers,
             access_changes: tokio::sync::Mutex::default(),
             large_writes: tokio::sync::Mutex::default(),
+            closing: Arc::default(),
             key_changes: Hub::default(),
             ledger_changes: Hub::default(),
             key_watches: Arc::default(),

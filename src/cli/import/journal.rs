@@ -490,6 +490,7 @@ fn with_missing(
                 posted: account,
                 metadata: BTreeMap::new(),
                 closed: false,
+                frozen: None,
                 debits_pending: None,
                 credits_pending: None,
                 available: None,

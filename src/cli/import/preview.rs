@@ -57,6 +57,7 @@ pub fn run(
                     *count += 1;
                     *amount = amount.saturating_add(transfer.amount);
                 }
+                TransferResult::Skipped => unreachable!("the rows of a file have no terms"),
                 TransferResult::Exists(_) => told.result = BatchFate::Exists,
                 TransferResult::Refused(rejection) => {
                     let known = known.get(&transfer.id);

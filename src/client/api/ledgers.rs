@@ -145,6 +145,10 @@ pub struct Account {
     pub created_index: u64,
 }
 
+fn freezes() -> utoipa::openapi::Object {
+    schema::one_of(&["debits", "credits", "both"])
+}
+
 fn sides() -> utoipa::openapi::Object {
     schema::one_of(&["debit", "credit"])
 }
@@ -164,6 +168,10 @@ pub struct AccountBody {
     #[serde(default)]
     #[schema(required = true)]
     pub closed: bool,
+    /// The frozen sides. Absent if there are none, and in answers about the past.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = freezes, required = false)]
+    pub frozen: Option<String>,
     /// The debits that open holds reserve, in minor units. Null in answers about the past.
     #[serde(default, with = "text::option")]
     #[schema(schema_with = schema::maybe_digits, required = true)]

@@ -1,5 +1,6 @@
-//! Types of the sums over the accounts whose ids share a prefix.
+//! Types of the sums over the accounts whose ids share a prefix, and of closes.
 
+use quorate_machine::{Balance, decimal};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -69,4 +70,81 @@ pub struct TrialBalanceBody {
     #[serde(rename = "final", skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::flag, required = false)]
     pub is_final: Option<bool>,
+}
+
+/// The debits and credits of a period, for the accounts whose ids start with a prefix.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Turnover {
+    /// The sums by groups of accounts.
+    #[serde(flatten)]
+    pub sums: PrefixSums,
+    /// The same total by the codes of the transfers, sorted.
+    pub codes: Vec<CodeSums>,
+}
+
+impl Turnover {
+    #[doc(hidden)]
+    pub fn new(sums: PrefixSums, codes: Vec<CodeSums>) -> Turnover {
+        Turnover { sums, codes }
+    }
+}
+
+/// The debits and credits by the transfers with one code.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct CodeSums {
+    /// The code of the transfers.
+    #[schema(schema_with = schema::small)]
+    pub code: u32,
+    /// The sum of the debits, in minor units.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::minor_units)]
+    pub debits_posted: u128,
+    /// The sum of the credits, in minor units.
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::minor_units)]
+    pub credits_posted: u128,
+    /// The credits minus the debits, in minor units.
+    #[schema(schema_with = schema::signed_minor_units)]
+    pub balance: String,
+    /// The same as a decimal number, such as `12.50`.
+    #[schema(schema_with = schema::display)]
+    pub display: String,
+}
+
+impl CodeSums {
+    #[doc(hidden)]
+    pub fn new(code: u32, sums: Balance, scale: u8) -> CodeSums {
+        CodeSums {
+            code,
+            debits_posted: sums.debits,
+            credits_posted: sums.credits,
+            balance: net_credit(sums, 0),
+            display: net_credit(sums, scale),
+        }
+    }
+}
+
+/// Formats the credits minus the debits with `scale` decimal places.
+#[doc(hidden)]
+pub fn net_credit(Balance { debits, credits }: Balance, scale: u8) -> String {
+    let sign = if credits < debits { "-" } else { "" };
+    format!("{sign}{}", decimal::format(credits.abs_diff(debits), scale))
+}
+
+/// The last close of a ledger.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct LedgerClose {
+    /// Id of the ledger.
+    #[schema(schema_with = schema::id)]
+    pub ledger: String,
+    /// The first open day, such as `2026-02-01`. Null if the ledger was never closed.
+    #[schema(required = true)]
+    pub before: Option<String>,
+    /// The time zone of the days.
+    pub time_zone: String,
+    /// True once the sums of all closed days are stored, so that reports need none of their transfers.
+    pub complete: bool,
 }

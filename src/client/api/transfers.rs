@@ -67,8 +67,8 @@ pub struct TransferBody {
     #[serde(with = "text")]
     #[schema(schema_with = schema::digits)]
     pub created_index: u64,
-    /// The name of the token that has posted the transfer. Only in the read of one transfer or
-    /// transaction with `Prefer: authors`, until the transfer is archived.
+    /// The name of the token that has posted the transfer. Only in the feed, in the list of
+    /// transactions, and in reads with `Prefer: authors` or the parameter `author`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub author: Option<String>,
@@ -83,6 +83,25 @@ pub struct TransferBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::transfer_id, required = false)]
     pub of: Option<String>,
+    /// The `id` of that transfer. For the first posting of a transaction, `of` has `/1` after it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::transfer_id, required = false)]
+    pub of_id: Option<String>,
+    /// The name of the posting, which its captures and refunds have too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub name: Option<String>,
+    /// Set for a fee or a split, and for their refunds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = roles, required = false)]
+    pub role: Option<Cow<'static, str>>,
+    /// For a fee or a split, the `id` of the posting in the same transaction that it belongs to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::transfer_id, required = false)]
+    pub part_of: Option<String>,
+    /// True if the transfer was posted with `force`, and absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub forced: bool,
     /// The sum of the refunds so far, in minor units. Only for transfers that moved money, in lists
     /// of steps and in reads with `Prefer: refunds`.
     #[serde(
@@ -138,6 +157,10 @@ pub const KINDS: &[&str; 4] = &["hold", "capture", "void", "refund"];
 
 fn statuses() -> Object {
     schema::one_of(&["posted", "refused", "held", "captured", "voided", "expired"])
+}
+
+fn roles() -> Object {
+    schema::one_of(&["fee", "split"])
 }
 
 fn kinds() -> Object {

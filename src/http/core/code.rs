@@ -275,6 +275,14 @@ codes! {
         "The account is closed"
         "A closed account takes part in no new transfer, hold or refund. Its open holds can still be captured or voided."
         "Reopen the account and send the transfer with a new id. The ledger keeps refusing this id.";
+    AccountFrozen "account_frozen" UNPROCESSABLE_ENTITY false
+        "The account is frozen"
+        "A frozen side of an account takes part in no transfer, hold, capture or refund, unless it is forced."
+        "Send the same request again after the freeze. Its id stays free.";
+    DateClosed "date_closed" UNPROCESSABLE_ENTITY false
+        "The date is closed"
+        "The ledger is closed up to the day `closed_before`. No transfer can get or lose an earlier date."
+        "Post a correction with an open date. The id stays free.";
     MetadataTooLarge "metadata_too_large" UNPROCESSABLE_ENTITY false
         "The metadata would be too large"
         "With the new pairs, the object would have more than 32 pairs or 16 KiB of metadata."

@@ -389,6 +389,7 @@ impl From<Rejection> for Problem {
             Rejection::ExceedsRemaining { remaining } => {
                 problem.with("remaining", remaining.to_string())
             }
+            Rejection::DateClosed { before } => problem.with("closed_before", before.to_string()),
             Rejection::HoldEnded { how } => problem.with("ended", how.name()),
             Rejection::IdempotencyKeyReused { index, time_ns } => problem
                 .with("first_used_index", index.to_string())
@@ -456,6 +457,12 @@ pub fn describe_refusal(rejection: &Rejection) -> String {
     match rejection {
         Rejection::PreconditionFailed { current: Some(at) } => {
             format!("the current mod_index of the key is {at}")
+        }
+        Rejection::DateClosed { before } => {
+            format!("the ledger is closed for dates before {before}")
+        }
+        Rejection::PartsExceedPayment => {
+            "the fee and the splits are more than the payment".to_owned()
         }
         Rejection::PreconditionFailed { current: None } => "the key does not exist".to_owned(),
         Rejection::ExistsWithDifferentFields { fields: bits } => {

@@ -27,6 +27,6 @@ pub use read_terms::{
 };
 pub use request::{
     BYTES, ClientRequest, Credential, DURATION_UNITS, JSON, METADATA, Matched, Params, TEXT,
-    choose_media, deadline, parse_duration, values,
+    TIME_ZONE, choose_media, deadline, parse_duration, values,
 };
 pub use response::{Permitted, Response, created_status, location};

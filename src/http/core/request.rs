@@ -16,7 +16,9 @@ use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use quorate_interchange::metadata_json;
 use quorate_machine::calendar::parse_time;
+use quorate_machine::day::Day;
 use quorate_machine::metadata::SEARCHED_LEN_MAX;
+use quorate_machine::zone::Zone;
 use quorate_machine::{METADATA_KEY_LEN_MAX, ModIndex, id, units};
 use quorate_net::tls::names::Owner;
 use quorate_raft::{ReadLevel, WriteStages};
@@ -349,6 +351,8 @@ pub fn values<'a>(headers: &'a HeaderMap, name: &'a str) -> impl Iterator<Item =
 
 /// Stands for all parameters `metadata.NAME` in a list of allowed parameters.
 pub const METADATA: &str = "metadata.NAME";
+/// Name of the parameter with the time zone in which days begin.
+pub const TIME_ZONE: &str = "time_zone";
 
 /// The decoded parameters of a query. Unknown and duplicate parameters are not included, but recorded as errors.
 #[derive(Debug)]
@@ -463,6 +467,13 @@ impl<'a> Params<'a> {
     /// Returns the value of the parameter `name`, if given. It must be a time or a date. The result is in nanoseconds since 1970.
     pub fn time(&mut self, name: &str) -> Option<u64> {
         let text = self.get(name)?;
+        if let Some((zone, day)) = self
+            .get(TIME_ZONE)
+            .and_then(|name| Zone::parse(&name))
+            .zip(Day::parse(&text))
+        {
+            return Some(zone.start_ns(day));
+        }
         let parsed = parse_time(&text);
         if parsed.is_none() {
             let detail = match parse_time(&text.replace(' ', "+")) {
@@ -479,6 +490,20 @@ impl<'a> Params<'a> {
             self.wrong(name, detail);
         }
         parsed
+    }
+
+    /// Returns the value of the parameter [`TIME_ZONE`], if given. An endpoint that allows the parameter
+    /// must call this, because [`Params::time`] does not report a wrong name.
+    pub fn zone(&mut self) -> Option<Zone> {
+        let name = self.get(TIME_ZONE)?;
+        let zone = Zone::parse(&name);
+        if zone.is_none() {
+            self.wrong(
+                TIME_ZONE,
+                format!("{name:?} is not a time zone such as Europe/Berlin"),
+            );
+        }
+        zone
     }
 
     /// Returns the metadata that the parameters `metadata.NAME` ask for, as the canonical JSON object that the ledger stores. Returns an

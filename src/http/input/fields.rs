@@ -26,7 +26,11 @@ use crate::input::json::{Pairs, Value};
 const AN_ID: &str = "an id: 1 to 128 letters, digits or : _ . @ -, the first a letter or digit";
 /// Describes a valid id of a transfer.
 const A_TRANSFER: &str =
-    "the id of a transfer, such as \"o77\", or \"o77/2\" for the second posting of a transaction";
+    "the id of a transfer, such as \"o77\", or \"o77/books\" for a posting of a transaction";
+/// Describes a valid name of a posting.
+const A_NAME: &str = "a name: 1 to 60 letters, digits or : _ @ -, the first a letter";
+/// Maximum length of such a name. A part has two, with a dot between them.
+const NAME_LEN_MAX: usize = 60;
 /// Maximum number of characters that an error message quotes from an invalid string.
 const SHOWN_MAX: usize = 160;
 
@@ -257,8 +261,23 @@ impl<'v, 'a> Fields<'v, 'a> {
 
     /// Takes an optional id of an existing transfer, which can be a posting of a transaction.
     pub fn optional_transfer(&mut self, name: &str) -> Option<Cow<'a, str>> {
-        let schema = schema::transfer_id;
-        self.text_if(name, false, A_TRANSFER, schema, id::names_transfer)
+        let schema = || {
+            schema::pattern(
+                "^[A-Za-z0-9][A-Za-z0-9:_.@-]{0,127}(/([1-9][0-9]{0,2}|1000|[A-Za-z][A-Za-z0-9:_.@-]{0,127}))?$",
+            )
+        };
+        self.text_if(name, false, A_TRANSFER, schema, |text| {
+            id::names_transfer(split_name(text).0)
+        })
+    }
+
+    /// Takes an optional name for a new posting.
+    pub fn posting_name(&mut self, name: &str) -> Option<String> {
+        let schema = || schema::pattern("^[A-Za-z][A-Za-z0-9:_@-]{0,59}$");
+        let is_good =
+            |text: &str| is_name(text) && text.len() <= NAME_LEN_MAX && !text.contains('.');
+        self.text_if(name, false, A_NAME, schema, is_good)
+            .map(Into::into)
     }
 
     /// Takes an optional amount. Zero is accepted here, but the ledger may refuse it later.
@@ -576,6 +595,19 @@ impl<'v, 'a> Fields<'v, 'a> {
             self.wrong(name, detail);
         }
         Cow::Owned(text)
+    }
+}
+
+/// A name begins with a letter, so it never looks like the number of a posting.
+fn is_name(text: &str) -> bool {
+    id::is_valid(text) && text.starts_with(char::is_alphabetic)
+}
+
+/// Splits a reference such as `o77/books` into the transaction and the name. Others stay whole.
+pub fn split_name(reference: &str) -> (&str, Option<&str>) {
+    match reference.split_once('/') {
+        Some((id, name)) if is_name(name) => (id, Some(name)),
+        _ => (reference, None),
     }
 }
 

@@ -13,18 +13,23 @@ use quorate_client::api::schema;
 use quorate_machine::metadata::pairs;
 use quorate_machine::mutants::Mutant;
 use quorate_machine::{Fault, id, mutants};
-use quorate_storage::state::{AccountRow, AccountWithCredit, At, BalanceReader, View};
+use quorate_storage::state::{
+    AccountRow, AccountWithCredit, At, BalanceReader, Span, Standing, View,
+};
 
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::{
     ClientRequest, Code, METADATA, Params, READ_PARAMS, Range, Response, Result, Rules, list_params,
 };
+use crate::ledger::dates::describe_zone;
 use crate::ledger::ledgers::{ACCOUNTS, account_body, check_ledger};
 use crate::ledger::past::{self, CUTOFF, Cutoff, MOMENT, Past, in_time};
 use crate::ledger::spreadsheet::{self, CSV, JSON_OR_CSV, LAYOUT};
 use crate::openapi::Operation;
 use crate::routes::Routes;
+
+const STATUSES: &[&str; 3] = &["negative", "frozen", "closed"];
 
 pub fn routes() -> Routes {
     let about = |id, summary, description| Operation::new(id, "accounts", summary, description);
@@ -57,6 +62,11 @@ pub fn routes() -> Routes {
                  pages follow.",
                 schema::small(),
             )
+            .query(
+                "status",
+                "Only accounts that are now below zero on their normal side, frozen or closed, in the order of their creation.",
+                schema::one_of(STATUSES),
+            )
             .query(METADATA, "Only accounts with this metadata, such as `metadata.customer=9`.", schema::text())
             .answers_also::<Page<AccountBody>>(200, "A page of accounts, or all as a spreadsheet.", &[(CSV, schema::text())]),
         )
@@ -64,7 +74,7 @@ pub fn routes() -> Routes {
             "GET /v1/accounts/{id}",
             Rules::read(READ_LEDGER),
             show_account,
-            past::describe(about("getAccount", "Get an account", "The answer includes the balance."))
+            describe_zone(past::describe(about("getAccount", "Get an account", "The answer includes the balance.")))
                 .reads()
                 .path("id", "The account.", schema::id())
                 .answers::<Indexed<AccountBody>>(200, "The account."),
@@ -73,7 +83,9 @@ pub fn routes() -> Routes {
 
 async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
     let filters = [
-        &["ledger", "prefix", "ids", "code", METADATA, LAYOUT],
+        &[
+            "ledger", "prefix", "ids", "code", "status", METADATA, LAYOUT,
+        ],
         &CUTOFF[..],
     ]
     .concat();
@@ -95,7 +107,24 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
         code: params.number("code"),
     };
     let cutoff = Cutoff::read(&mut params);
-    let (moment, day) = (cutoff.moment, cutoff.day.as_deref().unwrap_or_default());
+    let moment = cutoff.moment;
+    let day = match cutoff.span {
+        Some(Span::Before { to, zone }) => format!("{to}{}", zone.map_or("", |zone| zone.name())),
+        _ => String::new(),
+    };
+    let standing = params.choice(
+        "status",
+        Code::InvalidValue,
+        STATUSES,
+        [Standing::Negative, Standing::Frozen, Standing::Closed],
+    );
+    if standing.is_some() && moment.is_some() {
+        params.wrong(
+            "status",
+            "\"status\" describes the present, and excludes \"at\" and \"at_index\"",
+        );
+    }
+    let status = params.get("status").unwrap_or_default();
     // Without newer parameters, the text must stay the same, because cursors of older nodes depend on it.
     let named = params.get("ids").unwrap_or_default();
     let shown = moment.map_or_else(String::new, |moment| format!("{moment:?}{day}"));
@@ -104,7 +133,7 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
     let mut range = Range::read(
         &mut params,
         "accounts",
-        &[&format!("{wanted:?}{named}{shown}{metadata}")],
+        &[&format!("{wanted:?}{named}{shown}{metadata}{status}")],
     );
     // The cursor of a list about the past begins with the log index that all its pages show.
     let mut page = None;
@@ -124,8 +153,29 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
     app.take_turn(call).await?;
     let (view, after, limit) = (app.raft.view(), range.after.clone(), range.limit);
     check_ledger(&view, wanted.ledger.as_deref(), &permit)?;
-    let source =
-        move |view: &View, after, limit| look(view, &wanted, ids.as_ref(), &metadata, after, limit);
+    let closed = wanted
+        .ledger
+        .as_deref()
+        .map(|ledger| cutoff.closed_state(&view, ledger))
+        .transpose()?
+        .flatten();
+    // A list that began before the close stays at its log index.
+    let past = closed
+        .filter(|closed| page.is_none_or(|page| page == closed.index))
+        .or(past);
+    let source = move |view: &View, after, limit| match standing {
+        Some(standing) => look_in(
+            view,
+            standing,
+            |row| {
+                wanted.accepts(row, &metadata)
+                    && ids.as_ref().is_none_or(|ids| ids.contains(&row.id))
+            },
+            after,
+            limit,
+        ),
+        None => look(view, &wanted, ids.as_ref(), &metadata, after, limit),
+    };
     if is_spreadsheet {
         let source = Box::new(move |view: &View, after| {
             source(view, after, CHUNK).map(Found::without_credit)
@@ -171,6 +221,18 @@ struct Wanted {
     code: Option<u32>,
 }
 
+impl Wanted {
+    /// Returns whether `row` meets the filters, and has all pairs of `metadata`.
+    fn accepts(&self, row: &AccountRow, metadata: &str) -> bool {
+        self.ledger
+            .as_ref()
+            .is_none_or(|ledger| *ledger == row.ledger)
+            && row.id.starts_with(&self.prefix)
+            && self.code.is_none_or(|code| code == row.code)
+            && pairs(metadata).all(|wanted| pairs(&row.metadata).any(|pair| pair == wanted))
+    }
+}
+
 /// The accounts that were found for one page of a list.
 struct Found<R = AccountRow> {
     /// Log index of the state that the balances belong to.
@@ -207,11 +269,6 @@ fn look(
     mut after: Option<String>,
     limit: usize,
 ) -> Result<Found<AccountWithCredit>, Fault> {
-    let matches = |row: &AccountRow| {
-        let mut wanted_pairs = pairs(metadata);
-        wanted.code.is_none_or(|code| code == row.code)
-            && wanted_pairs.all(|wanted| pairs(&row.metadata).any(|pair| pair == wanted))
-    };
     let mut looked_at = 0;
     loop {
         let count = match wanted.code.is_some() || !metadata.is_empty() {
@@ -244,7 +301,7 @@ fn look(
         };
         looked_at += with.as_ref().map_or(rows.len(), BTreeSet::len);
         rows.retain(|AccountWithCredit { row, .. }| {
-            more.as_ref().is_none_or(|last| row.id <= *last) && matches(row)
+            more.as_ref().is_none_or(|last| row.id <= *last) && wanted.accepts(row, metadata)
         });
         if rows.len() > limit {
             rows.truncate(limit);
@@ -254,6 +311,47 @@ fn look(
             return Ok(Found { index, rows, more });
         }
         after = more;
+    }
+}
+
+/// Does the same as [`look`] for the accounts with a `standing`. A page ends at the number of an
+/// account, because the last one that was compared may be hidden from the client.
+fn look_in(
+    view: &View,
+    standing: Standing,
+    accepts: impl Fn(&AccountRow) -> bool,
+    after: Option<String>,
+    limit: usize,
+) -> Result<Found<AccountWithCredit>, Fault> {
+    /// No entry is applied while this many accounts are read.
+    const AT_ONCE: usize = 256;
+    let mut after = after
+        .and_then(|number| number.parse::<u32>().ok())
+        .map_or(0, u64::from);
+    let mut looked_at = 0;
+    loop {
+        let At {
+            index,
+            value: mut found,
+        } = view.accounts_in(standing, after, AT_ONCE)?;
+        let mut more = found.get(AT_ONCE - 1).map(|(number, _)| *number);
+        found.retain(|(_, account)| accepts(&account.row));
+        if found.len() > limit {
+            found.truncate(limit);
+            more = found.last().map(|(number, _)| *number);
+        }
+        looked_at += AT_ONCE;
+        match more {
+            Some(last) if found.is_empty() && looked_at < SCAN_MAX => after = last,
+            _ => {
+                let rows = found.into_iter().map(|(_, account)| account).collect();
+                return Ok(Found {
+                    index,
+                    rows,
+                    more: more.map(|number| number.to_string()),
+                });
+            }
+        }
     }
 }
 
@@ -335,7 +433,7 @@ fn past_accounts(
     past: Past,
     deadline: Instant,
 ) -> Result<Vec<AccountBody>> {
-    if cutoff.day.is_none() {
+    if cutoff.span.is_none() {
         let bodies = rows
             .into_iter()
             .filter_map(|row| past_account(view, row, past).transpose());
@@ -366,9 +464,6 @@ fn past_body(row: AccountRow, past: Past) -> AccountBody {
         credits_pending: None,
         available: None,
         is_final: Some(past.is_final),
-        ..account_body(AccountWithCredit {
-            row,
-            credit_limit: None,
-        })
+        ..account_body(row.into())
     }
 }

@@ -10,7 +10,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use quorate_client::api::batch::{BatchBody, BatchFate, BatchRow, Summary};
 use quorate_client::api::schema;
 use quorate_interchange::{Amount, Format, Options, Transfer, Unreadable};
-use quorate_machine::{Command, Fault, NewTransfer, Rejection, Reply, TransferResult, reply};
+use quorate_machine::{Fault, Rejection, Reply, TransferResult, reply};
 use quorate_raft::{ReadLevel, Written};
 use quorate_storage::state::View;
 use serde_json::json;
@@ -25,8 +25,8 @@ use crate::core::{
 use crate::idempotency::{Terms, WRITE_PARAMS, write};
 use crate::input::fields::{self, Fields};
 use crate::input::json::{Pairs, Value, read_list};
-use crate::ledger::draft::{Draft, find_units, place_in_request, resolve_amounts};
-use crate::ledger::references::find_earlier_transfers;
+use crate::ledger::draft::{Draft, command, drop_skipped, find_units, place_in_request};
+use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::refusals::{Earlier, REFUSED_EARLIER, TAKEN, find_earlier};
 use crate::ledger::scales;
 use crate::ledger::transactions::{self, OTHER_POSTINGS};
@@ -123,10 +123,17 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
     let (terms, must_post) = read_terms(call, TRANSFERS)?;
     let mut drafts = drafts(app, call, terms.deadline).await?;
     let pointer = |place| format!("/transfers/{place}");
-    find_earlier_transfers(app, call, pointer, &mut drafts, terms.deadline).await?;
-    resolve_amounts(app, call, pointer, &mut drafts, terms.deadline).await?;
-    let transfers: Vec<NewTransfer<'_>> = drafts.iter().map(Draft::command).collect();
-    let pending = write(app, call, &terms, Command::Transfers(transfers));
+    prepare(
+        app,
+        call,
+        Chains::OfTransfers,
+        pointer,
+        &mut drafts,
+        terms.deadline,
+    )
+    .await?;
+
+    let pending = write(app, call, &terms, command(&drafts));
     let written = pending.await?;
     let Reply::Transfers(results) = &written.reply else {
         return Err(ApiError::refused(&written));
@@ -252,8 +259,15 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
             place - spans[which].start
         )
     };
-    find_earlier_transfers(app, call, pointer, &mut drafts, terms.deadline).await?;
-    resolve_amounts(app, call, pointer, &mut drafts, terms.deadline).await?;
+    prepare(
+        app,
+        call,
+        Chains::Transactions,
+        pointer,
+        &mut drafts,
+        terms.deadline,
+    )
+    .await?;
     if drafts.len() > max {
         return Err(too_many(
             "postings and fees",
@@ -262,15 +276,18 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
             "batch_transfers_max",
         ));
     }
-    // Fees have become postings.
-    let spans = spans_of(&drafts);
+
     transactions::copy_metadata(call, &mut drafts)?;
-    let transfers = drafts.iter().map(Draft::command).collect();
-    let pending = write(app, call, &terms, Command::Transfers(transfers));
+    let turn = transactions::turn_for_added(app, &drafts, terms.deadline).await?;
+    let pending = write(app, call, &terms, command(&drafts));
     let written = pending.await?;
     let Reply::Transfers(results) = &written.reply else {
         return Err(ApiError::refused(&written));
     };
+    drop(turn);
+    let results = &drop_skipped(&mut drafts, results);
+    // The node has added postings, and the state machine has skipped some.
+    let spans = spans_of(&drafts);
     let moved = available_amounts(app, &drafts, results).await?;
     // A transaction has the result of the posting that caused its refusal, or else that of its first posting.
     let is_cause = |place: &usize| matches!(results[*place], TransferResult::Refused(why) if why != Rejection::ChainFailed);
@@ -296,7 +313,7 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
             TransferResult::Refused(_) => {
                 fate.posting = Some(place_in_request(&drafts[first..], places[which] - first))
             }
-            TransferResult::Created(_) | TransferResult::Exists(_) => {}
+            TransferResult::Created(_) | TransferResult::Exists(_) | TransferResult::Skipped => {}
         }
     }
     for (place, amount) in moved {
@@ -320,7 +337,9 @@ async fn explain<'d>(
         .zip(results)
         .filter_map(|(draft, result)| match result {
             TransferResult::Refused(rejection) => Some((draft.id.to_string(), *rejection)),
-            TransferResult::Created(_) | TransferResult::Exists(_) => None,
+            TransferResult::Created(_) | TransferResult::Exists(_) | TransferResult::Skipped => {
+                None
+            }
         });
     let earlier = find_earlier(app, refused.collect(), index).await?;
     let sees_all = call.check_access(Scope::Ledger, Access::Read, "").is_ok();
@@ -411,6 +430,9 @@ fn describe<'d>(
                 fate.result = BatchFate::Exists;
                 fate.created_index = Some(at.index);
                 fate.seq = Some(at.record);
+            }
+            TransferResult::Skipped => {
+                unreachable!("a transfer or a transaction is never skipped as a whole")
             }
             TransferResult::Refused(rejection) => {
                 summary.refused += 1;

@@ -26,7 +26,7 @@ use crate::ledger::ledgers::{ACCOUNTS, NEEDS_ONE_LIMIT, account_body, resolve_cr
 use crate::ledger::references::{RowDetail, postings, read_named};
 use crate::ledger::scales;
 use crate::ledger::transactions::{TRANSACTIONS, transaction_body};
-use crate::ledger::transfer_row::{check_writable, transfer_body};
+use crate::ledger::transfer_row::{Details, check_writable};
 use crate::ledger::transfers::TRANSFERS;
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -157,7 +157,10 @@ async fn change_transfer(app: &Shared, call: &ClientRequest) -> Result {
     let written = change_postings(app, call, &terms, found, &metadata).await?;
     let view = app.raft.view();
     let row = blocking(move || view.transfer_at(at, &first)).await?;
-    let mut transfer = transfer_body(row.value);
+    let mut transfer = Details::default()
+        .read(app.raft.view(), vec![row.value], row.index)
+        .await?
+        .remove(0);
     transfer.index = Some(written.index);
     Ok(Response::json(&transfer).written(&written))
 }
@@ -178,8 +181,11 @@ async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
     let written = change_postings(app, call, &terms, found, &metadata).await?;
     let answer = async move {
         let view = app.raft.view();
-        let rows = blocking(move || postings(&view, &id)).await?;
-        let transaction = transaction_body(rows.value, written.index);
+        let bodies = blocking(move || {
+            Details::default().bodies(&view, postings(&view, &id)?.value, view.index())
+        })
+        .await?;
+        let transaction = transaction_body(bodies, written.index);
         Ok(Response::json(&transaction).written(&written))
     };
     app.budget.run_if(is_large, answer).await
@@ -194,7 +200,7 @@ async fn find_writable(
 ) -> Result<Vec<TransferRow>> {
     let mut found =
         read_named(app, vec![name.to_owned()], terms.deadline, RowDetail::Whole).await?;
-    let found = found.pop().unwrap_or_default();
+    let found = Vec::from_iter(found.pop().into_iter().flatten().map(|found| found.row));
     if found.is_empty() {
         let detail = format!("{name:?} does not exist");
         return Err(ApiError::new(Code::TransferNotFound, detail));

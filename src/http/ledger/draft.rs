@@ -1,27 +1,31 @@
 //! A transfer as a request describes it: its fields, and the command that they become.
 
 mod amounts;
+mod groups;
 mod reasons;
+mod version4;
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use quorate_client::api::transfers::KINDS;
+use quorate_machine::notes::{Label, Role};
+use quorate_machine::postings::{PostingTerms, Tie};
 use quorate_machine::units::nanos;
 use quorate_machine::{AccountRef, Left, NO_MAXIMUM, NewTransfer, Position, Step, id, reply};
 use quorate_storage::state::TransferRow;
 
-use self::amounts::Unresolved;
-pub use self::amounts::{place_in_request, resolve_amounts};
+pub use self::amounts::resolve_amounts;
+use self::amounts::{Unresolved, field_of};
+pub use self::groups::{Referable, command, drop_skipped, link, place_in_request, renumber};
 pub use self::reasons::find_units;
 use self::reasons::{Referred, Unit};
-use crate::core::{ApiError, ClientRequest, Code, Result};
+pub use self::version4::as_version4;
 use crate::input::amount::{SentAmount, TransferAmount};
 use crate::input::fields::Fields;
 use crate::ledger::describe_differences;
-use crate::ledger::fee::Fee;
 use crate::ledger::metadata::{original_metadata, read_metadata, shown};
-use crate::ledger::transfer_row::check_writable;
+use crate::ledger::parts::{self, Part};
 
 /// The transfer that a request body describes. Its strings borrow from the body, unless they contain escape sequences.
 #[derive(Clone, Debug, Default)]
@@ -31,10 +35,16 @@ pub struct Draft<'a> {
     credit: Cow<'a, str>,
     /// Minor units, or their maximum for `available`. Valid only without `unresolved`.
     amount: u128,
-    /// A decimal amount or a fee, until [`resolve_amounts`] has completed the transfer.
+    /// A decimal amount, a fee or splits, until [`resolve_amounts`] has completed the transfer.
     unresolved: Option<Box<Unresolved<'a>>>,
-    /// Set if the node has added this posting, for the fee of the one before it.
-    is_fee: bool,
+    /// Set if the node has added this posting, for the same posting of the request as the one before it.
+    pub is_added: bool,
+    /// `None` stands for the default.
+    terms: Option<Box<PostingTerms>>,
+    /// Set if the request has no form without terms: see [`version4`].
+    needs_terms: bool,
+    /// Set if a refund leaves the fees where they are.
+    keeps_fee: bool,
     code: u32,
     pub linked: bool,
     pub metadata: Cow<'a, str>,
@@ -61,7 +71,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Reads a posting of a transaction. It has the fields of a transfer without `id`, `linked` and `metadata`,
-    /// and can have a `fee`.
+    /// and can have a `name`, a `fee` and `splits`.
     pub fn read_posting(fields: &mut Fields<'_, 'a>) -> Draft<'a> {
         Draft::read_fields(fields, false)
     }
@@ -111,25 +121,36 @@ impl<'a> Draft<'a> {
             && !draft.credit.is_empty()
             && fields.is_finished()
         {
-            draft.set_amount(amount, None);
+            draft.set_amount(amount, Vec::new());
             return draft;
         }
         draft.read_step(fields, amount);
         let amount = draft.read_maximum(fields, amount);
-        let fee = if is_transfer {
-            None
-        } else {
-            draft.read_fee(fields)
+        let mut label = Label {
+            is_forced: draft.read_options(fields),
+            ..Label::default()
         };
-        draft.set_amount(amount, fee);
+        let mut parts = Vec::new();
+        if !is_transfer {
+            label.name = fields.about("A name for the posting. Its captures and refunds keep it, and `of` can use it.").posting_name("name");
+            parts = draft.read_parts(fields);
+        }
+        draft.needs_terms = draft.keeps_fee
+            || label != Label::default()
+            || parts.iter().any(|part| part.role == Role::Split);
+        draft.set_terms(PostingTerms {
+            label,
+            ..PostingTerms::default()
+        });
+        draft.set_amount(amount, parts);
         draft
     }
 
     #[inline]
-    fn set_amount(&mut self, amount: SentAmount, fee: Option<Fee<'a>>) {
-        match (amount, fee) {
-            (SentAmount::Minor(units), None) => self.amount = units,
-            (amount, fee) => self.unresolved = Some(Box::new(Unresolved { amount, fee })),
+    fn set_amount(&mut self, amount: SentAmount, parts: Vec<Part<'a>>) {
+        match amount {
+            SentAmount::Minor(units) if parts.is_empty() => self.amount = units,
+            amount => self.unresolved = Some(Box::new(Unresolved { amount, parts })),
         }
     }
 
@@ -157,15 +178,34 @@ impl<'a> Draft<'a> {
         }
     }
 
-    fn read_fee(&self, fields: &mut Fields<'_, 'a>) -> Option<Fee<'a>> {
-        let fee = fields
-            .about("A fee that the payee pays. Unless it is 0, it becomes the next posting.")
-            .object("fee", |fields| Some(Fee::read(fields)))?;
-        if !matches!(self.step, Step::Transfer | Step::Capture { .. }) {
-            let why = "\"fee\" needs a capture, or an ordinary posting with a fixed amount";
-            fields.wrong("fee", why);
+    /// Reads `keep_fee`, and returns the value of `force`.
+    fn read_options(&mut self, fields: &mut Fields<'_, 'a>) -> bool {
+        self.keeps_fee = fields.about("In a refund: leave the fees where they are. Otherwise, they are returned with the payment.").flag("keep_fee");
+        if self.keeps_fee && !matches!(self.step, Step::Refund { .. }) {
+            fields.wrong("keep_fee", "\"keep_fee\" needs the kind refund");
         }
-        Some(fee)
+        let is_forced = fields.about("Ignore limits, freezes and closed accounts, as a chargeback must. It needs the scope `ledger:force`.").flag("force");
+        if is_forced && !self.step.moves() {
+            fields.wrong("force", "a hold or a void cannot be forced");
+        }
+        is_forced
+    }
+
+    fn read_parts(&self, fields: &mut Fields<'_, 'a>) -> Vec<Part<'a>> {
+        let parts = parts::read(fields);
+        if let Some(first) = parts.first()
+            && !matches!(self.step, Step::Transfer | Step::Capture { .. })
+        {
+            let name = field_of(first.role);
+            fields.wrong(
+                name,
+                format!("{name:?} needs a capture, or an ordinary posting with a fixed amount"),
+            );
+        }
+        if let Some(name) = repeated(parts.iter().filter_map(|part| part.name.as_deref())) {
+            fields.wrong("splits", format!("two parts have the name {name}"));
+        }
+        parts
     }
 
     /// Reads the fields that make the transfer a hold, or a step of an earlier transfer, and checks which fields belong together.
@@ -184,7 +224,7 @@ impl<'a> Draft<'a> {
         self.of = fields
             .about(
                 "The earlier transfer that is captured, voided or refunded. Its accounts apply. A transaction stands for all of its \
-                 postings, and `o77/1` only for the first one.",
+                 postings, `o77/books` for the one with this name and its fee and splits, and `o77/1` only for the first one.",
             )
             .optional_transfer("of");
         let keep = fields
@@ -267,6 +307,12 @@ impl<'a> Draft<'a> {
 
     /// Describes the differences between this transfer and an existing one. They are in `fields`, as bits of `reply::fields`.
     pub fn differences(&self, row: &TransferRow, fields: u16) -> String {
+        if fields == reply::fields::LINKED && self.has_terms() {
+            return format!(
+                "Transfer {} already exists with other postings, or without the same force",
+                row.id
+            );
+        }
         let step = row.step.as_ref();
         let metadata = match row.lacks_metadata {
             true => "in an archived file",
@@ -276,9 +322,13 @@ impl<'a> Draft<'a> {
             || describe_step(Step::Transfer, None),
             |step| describe_step(step.step, step.of.as_deref().map(id::named_transfer)),
         );
+        // A name and a number can stand for the same posting.
+        let same_of = step
+            .filter(|step| step.step.of() == self.step.of())
+            .and_then(|step| step.of.as_deref());
         let sent = describe_step(
             self.step.recorded(),
-            self.of.as_deref().map(id::named_transfer),
+            same_of.or(self.of.as_deref()).map(id::named_transfer),
         );
         let [stored_amount, sent_amount] = self.compare_amounts(row, fields);
         describe_differences(
@@ -372,22 +422,59 @@ fn describe_step(step: Step, of: Option<&str>) -> String {
     format!("{kind}{of}{more}")
 }
 
+/// Returns the first of `names` that occurs twice.
+pub fn repeated<'n>(mut names: impl Iterator<Item = &'n str>) -> Option<&'n str> {
+    let mut seen = BTreeSet::new();
+    names.find(|name| !seen.insert(*name))
+}
+
 impl Draft<'_> {
+    /// Returns true if the transfer needs nothing from the state to become a command.
+    pub fn is_plain(&self) -> bool {
+        self.of.is_none() && self.unresolved.is_none() && self.terms.is_none()
+    }
+
+    pub fn has_terms(&self) -> bool {
+        self.terms.is_some()
+    }
+
+    pub fn set_terms(&mut self, terms: PostingTerms) {
+        self.terms = (terms != PostingTerms::default()).then(|| Box::new(terms));
+    }
+
+    pub fn name(&self) -> Option<&str> {
+        self.terms.as_ref()?.label.name.as_deref()
+    }
+
+    pub fn is_forced(&self) -> bool {
+        self.terms
+            .as_ref()
+            .is_some_and(|terms| terms.label.is_forced)
+    }
+
+    fn tie(&self) -> Tie {
+        self.terms.as_ref().map_or(Tie::First, |terms| terms.tie)
+    }
+
+    /// Returns the number of postings that [`resolve_amounts`] will add for this one.
+    pub fn part_count(&self) -> usize {
+        self.unresolved
+            .as_ref()
+            .map_or(0, |unresolved| unresolved.parts.len())
+    }
+
     /// Returns true if the step can be taken for several transfers at once, because it takes all that is left of each.
-    pub fn takes_all(&self) -> bool {
+    fn takes_all(&self) -> bool {
         self.amount == 0
-            && self.unresolved.is_none()
+            && self
+                .unresolved
+                .as_ref()
+                .is_none_or(|unresolved| unresolved.amount.is_zero())
             && !matches!(self.step, Step::Capture { keep: true, .. })
     }
 
-    /// Gives the step the position and the accounts of the `earlier` transfer, which is the one that `of` names.
-    pub fn refer_to(&mut self, call: &ClientRequest, earlier: Option<TransferRow>) -> Result<()> {
-        let id = self.of.as_deref().unwrap_or_default();
-        let earlier = earlier.ok_or_else(|| {
-            let detail = format!("Transfer {id}, which \"of\" names, does not exist: an earlier request must have posted it");
-            ApiError::new(Code::TransferNotFound, detail)
-        })?;
-        check_writable(call, &earlier)?;
+    /// Gives the step the position and the accounts of the `earlier` transfer.
+    fn refer_to(&mut self, earlier: TransferRow) {
         self.referred = Some(Box::new(Referred::new(&earlier)));
         let (debit, credit) = (earlier.debit_account, earlier.credit_account);
         let at = earlier.position;
@@ -400,7 +487,6 @@ impl Draft<'_> {
             }
             Step::Transfer | Step::Hold { .. } | Step::Sweep | Step::SweepHold { .. } => {}
         }
-        Ok(())
     }
 }
 

@@ -184,9 +184,10 @@ pub const ACCOUNTS: &str = "/v1/accounts/";
 /// Returns the side of an account that increases its balance. The result is `debit` if the only limit of the account is that its
 /// credits must not exceed its debits, as for a loan or a cash box. For all other accounts, the result is `credit`.
 fn normal_side(limits: Limits) -> &'static str {
-    match limits.credits_must_not_exceed_debits && !limits.debits_must_not_exceed_credits {
-        true => "debit",
-        false => "credit",
+    if limits.has_debit_as_normal_side() {
+        "debit"
+    } else {
+        "credit"
     }
 }
 
@@ -207,7 +208,13 @@ pub fn balance_text(row: &AccountRow, balance: Balance) -> String {
 }
 
 /// Returns an account as responses show it.
-pub fn account_body(AccountWithCredit { row, credit_limit }: AccountWithCredit) -> AccountBody {
+pub fn account_body(
+    AccountWithCredit {
+        row,
+        credit_limit,
+        freeze,
+    }: AccountWithCredit,
+) -> AccountBody {
     let side = normal_side(row.limits);
     let (sign, size) = signed(side, row.balance);
     // Held money is missing on the normal side, so it counts on the other one.
@@ -254,6 +261,7 @@ pub fn account_body(AccountWithCredit { row, credit_limit }: AccountWithCredit) 
         posted,
         metadata: metadata_pairs(&row.metadata),
         closed: row.is_closed,
+        frozen: freeze.map(|freeze| freeze.name().to_owned()),
         debits_pending: Some(row.pending.debits),
         credits_pending: Some(row.pending.credits),
         available: Some(format!("{free_sign}{free}")),

@@ -10,14 +10,19 @@
 //! | [`batch`] | post many transfers or transactions |
 //! | [`changes`] | change metadata or a credit limit; close an account |
 //! | [`transfer_list`] | list and search transfers; list the steps of a payment |
+//! | [`transaction_list`] | list payments with their postings |
+//! | [`turnover`] | the sums of a period |
+//! | [`freezes`] | freeze an account |
+//! | [`closes`] | close a ledger up to a day |
 //! | [`statement`] | the statement of an account |
 //!
 //! | File | Shared by the endpoints |
 //! |---|---|
 //! | [`draft`] | the fields of a transfer in a request |
-//! | [`fee`] | the fee of a posting |
+//! | [`parts`] | the fields of a fee or a split |
+//! | [`prepare`] | turns the transfers of a request into those of its command |
 //! | [`transfer_row`] | a stored transfer in a response, and who may see it |
-//! | [`transfer_scan`], [`steps`] | find the transfers of a list |
+//! | [`transfer_scan`], [`narrowing`], [`steps`] | find the transfers of a list |
 //! | [`transfer_stream`] | sends a whole list as CSV or NDJSON |
 //! | [`references`] | finds the earlier transfer that a request names |
 //! | [`scales`] | finds the scale for a decimal amount |
@@ -30,12 +35,16 @@
 pub mod account_reads;
 pub mod batch;
 pub mod changes;
+pub mod closes;
 pub mod dates;
 pub mod draft;
-pub mod fee;
+pub mod freezes;
 pub mod ledgers;
 pub mod metadata;
+pub mod narrowing;
+pub mod parts;
 pub mod past;
+pub mod prepare;
 pub mod references;
 pub mod refusals;
 pub mod scales;
@@ -43,12 +52,14 @@ pub mod spreadsheet;
 pub mod statement;
 pub mod steps;
 pub mod sums;
+pub mod transaction_list;
 pub mod transactions;
 pub mod transfer_list;
 pub mod transfer_row;
 pub mod transfer_scan;
 pub mod transfer_stream;
 pub mod transfers;
+pub mod turnover;
 
 use std::fmt::Display;
 

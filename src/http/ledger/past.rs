@@ -6,15 +6,15 @@ use quorate_client::api::schema;
 use quorate_machine::Fault;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_raft::ReadLevel;
-use quorate_storage::state::{At, BalanceReader, View};
+use quorate_storage::state::{At, BalanceReader, Span, View};
 
 use crate::app::{Shared, blocking};
-use crate::core::{ApiError, Code, Params, Permitted, ReadTerms, Result};
+use crate::core::{ApiError, Code, Params, Permitted, ReadTerms, Result, TIME_ZONE};
 use crate::ledger::dates::{self, BY};
 use crate::openapi::Operation;
 
 /// Names of the parameters that select a moment in the past.
-pub const MOMENT: [&str; 2] = ["at", "at_index"];
+pub const MOMENT: [&str; 3] = ["at", "at_index", TIME_ZONE];
 
 /// A moment in the past, as a request names it.
 #[derive(Clone, Copy, Debug)]
@@ -34,9 +34,9 @@ pub struct Past {
     pub is_final: bool,
 }
 
-/// Describes the parameters in [`MOMENT`].
+/// Describes the parameters in [`MOMENT`], except for the time zone.
 pub fn describe(operation: Operation) -> Operation {
-    let at = "Shows the balances right before this log time. A date means midnight UTC, so `2026-02-01` includes all of January. \
+    let at = "Shows the balances right before this log time. A date means midnight, so `2026-02-01` includes all of January. \
         Accounts that did not exist yet are left out. The field `final` is false if a later transfer could still \
         get an earlier log time.";
     let at_index = "Shows the balances after the log entry at this index, such as the `Quorate-Index` of an earlier answer.";
@@ -49,6 +49,7 @@ pub fn describe(operation: Operation) -> Operation {
 
 /// Reads the parameters in [`MOMENT`].
 pub fn moment(params: &mut Params<'_>) -> Option<Moment> {
+    params.zone();
     let at = params.time("at").map(Moment::Before);
     let at_index = params.index("at_index").map(Moment::After);
     if at.is_some() && at_index.is_some() {
@@ -107,15 +108,17 @@ pub async fn find(
 }
 
 /// Names of the parameters of a [`Cutoff`].
-pub const CUTOFF: [&str; 3] = ["at", "at_index", BY];
+pub const CUTOFF: [&str; 4] = ["at", "at_index", BY, TIME_ZONE];
 
 /// Selects the transfers that count for the balances of many accounts.
 #[derive(Debug)]
 pub struct Cutoff {
     /// The state to read. `None` stands for the present one.
     pub moment: Option<Moment>,
-    /// Only the transfers with an earlier date count.
-    pub day: Option<String>,
+    /// Only these transfers of that state count.
+    pub span: Option<Span>,
+    /// Only the transfers of the span with this code count.
+    pub code: Option<u32>,
 }
 
 impl Cutoff {
@@ -128,25 +131,51 @@ impl Cutoff {
     pub fn read(params: &mut Params<'_>) -> Cutoff {
         if !dates::is_asked(params) {
             let moment = moment(params);
-            return Cutoff { moment, day: None };
+            return Cutoff {
+                moment,
+                span: None,
+                code: None,
+            };
         }
         let day = dates::day(params, "at");
-        if day.is_none() || params.get("at_index").is_some() {
+        if params.get("at").is_none() || params.get("at_index").is_some() {
             params.wrong(
                 BY,
                 "by=date needs a day in \"at\", and excludes \"at_index\"",
             );
         }
-        // A transfer of any log time can have an earlier date, so the result is never final.
+        // A transfer of any log time can have an earlier date, so only a close makes the result final.
         let moment = Some(Moment::Before(u64::MAX));
-        Cutoff { moment, day }
+        let zone = params.zone();
+        Cutoff {
+            moment,
+            span: day.map(|to| Span::Before { to, zone }),
+            code: None,
+        }
+    }
+
+    /// Returns the state at the first close of `ledger` that covers the span. A report of that state never
+    /// changes, not even by new accounts.
+    pub fn closed_state(&self, view: &View, ledger: &str) -> Result<Option<Past>, Fault> {
+        let Some(Span::Before { to, zone } | Span::Dates { to, zone, .. }) = self.span else {
+            return Ok(None);
+        };
+        let closes = view.closes(ledger)?;
+        let close = closes
+            .iter()
+            .flat_map(|closes| closes.usable(zone))
+            .find(|close| to <= close.before);
+        Ok(close.map(|close| Past {
+            index: close.index,
+            is_final: true,
+        }))
     }
 
     /// Returns a reader of the balances. `past` is the state that [`permit`] has found.
     pub fn reader(&self, view: &View, past: Option<Past>) -> Result<BalanceReader, Fault> {
         let mut reader = view.balances(past.map(|past| past.index))?;
-        if let Some(day) = self.day.clone() {
-            reader.select(move |metadata, time_ns| *dates::date_of(metadata, time_ns) < *day);
+        if let Some(span) = self.span {
+            reader.select(span, self.code);
         }
         Ok(reader)
     }

@@ -10,11 +10,14 @@ use quorate_raft::ReadLevel;
 use quorate_storage::state::{At, TransferRow, View};
 
 use crate::app::{Shared, blocking};
-use crate::core::{ApiError, ClientRequest, Place, Result};
-use crate::ledger::draft::{Draft, mark_shared};
+use crate::core::{Code, Problem, Result};
+use crate::input::fields::split_name;
+use crate::ledger::draft::{Draft, Referable};
 
 /// Maximum number of names, and of postings of one name, that are read without a turn.
 const LIGHT_MAX: usize = 32;
+/// Maximum number of postings in all transactions that one request refers to.
+const READ_MAX: usize = 20_000;
 
 /// How much of each transfer a caller needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,52 +27,34 @@ pub enum RowDetail {
     ForStep,
 }
 
-/// Looks up the earlier transfers that the steps in `drafts` refer to, and gives the steps their accounts. `pointer` returns the JSON
-/// pointer to the draft at a place of the list.
-pub async fn find_earlier_transfers(
-    app: &Shared,
-    call: &ClientRequest,
-    pointer: impl Fn(usize) -> String,
-    drafts: &mut [Draft<'_>],
-    deadline: Instant,
-) -> Result<()> {
-    let mut found = read_earlier(app, drafts, deadline).await?.into_iter();
-    for (place, draft) in drafts.iter_mut().enumerate() {
-        let Some(of) = draft.of.clone() else {
-            continue;
-        };
-        let mut postings = found.next().unwrap_or_default();
-        let count = postings.len();
-        draft.refer_to(call, postings.pop())?;
-        if count > 1 {
-            let pointer = format!("{}/of", pointer(place));
-            return Err(several_postings(&pointer, &of, count));
-        }
-    }
-    mark_shared(drafts);
-    Ok(())
-}
-
 /// Reads the earlier transfers that the steps in `drafts` refer to. The result has an element for each step, as in [`read_named`]. The rows
 /// lack their metadata: steps do not need it, and that of a whole batch could take more than 100 MB.
 pub async fn read_earlier(
     app: &Shared,
     drafts: &[Draft<'_>],
     deadline: Instant,
-) -> Result<Vec<Vec<TransferRow>>> {
+) -> Result<Vec<Vec<Referable>>> {
     let names = drafts.iter().filter_map(|draft| draft.of.as_deref());
-    let names = names.map(str::to_owned).collect();
-    read_named(app, names, deadline, RowDetail::ForStep).await
+    let names = names.map(|of| split_name(of).0.to_owned()).collect();
+    let found = read_named(app, names, deadline, RowDetail::ForStep).await?;
+    if found.iter().map(Vec::len).sum::<usize>() > READ_MAX {
+        let detail =
+            format!("the steps refer to transactions with more than {READ_MAX} postings in all");
+        return Err(Problem::new(Code::TooManyItems, detail)
+            .with("limit", READ_MAX)
+            .into());
+    }
+    Ok(found)
 }
 
 /// Reads the transfers that a write refers to by `names`. The result has an element for each name, which is empty if the transfer does not
-/// exist. If the name is that of a transaction, the element contains all postings, and the result may end there.
+/// exist. If the name is that of a transaction, the element contains all postings. The result ends beyond [`READ_MAX`] postings.
 pub async fn read_named(
     app: &Shared,
     names: Vec<String>,
     deadline: Instant,
     detail: RowDetail,
-) -> Result<Vec<Vec<TransferRow>>> {
+) -> Result<Vec<Vec<Referable>>> {
     if names.is_empty() {
         return Ok(Vec::new());
     }
@@ -88,7 +73,7 @@ async fn look_up(
     app: &Shared,
     names: Arc<[String]>,
     detail: RowDetail,
-) -> Result<Vec<Vec<TransferRow>>> {
+) -> Result<Vec<Vec<Referable>>> {
     if names.len() <= LIGHT_MAX {
         let (view, names) = (app.raft.view(), names.clone());
         let unless_long = blocking(move || {
@@ -115,17 +100,13 @@ async fn look_up(
 }
 
 /// Returns the result of [`read_named`] as far as this node has applied the log.
-fn rows_of(
-    view: &View,
-    names: &[String],
-    detail: RowDetail,
-) -> Result<Vec<Vec<TransferRow>>, Fault> {
+fn rows_of(view: &View, names: &[String], detail: RowDetail) -> Result<Vec<Vec<Referable>>, Fault> {
     let ids: Vec<&str> = names.iter().map(|name| named_transfer(name)).collect();
     let firsts = match detail {
         RowDetail::Whole => ids.iter().map(|id| Ok(view.transfer(id)?.value)).collect(),
         RowDetail::ForStep => view.earlier_transfers(&ids),
     }?;
-    let mut found = Vec::with_capacity(names.len());
+    let (mut all, mut counts) = (Vec::with_capacity(names.len()), Vec::new());
     for (name, first) in names.iter().zip(firsts) {
         let is_transaction = first
             .as_ref()
@@ -140,13 +121,21 @@ fn rows_of(
         if detail == RowDetail::ForStep {
             rows.iter_mut().for_each(|row| row.metadata = String::new());
         }
-        let is_several = rows.len() > 1;
-        found.push(rows);
-        if is_several {
+        counts.push(rows.len());
+        all.append(&mut rows);
+        if all.len() > READ_MAX {
             break;
         }
     }
-    Ok(found)
+    let mut all = view
+        .notes(&all)?
+        .into_iter()
+        .zip(all)
+        .map(|(note, row)| Referable { row, note });
+    Ok(counts
+        .into_iter()
+        .map(|count| all.by_ref().take(count).collect())
+        .collect())
 }
 
 /// Returns the postings of the transaction `id`. A transfer is a transaction with one posting. The result is empty if there is neither.
@@ -175,13 +164,4 @@ pub fn postings(view: &View, id: &str) -> Result<At<Vec<TransferRow>>, Fault> {
         }
     }
     Ok(At { index, value: rows })
-}
-
-/// Creates the error for a step that must name one posting, but names the transaction `id`. `pointer` is the place of this name.
-pub fn several_postings(pointer: &str, id: &str, count: usize) -> ApiError {
-    let detail = format!(
-        "{id} has {count} postings, {id}/1 to {id}/{count}: name one of them. Only POST /v1/transfers takes a step for all of them, \
-         without \"amount\" and \"keep\""
-    );
-    ApiError::invalid(Place::Pointer(pointer.to_owned()), detail)
 }

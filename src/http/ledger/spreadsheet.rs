@@ -6,14 +6,16 @@
 use std::collections::BTreeSet;
 
 use quorate_client::api::schema;
+use quorate_client::api::transfers::TransferBody;
 use quorate_interchange::record;
+use quorate_machine::day::Day;
+use quorate_machine::zone::Zone;
 use quorate_machine::{Fault, decimal};
 use quorate_storage::state::{TransferRow, View};
 
 use crate::core::{ClientRequest, Code, JSON, Params, Result, choose_media};
-use crate::ledger::dates::date_of;
 use crate::ledger::metadata::metadata_pairs;
-use crate::ledger::transfer_row::transfer_body;
+use crate::ledger::transfer_row::Details;
 use crate::openapi::Operation;
 
 pub const CSV: &str = "text/csv";
@@ -96,7 +98,7 @@ impl MetadataColumns {
 }
 
 /// The fixed columns of a list of transfers.
-pub const TRANSFER_COLUMNS: [&str; 13] = [
+const TRANSFER_COLUMNS: [&str; 13] = [
     "date",
     "id",
     "kind",
@@ -112,27 +114,88 @@ pub const TRANSFER_COLUMNS: [&str; 13] = [
     "created_index",
 ];
 
-/// Returns the row of a transfer, with [`TRANSFER_COLUMNS`] and `columns`. Fails if its period file
-/// is missing.
-pub fn transfer_line(
-    view: &View,
-    columns: &MetadataColumns,
-    mut row: TransferRow,
-) -> Result<String, Fault> {
-    if let Some(archived) = row.archived {
-        return Err((*archived).into());
+/// Columns that follow [`TRANSFER_COLUMNS`] if a transfer of the list may need one.
+const DETAIL_COLUMNS: [&str; 5] = ["name", "role", "part_of", "forced", "author"];
+
+/// The optional columns of a list of transfers.
+#[derive(Clone, Debug, Default)]
+pub struct TransferColumns {
+    pub metadata: MetadataColumns,
+    pub has_details: bool,
+}
+
+impl TransferColumns {
+    /// Adds the columns that `rows` need.
+    pub fn add(&mut self, view: &View, rows: Vec<TransferRow>) -> Result<(), Fault> {
+        rows.iter().for_each(|row| self.metadata.add(&row.metadata));
+        if !self.has_details {
+            let bodies = Details::AUTHORS.bodies(view, rows, view.index())?;
+            self.has_details = bodies
+                .iter()
+                .flat_map(detail_cells)
+                .any(|cell| !cell.is_empty());
+        }
+        Ok(())
     }
-    let ledger = row.ledger.as_deref().map(|id| view.ledger(id));
+
+    pub fn header(&self) -> String {
+        let details = if self.has_details {
+            &DETAIL_COLUMNS[..]
+        } else {
+            &[]
+        };
+        self.metadata.header(&[&TRANSFER_COLUMNS, details].concat())
+    }
+
+    /// Returns the lines for `rows`, with their dates in `zone`.
+    pub fn lines(
+        &self,
+        view: &View,
+        zone: Zone,
+        mut rows: Vec<TransferRow>,
+    ) -> Result<String, Fault> {
+        let dated = Vec::from_iter(rows.iter_mut().map(|row| {
+            (
+                zone.date_of(&row.metadata, row.time_ns),
+                std::mem::take(&mut row.metadata),
+            )
+        }));
+        let bodies = Details::AUTHORS.bodies(view, rows, view.index())?;
+        let line = |(body, (date, metadata)): (TransferBody, (Day, String))| {
+            let details = self.has_details.then(|| detail_cells(&body));
+            let cells = transfer_cells(view, date, body)?
+                .into_iter()
+                .chain(details.into_iter().flatten());
+            Ok(self.metadata.row(&Vec::from_iter(cells), &metadata))
+        };
+        bodies.into_iter().zip(dated).map(line).collect()
+    }
+}
+
+fn detail_cells(body: &TransferBody) -> [String; DETAIL_COLUMNS.len()] {
+    let cells = [
+        body.name.as_deref(),
+        body.role.as_deref(),
+        body.part_of.as_deref(),
+        body.forced.then_some("true"),
+        body.author.as_deref(),
+    ];
+    cells.map(|cell| cell.unwrap_or_default().to_owned())
+}
+
+fn transfer_cells(
+    view: &View,
+    date: Day,
+    body: TransferBody,
+) -> Result<[String; TRANSFER_COLUMNS.len()], Fault> {
+    let ledger = body.ledger.as_deref().map(|id| view.ledger(id));
     // A transfer that was refused for an unknown account has no asset.
     let ledger = ledger.transpose()?.and_then(|found| found.value);
     let (amount, asset) = ledger
-        .map(|ledger| (decimal::format(row.amount, ledger.scale), ledger.asset))
+        .map(|ledger| (decimal::format(body.amount, ledger.scale), ledger.asset))
         .unwrap_or_default();
-    let metadata = std::mem::take(&mut row.metadata);
-    let date = date_of(&metadata, row.time_ns).into_owned();
-    let body = transfer_body(row);
-    let cells: [String; TRANSFER_COLUMNS.len()] = [
-        date,
+    Ok([
+        date.to_string(),
         body.id,
         body.kind.as_deref().unwrap_or("transfer").to_owned(),
         body.status.into_owned(),
@@ -140,13 +203,12 @@ pub fn transfer_line(
         body.credit_account,
         amount,
         asset,
-        body.of.unwrap_or_default(),
+        body.of_id.unwrap_or_default(),
         body.ledger.unwrap_or_default(),
         body.code.to_string(),
         body.created_at,
         body.created_index.to_string(),
-    ];
-    Ok(columns.row(&cells, &metadata))
+    ])
 }
 
 #[cfg(test)]

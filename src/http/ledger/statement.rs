@@ -11,8 +11,10 @@ use quorate_storage::state::{AccountRow, Order, TransferRow};
 
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::{Shared, blocking};
-use crate::core::{ApiError, ClientRequest, Code, JSON, Params, Response, Result, Rules};
-use crate::ledger::dates::date_of;
+use crate::core::{
+    ApiError, ClientRequest, Code, JSON, Params, Response, Result, Rules, TIME_ZONE,
+};
+use crate::ledger::dates::describe_zone;
 use crate::ledger::ledgers::{ACCOUNTS, balance_text};
 use crate::ledger::metadata::metadata_pairs;
 use crate::ledger::past::{self, Moment};
@@ -27,17 +29,17 @@ pub fn routes() -> Routes {
     let description = "Begins with the balance at `from`, continues with the transfers and the balance after each, and ends with the \
         balance at `to`. Amounts are decimal numbers. All pages show the same log index, and `limit` counts only the transfers. As CSV or \
         NDJSON, the answer is the whole statement, and `limit` and `cursor` are not allowed.";
-    let time = "The format is RFC 3339, or a date, which means midnight UTC.";
+    let time = "The format is RFC 3339, or a date, which means midnight.";
     Routes::default().route(
         "GET /v1/accounts/{id}/statement",
         Rules::read(READ_LEDGER),
         show,
-        spreadsheet::describe(Operation::new(
+        spreadsheet::describe(describe_zone(Operation::new(
             "getStatement",
             "accounts",
             "Get the statement of an account",
             description,
-        ))
+        )))
         .reads()
         .pages()
         .makes(MADE)
@@ -79,12 +81,17 @@ fn period(params: &mut Params<'_>) -> Period {
 
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(ACCOUNTS)?.into_owned();
-    let asked = Asked::read(call, "statement", &["from", "to"], |params, _| {
-        let period = period(params);
-        (period, format!("{id}{period:?}"))
-    })?;
+    let asked = Asked::read(
+        call,
+        "statement",
+        &["from", "to", TIME_ZONE],
+        |params, _| {
+            let period = period(params);
+            ((period, params.zone()), format!("{id}{period:?}"))
+        },
+    )?;
     call.check_access(Scope::Ledger, Access::Read, &id)?;
-    let (terms, Period { from, to }) = (asked.terms, asked.filter);
+    let (terms, (Period { from, to }, zone)) = (asked.terms, asked.filter);
     let page = asked.begin.map(|(index, _)| index);
     let permit = app.permit(terms.after(page.unwrap_or(0))).await?;
     let permit = permit.of_earlier_state();
@@ -121,9 +128,10 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     };
     let begin = asked.begin.unwrap_or((end.index, first));
     let (search, caller) = (Search::default(), call.caller.clone());
-    let scan = Scan::new(app.raft.view(), filter, search, caller, Some(begin));
+    let scan =
+        Scan::new(app.raft.view(), filter, search, caller, Some(begin)).within(None, zone)?;
     if asked.is_spreadsheet {
-        let columns = survey(scan.clone()).await?;
+        let columns = survey(scan.clone()).await?.metadata;
         let layout = spreadsheet_layout(account, columns, opening, closing);
         return answer_stream(scan, layout, call.needs_length, permit).await;
     }
@@ -219,10 +227,10 @@ fn spreadsheet_layout(
         media: CSV,
         beginning: columns.header(&SPREADSHEET_COLUMNS) + &columns.row(&cells(opening), ""),
         end: columns.row(&cells(closing), ""),
-        lines: Box::new(move |_, rows| {
+        lines: Box::new(move |scan, rows| {
             let line = |mut row: TransferRow| {
                 let metadata = std::mem::take(&mut row.metadata);
-                let date = Some(date_of(&metadata, row.time_ns).into_owned());
+                let date = Some(scan.zone().date_of(&metadata, row.time_ns).to_string());
                 let line = StatementLine {
                     date,
                     ..transfer(&account, row)

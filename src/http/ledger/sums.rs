@@ -1,8 +1,10 @@
 //! Sums over the accounts of a ledger: by the prefixes of their ids, and the trial balance.
 
+use std::collections::BTreeMap;
+
 use quorate_client::api::answer::Indexed;
 use quorate_client::api::schema;
-use quorate_client::api::sums::{Group, PrefixSums, TrialBalanceBody};
+use quorate_client::api::sums::{Group, PrefixSums, TrialBalanceBody, net_credit};
 use quorate_interchange::record;
 use quorate_machine::{Balance, decimal, id};
 use quorate_storage::state::{LedgerRow, TrialBalance};
@@ -10,8 +12,8 @@ use quorate_storage::state::{LedgerRow, TrialBalance};
 use crate::access::{Access, READ_ALL_LEDGERS, READ_LEDGER, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::{
-    ApiError, ClientRequest, Code, Permitted, Place, READ_PARAMS, ReadTerms, Response, Result,
-    Rules,
+    ApiError, ClientRequest, Code, Params, Permitted, Place, READ_PARAMS, ReadTerms, Response,
+    Result, Rules,
 };
 use crate::ledger::ledgers::LEDGERS;
 use crate::ledger::past::{self, CUTOFF, Cutoff, in_time};
@@ -46,24 +48,29 @@ pub fn routes() -> Routes {
             "GET /v1/ledgers/{id}/sums",
             Rules::read(READ_LEDGER),
             sums,
-            spreadsheet::describe(about(
+            describe_tree(about(
                 "getSums",
                 "Add up the accounts with a prefix",
                 "All balances are those of one log index. The work grows with the number of \
-                 accounts that have the prefix, and with `by=date` with their transfers.",
+                 accounts that have the prefix, and with `by=date` with their transfers since the last close.",
             ))
-            .makes(JSON_OR_CSV)
-            .query(
-                "prefix",
-                "Only accounts whose id starts with this prefix, such as `sellers:`.",
-                schema::id_prefix(),
-            )
-            .query(
-                "depth",
-                "The number of levels of groups, by default 0. More than 10,000 groups are refused.",
-                schema::integer(0, DEPTH_MAX),
-            )
             .answers_also::<Indexed<PrefixSums>>(200, "The sums.", &[(CSV, schema::text())]),
+        )
+}
+
+/// Describes the parameters of a [`Tree`], and its spreadsheet.
+pub fn describe_tree(operation: Operation) -> Operation {
+    spreadsheet::describe(operation)
+        .makes(JSON_OR_CSV)
+        .query(
+            "prefix",
+            "Only accounts whose id starts with this prefix, such as `sellers:`.",
+            schema::id_prefix(),
+        )
+        .query(
+            "depth",
+            "The number of levels of groups, by default 0. More than 10,000 groups are refused.",
+            schema::integer(0, DEPTH_MAX),
         )
 }
 
@@ -73,32 +80,14 @@ async fn sums(app: &Shared, call: &ClientRequest) -> Result {
     let terms = call.read_terms(&mut params);
     let is_spreadsheet = spreadsheet::replaces_json(call, &mut params)?;
     let cutoff = Cutoff::read(&mut params);
-    let prefix = params.get("prefix").unwrap_or_default();
-    if !prefix.is_empty() && !id::is_valid(&prefix) {
-        params.wrong("prefix", format!("no id can start with {prefix:?}"));
-    }
-    let depth = params.digits(
-        "depth",
-        0..=DEPTH_MAX,
-        &format!("a number from 0 to {DEPTH_MAX}"),
-    );
+    let tree = Tree::read(&mut params);
     params.problems.finish()?;
-    call.check_access(Scope::Ledger, Access::Read, &prefix)?;
-    let tree = Tree::new(&prefix, depth.unwrap_or(0));
+    call.check_access(Scope::Ledger, Access::Read, tree.prefix())?;
     let summed = add_up(app, call, terms, &ledger, cutoff, tree).await?;
-    let sums = PrefixSums {
-        ledger: summed.ledger.id,
-        asset: summed.ledger.asset,
-        scale: summed.ledger.scale,
-        is_final: summed.is_final,
-        total: summed.root.into_group(summed.ledger.scale),
-    };
     let answer = if is_spreadsheet {
-        let mut text = record(COLUMNS);
-        write_rows(&sums, &sums.total, 0, &mut text);
-        Response::bytes(CSV_WITH_HEADER, text.into())
+        as_spreadsheet(&summed.sums)
     } else {
-        Response::at(summed.index, sums)
+        Response::at(summed.index, summed.sums)
     };
     Ok(answer.read(summed.index, &summed.permit))
 }
@@ -127,30 +116,35 @@ async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
         );
     }
     let summed = add_up(app, call, terms, &id, cutoff, Tree::new("", 0)).await?;
-    let totals = summed.root.balance;
+    let total = &summed.sums.total;
+    let totals = Balance {
+        debits: total.debits_posted,
+        credits: total.credits_posted,
+    };
     let trial = TrialBalance {
         ledger: LedgerRow {
             totals,
             ..summed.ledger
         },
         summed: totals,
-        accounts: summed.root.accounts,
+        accounts: total.accounts,
     };
-    let answer = Response::at(summed.index, body(trial, summed.is_final));
+    let answer = Response::at(summed.index, body(trial, summed.sums.is_final));
     Ok(answer.read(summed.index, &summed.permit))
 }
 
 /// The result of [`add_up`].
-struct Summed {
-    ledger: LedgerRow,
-    root: Branch,
-    index: u64,
-    is_final: Option<bool>,
-    permit: Permitted,
+pub struct Summed {
+    pub ledger: LedgerRow,
+    pub sums: PrefixSums,
+    /// The sums of a period by the codes of its transfers.
+    pub codes: BTreeMap<u32, Balance>,
+    pub index: u64,
+    pub permit: Permitted,
 }
 
 /// Adds the accounts of the ledger `id` that have the prefix of `tree` to it.
-async fn add_up(
+pub async fn add_up(
     app: &Shared,
     call: &ClientRequest,
     terms: ReadTerms,
@@ -165,14 +159,21 @@ async fn add_up(
     let absent = || ApiError::absent(Code::LedgerNotFound, id, found.index, &permit);
     let ledger = found.value.ok_or_else(absent)?;
     blocking(move || {
+        let past = cutoff.closed_state(&view, &ledger.id)?.or(past);
         let mut reader = cutoff.reader(&view, past)?;
         let (prefix, proceed) = (tree.root.prefix.clone(), in_time(terms.deadline));
         let added = reader.for_each(&ledger.id, &prefix, &proceed, |id, own| tree.add(id, own));
         Ok(added.map(|()| Summed {
+            sums: PrefixSums {
+                ledger: ledger.id.clone(),
+                asset: ledger.asset.clone(),
+                scale: ledger.scale,
+                is_final: past.map(|past| past.is_final),
+                total: tree.root.into_group(ledger.scale),
+            },
             ledger,
-            root: tree.root,
             index: reader.index(),
-            is_final: past.map(|past| past.is_final),
+            codes: reader.into_codes(),
             permit,
         }))
     })
@@ -180,13 +181,31 @@ async fn add_up(
 }
 
 /// The sums for a prefix and its groups, while accounts are being added.
-struct Tree {
+pub struct Tree {
     root: Branch,
     depth: usize,
     groups: usize,
 }
 
 impl Tree {
+    /// Reads the parameters `prefix` and `depth`.
+    pub fn read(params: &mut Params<'_>) -> Tree {
+        let prefix = params.get("prefix").unwrap_or_default();
+        if !prefix.is_empty() && !id::is_valid(&prefix) {
+            params.wrong("prefix", format!("no id can start with {prefix:?}"));
+        }
+        let depth = params.digits(
+            "depth",
+            0..=DEPTH_MAX,
+            &format!("a number from 0 to {DEPTH_MAX}"),
+        );
+        Tree::new(&prefix, depth.unwrap_or(0))
+    }
+
+    pub fn prefix(&self) -> &str {
+        &self.root.prefix
+    }
+
     fn new(prefix: &str, depth: usize) -> Tree {
         Tree {
             root: Branch::new(prefix),
@@ -244,16 +263,15 @@ impl Branch {
 
     fn into_group(self, scale: u8) -> Group {
         let Balance { debits, credits } = self.balance;
-        let sign = if credits < debits { "-" } else { "" };
-        let size = credits.abs_diff(debits);
+
         let groups = self.groups.into_iter();
         Group {
             prefix: self.prefix,
             accounts: self.accounts,
             debits_posted: debits,
             credits_posted: credits,
-            balance: format!("{sign}{size}"),
-            display: format!("{sign}{}", decimal::format(size, scale)),
+            balance: net_credit(self.balance, 0),
+            display: net_credit(self.balance, scale),
             groups: groups.map(|branch| branch.into_group(scale)).collect(),
         }
     }
@@ -263,6 +281,13 @@ impl Branch {
 const COLUMNS: [&str; 8] = [
     "prefix", "depth", "accounts", "debits", "credits", "balance", "asset", "final",
 ];
+
+/// Returns the response with `sums` in the layout for people.
+pub fn as_spreadsheet(sums: &PrefixSums) -> Response {
+    let mut text = record(COLUMNS);
+    write_rows(sums, &sums.total, 0, &mut text);
+    Response::bytes(CSV_WITH_HEADER, text.into())
+}
 
 /// Appends the row of `group` to `text`, and then those of its groups.
 fn write_rows(sums: &PrefixSums, group: &Group, depth: usize, text: &mut String) {

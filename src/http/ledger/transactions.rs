@@ -2,19 +2,20 @@
 //! of transfers. The first one has the id of the transaction, such as `o77`, and the others are `o77/2`, `o77/3` and so on. A plain
 //! transfer is therefore the same as a transaction with one posting.
 //!
-//! A step that refers to a transaction with several postings is a transaction too. It takes the step for each posting, beginning with the
-//! last one, so that each account has the money that it gives back.
+//! A step that refers to a transaction with several postings is a transaction too.
 
 use std::borrow::Cow;
+use std::time::Instant;
 
 use quorate_client::api::schema;
-use quorate_client::api::transfers::TransactionBody;
+use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_machine::entry::ENTRY_LEN_MAX;
-use quorate_machine::id::{POSTINGS_MAX, is_posting, posting};
-use quorate_machine::{Command, Rejection, Reply, TransferResult, reply};
+use quorate_machine::id::{POSTINGS_MAX, is_posting};
+use quorate_machine::{Rejection, Reply, TransferResult, reply};
 use quorate_raft::Written;
-use quorate_storage::state::{At, TransferRow};
+use quorate_storage::state::At;
 use serde_json::{Value, json};
+use tokio::sync::MutexGuard;
 
 use crate::access::{READ_LEDGER, WRITE_LEDGER};
 use crate::app::{Shared, blocking};
@@ -25,17 +26,22 @@ use crate::core::{
 use crate::idempotency::{Terms, write};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
-use crate::ledger::draft::{Draft, place_in_request, resolve_amounts, show_as_made};
+use crate::ledger::draft::{
+    Draft, command, drop_skipped, link, place_in_request, repeated, show_as_made,
+};
 use crate::ledger::metadata::read_metadata;
-use crate::ledger::references::{find_earlier_transfers, postings};
+use crate::ledger::prepare::{Chains, prepare};
+use crate::ledger::references::postings;
 use crate::ledger::refusals::refused;
-use crate::ledger::transfer_row::{Refunds, author, check_seen, show_refunds, transfer_body};
+use crate::ledger::transfer_row::{Details, check_seen, transfer_body};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
 pub const TRANSACTIONS: &str = "/v1/transactions/";
 /// Maximum number of postings whose answer needs no turn.
 const LIGHT_POSTINGS_MAX: usize = 32;
+/// Maximum number of postings for which a step does not count as a large write.
+const QUICK_STEPS_MAX: usize = 256;
 /// Description of the refusal of a transaction whose id stands for more or fewer postings.
 pub const OTHER_POSTINGS: &str =
     "the id belongs to a transaction or a transfer with other postings";
@@ -64,7 +70,7 @@ pub fn routes() -> Routes {
             "GET /v1/transactions/{id}",
             Rules::read(READ_LEDGER),
             show,
-            Refunds::describe(Operation::new(
+            Details::describe(Operation::new(
                 "getTransaction",
                 "transfers",
                 "Get a transaction",
@@ -97,20 +103,11 @@ pub fn read<'a>(fields: &mut Fields<'_, 'a>) -> Vec<Draft<'a>> {
     let mut chain = fields
         .about("The postings, in the order in which they are posted. Each has the fields of a transfer.")
         .objects("postings", true, Some(&(1..=POSTINGS_MAX)), Draft::read_posting);
+    if let Some(name) = repeated(chain.iter().filter_map(Draft::name)) {
+        fields.wrong("postings", format!("two postings have the name {name}"));
+    }
     link(&mut chain, id, metadata);
     chain
-}
-
-/// Makes `chain` the postings of the transaction `id`.
-pub fn link<'a>(chain: &mut [Draft<'a>], id: Cow<'a, str>, metadata: Cow<'a, str>) {
-    let count = chain.len();
-    for (number, draft) in (1..).zip(&mut *chain) {
-        draft.id = posting(&id, number).into();
-        draft.linked = number < count;
-    }
-    if let Some(first) = chain.first_mut() {
-        (first.id, first.metadata) = (id, metadata);
-    }
 }
 
 /// Gives each later posting in `drafts` a copy of the metadata of its transaction. Searches and statements then show the order number and
@@ -136,9 +133,8 @@ pub fn copy_metadata(call: &ClientRequest, drafts: &mut [Draft<'_>]) -> Result<(
 }
 
 /// Creates the answer for the transaction with these postings, of which there must be at least one.
-pub fn transaction_body(postings: Vec<TransferRow>, index: u64) -> TransactionBody {
-    let is_refused = postings[0].refusal != 0;
-    let postings: Vec<_> = postings.into_iter().map(transfer_body).collect();
+pub fn transaction_body(postings: Vec<TransferBody>, index: u64) -> TransactionBody {
+    let is_refused = postings[0].refusal.is_some();
     let first = &postings[0];
     TransactionBody {
         id: first.id.clone(),
@@ -157,8 +153,15 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
     let terms = call.terms("POST /v1/transactions")?;
     let mut chain = read_object(&call.body, read)?;
     let pointer = |place| format!("/postings/{place}");
-    find_earlier_transfers(app, call, pointer, &mut chain, terms.deadline).await?;
-    resolve_amounts(app, call, pointer, &mut chain, terms.deadline).await?;
+    prepare(
+        app,
+        call,
+        Chains::Transactions,
+        pointer,
+        &mut chain,
+        terms.deadline,
+    )
+    .await?;
     post(app, call, &terms, chain, "postings").await
 }
 
@@ -172,12 +175,14 @@ pub async fn post(
 ) -> Result {
     copy_metadata(call, &mut chain)?;
     let url = format!("{TRANSACTIONS}{}", chain[0].id);
-    let command = Command::Transfers(chain.iter().map(Draft::command).collect());
-    let pending = write(app, call, terms, command);
+    let turn = turn_for_added(app, &chain, terms.deadline).await?;
+    let pending = write(app, call, terms, command(&chain));
     let written = pending.await.map_err(|error| error.check(|| url.clone()))?;
     let Reply::Transfers(results) = &written.reply else {
         return Err(ApiError::refused(&written));
     };
+    drop(turn);
+    let results = &drop_skipped(&mut chain, results);
     for (place, result) in results.iter().enumerate() {
         if let TransferResult::Refused(rejection) = *result
             && rejection != Rejection::ChainFailed
@@ -190,6 +195,24 @@ pub async fn post(
     let answer = posted(app, &chain, results, &written);
     let is_heavy = chain.len() > LIGHT_POSTINGS_MAX;
     Ok(location(app.budget.run_if(is_heavy, answer).await?, &url))
+}
+
+/// Waits for the turn of a large write if the node has added many of `drafts`, because admission control
+/// has judged the request by its short body.
+pub async fn turn_for_added<'a>(
+    app: &'a Shared,
+    drafts: &[Draft<'_>],
+    deadline: Instant,
+) -> Result<Option<MutexGuard<'a, ()>>> {
+    if drafts
+        .iter()
+        .filter(|draft| draft.is_added && draft.of.is_some())
+        .count()
+        < QUICK_STEPS_MAX
+    {
+        return Ok(None);
+    }
+    app.turn_for_large_write(deadline).await.map(Some)
 }
 
 /// Returns the answer for the transaction `chain`, which was posted with these `results`.
@@ -208,7 +231,11 @@ async fn posted(
         .filter_map(TransferResult::position)
         .collect();
     let view = app.raft.view();
-    let mut postings = blocking(move || view.transfers_at(&positions)).await?;
+    let (notes, mut postings) = blocking(move || {
+        let rows = view.transfers_at(&positions)?;
+        Ok((view.notes(&rows)?, rows))
+    })
+    .await?;
     for (posting, draft) in postings.iter_mut().zip(chain) {
         if posting.archived.is_some() {
             posting.id = draft.id.to_string();
@@ -217,7 +244,11 @@ async fn posted(
     if existence == reply::Existence::Created {
         show_as_made(&mut postings, chain);
     }
-    let mut transaction = transaction_body(postings, written.index);
+    let postings = postings
+        .into_iter()
+        .zip(notes)
+        .map(|(row, note)| transfer_body(row, note));
+    let mut transaction = transaction_body(postings.collect(), written.index);
     let (status, result) = created_status(existence);
     transaction.result = Some(result);
     Ok(Response::json(&transaction).status(status).written(written))
@@ -268,10 +299,10 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let permit = app.permit(call.only_read_terms()?).await?;
     app.take_turn(call).await?;
     let (view, wanted) = (app.raft.view(), id.clone());
-    let refunds = Refunds::preferred_by(call);
-    let (refunded, At { index, value }) = blocking(move || {
+    let details = Details::preferred_by(call);
+    let (bodies, At { index, value }) = blocking(move || {
         let rows = postings(&view, &wanted)?;
-        Ok((refunds.read(&view, &rows.value, rows.index)?, rows))
+        Ok((details.bodies(&view, rows.value.clone(), rows.index)?, rows))
     })
     .await?;
     let absent = || ApiError::absent(Code::TransferNotFound, &id, index, &permit);
@@ -285,11 +316,6 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         );
         return Err(absent().explained(detail));
     }
-    let author = author(app.raft.view(), call, first).await?;
-    let mut transaction = transaction_body(value, index);
-    for posting in &mut transaction.postings {
-        posting.author.clone_from(&author);
-    }
-    show_refunds(&mut transaction.postings, &refunded);
+    let transaction = transaction_body(bodies, index);
     Ok(Response::json(&transaction).read(index, &permit))
 }

@@ -6,21 +6,23 @@
 use quorate_client::api::answer::SearchPage;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::TransferBody;
+use quorate_machine::zone::Zone;
 use quorate_machine::{Position, id, position};
-use quorate_storage::state::Order;
+use quorate_storage::state::{Order, Recorded};
 
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::{
     ApiError, ClientRequest, Code, JSON, METADATA, Params, Permitted, READ_PARAMS, Range,
-    ReadTerms, Response, Result, Rules, choose_media, list_params,
+    ReadTerms, Response, Result, Rules, TIME_ZONE, choose_media, list_params,
 };
 use crate::ledger::dates::{self, BY};
 use crate::ledger::ledgers::{ACCOUNTS, check_ledger};
+use crate::ledger::narrowing::{INHERIT, Listed, NARROWING, Narrowing};
 use crate::ledger::spreadsheet::{self, CSV, LAYOUT};
 use crate::ledger::steps::{self, STEPS};
-use crate::ledger::transfer_row::{Refunds, read_bodies};
-use crate::ledger::transfer_scan::{Days, Filter, STATUSES, Scan, Search, Side};
+use crate::ledger::transfer_row::Details;
+use crate::ledger::transfer_scan::{Days, Filter, Scan, Search, Side};
 use crate::ledger::transfer_stream::{Layout, NDJSON, answer_stream, survey, with_start};
 use crate::ledger::transfers::TRANSFERS;
 use crate::openapi::Operation;
@@ -30,7 +32,9 @@ pub const MADE: &[&str] = &[JSON, CSV, NDJSON];
 /// Valid values of the parameter `sort`.
 const SORTS: &[&str; 2] = &["created_at", "-created_at"];
 const SIDES: &[&str; 3] = &["debit", "credit", "any"];
-pub const FILTERS: [&str; 8] = ["sort", "side", "code", "from", "to", "status", BY, METADATA];
+pub const FILTERS: [&str; 8] = [
+    "sort", "side", "code", "from", "to", TIME_ZONE, BY, METADATA,
+];
 
 pub fn routes() -> Routes {
     let of_account = about("listAccountTransfers", "List the transfers of an account");
@@ -49,20 +53,19 @@ pub fn routes() -> Routes {
             "GET /v1/transfers",
             Rules::read(READ_LEDGER),
             of_query,
-            of_all
+            describe_scope(of_all)
                 .query(
-                    "account",
-                    "Only transfers of this account. At least one of `account`, `ledger` and `metadata.NAME` is required.",
-                    schema::id(),
+                    INHERIT,
+                    "With `true`, a search by metadata also finds holds and voids, and the captures, refunds and fees \
+                     that follow from a match. The other filters apply to each listed transfer.",
+                    schema::flag(),
                 )
-                .query("ledger", "Only transfers of this ledger.", schema::id())
                 .query(
                     STEPS,
                     "With `true`, a search by metadata also finds holds and voids, and lists all steps of each \
                      match as `listSteps` does. The other filters apply only to the matches.",
                     schema::flag(),
-                )
-                .sends(&["Quorate-Complete-From"]),
+                ),
         )
         .route(
             "GET /v1/transfers/{id}/steps",
@@ -94,15 +97,26 @@ fn about_list(id: &'static str, summary: &'static str, description: &'static str
 }
 
 fn about(id: &'static str, summary: &'static str) -> Operation {
-    let description = "The list has the posted transfers, sorted by log time. All pages show the state at the log index of the \
+    let description = "By default, the list has the posted transfers, sorted by log time. All pages show the state at the log index of the \
         first page, so transfers that are posted later are not included. A page scans a limited number of rows for the filters, so \
         it can be short or empty even if more pages follow. As CSV or NDJSON, the answer is the whole list at one log index, \
         and `limit` and `cursor` are not allowed. If the body ends without its last chunk, the list is not complete. \
         Spreadsheets cannot mistake a CSV cell for a formula, because ids begin with a letter or a digit, and metadata begins \
         with a brace.";
-    let time = "The format is RFC 3339, or a date, which means midnight UTC.";
-    let list = Refunds::describe(about_list(id, summary, description));
-    dates::describe(list, "`from` and `to`")
+    describe_filters(Details::describe(about_list(id, summary, description)))
+}
+
+/// Describes the parameters `account` and `ledger` of a list.
+pub fn describe_scope(list: Operation) -> Operation {
+    list.query("account", "Only transfers of this account.", schema::id())
+        .query("ledger", "Only transfers of this ledger.", schema::id())
+        .sends(&["Quorate-Complete-From"])
+}
+
+/// Describes the parameters in [`FILTERS`] and [`NARROWING`].
+pub fn describe_filters(list: Operation) -> Operation {
+    let time = "The format is RFC 3339, or a date, which means midnight.";
+    dates::describe(Narrowing::describe(list), "`from` and `to`")
         .query(
             "sort",
             "The order: `created_at` starts with the oldest transfer, `-created_at` with the newest.",
@@ -112,11 +126,6 @@ fn about(id: &'static str, summary: &'static str) -> Operation {
             "side",
             "Only transfers that debit the account, or only those that credit it. The default is `any`.",
             schema::one_of(SIDES),
-        )
-        .query(
-            "status",
-            "`held` lists the open holds instead of the posted transfers, the oldest first, as they are when the page is read.",
-            schema::one_of(STATUSES),
         )
         .query("code", "Only transfers with this code.", schema::small())
         .query(
@@ -139,13 +148,21 @@ fn about(id: &'static str, summary: &'static str) -> Operation {
 
 async fn of_path(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(ACCOUNTS)?.into_owned();
-    answer_list(app, call, &FILTERS, |_| id).await
+    answer_list(app, call, &[], |_| id).await
 }
 
 async fn of_query(app: &Shared, call: &ClientRequest) -> Result {
-    let filters = [&["account", "ledger", STEPS], &FILTERS[..]].concat();
-    let account = |params: &mut Params<'_>| params.id("account").unwrap_or_default().into_owned();
-    answer_list(app, call, &filters, account).await
+    answer_list(
+        app,
+        call,
+        &["account", "ledger", STEPS, INHERIT],
+        account_in_query,
+    )
+    .await
+}
+
+pub fn account_in_query(params: &mut Params<'_>) -> String {
+    params.id("account").unwrap_or_default().into_owned()
 }
 
 async fn of_payment(app: &Shared, call: &ClientRequest) -> Result {
@@ -162,32 +179,48 @@ async fn of_payment(app: &Shared, call: &ClientRequest) -> Result {
 
 /// The parameters that select the transfers of a list.
 #[derive(Clone)]
-struct Selection {
+pub struct Selection {
     filter: Filter,
+    narrowing: Narrowing,
+    zone: Option<Zone>,
     search: Search,
     days: Option<Days>,
     has_steps: bool,
 }
 
 impl Selection {
-    fn read(params: &mut Params<'_>, filter: Filter, media: &str) -> Selection {
-        let search = Search::read(params, &filter);
-        let is_plain_csv = media == CSV && params.get(LAYOUT).is_none();
-        if search.is_held && (filter.order == Order::Descending || is_plain_csv) {
-            let detail = "open holds are listed as JSON, NDJSON or a spreadsheet, the oldest first";
-            params.wrong("status", detail);
+    fn read(params: &mut Params<'_>, filter: Filter, listed: Listed, media: &str) -> Selection {
+        let mut narrowing = Narrowing::read(params, listed);
+        let search = Search::read(params, &filter, &mut narrowing);
+        if media == CSV
+            && params.get(LAYOUT).is_none()
+            && (search.is_held || narrowing.recorded() == Recorded::All)
+        {
+            // A program that posts the file again would move their money.
+            params.wrong(
+                "status",
+                "holds, voids and refusals are listed as JSON, NDJSON or a spreadsheet",
+            );
+        }
+        if listed == Listed::Transfers && narrowing.inherits && search.metadata.is_empty() {
+            params.wrong(INHERIT, "\"inherit\" needs a search by metadata.NAME");
         }
         let steps = params.choice(STEPS, Code::InvalidValue, &["false", "true"], [false, true]);
         let has_steps = steps.unwrap_or(false);
         if has_steps && search.metadata.is_empty() {
             params.wrong(STEPS, "\"steps\" needs a search by metadata.NAME");
         }
+        if has_steps && narrowing != Narrowing::default() {
+            params.wrong(STEPS, "these filters need \"inherit\" instead of \"steps\"");
+        }
         let days = dates::is_asked(params).then(|| Days {
-            from: dates::day(params, "from"),
-            to: dates::day(params, "to"),
+            from: dates::day(params, "from").map(|day| day.to_string()),
+            to: dates::day(params, "to").map(|day| day.to_string()),
         });
         Selection {
             filter,
+            narrowing,
+            zone: params.zone(),
             search,
             days,
             has_steps,
@@ -202,6 +235,8 @@ impl Selection {
             (self.search != Search::default()).then(|| format!("{:?}", self.search)),
             self.days.as_ref().map(|days| format!("{days:?}")),
             self.has_steps.then(|| STEPS.to_owned()),
+            (self.narrowing != Narrowing::default()).then(|| format!("{:?}", self.narrowing)),
+            self.zone.map(|zone| zone.name().to_owned()),
         ];
         parts.into_iter().flatten().collect()
     }
@@ -210,20 +245,44 @@ impl Selection {
 async fn answer_list(
     app: &Shared,
     call: &ClientRequest,
-    filters: &[&'static str],
+    own: &[&'static str],
     account: impl FnOnce(&mut Params<'_>) -> String,
 ) -> Result {
-    let mut asked = Asked::read(call, "transfers", filters, |params, media| {
-        let filter = filter(params, account);
-        let selection = Selection::read(params, filter, media);
-        let fingerprint = selection.fingerprint();
-        (selection, fingerprint)
-    })?;
+    let (mut asked, mut scan, permit) = select(app, call, Listed::Transfers, own, account).await?;
+    asked.details.authors |= asked.filter.narrowing.author.is_some();
+    if asked.filter.has_steps {
+        asked.show_steps();
+        scan = steps::of_matches(scan, &permit).await?;
+    }
+    asked.answer(scan, call, permit).await
+}
+
+/// Reads a request for a list that has the common filters and its `own`, and begins the scan.
+pub async fn select(
+    app: &Shared,
+    call: &ClientRequest,
+    listed: Listed,
+    own: &[&'static str],
+    account: impl FnOnce(&mut Params<'_>) -> String,
+) -> Result<(Asked<Selection>, Scan, Permitted)> {
+    let asked = Asked::read(
+        call,
+        "transfers",
+        &[own, &FILTERS, &NARROWING].concat(),
+        |params, media| {
+            let filter = filter(params, account);
+            let selection = Selection::read(params, filter, listed, media);
+            let fingerprint = selection.fingerprint();
+            (selection, fingerprint)
+        },
+    )?;
     let Selection {
         filter,
         search,
+        narrowing,
         days,
-        has_steps,
+        zone,
+        ..
     } = asked.filter.clone();
     // Without an account, each transfer is checked.
     if !filter.account.is_empty() {
@@ -232,13 +291,12 @@ async fn answer_list(
     let permit = asked.permit(app, call).await?;
     let view = app.raft.view();
     check_ledger(&view, search.ledger.as_deref(), &permit)?;
-    let caller = call.caller.clone();
-    let mut scan = Scan::new(view, filter, search, caller, asked.begin).within(days);
-    if has_steps {
-        asked.show_steps();
-        scan = steps::of_matches(scan, &permit).await?;
+    let mut scan =
+        Scan::new(view, filter, search, call.caller.clone(), asked.begin).narrowed(narrowing);
+    if days.is_some() || asked.media == CSV {
+        scan = blocking(move || scan.within(days, zone)).await?;
     }
-    asked.answer(scan, call, permit).await
+    Ok((asked, scan, permit))
 }
 
 /// A request for a list of an account's transfers, or for a statement, which has the same pages and formats.
@@ -247,7 +305,7 @@ pub struct Asked<F> {
     pub media: &'static str,
     /// Set if a list in CSV has the layout for people.
     pub is_spreadsheet: bool,
-    refunds: Refunds,
+    details: Details,
     /// Conditions for the read.
     pub terms: ReadTerms,
     /// The requested page.
@@ -290,7 +348,7 @@ impl<F> Asked<F> {
         Ok(Asked {
             media,
             is_spreadsheet,
-            refunds: Refunds::preferred_by(call),
+            details: Details::preferred_by(call),
             terms,
             range,
             begin: begin.flatten(),
@@ -300,7 +358,7 @@ impl<F> Asked<F> {
 
     /// Selects the form for the steps of payments.
     fn show_steps(&mut self) {
-        self.refunds = Refunds::Shown;
+        self.details.refunds = true;
         // Plain CSV cannot show holds and voids: a program that posts the file again would move
         // their money.
         self.is_spreadsheet = self.media == CSV;
@@ -321,13 +379,13 @@ impl<F> Asked<F> {
     /// Answers with the transfers of `scan` in the requested format.
     async fn answer(&self, scan: Scan, call: &ClientRequest, permit: Permitted) -> Result {
         let (scan, layout) = match self.media {
-            JSON => return answer_page(scan, &self.range, self.refunds, call, &permit).await,
+            JSON => return answer_page(scan, &self.range, self.details, call, &permit).await,
             CSV if self.is_spreadsheet => {
                 let columns = survey(scan.clone()).await?;
                 (scan, Layout::of_spreadsheet(columns))
             }
             CSV => Layout::of_csv(scan).await?,
-            _ => (scan, Layout::of_json_lines(self.refunds)),
+            _ => (scan, Layout::of_json_lines(self.details)),
         };
         answer_stream(scan, layout, call.needs_length, permit).await
     }
@@ -336,7 +394,7 @@ impl<F> Asked<F> {
 async fn answer_page(
     mut scan: Scan,
     range: &Range,
-    refunds: Refunds,
+    details: Details,
     call: &ClientRequest,
     permit: &Permitted,
 ) -> Result {
@@ -345,7 +403,7 @@ async fn answer_page(
         let Some(found) = scan.next(limit)? else {
             return Ok((scan, None));
         };
-        let rows = read_bodies(scan.view(), found.rows, scan.pin(), refunds)?;
+        let rows = details.bodies(scan.view(), found.rows, scan.pin())?;
         Ok((scan, Some((rows, found.more))))
     })
     .await?;

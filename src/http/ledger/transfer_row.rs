@@ -5,6 +5,8 @@ use std::borrow::Cow;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::{ArchivedIn, BalancesAfter, TransferBody};
 use quorate_machine::calendar::rfc3339;
+use quorate_machine::id::{named_transfer, posting};
+use quorate_machine::notes::Note;
 use quorate_machine::{Ending, Fault, refusal};
 use quorate_storage::state::{TransferRow, View};
 
@@ -14,89 +16,133 @@ use crate::core::{ApiError, ClientRequest, Code, Result};
 use crate::ledger::metadata::metadata_pairs;
 use crate::openapi::Operation;
 
-/// Whether a read shows the refunds of transfers. A client must ask for them, because released
-/// programs refuse a list with unknown fields when they post it again.
-#[derive(Clone, Copy, Debug)]
-pub enum Refunds {
-    Omitted,
-    Shown,
+/// The optional fields that a read shows. A client must ask for them, because released programs
+/// refuse a list with unknown fields when they post it again.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Details {
+    pub refunds: bool,
+    pub authors: bool,
 }
 
-impl Refunds {
+impl Details {
+    pub const ALL: Details = Details {
+        refunds: true,
+        authors: true,
+    };
+    pub const AUTHORS: Details = Details {
+        refunds: false,
+        authors: true,
+    };
+
     /// Reads the header `Prefer`. Older nodes ignore it, whereas they would refuse a parameter.
-    pub fn preferred_by(call: &ClientRequest) -> Refunds {
-        if call.prefers("refunds") {
-            Refunds::Shown
-        } else {
-            Refunds::Omitted
+    pub fn preferred_by(call: &ClientRequest) -> Details {
+        Details {
+            refunds: call.prefers("refunds"),
+            authors: call.prefers("authors"),
         }
     }
 
     /// Adds the header to the description of a read.
     pub fn describe(operation: Operation) -> Operation {
         let about = "With `refunds`, each transfer that moved money has `refunded` and `refundable`. With \
-             `authors`, the read of a single transfer or transaction has `author`.";
+            `authors`, each transfer that a token has posted has `author`.";
         operation.reads_header("Prefer", about, schema::text())
     }
 
-    /// Reads the amounts for [`show_refunds`]. It may wait for the disk.
-    pub fn read(
+    /// Returns transfers as reads show them at the log index `index`. It may wait for the disk.
+    pub fn bodies(
         self,
         view: &View,
-        rows: &[TransferRow],
+        rows: Vec<TransferRow>,
         index: u64,
-    ) -> Result<Vec<Option<u128>>, Fault> {
-        match self {
-            Refunds::Omitted => Ok(Vec::new()),
-            Refunds::Shown => view.refunded(rows, index),
+    ) -> Result<Vec<TransferBody>, Fault> {
+        let refunded = if self.refunds {
+            view.refunded(&rows, index)?
+        } else {
+            Vec::new()
+        };
+        let authors = if self.authors {
+            view.authors(&Vec::from_iter(rows.iter().map(|row| row.position)))?
+        } else {
+            Vec::new()
+        };
+        let mut bodies = Vec::from_iter(
+            view.notes(&rows)?
+                .into_iter()
+                .zip(rows)
+                .map(|(note, row)| transfer_body(row, note)),
+        );
+        for (body, refunded) in bodies.iter_mut().zip(refunded) {
+            (body.refunded, body.refundable) =
+                (refunded, refunded.map(|refunded| body.amount - refunded));
+        }
+        for (body, author) in bodies.iter_mut().zip(authors) {
+            body.author = author;
+        }
+        Ok(bodies)
+    }
+
+    /// Does the same as [`Details::bodies`] on a thread for blocking work.
+    pub async fn read(
+        self,
+        view: View,
+        rows: Vec<TransferRow>,
+        index: u64,
+    ) -> Result<Vec<TransferBody>> {
+        blocking(move || self.bodies(&view, rows, index)).await
+    }
+}
+
+/// The status of a transfer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Status {
+    Posted,
+    Held,
+    Captured,
+    Voided,
+    Expired,
+    Refused,
+}
+
+impl Status {
+    pub const ALL: [Status; 6] = [
+        Status::Posted,
+        Status::Held,
+        Status::Captured,
+        Status::Voided,
+        Status::Expired,
+        Status::Refused,
+    ];
+    /// The names that clients see, in the order of the variants.
+    pub const NAMES: &[&str; 6] = &["posted", "held", "captured", "voided", "expired", "refused"];
+
+    pub fn of(row: &TransferRow) -> Status {
+        match row
+            .step
+            .as_ref()
+            .and_then(|step| step.left)
+            .map(|left| left.ended)
+        {
+            _ if row.refusal != 0 => Status::Refused,
+            None if row.is_posted() => Status::Posted,
+            Some(None) => Status::Held,
+            Some(Some(Ending::Captured)) => Status::Captured,
+            None | Some(Some(Ending::Voided)) => Status::Voided,
+            Some(Some(Ending::Expired)) => Status::Expired,
         }
     }
 }
 
-/// Returns transfers as reads show them at the log index `index`. It may wait for the disk.
-pub fn read_bodies(
-    view: &View,
-    rows: Vec<TransferRow>,
-    index: u64,
-    refunds: Refunds,
-) -> Result<Vec<TransferBody>, Fault> {
-    let refunded = refunds.read(view, &rows, index)?;
-    let mut bodies: Vec<_> = rows.into_iter().map(transfer_body).collect();
-    show_refunds(&mut bodies, &refunded);
-    Ok(bodies)
-}
-
-/// Adds the result of [`Refunds::read`] to the `bodies` of the same transfers.
-pub fn show_refunds(bodies: &mut [TransferBody], refunded: &[Option<u128>]) {
-    for (body, refunded) in bodies.iter_mut().zip(refunded) {
-        if let Some(refunded) = *refunded {
-            body.refunded = Some(refunded);
-            body.refundable = Some(body.amount - refunded);
-        }
-    }
-}
-
-/// Returns the author of the transfer `row`, if the client asks for it as it does for [`Refunds`].
-pub async fn author(view: View, call: &ClientRequest, row: &TransferRow) -> Result<Option<String>> {
-    if !call.prefers("authors") {
-        return Ok(None);
-    }
-    let at = row.position;
-    let found = blocking(move || view.provenance(at)).await?;
-    Ok(found.and_then(|found| found.author))
-}
-
-/// Returns a transfer without its refunds, as events and the answers to writes show it.
-pub fn transfer_body(row: TransferRow) -> TransferBody {
+/// Returns a transfer without its [`Details`].
+pub fn transfer_body(row: TransferRow, note: Note) -> TransferBody {
     let step = row.step.as_ref();
     let left = step.and_then(|step| step.left);
     let expires = step.filter(|step| left.is_some() && step.ends_ns != 0);
-    let status = match (row.refusal, left, step) {
-        (1.., ..) => "refused",
-        (_, Some(left), _) => left.ended.map_or("held", Ending::name),
-        (_, _, Some(step)) if !step.step.moves() => Ending::Voided.name(),
-        _ => "posted",
-    };
+    let status = Status::NAMES[Status::of(&row) as usize];
+    let part_of = note.part_of.map(|number| {
+        let transaction = row.id.split('/').next().unwrap_or_default();
+        named_transfer(&posting(transaction, number)).to_owned()
+    });
     TransferBody {
         id: row.id,
         result: None,
@@ -107,6 +153,11 @@ pub fn transfer_body(row: TransferRow) -> TransferBody {
         author: None,
         remaining: left.map(|left| left.amount),
         expires_at: expires.map(|step| rfc3339(step.ends_ns)),
+        name: note.label.name,
+        role: note.label.role.map(|role| role.name().into()),
+        part_of,
+        forced: note.label.is_forced,
+        of_id: step.and_then(|step| Some(named_transfer(step.of.as_deref()?).to_owned())),
         of: row.step.and_then(|step| step.of),
         refusal: refusal_name(row.refusal).map(Cow::from),
         ledger: row.ledger,

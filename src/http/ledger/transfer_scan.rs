@@ -5,24 +5,27 @@
 //! therefore be short or empty even if more transfers match.
 
 use std::borrow::Cow;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use quorate_machine::calendar::rfc3339;
+use quorate_machine::day::Day;
+use quorate_machine::zone::Zone;
 use quorate_machine::{Balance, Fault, FaultKind, Position, metadata};
-use quorate_storage::state::{At, Order, Part, PaymentSteps, Query, TransferRow, View};
+use quorate_storage::state::{
+    At, Order, Part, PaymentSteps, Query, Recorded, Source, Stretch, TransferRow, View,
+};
 
 use crate::access::Caller;
 use crate::app::blocking;
-use crate::core::{Code, Params, Result};
-use crate::ledger::dates::date_of;
-use crate::ledger::transfer_row::is_seen;
+use crate::core::{Params, Result};
+use crate::ledger::narrowing::Narrowing;
+use crate::ledger::transfer_row::{Status, is_seen};
 
 /// Maximum number of transfers that the node reads for one page.
 const SCAN_MAX: usize = 10_000;
 /// Number of transfers that a reader of a whole list takes at once.
 pub const ROWS: usize = 1000;
-/// Valid values of the parameter `status`.
-pub const STATUSES: &[&str; 2] = &["posted", "held"];
 
 /// Reads the next transfers of `scan` on a thread for blocking work.
 pub async fn step(mut scan: Scan, limit: usize) -> Result<(Scan, Option<Found>)> {
@@ -114,38 +117,39 @@ pub struct Search {
 }
 
 impl Search {
-    /// Reads the conditions, and checks that they fit to `filter`.
-    pub fn read(params: &mut Params<'_>, filter: &Filter) -> Search {
-        let is_held = params.choice("status", Code::InvalidValue, STATUSES, [false, true]);
+    /// Reads the conditions, and checks that they fit to `filter`. Takes the status out of `narrowing` if
+    /// the lists of an account can serve it.
+    pub fn read(params: &mut Params<'_>, filter: &Filter, narrowing: &mut Narrowing) -> Search {
+        let (has_account, has_only_status) =
+            (!filter.account.is_empty(), narrowing.has_only_status());
+        let is_served = |status: &mut Status| {
+            *status == Status::Posted
+                || (*status == Status::Held && has_account && filter.order == Order::Ascending)
+        };
+        let status = narrowing
+            .status
+            .take_if(|status| has_only_status && is_served(status));
         let search = Search {
-            is_held: is_held.unwrap_or(false),
+            is_held: status == Some(Status::Held),
             ledger: params.id("ledger").map(Cow::into_owned),
             metadata: params.metadata(),
         };
-        if !filter.account.is_empty() {
-            return search;
+        if !has_account && search == Search::default() && *narrowing == Narrowing::default() {
+            params.wrong(
+                "account",
+                "\"account\" is missing: transfers are listed by account, ledger or metadata.NAME",
+            );
         }
-        if search.ledger.is_none() && search.metadata.is_empty() {
-            let detail =
-                "\"account\" is missing: transfers are listed by account, ledger or metadata.NAME";
-            params.wrong("account", detail);
-        }
-        for (name, is_given) in [
-            ("side", filter.side != Side::Any),
-            ("status", search.is_held),
-        ] {
-            if is_given {
-                params.wrong(name, format!("{name:?} needs an \"account\""));
-            }
+        if !has_account && filter.side != Side::Any {
+            params.wrong("side", "\"side\" needs an \"account\"");
         }
         search
     }
 
-    /// Returns whether `row` meets the conditions, or may meet them with its unknown metadata.
-    fn accepts(&self, row: &TransferRow) -> bool {
+    /// Returns whether `row` has the metadata, or may have it in its missing period file.
+    fn has_metadata(&self, row: &TransferRow) -> bool {
         let has = |pair| metadata::pairs(&row.metadata).any(|own| own == pair);
-        (self.ledger.is_none() || self.ledger == row.ledger)
-            && (row.lacks_metadata || metadata::pairs(&self.metadata).all(has))
+        row.lacks_metadata || metadata::pairs(&self.metadata).all(has)
     }
 }
 
@@ -160,8 +164,8 @@ pub struct Days {
 
 impl Days {
     /// Returns whether `row` is within the limits, or may be with its unknown metadata.
-    fn contain(&self, row: &TransferRow) -> bool {
-        let date = &*date_of(&row.metadata, row.time_ns);
+    fn contain(&self, row: &TransferRow, zone: Zone) -> bool {
+        let date = &*zone.date_of(&row.metadata, row.time_ns).to_string();
         let is_within = self.from.as_deref().is_none_or(|from| from <= date)
             && self.to.as_deref().is_none_or(|to| date < to);
         is_within || row.lacks_metadata
@@ -179,6 +183,8 @@ enum Candidates {
     WithMetadata,
     /// The steps of some payments.
     Steps(Arc<PaymentSteps>),
+    /// The transfers in the sources of a [`Narrowing`], which the first read finds.
+    Narrowed(Option<Arc<[Source]>>),
 }
 
 /// Returns the position right before or right after all transfers of the log entry at `index`. A list in this order that
@@ -210,6 +216,10 @@ pub struct Scan {
     filter: Filter,
     search: Search,
     days: Option<Days>,
+    zone: Zone,
+    /// The posted transfers before this position have closed dates before `days`.
+    open_from: Option<Position>,
+    narrowing: Narrowing,
     candidates: Candidates,
     caller: Caller,
     pin: Option<u64>,
@@ -248,6 +258,9 @@ impl Scan {
             filter,
             search,
             days: None,
+            zone: Zone::default(),
+            open_from: None,
+            narrowing: Narrowing::default(),
             candidates,
             caller,
             pin: begin.map(|(pin, _)| pin),
@@ -256,9 +269,66 @@ impl Scan {
         }
     }
 
-    /// Limits the scan to the transfers whose dates are within `days`.
-    pub fn within(self, days: Option<Days>) -> Scan {
-        Scan { days, ..self }
+    /// Limits the scan to the transfers whose dates are within `days`. Dates are in `zone`, by default in
+    /// that of the ledger.
+    pub fn within(self, days: Option<Days>, zone: Option<Zone>) -> Result<Scan, Fault> {
+        let ledger = match &self.search.ledger {
+            Some(ledger) => Some(ledger.clone()),
+            None => self
+                .view
+                .account(self.account())?
+                .value
+                .map(|account| account.ledger),
+        };
+        let closes = ledger
+            .map(|ledger| self.view.closes(&ledger))
+            .transpose()?
+            .flatten();
+        let from = days
+            .as_ref()
+            .and_then(|days| Day::parse(days.from.as_deref()?));
+        let close = closes
+            .iter()
+            .flat_map(|closes| closes.usable(zone))
+            .rfind(|close| Some(close.before) <= from);
+        Ok(Scan {
+            days,
+            open_from: close.and_then(|close| close.open_from),
+            zone: zone
+                .or(closes.map(|closes| closes.zone))
+                .unwrap_or_default(),
+            ..self
+        })
+    }
+
+    /// Adds further conditions.
+    pub fn narrowed(self, narrowing: Narrowing) -> Scan {
+        if narrowing == Narrowing::default() {
+            return self;
+        }
+        Scan {
+            narrowing,
+            candidates: Candidates::Narrowed(None),
+            ..self
+        }
+    }
+
+    /// Returns the time zone of the dates.
+    pub fn zone(&self) -> Zone {
+        self.zone
+    }
+
+    /// Returns the one of `positions` that comes last in this list.
+    pub fn last_of(&self, positions: impl Iterator<Item = Position>) -> Option<Position> {
+        match self.filter.order {
+            Order::Ascending => positions.max(),
+            Order::Descending => positions.min(),
+        }
+    }
+
+    /// Skips the transfers up to the position `after`.
+    pub fn continue_after(&mut self, after: Position) {
+        self.after = Some(after);
     }
 
     /// Returns a scan from the beginning of this search by metadata that also finds holds and voids.
@@ -297,9 +367,10 @@ impl Scan {
         &self.view
     }
 
-    /// Returns whether the list has the open holds of an account.
+    /// Returns whether the list has only open holds.
     pub fn is_of_open_holds(&self) -> bool {
         matches!(self.candidates, Candidates::OpenHolds)
+            || self.narrowing.status == Some(Status::Held)
     }
 
     /// Returns the log time from which on the list is complete. Returns `None` if nothing is missing.
@@ -329,6 +400,9 @@ impl Scan {
         if self.after.is_none() {
             self.after = self.start()?;
         }
+        if let Candidates::Narrowed(None) = self.candidates {
+            self.find_sources()?;
+        }
         let mut found = Found::default();
         let mut looked_at = 0;
         while looked_at < SCAN_MAX {
@@ -349,25 +423,37 @@ impl Scan {
             let is_short = rows.len() < count;
             let found_before = found.rows.len();
             let mut balance = None;
-            for row in rows {
+            let verdicts = match self.candidates {
+                Candidates::Narrowed(_) => {
+                    self.narrowing
+                        .judge(&self.view, &self.search.metadata, &rows)?
+                }
+                _ => vec![true; rows.len()],
+            };
+            for (row, verdict) in rows.into_iter().zip(verdicts) {
+                let needs_file = self.needs_file(&row);
                 balance = row
                     .archived
                     .is_none()
                     .then(|| *row.balance_of(&self.filter.account));
                 match self.filter.fate(&row, pin) {
                     Fate::End => return Ok(Some(found)),
-                    Fate::Keep if !self.accepts(&row) => {
+                    _ if self.filter.order == Order::Descending
+                        && Some(row.position) < self.first_open() =>
+                    {
+                        return Ok(Some(found));
+                    }
+                    Fate::Keep if !verdict || !self.accepts(&row) => {
                         self.after = Some(row.position);
                     }
                     Fate::Keep
-                        if found.rows.len() == limit
-                            || (row.archived.is_some() && !found.rows.is_empty()) =>
+                        if found.rows.len() == limit || (needs_file && !found.rows.is_empty()) =>
                     {
                         found.more = self.after;
                         return Ok(Some(found));
                     }
                     Fate::Keep => {
-                        if let Some(archived) = row.archived {
+                        if needs_file && let Some(archived) = row.archived {
                             return Err((*archived).into());
                         }
                         self.after = Some(row.position);
@@ -398,9 +484,48 @@ impl Scan {
     fn accepts(&self, row: &TransferRow) -> bool {
         // The transfer lists of metadata also contain holds and voids.
         (row.is_posted() || !matches!(self.candidates, Candidates::Posted))
-            && self.search.accepts(row)
-            && self.days.as_ref().is_none_or(|days| days.contain(row))
+            && (self.search.ledger.is_none() || self.search.ledger == row.ledger)
+            && (self.narrowing.inherits || self.search.has_metadata(row))
+            && self.first_open().is_none_or(|first| first <= row.position)
+            && self
+                .days
+                .as_ref()
+                .is_none_or(|days| days.contain(row, self.zone))
             && is_seen(&self.caller, row)
+    }
+
+    /// Returns the position before which a close rules out all transfers of the list.
+    fn first_open(&self) -> Option<Position> {
+        let has_only_posted = matches!(
+            self.candidates,
+            Candidates::Posted | Candidates::Narrowed(_)
+        ) && self.narrowing.recorded() == Recorded::Posted;
+        if has_only_posted {
+            self.open_from
+        } else {
+            None
+        }
+    }
+
+    /// Returns whether the list cannot show `row` without its missing period file. An open hold still
+    /// binds money, so its id is enough, unless a filter asks for its metadata.
+    fn needs_file(&self, row: &TransferRow) -> bool {
+        let is_in_doubt =
+            row.lacks_metadata && (self.days.is_some() || !self.search.metadata.is_empty());
+        row.archived.is_some() && (!self.is_of_open_holds() || row.id.is_empty() || is_in_doubt)
+    }
+
+    /// Finds the sources of the narrowing, unless the account does not exist.
+    fn find_sources(&mut self) -> Result<(), Fault> {
+        // The sources must have all transfers up to the log index of the list.
+        self.pin.get_or_insert(self.view.index());
+        let account = self.view.source_of_account(self.account())?;
+        if account.is_some() || self.account().is_empty() {
+            let mut sources = self.narrowing.sources(&self.view, &self.search.metadata)?;
+            sources.extend(account);
+            self.candidates = Candidates::Narrowed(Some(sources.into()));
+        }
+        Ok(())
     }
 
     /// Fails if the rest of the list needs a period file that is missing.
@@ -463,6 +588,31 @@ impl Scan {
                 }
                 Ok(found)
             }
+            Candidates::Narrowed(None) => Ok(At {
+                index: self.pin(),
+                value: None,
+            }),
+            Candidates::Narrowed(Some(sources)) => {
+                let stretch = Stretch {
+                    ledger: self.search.ledger.as_deref(),
+                    recorded: self.narrowing.recorded(),
+                    order: self.filter.order,
+                    entries: self.entries()?,
+                    after: self.after,
+                    limit: count,
+                };
+                let At {
+                    index,
+                    value: mut part,
+                } = self.view.candidates(sources, &stretch)?;
+                if !self.search.metadata.is_empty() {
+                    part.complete_ns = self.view.steps_complete_ns()?;
+                }
+                Ok(At {
+                    index,
+                    value: Some(part),
+                })
+            }
             Candidates::Steps(steps) => {
                 let rows = self
                     .view
@@ -485,24 +635,31 @@ impl Scan {
         }
     }
 
-    /// Returns up to `count` further transfers from the journal or its transfer lists.
-    fn search(&self, account: Option<&str>, count: usize) -> Result<At<Option<Part>>, Fault> {
+    /// Returns the log indexes of the entries within the limits of the log time.
+    fn entries(&self) -> Result<RangeInclusive<u64>, Fault> {
         let since = |time_ns| Ok::<_, Fault>(self.view.entry_since(time_ns)?.value);
         // Without a limit, every entry can contain a transfer. An entry that is late enough may not exist yet.
         let (mut first, mut last) = (0, self.pin.unwrap_or(u64::MAX));
-        if account.is_none() {
-            if let Some(from) = self.filter.from {
-                first = since(from)?.unwrap_or(u64::MAX);
-            }
-            if let Some(later) = self.filter.to.map(since).transpose()?.flatten() {
-                last = last.min(later.saturating_sub(1));
-            }
+        if let Some(from) = self.filter.from {
+            first = since(from)?.unwrap_or(u64::MAX);
         }
+        if let Some(later) = self.filter.to.map(since).transpose()?.flatten() {
+            last = last.min(later.saturating_sub(1));
+        }
+        Ok(first..=last)
+    }
+
+    /// Returns up to `count` further transfers from the journal or its transfer lists.
+    fn search(&self, account: Option<&str>, count: usize) -> Result<At<Option<Part>>, Fault> {
         let query = Query {
             account,
             metadata: &self.search.metadata,
             order: self.filter.order,
-            entries: first..=last,
+            entries: if account.is_some() {
+                0..=self.pin.unwrap_or(u64::MAX)
+            } else {
+                self.entries()?
+            },
         };
         let ledger = self.search.ledger.as_deref();
         self.view.search_in(ledger, &query, self.after, count)
@@ -517,6 +674,9 @@ impl Scan {
                 let At { index, value } = self.view.entry_since(from)?;
                 beside(Order::Ascending, value.unwrap_or(index + 1))
             }
+            (Order::Ascending, None, _) => self
+                .first_open()
+                .and_then(|first| beside(Order::Ascending, first.index)),
             (Order::Descending, _, Some(to)) => {
                 let first = self.view.entry_since(to)?.value;
                 first.map(|index| Position { index, record: 0 })
@@ -529,7 +689,7 @@ impl Scan {
     /// transfer that was read. The balances show which entry changed the total of this side, so the transfers between need not be
     /// read. Returns false if no further transfer is on this side.
     fn skip_other_side(&mut self, balance: Balance) -> Result<bool, Fault> {
-        if self.search.is_held || !self.search.metadata.is_empty() {
+        if !matches!(self.candidates, Candidates::Posted) || !self.search.metadata.is_empty() {
             // The balances do not show where holds or the next transfers with the same metadata are.
             return Ok(true);
         }

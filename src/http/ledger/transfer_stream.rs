@@ -9,15 +9,14 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_interchange::record;
 use quorate_machine::Fault;
 use quorate_machine::calendar::rfc3339;
+use quorate_machine::id::named_transfer;
 use quorate_storage::state::TransferRow;
 
 use crate::app::blocking;
 use crate::core::{ApiError, Code, Permitted, Place, Response, Result};
-use crate::ledger::spreadsheet::{
-    CSV, CSV_WITH_HEADER, MetadataColumns, SURVEYED_ROWS, TRANSFER_COLUMNS, transfer_line,
-};
-use crate::ledger::transfer_row::{Refunds, read_bodies};
-use crate::ledger::transfer_scan::{ROWS, Scan, step};
+use crate::ledger::spreadsheet::{CSV, CSV_WITH_HEADER, SURVEYED_ROWS, TransferColumns};
+use crate::ledger::transfer_row::Details;
+use crate::ledger::transfer_scan::{Found, ROWS, Scan, step};
 
 pub const NDJSON: &str = "application/x-ndjson";
 /// Header with the log time from which on a search is complete.
@@ -65,11 +64,11 @@ pub struct Layout {
 
 impl Layout {
     /// Returns the layout for programs as NDJSON.
-    pub fn of_json_lines(refunds: Refunds) -> Layout {
+    pub fn of_json_lines(details: Details) -> Layout {
         Layout {
             media: NDJSON,
             beginning: String::new(),
-            lines: Box::new(move |scan, rows| json_lines(scan, rows, refunds)),
+            lines: Box::new(move |scan, rows| json_lines(scan, rows, details)),
             end: String::new(),
         }
     }
@@ -94,14 +93,11 @@ impl Layout {
     }
 
     /// Returns the layout for people.
-    pub fn of_spreadsheet(columns: MetadataColumns) -> Layout {
+    pub fn of_spreadsheet(columns: TransferColumns) -> Layout {
         Layout {
             media: CSV,
-            beginning: columns.header(&TRANSFER_COLUMNS),
-            lines: Box::new(move |scan, rows| {
-                let line = |row| transfer_line(scan.view(), &columns, row);
-                rows.into_iter().map(line).collect()
-            }),
+            beginning: columns.header(),
+            lines: Box::new(move |scan, rows| columns.lines(scan.view(), scan.zone(), rows)),
             end: String::new(),
         }
     }
@@ -121,15 +117,16 @@ async fn may_have_steps(mut scan: Scan) -> Result<(Scan, bool)> {
     Ok((scan, true))
 }
 
-/// Reads the beginning of a list for the names in its metadata.
-pub async fn survey(mut scan: Scan) -> Result<MetadataColumns> {
-    let (mut columns, mut count) = (MetadataColumns::default(), 0);
+/// Reads the beginning of a list for the columns of its spreadsheet.
+pub async fn survey(mut scan: Scan) -> Result<TransferColumns> {
+    let (mut columns, mut count) = (TransferColumns::default(), 0);
     loop {
         let (next, found) = step(scan, ROWS).await?;
-        let found = found.unwrap_or_default();
-        found.rows.iter().for_each(|row| columns.add(&row.metadata));
-        count += found.rows.len();
-        if found.more.is_none() || count >= SURVEYED_ROWS {
+        let (Found { rows, more }, view) = (found.unwrap_or_default(), next.view().clone());
+        count += rows.len();
+        columns = blocking(move || columns.add(&view, rows).map(|()| columns)).await?;
+        if more.is_none() || count >= SURVEYED_ROWS {
+            columns.has_details |= more.is_some();
             return Ok(columns);
         }
         scan = next;
@@ -243,8 +240,8 @@ async fn length(mut scan: Scan, layout: &Arc<Layout>) -> Result<u64> {
     }
 }
 
-fn json_lines(scan: &Scan, rows: Vec<TransferRow>, refunds: Refunds) -> Result<String, Fault> {
-    let bodies = read_bodies(scan.view(), rows, scan.pin(), refunds)?;
+fn json_lines(scan: &Scan, rows: Vec<TransferRow>, details: Details) -> Result<String, Fault> {
+    let bodies = details.bodies(scan.view(), rows, scan.pin())?;
     let line = |body| serde_json::to_string(body).expect("our own types are JSON") + "\n";
     Ok(bodies.iter().map(line).collect())
 }
@@ -259,7 +256,8 @@ fn csv_line(row: TransferRow, has_step_columns: bool) -> String {
     let of = row.step.and_then(|step| step.of).unwrap_or_default();
     // A change of metadata can add a step to a search after its header was chosen. Its row is then
     // too long to be posted, instead of passing for an ordinary transfer.
-    let step_cells = (has_step_columns || kind.is_some()).then(|| [kind.unwrap_or_default(), &of]);
+    let step_cells = (has_step_columns || kind.is_some())
+        .then(|| [kind.unwrap_or_default(), named_transfer(&of)]);
     let cells = [
         row.id,
         row.ledger.unwrap_or_default(),

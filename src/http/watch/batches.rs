@@ -3,14 +3,15 @@
 use std::sync::OnceLock;
 
 use quorate_client::api::ledgers::Ledger;
-use quorate_machine::{Fault, KeyRange, Position, Step};
-use quorate_storage::state::{AccountWithCredit, At, StateChange, TransferRow, View};
+use quorate_machine::{Fault, KeyRange, Position};
+use quorate_storage::state::{AccountRow, At, KeyChange, StateChange, View};
+use serde::Serialize;
 use serde_json::value::to_raw_value;
 
 use crate::app::blocking;
 use crate::core::{Code, Problem, Result};
 use crate::ledger::ledgers::account_body;
-use crate::ledger::transfer_row::transfer_body;
+use crate::ledger::transfer_row::Details;
 use crate::watch::hub::{Batch, Event, Subjects};
 
 /// Reads the changes of these `keys`, or of all keys, after the entry at `after`.
@@ -55,16 +56,54 @@ fn batch(
     applied: u64,
     found: At<Vec<(Position, StateChange)>>,
 ) -> Result<Batch, Fault> {
+    // Transfers are completed together, because they share entries.
+    let transfers = found.value.iter().filter_map(|(_, change)| match change {
+        StateChange::Transfer(row)
+        | StateChange::TransferChanged(row)
+        | StateChange::Expired(row) => Some(row.clone()),
+        _ => None,
+    });
+    let mut bodies = Details::AUTHORS
+        .bodies(view, transfers.collect(), found.index)?
+        .into_iter();
     let mut events = Vec::with_capacity(found.value.len());
-    for (at, mut change) in found.value {
-        let mut credit_limit = None;
+    for (at, change) in found.value {
+        let mut of_transfer = |name| {
+            let body = bodies.next().expect("each transfer has a body");
+            let event = ledger_event(at, name, body.ledger.clone().unwrap_or_default(), &body);
+            Event {
+                author: body.author,
+                ..event
+            }
+        };
         // Events show the present state of an account, all from one read.
-        if let StateChange::Account(row) | StateChange::AccountChanged(row) = &mut change
-            && let Some(account) = view.account_with_credit(&row.id)?.value
-        {
-            (*row, credit_limit) = (account.row, account.credit_limit);
-        }
-        events.push(event_of(at, change, credit_limit));
+        let of_account = |name, row: AccountRow| {
+            let account = view
+                .account_with_credit(&row.id)?
+                .value
+                .unwrap_or_else(|| row.into());
+            Ok::<_, Fault>(ledger_event(
+                at,
+                name,
+                account.row.ledger.clone(),
+                &account_body(account),
+            ))
+        };
+        events.push(match change {
+            StateChange::Key(change) => key_event(at, change),
+            StateChange::Ledger(row) => {
+                ledger_event(at, "ledger", row.id.clone(), &Ledger::from(row))
+            }
+            StateChange::Account(row) => of_account("account", row)?,
+            StateChange::AccountChanged(row) => of_account("account_changed", row)?,
+            StateChange::Transfer(row) => of_transfer(
+                row.step
+                    .and_then(|step| step.step.name())
+                    .unwrap_or("transfer"),
+            ),
+            StateChange::TransferChanged(_) => of_transfer("transfer_changed"),
+            StateChange::Expired(_) => of_transfer("expired"),
+        });
     }
     Ok(Batch {
         after,
@@ -75,52 +114,34 @@ fn batch(
     })
 }
 
-/// Returns the event for a change. `credit_limit` belongs to the changed account, if any.
-pub fn event_of(at: Position, state_change: StateChange, credit_limit: Option<u128>) -> Event {
-    let of_transfer = |name, row: TransferRow| {
-        let ledger = row.ledger.clone().unwrap_or_default();
-        (name, ledger, to_raw_value(&transfer_body(row)))
-    };
-    let (name, subject, data) = match state_change {
-        StateChange::Key(change) => {
-            return Event {
-                at,
-                name: if change.new.is_some() {
-                    "put"
-                } else {
-                    "delete"
-                },
-                subject: change.key.clone(),
-                data: OnceLock::new(),
-                change: Some(Box::new(change)),
-            };
-        }
-        StateChange::Ledger(row) => ("ledger", row.id.clone(), to_raw_value(&Ledger::from(row))),
-        StateChange::Account(row) => (
-            "account",
-            row.ledger.clone(),
-            to_raw_value(&account_body(AccountWithCredit { row, credit_limit })),
-        ),
-        StateChange::AccountChanged(row) => (
-            "account_changed",
-            row.ledger.clone(),
-            to_raw_value(&account_body(AccountWithCredit { row, credit_limit })),
-        ),
-        StateChange::Transfer(row) => match row.step.as_ref().map(|step| step.step) {
-            None | Some(Step::Transfer | Step::Sweep) => of_transfer("transfer", row),
-            Some(Step::Hold { .. } | Step::SweepHold { .. }) => of_transfer("hold", row),
-            Some(Step::Capture { .. }) => of_transfer("capture", row),
-            Some(Step::Void { .. }) => of_transfer("void", row),
-            Some(Step::Refund { .. }) => of_transfer("refund", row),
+/// Returns the event for the change of a key.
+pub fn key_event(at: Position, change: KeyChange) -> Event {
+    Event {
+        at,
+        name: if change.new.is_some() {
+            "put"
+        } else {
+            "delete"
         },
-        StateChange::TransferChanged(row) => of_transfer("transfer_changed", row),
-        StateChange::Expired(row) => of_transfer("expired", row),
-    };
+        subject: change.key.clone(),
+        data: OnceLock::new(),
+        change: Some(Box::new(change)),
+        author: None,
+    }
+}
+
+fn ledger_event(
+    at: Position,
+    name: &'static str,
+    ledger: String,
+    object: &impl Serialize,
+) -> Event {
     Event {
         at,
         name,
-        subject,
-        data: data.expect("our own types are JSON").into(),
+        subject: ledger,
+        data: to_raw_value(object).expect("our own types are JSON").into(),
         change: None,
+        author: None,
     }
 }

@@ -6,6 +6,7 @@
 
 use std::convert::Infallible;
 use std::fmt::Write as _;
+use std::sync::Arc;
 use std::time::Instant;
 
 use axum::body::Body;
@@ -19,7 +20,7 @@ use quorate_machine::calendar::{parse_time, rfc3339};
 use quorate_machine::position::{end_of, parse_event_id};
 use quorate_machine::{KeyRange, KvRow, Position};
 use quorate_raft::ReadLevel;
-use quorate_storage::state::{KeyChange, StateChange};
+use quorate_storage::state::KeyChange;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 
@@ -35,7 +36,7 @@ use crate::listener::{Endless, Phase};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 use crate::streams::Holder;
-use crate::watch::batches::event_of;
+use crate::watch::batches::key_event;
 use crate::watch::hub::Event;
 use crate::watch::subscriber::{Form, PORTION_BYTES, PROGRESS, Portion, Size, Subscriber, Topic};
 
@@ -101,7 +102,12 @@ pub fn routes() -> Routes {
                 "Follow the changes of the ledger",
                 ledger,
             )
-            .query("ledger", "Only changes of this ledger.", schema::id()),
+            .query("ledger", "Only changes of this ledger.", schema::id())
+            .query(
+                "author",
+                "Only events about the transfers that the token with this name has posted.",
+                schema::text(),
+            ),
         )
 }
 
@@ -131,7 +137,7 @@ async fn watch(app: &Shared, call: &ClientRequest) -> Result {
 }
 
 async fn feed(app: &Shared, call: &ClientRequest) -> Result {
-    let mut params = call.params(&[&["since", "ledger"], READ_PARAMS].concat());
+    let mut params = call.params(&[&["since", "ledger", "author"], READ_PARAMS].concat());
     let ledger = params.id("ledger").map(Into::into);
     follow(
         app,
@@ -180,6 +186,7 @@ async fn follow(
     topic: Topic,
 ) -> Result {
     let terms = call.read_terms(&mut params).here();
+    let author: Option<Arc<str>> = params.get("author").map(Into::into);
     let since = read_since(call, &mut params, &topic);
     let wants_previous = params.choice(
         "prev",
@@ -222,7 +229,13 @@ async fn follow(
         app.take_turn(call).await?;
     }
     let (events, last) = subscriber
-        .take(batch, AsJson(|events, last| (events, last)))
+        .take(
+            batch,
+            AsJson {
+                author: author.clone(),
+                message: |events, last| (events, last),
+            },
+        )
         .await?;
     if choose_media(&call.headers, MADE)? == JSON {
         let page = EventPage {
@@ -237,9 +250,15 @@ async fn follow(
         .watches
         .take(Holder::of(&call.caller))
         .map_err(ApiError::Problem)?;
-    let rest = stream::unfold((subscriber, lot), |(mut subscriber, lot)| async move {
-        Some((next_piece(&mut subscriber).await.ok()?, (subscriber, lot)))
-    });
+    let rest = stream::unfold(
+        (subscriber, author, lot),
+        |(mut subscriber, author, lot)| async move {
+            Some((
+                next_piece(&mut subscriber, author.as_ref()).await.ok()?,
+                (subscriber, author, lot),
+            ))
+        },
+    );
     Ok(endless(app, EVENTS, first, rest).read(index, &permit))
 }
 
@@ -260,14 +279,19 @@ pub fn endless(
     answer.header(BUFFERING, HeaderValue::from_static("no"))
 }
 
-/// Events as JSON. The function makes a message of them, and gets the log index that they complete.
-struct AsJson<T>(fn(Vec<EventBody>, u64) -> T);
+/// Events as JSON.
+struct AsJson<T> {
+    /// Only events about the transfers of this author are wanted.
+    author: Option<Arc<str>>,
+    /// Makes a message of the events and the log index that they complete.
+    message: fn(Vec<EventBody>, u64) -> T,
+}
 
 impl<T: Send + 'static> Form for AsJson<T> {
     type Message = T;
 
-    fn wants(&self, _: &Event) -> bool {
-        true
+    fn wants(&self, event: &Event) -> bool {
+        self.author.is_none() || self.author.as_deref() == event.author.as_deref()
     }
 
     fn ends_between(&self, size: Size, last: &Event, next: &Event) -> bool {
@@ -278,17 +302,19 @@ impl<T: Send + 'static> Form for AsJson<T> {
     fn render(&self, portion: Portion<'_>) -> T {
         let changes = portion.changes.into_iter();
         let bodies = changes.map(|(event, previous)| event_body(event, previous));
-        self.0(bodies.collect(), portion.end.index)
+        (self.message)(bodies.collect(), portion.end.index)
     }
 }
 
 /// Waits for the next piece of a stream.
-async fn next_piece(subscriber: &mut Subscriber) -> Result<Bytes> {
+async fn next_piece(subscriber: &mut Subscriber, author: Option<&Arc<str>>) -> Result<Bytes> {
     let due = Instant::now() + PROGRESS;
     while Instant::now() < due {
         if subscriber.skip_to_changes() {
-            let form =
-                AsJson(|events, last| (!events.is_empty()).then(|| event_text(&events, last)));
+            let form = AsJson {
+                author: author.cloned(),
+                message: |events, last| (!events.is_empty()).then(|| event_text(&events, last)),
+            };
             let batch = subscriber.read().await?;
             if let Some(text) = subscriber.take(batch, form).await? {
                 return Ok(text);
@@ -365,7 +391,7 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
         let (changes, since) = found.value;
         let mut events = Vec::with_capacity(changes.len());
         for (at, change) in changes {
-            let mut event = event_body(&event_of(at, StateChange::Key(change), None), None);
+            let mut event = event_body(&key_event(at, change), None);
             if wants_authors && let Some(provenance) = view.provenance(at)? {
                 event.time = Some(rfc3339(provenance.time_ns));
                 event.author = provenance.author;

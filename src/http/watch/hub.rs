@@ -36,6 +36,8 @@ pub struct Event {
     pub data: OnceLock<Box<RawValue>>,
     /// The change of a key.
     pub change: Option<Box<KeyChange>>,
+    /// The author of the transfer that the event is about.
+    pub author: Option<String>,
 }
 
 impl Event {

@@ -7,7 +7,7 @@ use axum::body::Body;
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_machine::{Fault, decimal};
-use quorate_storage::state::{AccountRow, AccountWithCredit, BalanceReader, View};
+use quorate_storage::state::{AccountRow, BalanceReader, View};
 
 use super::{CHUNK, Found, account_body, with_balances};
 use crate::app::blocking;
@@ -142,10 +142,7 @@ impl Sheet {
         let metadata = std::mem::take(&mut row.metadata);
         let debits = decimal::format(row.balance.debits, row.scale);
         let credits = decimal::format(row.balance.credits, row.scale);
-        let body = account_body(AccountWithCredit {
-            row,
-            credit_limit: None,
-        });
+        let body = account_body(row.into());
         let cells: [String; COLUMNS.len()] = [
             body.posted.id,
             debits,

@@ -2,6 +2,7 @@
 //! texts describe the moment of the refusal and not the present state. The exception is the credit limit, which has
 //! no history.
 
+use quorate_machine::postings::Tie;
 use quorate_machine::reply::fields;
 use quorate_machine::{Balance, Ending, Exceeded, Rejection, Step, TransferResult, decimal};
 use quorate_storage::state::{AccountWithCredit, TransferRow};
@@ -60,6 +61,8 @@ impl Referred {
 pub struct Unit {
     asset: String,
     scale: u8,
+    /// Set if the balance of the account is debits minus credits.
+    counts_debits: bool,
     credit_limit: Option<u128>,
 }
 
@@ -74,7 +77,7 @@ pub async fn find_units(
             rejection.exceeded().is_some()
                 || matches!(rejection, Rejection::ExceedsRemaining { .. })
         }
-        TransferResult::Created(_) | TransferResult::Exists(_) => false,
+        TransferResult::Created(_) | TransferResult::Exists(_) | TransferResult::Skipped => false,
     };
     let pairs = drafts.iter_mut().zip(results);
     let drafts: Vec<_> = pairs.filter(|(_, result)| names_amounts(result)).collect();
@@ -95,11 +98,16 @@ pub async fn find_units(
     let find = move |(account, refund): (String, Option<(String, u128)>)| {
         // Both accounts of such a transfer are in one ledger.
         let account = view.account_with_credit(&account)?.value;
-        let unit = account.map(|AccountWithCredit { row, credit_limit }| Unit {
-            asset: row.asset,
-            scale: row.scale,
-            credit_limit,
-        });
+        let unit = account.map(
+            |AccountWithCredit {
+                 row, credit_limit, ..
+             }| Unit {
+                asset: row.asset,
+                scale: row.scale,
+                counts_debits: row.limits.has_debit_as_normal_side(),
+                credit_limit,
+            },
+        );
         let left = match refund {
             Some((id, paid)) if limit > 0 => view.left_at_refusal(&id, paid, limit)?,
             _ => None,
@@ -154,6 +162,7 @@ impl Draft<'_> {
         let referred = self.referred.as_deref();
         let amount = match (*amount, referred) {
             _ if self.takes_available() => "all that was available".to_owned(),
+            _ if self.tie() == Tie::Part => "its part of the payment".to_owned(),
             (0, Some(payment)) => match payment.left {
                 Some(left) => shown(left),
                 None => format!("all that was left of {}", shown(payment.amount)),
@@ -187,6 +196,11 @@ impl Draft<'_> {
                 (_, false) => format!(", because {} are held for it", shown(pending)),
             };
             if is_debit && self.takes_available() {
+                if unit.as_ref().is_some_and(|unit| unit.counts_debits) {
+                    return format!(
+                        "The amount available takes credits beyond the debits, and account {debit} has debit as its normal side: name an amount"
+                    );
+                }
                 return format!("Account {debit} had nothing available{held}");
             }
             if let Some(limit) = unit.as_ref().and_then(|unit| unit.credit_limit) {
@@ -229,6 +243,12 @@ impl Draft<'_> {
             Rejection::AccountClosed { is_debit } => {
                 let account = if *is_debit { debit } else { credit };
                 format!("Account {account} is closed")
+            }
+            Rejection::AccountFrozen { is_debit: true } => {
+                format!("Account {debit} is frozen for debits")
+            }
+            Rejection::AccountFrozen { is_debit: false } => {
+                format!("Account {credit} is frozen for credits")
             }
             Rejection::HoldEnded { how } => {
                 format!("The hold {of} was already {}{after}", how.name())

@@ -1,0 +1,246 @@
+//! The endpoints that close a ledger up to a day: see [`quorate_machine::closes`].
+//!
+//! Adding up a large ledger takes longer than a request may, so a task does it. The client repeats
+//! its request until the close is complete, which also makes a new leader continue the work.
+
+use std::time::{Duration, Instant};
+
+use axum::http::StatusCode;
+use quorate_client::api::answer::Indexed;
+use quorate_client::api::schema;
+use quorate_client::api::sums::LedgerClose;
+use quorate_machine::closes::{Boundary, Close, CloseCommand};
+use quorate_machine::day::Day;
+use quorate_machine::position::end_of;
+use quorate_machine::zone::Zone;
+use quorate_machine::{Command, Reply};
+use quorate_raft::{ReadLevel, WriteError};
+use quorate_storage::state::Closes;
+use serde_json::json;
+use tokio::time::timeout_at;
+
+use crate::access::{Access, Need, READ_LEDGER, Scope};
+use crate::app::{Shared, blocking};
+use crate::core::{ApiError, ClientRequest, Code, Place, Repeat, Response, Result, Rules};
+use crate::idempotency::{Terms, write};
+use crate::input::fields::{Fields, describe};
+use crate::input::json::read_object;
+use crate::ledger::dates::day_schema;
+use crate::ledger::ledgers::LEDGERS;
+use crate::listener::Phase;
+use crate::openapi::Operation;
+use crate::routes::Routes;
+
+/// Number of rows in one command. Other writes wait while it is applied.
+const ROWS_AT_ONCE: usize = 512;
+/// Time for each write of the task.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub fn routes() -> Routes {
+    let about = |id, summary, description| {
+        Operation::new(id, "ledgers", summary, description).path("id", "The ledger.", schema::id())
+    };
+    Routes::default()
+        .route(
+            "PUT /v1/ledgers/{id}/close",
+            Rules::change(Need::Whole(&[(Scope::Freeze, Access::Write)]), Repeat::ByState),
+            close,
+            about(
+                "closeLedger",
+                "Close a ledger up to a day",
+                "No money moves with an earlier date any more, and this cannot be undone. The leader then stores the sums of the closed \
+                 days. Repeat the request until `complete` is true. A day that is closed already changes nothing.",
+            )
+            .waits()
+            .takes(describe(read), json!({ "before": "2020-02-01", "time_zone": "Europe/Berlin" }))
+            .answers::<Indexed<LedgerClose>>(200, "The close is complete.")
+            .answers::<Indexed<LedgerClose>>(202, "The days are closed, but their sums are not stored yet."),
+        )
+        .route(
+            "GET /v1/ledgers/{id}/close",
+            Rules::read(READ_LEDGER),
+            show,
+            about("getClose", "Get the last close of a ledger", "`before` is null if the ledger was never closed.")
+                .reads()
+                .answers::<Indexed<LedgerClose>>(200, "The last close."),
+        )
+}
+
+fn read(fields: &mut Fields<'_, '_>) -> (Day, Option<Zone>) {
+    let before = fields
+        .about("The first day that stays open. It must have begun.")
+        .text(
+            "before",
+            "a day such as \"2026-02-01\"",
+            day_schema,
+            |text| Day::parse(text).is_some(),
+        );
+    let zone = fields
+        .about("The time zone of the days. The first close fixes it, by default to UTC.")
+        .parsed(
+            "time_zone",
+            schema::text,
+            "a time zone such as \"Europe/Berlin\"",
+            Zone::parse,
+        );
+    (Day::parse(&before).unwrap_or(Day::FIRST), zone)
+}
+
+async fn closes_of(app: &Shared, id: &str) -> Result<Closes> {
+    let (view, wanted) = (app.raft.view(), id.to_owned());
+    let closes = blocking(move || view.closes(&wanted)).await?;
+    closes.ok_or_else(|| ApiError::new(Code::LedgerNotFound, format!("{id:?} does not exist")))
+}
+
+fn body(id: &str, closes: &Closes) -> LedgerClose {
+    let mut body = LedgerClose::default();
+    id.clone_into(&mut body.ledger);
+    closes.zone.name().clone_into(&mut body.time_zone);
+    body.before = closes.all.last().map(|last| last.before.to_string());
+    body.complete = closes
+        .all
+        .last()
+        .is_some_and(|last| last.open_from.is_some());
+    body
+}
+
+async fn show(app: &Shared, call: &ClientRequest) -> Result {
+    let id = call.path_id(LEDGERS)?;
+    let permit = app.permit(call.only_read_terms()?).await?;
+    let body = body(&id, &closes_of(app, &id).await?);
+    let index = app.raft.view().index();
+    Ok(Response::at(index, body).read(index, &permit))
+}
+
+async fn close(app: &Shared, call: &ClientRequest) -> Result {
+    let id = call.path_id(LEDGERS)?;
+    let deadline = call.body_deadline()?;
+    let (before, zone) = read_object(&call.body, read)?;
+    let wrong = |field: &str, detail: String| {
+        ApiError::invalid(Place::Pointer(format!("/{field}")), detail)
+    };
+    app.raft.read(ReadLevel::Leader, deadline).await?;
+    let closes = closes_of(app, &id).await?;
+    let zone = zone.unwrap_or(closes.zone);
+
+    // Once an entry lies in the first open day, no later transfer can get a closed day from the clock.
+    let (view, start_ns) = (app.raft.view(), zone.start_ns(before));
+    app.raft.pass(start_ns, deadline).await;
+    let first_entry = blocking(move || view.entry_since(start_ns)).await?.value;
+    let first_entry = first_entry.ok_or_else(|| {
+        wrong(
+            "before",
+            format!("{before} has not begun yet in {}", zone.name()),
+        )
+    })?;
+    let boundary = Boundary {
+        before,
+        last_entry: first_entry.saturating_sub(1),
+    };
+    let begin = CloseCommand::Begin {
+        ledger: closes.ledger,
+        boundary,
+        time_zone: zone.name().to_owned(),
+    };
+    if write(app, call, &Terms::plain(deadline), Command::Close(begin))
+        .await?
+        .reply
+        != Reply::Changed
+    {
+        let own = closes_of(app, &id).await?.zone.name();
+        return Err(wrong(
+            "time_zone",
+            format!("the days of {id} are closed in the time zone {own}"),
+        ));
+    }
+
+    // The response must reach the client before its deadline.
+    let patience = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
+    timeout_at(patience.into(), complete_in_task(app, &id))
+        .await
+        .unwrap_or(Ok(()))?;
+    let body = body(&id, &closes_of(app, &id).await?);
+    let status = if body.complete {
+        StatusCode::OK
+    } else {
+        StatusCode::ACCEPTED
+    };
+    let index = app.raft.view().index();
+    Ok(Response::at(index, body).status(status).index(index))
+}
+
+/// Runs [`complete`] in a task that outlasts the request, unless an earlier task has left an error to
+/// report.
+async fn complete_in_task(app: &Shared, id: &str) -> Result<()> {
+    let mut failures = app.closing.clone().lock_owned().await;
+    if let Some(error) = failures.remove(id) {
+        return Err(error);
+    }
+    let (node, ledger) = (app.clone(), id.to_owned());
+    tokio::spawn(async move {
+        // After a passing failure, the close is merely not complete, and the next request continues it.
+        if let Err(ApiError::Problem(mut problem)) = complete(&node, &ledger).await
+            && !problem.code.retryable()
+        {
+            problem.detail = format!(
+                "the days are closed, but their sums are not stored: {}",
+                problem.detail
+            );
+            failures.insert(ledger, ApiError::Problem(problem));
+        }
+    });
+    app.closing.lock().await.remove(id).map_or(Ok(()), Err)
+}
+
+/// Completes all closes of the ledger `id`, the earliest first.
+async fn complete(app: &Shared, id: &str) -> Result<()> {
+    let closes = closes_of(app, id).await?;
+    for close in &closes.all {
+        if close.open_from.is_none() {
+            add_up(app, &closes, close).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn add_up(app: &Shared, closes: &Closes, close: &Close) -> Result<()> {
+    let propose = |command| {
+        app.raft
+            .write(&Command::Close(command), Instant::now() + WRITE_TIMEOUT)
+    };
+    let (mut after, mut open_from) = (None::<String>, end_of(close.index));
+    loop {
+        let (node, closes, close) = (app.clone(), closes.clone(), close.clone());
+        let part = blocking(move || {
+            let proceed = || {
+                (node.phase() <= Phase::Serving)
+                    .then_some(())
+                    .ok_or_else(|| {
+                        ApiError::from(WriteError::NotReady("the node is stopping".to_owned()))
+                    })
+            };
+            Ok(node
+                .raft
+                .view()
+                .add_up_close(&closes, &close, after.as_deref(), &proceed))
+        })
+        .await??;
+        for rows in part.rows.chunks(ROWS_AT_ONCE) {
+            propose(CloseCommand::Store(rows.to_vec())).await?;
+        }
+        open_from = part
+            .first_open
+            .map_or(open_from, |first| first.min(open_from));
+        after = part.more;
+        if after.is_none() {
+            break;
+        }
+    }
+    propose(CloseCommand::Complete {
+        ledger: closes.ledger,
+        before: close.before,
+        open_from,
+    })
+    .await?;
+    Ok(())
+}

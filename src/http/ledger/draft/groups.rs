@@ -1,0 +1,231 @@
+//! One posting of a request can become several: see [`quorate_machine::postings`]. This file expands
+//! a step to the postings that it refers to, and keeps the ids of a transaction in order.
+
+use std::borrow::Cow;
+
+use quorate_machine::id::{POSTINGS_MAX, posting};
+use quorate_machine::notes::{Label, Note, Role};
+use quorate_machine::postings::{Posting, PostingTerms, Tie};
+use quorate_machine::{Command, Step, TransferResult};
+use quorate_storage::state::TransferRow;
+
+use super::Draft;
+use crate::core::{ApiError, ClientRequest, Code, Place, Result};
+use crate::input::fields::split_name;
+use crate::ledger::transfer_row::check_writable;
+
+/// A transfer that a step can refer to.
+pub struct Referable {
+    pub row: TransferRow,
+    pub note: Note,
+}
+
+impl<'a> Draft<'a> {
+    /// Appends this step to `out`, once for each posting that `of` stands for. `found` has the
+    /// transfer or all postings of the transaction in `of`. `pointer` returns the JSON pointer to the step.
+    pub fn expand(
+        mut self,
+        call: &ClientRequest,
+        found: Vec<Referable>,
+        pointer: impl Fn() -> String,
+        out: &mut Vec<Draft<'a>>,
+    ) -> Result<()> {
+        let of = self.of.clone().unwrap_or_default();
+        let wrong = |field: &str, detail: String| {
+            ApiError::invalid(Place::Pointer(format!("{}/{field}", pointer())), detail)
+        };
+        let (id, name) = split_name(&of);
+        let is_several = found.len() > 1;
+        let mut targets = select(found, name);
+        if targets.is_empty() {
+            let detail = format!(
+                "Transfer {of}, which \"of\" names, does not exist: an earlier request must have posted it"
+            );
+            return Err(ApiError::new(Code::TransferNotFound, detail));
+        }
+        if self.keeps_fee {
+            targets.retain(|target| target.label.role != Some(Role::Fee));
+        }
+        targets
+            .iter()
+            .try_for_each(|target| check_writable(call, &target.row))?;
+        let payments = || targets.iter().filter(|target| !target.is_part);
+        let count = payments().count();
+        if count == 0 {
+            return Err(wrong("keep_fee", format!("{of} is only a fee")));
+        }
+        if count > 1 && (name.is_some() || self.name().is_some() || !self.takes_all()) {
+            let shown = payments().take(3).map(|target| match &target.label.name {
+                Some(own) if name.is_none() => format!("{id}/{own}"),
+                _ => posting(id, target.number),
+            });
+            let shown = Vec::from_iter(shown).join(" or ");
+            return Err(wrong(
+                "of",
+                format!("{of} stands for {count} postings: name one of them, such as {shown}"),
+            ));
+        }
+        if targets.len() + count * self.part_count() > POSTINGS_MAX {
+            return Err(too_many_postings(&of));
+        }
+        // Only the first posting of a transaction needs the metadata so far.
+        let (first, metadata) = (out.len(), std::mem::take(&mut self.metadata));
+        let is_linked = std::mem::replace(&mut self.linked, true);
+        let is_refund = matches!(self.step, Step::Refund { .. });
+        for (mut step, target) in std::iter::repeat_n(self, targets.len()).zip(targets) {
+            if is_several {
+                step.of = Some(
+                    target
+                        .label
+                        .name
+                        .as_ref()
+                        .map_or_else(|| posting(id, target.number), |name| format!("{id}/{name}"))
+                        .into(),
+                );
+            }
+            let own_name = step.name().filter(|_| !target.is_part).map(str::to_owned);
+            let label = Label {
+                name: own_name.or(target.label.name),
+                role: target.label.role,
+                is_forced: step.is_forced(),
+            };
+            step.is_added = out.len() > first;
+            step.needs_terms |= label != Label::default();
+            if target.is_part {
+                (step.amount, step.unresolved) = (0, None);
+            }
+            let tie = if target.is_part && is_refund {
+                Tie::Part
+            } else if step.is_added {
+                Tie::Sibling
+            } else {
+                Tie::First
+            };
+            step.set_terms(PostingTerms {
+                label,
+                tie,
+                ..PostingTerms::default()
+            });
+            step.refer_to(target.row);
+            out.push(step);
+        }
+        out[first].metadata = metadata;
+        out.last_mut().expect("there was a target").linked = is_linked;
+        Ok(())
+    }
+}
+
+/// A posting that a step is taken for.
+struct Target {
+    row: TransferRow,
+    label: Label,
+    /// Its number in its transaction.
+    number: usize,
+    /// Set if it is a part of an earlier target.
+    is_part: bool,
+}
+
+/// Returns the postings in `found` with this `name` and their parts, or all without a name.
+fn select(found: Vec<Referable>, name: Option<&str>) -> Vec<Target> {
+    let (mut targets, mut payment) = (Vec::new(), None);
+    for (number, Referable { row, note }) in (1..).zip(found) {
+        let is_part = payment.is_some() && note.part_of == payment;
+        if is_part || name.is_none() || note.label.name.as_deref() == name {
+            payment = if is_part { payment } else { Some(number) };
+            targets.push(Target {
+                row,
+                label: note.label,
+                number,
+                is_part,
+            });
+        }
+    }
+    targets
+}
+
+fn too_many_postings(id: &str) -> ApiError {
+    let detail = format!("with its fees and splits, {id} has more than {POSTINGS_MAX} postings");
+    ApiError::new(Code::InvalidValue, detail)
+}
+
+/// Makes `chain` the postings of the transaction `id`.
+pub fn link<'a>(chain: &mut [Draft<'a>], id: Cow<'a, str>, metadata: Cow<'a, str>) {
+    let count = chain.len();
+    for (number, draft) in (1..).zip(&mut *chain) {
+        draft.id = posting(&id, number).into();
+        draft.linked = number < count;
+    }
+    if let Some(first) = chain.first_mut() {
+        (first.id, first.metadata) = (id, metadata);
+    }
+}
+
+/// Gives new ids to the postings of each transaction to which the node has added some.
+pub fn renumber(drafts: &mut [Draft<'_>]) -> Result<()> {
+    let chains = drafts.split_inclusive_mut(|draft| !draft.linked);
+    for chain in chains.filter(|chain| chain.iter().any(|draft| draft.is_added)) {
+        if chain.len() > POSTINGS_MAX {
+            return Err(too_many_postings(&chain[0].id));
+        }
+        for place in 1..chain.len() {
+            chain[place].id = posting(&chain[0].id, place + 1).into();
+        }
+    }
+    Ok(())
+}
+
+/// Returns the command that posts `drafts`.
+pub fn command<'d>(drafts: &'d [Draft<'_>]) -> Command<'d> {
+    if !drafts.iter().any(Draft::has_terms) {
+        return Command::Transfers(drafts.iter().map(Draft::command).collect());
+    }
+    let postings = drafts.iter().map(|draft| Posting {
+        transfer: draft.command(),
+        terms: draft.terms.as_deref().cloned().unwrap_or_default(),
+    });
+    Command::Postings(postings.collect())
+}
+
+/// Removes the postings that the state machine has skipped from the transactions in `drafts`, and
+/// gives the others their final ids. Returns the `results` of those.
+pub fn drop_skipped(
+    drafts: &mut Vec<Draft<'_>>,
+    results: &[TransferResult],
+) -> Vec<TransferResult> {
+    let is_skipped = |result: &TransferResult| *result == TransferResult::Skipped;
+    if results.iter().any(is_skipped) {
+        let (all, mut results) = (std::mem::take(drafts), results.iter());
+        for chain in all.split_inclusive(|draft| !draft.linked) {
+            let (start, mut begins_group) = (drafts.len(), false);
+            for (draft, result) in chain.iter().zip(&mut results) {
+                begins_group |= !draft.is_added;
+                if !is_skipped(result) {
+                    let is_added = !std::mem::take(&mut begins_group);
+                    drafts.push(Draft {
+                        is_added,
+                        ..draft.clone()
+                    });
+                }
+            }
+            link(
+                &mut drafts[start..],
+                chain[0].id.clone(),
+                chain[0].metadata.clone(),
+            );
+        }
+    }
+    results
+        .iter()
+        .copied()
+        .filter(|result| !is_skipped(result))
+        .collect()
+}
+
+/// Returns the place in the request of the posting at `place` in `chain`.
+pub fn place_in_request(chain: &[Draft<'_>], place: usize) -> usize {
+    place
+        - chain[..=place]
+            .iter()
+            .filter(|draft| draft.is_added)
+            .count()
+}
