@@ -1,61 +1,21 @@
 """The measurement of benches/soak/sums.sh: `sums.py BINARY PORT`."""
 
 import json
-import os
-import re
 import subprocess
 import sys
 import tempfile
-import time
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
-from http.client import HTTPConnection
-from pathlib import Path
 
-BINARY, PORT = sys.argv[1], int(sys.argv[2])
+from single_node import BINARY, SingleNode
+
+PORT = int(sys.argv[2])
 SELLERS, FEW, MANY = 1000, 10_000, 1_000_000
 ROUNDS, ROUND_SECONDS, RATIO_MAX = 4, 0.3, 2
 
 
-class Node:
-    def __init__(self, folder: str, port: int) -> None:
-        self.folder, self.address, self.peer = f"{folder}/{port}", f"127.0.0.1:{port}", f"127.0.0.1:{port + 100}"
-        self.env = {"QUORATE_ENDPOINTS": f"http://{self.address}"}
-        self.connection = HTTPConnection(self.address, timeout=60)
-
-    @contextmanager
-    def running(self, *flags: str) -> Iterator[None]:
-        places = ["--data-dir", self.folder, "--listen", self.address, "--peer-listen", self.peer]
-        with subprocess.Popen([BINARY, "serve", "--node-id", "1", "--log", "error", *places, *flags], env={}) as self.process:
-            try:
-                self.wait_for("/livez")
-                yield
-            finally:
-                self.connection.close()
-                self.process.terminate()
-
-    def ask(self, target: str, body: object = None) -> bytes:
-        self.connection.request("POST" if body else "GET", target, json.dumps(body) if body else None, {"Content-Type": "application/json"})
-        answer = self.connection.getresponse()
-        text = answer.read()
-        if answer.status not in (200, 201):
-            raise OSError(f"{target}: {text!r}")
-        return text
-
-    def wait_for(self, target: str, pattern: bytes = b"") -> None:
-        deadline = time.monotonic() + 60
-        while self.process.poll() is None and time.monotonic() < deadline:
-            with suppress(OSError):
-                if re.search(pattern, self.ask(target)):
-                    return
-            self.connection.close()
-            time.sleep(0.01)
-        sys.exit(f"FAILED: no answer to {target}")
-
+class Node(SingleNode):
     def fill(self, count: int) -> None:
         """Creates the sellers at even distances, while `quorate bench` creates the other accounts."""
-        subprocess.run([BINARY, "init", "--member", f"1={self.peer},http://{self.address}"], env=self.env, check=True, capture_output=True)
-        self.wait_for("/readyz")
+        self.form()
         others = count - SELLERS
         command = [BINARY, "bench", "transfer-batch", "--accounts", str(others), "--clients", "1", "--ops", "1"]
         with subprocess.Popen(command, env=self.env, stdout=subprocess.DEVNULL) as bench:
@@ -72,10 +32,6 @@ class Node:
         self.wait_for("/readyz")
         self.ask("/v1/accounts", {"id": "last", "ledger": "bench"})
         self.wait_for("/metrics", rb"\nquorate_seals_total [1-9]")
-
-    def cpu_seconds(self) -> float:
-        user, system = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()[11:13]
-        return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
 
     def cost(self) -> float:
         before, count = self.cpu_seconds(), 0

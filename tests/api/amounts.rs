@@ -256,10 +256,10 @@ fn a_fee_becomes_a_posting_and_stays_repeatable() {
         let rest = json!({ "kind": "capture", "of": "h", "fee": fee });
         let batch = json!({ "transactions": [
             { "id": "a", "postings": [free] },
-            { "id": "b", "postings": [rest] },
+            { "id": "b", "postings": [free, paying("0.29")] },
         ]});
         let answer = nodes.post(1, "/v1/transactions/batch", &batch).await;
-        check_invalid(&answer, "/transactions/1/postings/0/amount");
+        check_invalid(&answer, "/transactions/1/postings/1/fee");
         for status in [201, 200] {
             let answer = transact(&nodes, "o", &[&free, &paying("19.99"), &rest]).await;
             for (place, amount) in ["100", "1999", "87", "6000", "204"].iter().enumerate() {

@@ -273,11 +273,7 @@ fn a_search_that_cannot_be_answered_is_refused_with_the_reason() {
                 "invalid_value",
                 "needs an \"account\"",
             ),
-            (
-                "ledger=usd&status=held",
-                "invalid_value",
-                "needs an \"account\"",
-            ),
+            ("ledger=usd&inherit=true", "invalid_value", "needs a search"),
             ("ledger=%20", "invalid_value", "is not an id"),
         ] {
             let answer = nodes.get(1, &format!("/v1/transfers?{query}")).await;

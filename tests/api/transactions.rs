@@ -170,12 +170,12 @@ fn a_whole_payment_is_refunded_and_its_refund_too() {
             let shown = nodes.get(1, "/v1/transactions/r77").await.json();
             for shown in [&answer.json(), &shown] {
                 assert_eq!(shown["metadata"], json!({ "why": "broken" }));
-                // The shop gets the fee back before it pays.
+                // The shop can pay only because it also gets the fee back.
                 let rows = shown["postings"].as_array().unwrap().iter();
                 let rows = rows.map(|row| [&row["id"], &row["of"], &row["amount"], &row["code"]]);
                 assert_eq!(
                     json!(rows.collect::<Vec<_>>()),
-                    json!([["r77", "o77/2", "300", 7], ["r77/2", "o77/1", "10000", 7]])
+                    json!([["r77", "o77/1", "10000", 7], ["r77/2", "o77/2", "300", 7]])
                 );
             }
             assert_eq!(balances(&nodes).await, before);
@@ -265,25 +265,25 @@ fn a_step_that_does_not_fit_every_posting_names_the_posting_and_changes_nothing(
                 "transfers",
                 with(refund.clone(), "amount", json!("5")),
                 refused(400, "/of", "invalid_value"),
-                "o77/1 to o77/2",
+                "o77/1 or o77/2",
             ),
             (
                 "transfers",
                 with(step("x", "capture", "o78"), "keep", json!(true)),
                 refused(400, "/of", "invalid_value"),
-                "o78/1 to o78/2",
+                "o78/1 or o78/2",
             ),
             (
                 "transfers/batch",
                 json!({ "transfers": [refund] }),
                 refused(400, "/transfers/0/of", "invalid_value"),
-                "POST /v1/transfers",
+                "a batch of transactions",
             ),
             (
                 "transactions",
-                posting_of(refund.clone()),
+                posting_of(with(refund.clone(), "amount", json!("5"))),
                 refused(400, "/postings/1/of", "invalid_value"),
-                "o77/1 to o77/2",
+                "o77/1 or o77/2",
             ),
         ] {
             let answer = nodes.post(1, &format!("/v1/{target}"), &body).await;
@@ -614,7 +614,7 @@ fn each_transaction_of_a_batch_has_its_own_result() {
                 "/transactions/1/postings/1/amount",
             ),
             (
-                &wrong(json!({ "kind": "refund", "of": "o1" })),
+                &wrong(json!({ "kind": "refund", "of": "o1", "amount": "1" })),
                 "/transactions/1/postings/1/of",
             ),
         ] {

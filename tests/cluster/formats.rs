@@ -406,6 +406,7 @@ fn check_directory(dir: &Path, expected: &Value) {
         check_old_steps(&cluster);
     } else {
         check_open_promises(&cluster, expected);
+        check_repetitions(&cluster);
     }
     assert!(cluster.terminate(1).success());
     verified(&own);
@@ -439,6 +440,60 @@ fn check_open_promises(cluster: &Cluster, expected: &Value) {
     assert_eq!(response(cluster, "/v1/kv/leased")["status"], 200);
     write_until_done(cluster, "DELETE", lease.expect("a lease"), "");
     assert_eq!(response(cluster, "/v1/kv/leased")["status"], 404);
+}
+
+/// Fees and steps for whole transactions have another form from cluster version 5 on. Requests in the
+/// older form are still recognized, and the new lists have their transfers.
+fn check_repetitions(cluster: &Cluster) {
+    let fee = json!({ "account": "bank", "share": "2.9%", "amount": "30" });
+    let hold = json!({ "kind": "hold", "debit_account": "bank", "credit_account": "shop", "amount": "500" });
+    let released = json!({ "kind": "capture", "of": "recent-hold", "amount": "600", "keep": true, "fee": fee });
+    let requests = [
+        (
+            "transactions",
+            json!({ "id": "cart", "postings": [hold, hold] }),
+        ),
+        (
+            "transactions",
+            json!({ "id": "paid", "postings": [{ "kind": "capture", "of": "cart/2", "fee": fee }] }),
+        ),
+        (
+            "transfers",
+            json!({ "id": "back", "kind": "refund", "of": "paid" }),
+        ),
+    ];
+    let post = |list: &str, body: &Value| {
+        cluster
+            .ask(1, "POST", &format!("/v1/{list}"), &body.to_string())
+            .expect("a response")
+            .json()
+    };
+    let forced =
+        json!({ "id": "forced", "kind": "refund", "of": "t1", "amount": "1", "force": true });
+    assert_eq!(post("transfers", &forced)["code"], "upgrade_pending");
+    for result in ["created", "exists"] {
+        for (list, body) in &requests {
+            assert_eq!(post(list, body)["result"], result, "{body}");
+        }
+        assert_eq!(
+            post(
+                "transactions",
+                &json!({ "id": "recent-capture", "postings": [released] })
+            )["result"],
+            "exists"
+        );
+        write_until_done(cluster, "POST", "/v1/cluster/upgrade", "{}");
+    }
+    assert_eq!(
+        response(cluster, "/v1/transfers/back")["body"]["amount"],
+        "44"
+    );
+    assert_eq!(post("transfers", &forced)["forced"], true);
+    for (filter, wanted) in [("status=held", "cart"), ("kind=refund", "recent-refund")] {
+        let page = response(cluster, &format!("/v1/transactions?{filter}"));
+        let found = page["body"]["data"].as_array().expect("transactions");
+        assert!(found.iter().any(|one| one["id"] == wanted), "{page}");
+    }
 }
 
 /// Format 4 has no lists of steps. An answer says so if a step can be missing.

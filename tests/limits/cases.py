@@ -237,6 +237,7 @@ class Cases:
         changes = ["init", "leader/transfer", "members", "upgrade", "members/{id}/demote", "members/{id}/promote", "members/{id}/replace"]
         changes += ["backups/full", "backups/forget"]
         others = ["PUT /v1/cluster/members/{id}", "PUT /v1/history", "POST /v1/tokens/{name}/rotate", "POST /v1/ledgers", "POST /v1/leases"]
+        others += ["PUT /v1/accounts/{id}/freeze", "PUT /v1/ledgers/{id}/close"]
         fields = compact({f"x{number}": 0 for number in range(VALUES - 1)}).ljust(MIB)
         for target in [*(f"POST /v1/cluster/{path}" for path in changes), *others, "POST /v1/tokens", "PUT /v1/kv-revision"]:
             self.permitted(target, "most fields", lambda: fields, (400,), "unknown_field")
@@ -256,6 +257,7 @@ class Cases:
         lists["GET /v1/accounts"] = lambda: f"/v1/accounts?ledger={data.full_ledger}&at_index={data.index()}"
         for target, path in lists.items():
             add(target, "spreadsheet", lambda path=path: Http("GET", f"{path()}&layout=spreadsheet", None, {"Accept": "text/csv"}))
+        lists["GET /v1/transactions"] = lambda: f"/v1/transactions?account={data.busy_account}"
         lists["GET /v1/ledgers"] = lambda: "/v1/ledgers?"
         lists["GET /v1/kv"] = lambda: f"/v1/kv?prefix={data.large.decode()}&at_index={data.index()}"
         lists["GET /v1/kv-history/{key}"] = lambda: f"/v1/kv-history/{data.pair.decode()}0?"
@@ -270,6 +272,10 @@ class Cases:
         add(target, "by date", lambda: f"/v1/ledgers/{data.ledger}/sums?prefix={data.busy_account}&by=date&at=2100-01-01")
         self.excessive(target, "the groups", lambda: f"/v1/ledgers/{data.deep_ledger}/sums?depth={DEPTH}", "10000 groups")
         self.excessive(target, "the depth", lambda: f"/v1/ledgers/{data.ledger}/sums?depth={DEPTH + 1}", "0 to 16")
+        target = "GET /v1/ledgers/{id}/turnover"
+        add(target, "by date", lambda: f"/v1/ledgers/{data.ledger}/turnover?prefix={data.busy_account}&by=date")
+        self.excessive(target, "the groups", lambda: f"/v1/ledgers/{data.deep_ledger}/turnover?depth={DEPTH}", "10000 groups")
+        add("GET /v1/ledgers/{id}/close", "plain", lambda: f"/v1/ledgers/{data.ledger}/close")
         add("GET /v1/transfers/{id}", "most metadata", lambda: f"/v1/transfers/{data.posted_transfer()}")
         add("GET /v1/transactions/{id}", "most postings", lambda: f"/v1/transactions/{data.posted_transaction()['id']}")
         add("GET /v1/feed", "largest entry", lambda: f"/v1/feed?since={int(data.posted_transaction()['index']) - 1}")

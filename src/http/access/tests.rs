@@ -12,6 +12,7 @@ fn a_scope_includes_weaker_access() {
                 || text == "admin"
                 || text.strip_suffix("write") == name.strip_suffix("read")
                     && text.ends_with("write")
+                || (text, name) == ("ledger:freeze", "ledger:read")
                 || text == "backup" && ["ledger:read", "keys:read"].contains(&name);
             assert_eq!(allows(text, scope, access, ""), expected, "{text} {name}");
         }

@@ -24,7 +24,7 @@ pub fn routes() -> Routes {
         free. Without an idempotency key, a repeated request can undo a newer one.";
     Routes::default().route(
         ROUTE,
-        Rules::write(Need::Some(Scope::Freeze, Access::Write), Repeat::ByKey),
+        Rules::write(Need::Some(Scope::Freeze, Access::Write), Repeat::ByKey).audited(),
         freeze,
         Operation::new(
             "freezeAccount",

@@ -5,8 +5,9 @@ use quorate_client::api::schema;
 use quorate_machine::{Fault, id, metadata};
 use quorate_storage::state::{Inheritance, Recorded, Source, TransferRow, View};
 
+use crate::access::Caller;
 use crate::core::{Code, Params};
-use crate::ledger::transfer_row::Status;
+use crate::ledger::transfer_row::{Status, is_seen};
 use crate::openapi::Operation;
 
 /// Names of the parameters.
@@ -125,6 +126,7 @@ impl Narrowing {
     pub fn judge(
         &self,
         view: &View,
+        caller: &Caller,
         wanted: &str,
         rows: &[TransferRow],
     ) -> Result<Vec<bool>, Fault> {
@@ -143,7 +145,8 @@ impl Narrowing {
                 .for_each(|(verdict, note)| *verdict &= note.label.is_forced);
         }
         if self.inherits {
-            let mut inheritance = Inheritance::new(view, wanted);
+            let is_seen = |row: &TransferRow| is_seen(caller, row);
+            let mut inheritance = Inheritance::new(view, wanted, &is_seen);
             for (verdict, row) in verdicts.iter_mut().zip(rows) {
                 *verdict = *verdict && inheritance.matches(row)?;
             }

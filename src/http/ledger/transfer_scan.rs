@@ -426,7 +426,7 @@ impl Scan {
             let verdicts = match self.candidates {
                 Candidates::Narrowed(_) => {
                     self.narrowing
-                        .judge(&self.view, &self.search.metadata, &rows)?
+                        .judge(&self.view, &self.caller, &self.search.metadata, &rows)?
                 }
                 _ => vec![true; rows.len()],
             };

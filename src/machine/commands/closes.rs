@@ -20,13 +20,14 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::Balance;
 use super::transfers::account;
 use crate::bytes::to_postcard;
 use crate::day::Day;
 use crate::id::{AccountNumber, LedgerNumber};
 use crate::mutants::{self, Mutant};
 use crate::store::parse_row;
-use crate::{Balance, Fault, Position, Record, Rejection, Reply, Store};
+use crate::{Fault, Position, Record, Rejection, Reply, Store};
 
 /// The end of the closed days.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

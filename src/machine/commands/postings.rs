@@ -22,6 +22,7 @@ mod shares;
 use serde::{Deserialize, Serialize};
 
 pub use self::shares::{SHARE_PLACES, Share, WHOLE_SHARE, divide};
+use super::NewTransfer;
 use super::notes::{ByPosition, Label, Note, Request};
 use super::transfers::{
     OTHER_CHAIN, Touched, compare, decode_batch, encode_batch, post_batch, refusal, remember,
@@ -30,7 +31,7 @@ use super::transfers::{
 use crate::bytes::{DecodeError, Reader, from_postcard, to_postcard};
 use crate::reply::fields;
 use crate::store::parse_row;
-use crate::{Fault, NewTransfer, Position, Record, Rejection, Store, TransferResult};
+use crate::{Fault, Position, Record, Rejection, Store, TransferResult};
 
 /// The relation of a posting to those before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use super::shares::{divide, returned};
 use super::{Posting, Tie};
 use crate::commands::transfers::{Waiver, resolve};
+use crate::commands::{Balance, Left, NewTransfer, Step, left_key};
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
-use crate::{Balance, Fault, Left, NewTransfer, Rejection, Step, Store, left_key};
+use crate::{Fault, Rejection, Store};
 
 /// A posting that has something to move or to release.
 pub(super) struct Planned<'a> {

@@ -64,16 +64,23 @@ pub struct Inheritance<'a> {
     view: &'a View,
     /// The wanted pairs, as a canonical JSON object.
     wanted: &'a str,
+    /// Tells whether the client may know the metadata of a transfer.
+    is_seen: &'a dyn Fn(&TransferRow) -> bool,
     /// Whether the transfers that were compared so far inherit them.
     inherits: BTreeMap<Position, bool>,
 }
 
 impl<'a> Inheritance<'a> {
     /// Prepares the search for the pairs in `wanted`, a canonical JSON object.
-    pub fn new(view: &'a View, wanted: &'a str) -> Inheritance<'a> {
+    pub fn new(
+        view: &'a View,
+        wanted: &'a str,
+        is_seen: &'a dyn Fn(&TransferRow) -> bool,
+    ) -> Inheritance<'a> {
         Inheritance {
             view,
             wanted,
+            is_seen,
             inherits: BTreeMap::new(),
         }
     }
@@ -91,7 +98,7 @@ impl<'a> Inheritance<'a> {
             path.push(row.position);
             if let Some(of) = row.step.as_ref().and_then(|step| step.step.of()) {
                 row = self.view.row_at(of, "")?;
-                if self.has_pairs(&row)? {
+                if (self.is_seen)(&row) && self.has_pairs(&row)? {
                     break true;
                 }
             } else if row.step.is_none() && row.refusal == 0 && is_posting(&row.id) {

@@ -44,7 +44,7 @@ pub enum Source {
     Pair(String),
     /// The same, and all transfers that can inherit metadata.
     PairAndHeirs(String),
-    /// These transfers, the oldest first.
+    /// The accepted transfers that have or inherit a pair, the oldest first.
     Listed(Arc<[Position]>),
 }
 
@@ -158,7 +158,9 @@ impl Core {
         };
         let with_pair =
             |pair| self.positions_with(pair, stretch.order, stretch.after, stretch.limit);
+        let has_pair_lists = self.read()?.searchable.is_some();
         match source {
+            Source::Pair(_) | Source::Listed(_) if !has_pair_lists => self.in_journal(stretch),
             Source::Accounts(numbers) if stretch.recorded == Recorded::Posted => {
                 self.merge(Vec::new(), numbers.iter().copied(), stretch)
             }

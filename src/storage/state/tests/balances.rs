@@ -2,19 +2,26 @@
 
 use std::collections::BTreeMap;
 
+use quorate_machine::day::Day;
+use quorate_machine::zone::Zone;
 use quorate_machine::{Balance, Fault, FaultKind};
 
-use super::archiving::{archive_all, small, with_truncations};
+use super::archiving::{archive_all, small};
+use super::workload::Workload;
 use super::{open, unsynced_dir};
-use crate::state::{Order, State, View};
+use crate::state::{Order, Span, State, View};
 
 const LEDGER: &str = "ledger-1";
 
 type ById = BTreeMap<String, Balance>;
 
-/// The workload sets, changes and removes this pair.
+fn end() -> Day {
+    Day::parse("1970-01-06").unwrap()
+}
+
+/// The workload sets and changes the dates.
 fn counts(metadata: &str, time_ns: u64) -> bool {
-    metadata.contains(r#""n":"#) == time_ns.is_multiple_of(3)
+    Zone::default().date_of(metadata, time_ns) < end()
 }
 
 /// The balances after one entry.
@@ -50,7 +57,13 @@ fn expected(view: &View) -> Expected {
 fn read(state: &State, index: u64, is_selective: bool) -> Result<ById, Fault> {
     let (mut reader, mut found) = (state.view().balances(Some(index))?, ById::new());
     if is_selective {
-        reader.select(counts);
+        reader.select(
+            Span::Before {
+                to: end(),
+                zone: None,
+            },
+            None,
+        );
     }
     reader.for_each::<Fault>(LEDGER, "", &|| Ok(()), |id, balance| {
         assert_eq!(found.insert(id.to_owned(), balance), None);
@@ -68,7 +81,7 @@ fn later_entries_and_missing_files_never_change_a_balance() {
         assert_eq!(read(&state, then.index, true).unwrap(), then.selected);
     };
     let mut history = Vec::new();
-    for entry in with_truncations(3, 90) {
+    for entry in Workload::for_reports(3).entries(90) {
         state.apply(&[entry]).unwrap();
         history.last().into_iter().for_each(check);
         archive_all(&state).unwrap();

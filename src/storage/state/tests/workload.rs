@@ -20,6 +20,8 @@ pub(crate) struct Workload {
     pub(crate) has_truncations: bool,
     /// Set if there are credit limits and sweeps.
     pub(crate) has_credit: bool,
+    /// Set if there are authors, dates and several codes.
+    is_for_reports: bool,
     ledgers: u64,
     /// Ids of accounts.
     accounts: Vec<&'static str>,
@@ -62,6 +64,7 @@ impl Workload {
             batch_max: 20,
             has_truncations: false,
             has_credit: false,
+            is_for_reports: false,
             ledgers: 0,
             accounts: Vec::new(),
             transfers: 0,
@@ -69,6 +72,19 @@ impl Workload {
             memory: Memory::new(),
             known: Vec::new(),
         }
+    }
+
+    /// Returns a generator with truncations, authors, codes, and dates at the beginning of 1970.
+    pub(crate) fn for_reports(seed: u64) -> Workload {
+        Workload {
+            has_truncations: true,
+            is_for_reports: true,
+            ..Workload::new(seed)
+        }
+    }
+
+    fn date(&mut self) -> &'static str {
+        text(format!(r#"{{"date":"1970-01-0{}"}}"#, 1 + self.below(9)))
     }
 
     /// `count` entries from index 0: a membership, then mostly commands.
@@ -159,7 +175,18 @@ impl Workload {
     fn encode(&mut self, commands: &[Command<'_>], index: u64) -> Vec<u8> {
         // Clocks of leaders jump back and forth; on the way there are a few days.
         let hours = index * 3 - self.below(5).min(index * 3);
-        entry::assemble(commands, 1_000_000 + hours * HOUR_NS)
+        let mut bytes = vec![0; entry::HEADER_LEN];
+        for command in commands {
+            let author =
+                (self.is_for_reports && index > 9).then(|| ["ann", "bob", "eve"][self.place(3)]);
+            entry::encode_authored(author, command, &mut bytes);
+        }
+        entry::write_header(
+            &mut bytes,
+            commands.len().try_into().unwrap(),
+            1_000_000 + hours * HOUR_NS,
+        );
+        bytes
     }
 
     fn command(&mut self) -> Command<'static> {
@@ -205,6 +232,7 @@ impl Workload {
             4 => delete_key(self.below(30)),
             5 => self.change(),
             3 => self.lease(),
+            6 | 7 if self.is_for_reports => self.change(),
             6 | 7 if self.has_credit => self.credit_limit(),
             _ => {
                 let most = self.batch_max * if self.below(6) == 0 { 10 } else { 1 };
@@ -275,7 +303,11 @@ impl Workload {
         };
         Command::Change(Change {
             of,
-            metadata: pairs,
+            metadata: if self.is_for_reports {
+                self.date()
+            } else {
+                pairs
+            },
         })
     }
 
@@ -321,6 +353,7 @@ impl Workload {
         let metadata = match self.below(9) {
             0 => format!(r#"{{"n":"{}","order":"{number}"}}"#, number % 5),
             1 => format!(r#"{{"long":"{}","n":"{}"}}"#, "x".repeat(65), number % 3),
+            2..5 if self.is_for_reports => self.date().to_owned(),
             _ => String::new(),
         };
         let mut transfer = NewTransfer {
@@ -328,7 +361,11 @@ impl Workload {
             debit: self.account_ref(),
             credit: self.account_ref(),
             amount: u128::from(self.below(1000)),
-            code: 7,
+            code: if self.is_for_reports {
+                [1, 7][self.place(2)]
+            } else {
+                7
+            },
             linked: self.below(4) == 0,
             metadata: text(metadata),
             step: Step::Transfer,

@@ -1,0 +1,111 @@
+"""The measurement of benches/soak/reports.sh: `reports.py BINARY PORT`."""
+
+import json
+import statistics
+import sys
+import tempfile
+import time
+from collections.abc import Mapping
+
+from single_node import SingleNode
+
+PORT = int(sys.argv[2])
+FEW, MANY, FEBRUARY, CUSTOMERS, BATCH = 200_000, 2_000_000, 20_000, 1000, 5000
+ROUNDS, ROUND_SECONDS, RATIO_MAX = 5, 0.2, 1.5
+# Each list has fewer matches than a page, before and after the other transfers, so a scan would read them all.
+RARE = 10
+FILTERS = ["kind=hold", "kind=capture", "kind=void", "kind=refund", "forced=true", "author=support", "prefix=users:", "metadata.customer=ann"]
+FILTERS += [f"status={status}" for status in ["held", "captured", "voided", "expired", "refused"]]
+TARGETS = [
+    "ledgers/usd/trial-balance?by=date&at=2025-03-01",
+    "ledgers/usd/trial-balance?by=date&at=2025-02-01",
+    "ledgers/usd/turnover?by=date&from=2025-02-01&to=2025-03-01&prefix=c:",
+    *(f"accounts?status={status}" for status in ["negative", "frozen", "closed"]),
+    "transactions?sort=-created_at",
+    "transactions?kind=transfer&status=posted",
+    *(f"transactions?sort=-created_at&limit=200&{condition}" for condition in FILTERS),
+    "transfers?prefix=users:",
+    "transfers?prefix=c:",
+    "transfers?author=support",
+]
+
+
+class Node(SingleNode):
+    def use_token(self, token: str) -> None:
+        self.headers["Authorization"] = f"Bearer {token}"
+
+    def post(self, *transfers: Mapping[str, object]) -> None:
+        self.ask("/v1/transfers/batch?timeout=60s", {"transfers": transfers})
+
+    def post_rare(self, tag: str) -> None:
+        hold = {"kind": "hold", "debit_account": "bank", "credit_account": "users:ann", "amount": "5", "metadata": {"customer": "ann"}}
+        for n in (f"{tag}{number}" for number in range(RARE)):
+            self.post(*({**hold, "id": f"{n}-{end}"} for end in "abc"), {**hold, "id": f"{n}-d", "expires_in": "1ms"})
+            self.post({"id": f"{n}-paid", "kind": "capture", "of": f"{n}-a"}, {"id": f"{n}-void", "kind": "void", "of": f"{n}-b"})
+            self.post({"id": f"{n}-back", "kind": "refund", "of": f"{n}-paid", "force": True})
+            try:
+                self.post({**hold, "id": f"{n}-no", "debit_account": "nobody"})
+            except OSError as error:
+                assert "debit_account_not_found" in str(error), error
+
+    def post_month(self, month: str, count: int) -> None:
+        for first in range(0, count, BATCH):
+            common = {"debit_account": "bank", "amount": "1", "metadata": {"date": f"{month}-{1 + first * 28 // count:02}"}}
+            self.post(*({"id": f"{month}-{n}", "credit_account": f"c:{n % CUSTOMERS}", **common} for n in range(first, first + BATCH)))
+
+    def fill(self, count: int) -> None:
+        self.form()
+        tokens = {}
+        for name in ["shop", "support"]:
+            tokens[name] = json.loads(self.ask("/v1/tokens", {"name": name, "scopes": ["admin"]}))["token"]
+            self.use_token(tokens[name])
+        self.ask("/v1/ledgers", {"id": "usd", "asset": "USD", "scale": 2})
+        for account in ["bank", "users:ann", *(f"c:{number}" for number in range(CUSTOMERS)), "gone"]:
+            self.ask("/v1/accounts", {"id": account, "ledger": "usd"})
+        self.ask("/v1/accounts/gone", {"closed": True}, "PATCH")
+        self.ask("/v1/accounts/gone/freeze", {"frozen": "both"}, "PUT")
+        self.post_rare("early")
+        self.use_token(tokens["shop"])
+        self.post_month("2025-01", count)
+        self.post_month("2025-02", FEBRUARY)
+        self.use_token(tokens["support"])
+        self.post_rare("late")
+        start = time.monotonic()
+        while not json.loads(self.ask("/v1/ledgers/usd/close", {"before": "2025-02-01"}, "PUT"))["complete"]:
+            pass
+        print(f"the close of {count} transfers took {time.monotonic() - start:.1f} s")
+        assert json.loads(self.ask(f"/v1/{TARGETS[0]}"))["summed"]["debits_posted"] == str(count + FEBRUARY)
+
+    def cost(self, target: str) -> float:
+        before, count = self.cpu_seconds(), 0
+        while (used := self.cpu_seconds() - before) < ROUND_SECONDS:
+            self.ask(f"/v1/{target}")
+            count += 1
+        return used / count
+
+
+def compare(target: str, small: Node, large: Node) -> bool:
+    # A short page would be cheap without doing the job.
+    rows = [len(json.loads(node.ask(f"/v1/{target}")).get("data", "-")) for node in (small, large)]
+    assert rows[0] == rows[1] > 0, (target, rows)
+    rounds = [(small.cost(target), large.cost(target)) for _ in range(ROUNDS)]
+    few, many = (float(statistics.median(costs)) for costs in zip(*rounds, strict=True))
+    print(f"{few * 1000:8.2f} ms {many * 1000:8.2f} ms  ratio {many / few:.2f}  {target}", flush=True)
+    return many <= RATIO_MAX * few
+
+
+def main() -> None:
+    with tempfile.TemporaryDirectory(prefix="quorate-reports.") as folder:
+        small, large = Node(folder, PORT), Node(folder, PORT + 1)
+        with small.running("--require-tokens", "true"), large.running("--require-tokens", "true"):
+            small.fill(FEW)
+            large.fill(MANY)
+            # The node has closed the idle connection.
+            small.connection.close()
+            verdicts = [compare(target, small, large) for target in TARGETS]
+    if not all(verdicts):
+        sys.exit(f"FAILED: a ratio is above {RATIO_MAX}")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,59 @@
+"""A node whose CPU time a benchmark measures. The first argument of the benchmark is the program."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from http.client import HTTPConnection
+from pathlib import Path
+
+BINARY = sys.argv[1]
+
+
+class SingleNode:
+    def __init__(self, folder: str, port: int) -> None:
+        self.folder, self.address, self.peer = f"{folder}/{port}", f"127.0.0.1:{port}", f"127.0.0.1:{port + 100}"
+        self.env = {"QUORATE_ENDPOINTS": f"http://{self.address}"}
+        self.connection = HTTPConnection(self.address, timeout=60)
+        self.headers = {"Content-Type": "application/json"}
+
+    @contextmanager
+    def running(self, *flags: str) -> Iterator[None]:
+        places = ["--data-dir", self.folder, "--listen", self.address, "--peer-listen", self.peer]
+        with subprocess.Popen([BINARY, "serve", "--node-id", "1", "--log", "error", *places, *flags], env={}) as self.process:
+            try:
+                self.wait_for("/livez")
+                yield
+            finally:
+                self.connection.close()
+                self.process.terminate()
+
+    def ask(self, target: str, body: object = None, method: str = "POST") -> bytes:
+        self.connection.request(method if body else "GET", target, json.dumps(body) if body else None, self.headers)
+        answer = self.connection.getresponse()
+        text = answer.read()
+        if answer.status not in (200, 201, 202):
+            raise OSError(f"{target}: {text!r}")
+        return text
+
+    def wait_for(self, target: str, pattern: bytes = b"") -> None:
+        deadline = time.monotonic() + 60
+        while self.process.poll() is None and time.monotonic() < deadline:
+            with suppress(OSError):
+                if re.search(pattern, self.ask(target)):
+                    return
+            self.connection.close()
+            time.sleep(0.01)
+        sys.exit(f"FAILED: no answer to {target}")
+
+    def form(self) -> None:
+        subprocess.run([BINARY, "init", "--member", f"1={self.peer},http://{self.address}"], env=self.env, check=True, capture_output=True)
+        self.wait_for("/readyz")
+
+    def cpu_seconds(self) -> float:
+        user, system = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()[11:13]
+        return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")

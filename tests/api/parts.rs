@@ -1,0 +1,318 @@
+//! Names, fees and splits of postings, their refunds, force and freezes.
+
+use serde_json::{Value, json};
+
+use crate::market::{Market, pay, step, with};
+use crate::nodes::run;
+
+fn fee(share: &str) -> Value {
+    json!({ "fee": { "account": "fees", "share": share } })
+}
+
+fn cart() -> [Value; 2] {
+    [("books", "30.00"), ("bikes", "70.00")].map(|(name, amount)| {
+        with(
+            pay("ann", &format!("s:{name}"), amount),
+            json!({ "kind": "hold", "name": name }),
+        )
+    })
+}
+
+fn refund(of: &str, amount: &str) -> Value {
+    with(step("refund", of), json!({ "amount": amount }))
+}
+
+#[test]
+fn names_and_roles_outlast_captures_refunds_and_period_files() {
+    run(async {
+        let mut market = Market::open().await;
+        market.post("cart", &cart()).await;
+        let capture = [with(step("capture", "cart"), fee("10%"))];
+        let paid = [
+            "paid 3000 books",
+            "paid/2 300 books.fee fee paid",
+            "paid/3 7000 bikes",
+            "paid/4 700 bikes.fee fee paid/3",
+        ];
+        assert_eq!(market.post("paid", &capture).await, paid);
+        market.archive().await;
+        market.delete_period_files().await;
+        assert_eq!(market.post("paid", &capture).await, paid);
+        assert_eq!(
+            market.post("r1", &[refund("paid/bikes", "10.00")]).await,
+            ["r1 1000 bikes", "r1/2 100 bikes.fee fee r1"]
+        );
+        let without_fee = with(refund("paid/bikes", "10.00"), json!({ "keep_fee": true }));
+        assert_eq!(market.post("r2", &[without_fee]).await, ["r2 1000 bikes"]);
+        assert_eq!(
+            market.post("r3", &[step("refund", "paid/books.fee")]).await,
+            ["r3 300 books.fee fee"]
+        );
+        assert_eq!(
+            market.post("r4", &[step("refund", "paid/books")]).await,
+            ["r4 3000 books"]
+        );
+        for _ in 0..2 {
+            assert_eq!(
+                market.post("rest", &[step("refund", "paid")]).await,
+                ["rest 5000 bikes", "rest/2 600 bikes.fee fee rest"]
+            );
+        }
+        assert_eq!(
+            market.send("more", &[step("refund", "paid")]).await,
+            "exceeds_remaining"
+        );
+        for id in ["ann", "fees", "s:books", "s:bikes"] {
+            assert_eq!(market.balance(id).await, "0.00");
+        }
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn splits_and_their_refunds_leave_nothing_with_a_payee_who_passes_all_on() {
+    run(async {
+        let market = Market::open().await;
+        let splits = json!({ "splits": [{ "account": "bob", "share": "48.55%", "name": "bob" }, { "account": "s:bikes", "share": "48.55%" }] });
+        let posted = market
+            .post(
+                "p",
+                &[with(
+                    with(pay("ann", "s:books", "1.01"), fee("2.9%")),
+                    splits,
+                )],
+            )
+            .await;
+        assert_eq!(
+            posted,
+            [
+                "p 101",
+                "p/2 2 fee fee p",
+                "p/3 49 bob split p",
+                "p/4 50 split p"
+            ]
+        );
+        for amount in ["1", "2", "3", "7", "31", "57"] {
+            market
+                .post(&format!("r{amount}"), &[refund("p", amount)])
+                .await;
+            assert_eq!(market.balance("s:books").await, "0.00");
+        }
+        for id in ["ann", "bob", "fees", "s:bikes"] {
+            assert_eq!(market.balance(id).await, "0.00");
+        }
+        let first = market.get("transfers/r1").await;
+        assert_eq!([&first["of"], &first["of_id"]], ["p/1", "p"]);
+        let sheet = market
+            .ask_with(
+                ("accept", "text/csv"),
+                "GET",
+                "transfers?ledger=usd&layout=spreadsheet",
+                "",
+            )
+            .await;
+        let sheet = String::from_utf8_lossy(&sheet.body);
+        assert!(
+            sheet.contains(",bob,split,p,,admin,") && !sheet.contains("p/1"),
+            "{sheet}"
+        );
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn a_repetition_is_compared_with_the_request_and_not_with_its_amounts() {
+    run(async {
+        let market = Market::open().await;
+        market.post("cart", &cart()).await;
+        let all = with(step("capture", "cart/bikes"), fee("3%"));
+        let part = with(all.clone(), json!({ "amount": "40.00", "keep": true }));
+        // The skipped fee changes the id of the posting that is refused.
+        let doomed = json!({ "id": "no", "postings": [with(pay("ann", "bob", "1"), fee("1%")), all, pay("s:books", "ann", "1")] });
+        let send_once = async || {
+            market
+                .ask_with(
+                    ("idempotency-key", "k"),
+                    "POST",
+                    "transactions",
+                    &doomed.to_string(),
+                )
+                .await
+        };
+        assert_eq!(send_once().await.problem().1, "exceeds_credits");
+        market.post("c", std::slice::from_ref(&part)).await;
+        assert_eq!(send_once().await.problem().1, "exceeds_credits");
+        let again = market.ask("POST", "transactions", doomed.clone()).await;
+        assert_eq!(again.header("quorate-refused-earlier"), "true");
+        assert_eq!(again.json()["errors"][0]["pointer"], "/postings/2");
+        for other in [
+            all,
+            with(part.clone(), fee("4%")),
+            with(part.clone(), json!({ "name": "x" })),
+        ] {
+            assert_eq!(
+                market.send("c", &[other]).await,
+                "exists_with_different_fields"
+            );
+        }
+        assert_eq!(
+            market
+                .send("c", &[with(part, json!({ "amount": "4000" }))])
+                .await,
+            "exists"
+        );
+        market.post("books", &[step("capture", "cart/books")]).await;
+        assert_eq!(
+            market.post("v", &[step("void", "cart")]).await,
+            ["v 3000 bikes"]
+        );
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn unclear_and_impossible_terms_change_nothing() {
+    run(async {
+        let market = Market::open().await;
+        market.post("cart", &cart()).await;
+        let plain = |more| with(pay("ann", "bob", "1.00"), more);
+        let split = |amount| json!({ "splits": [{ "account": "fees", "share": "60%" }, { "account": "s:books", "amount": amount }] });
+        for postings in [
+            vec![plain(split("0.41"))],
+            vec![with(plain(split("0")), fee("41%"))],
+            vec![with(step("capture", "cart/bikes"), split("28.01"))],
+            vec![with(step("capture", "cart"), json!({ "amount": "1" }))],
+            vec![plain(json!({ "name": "2" }))],
+            vec![plain(json!({ "name": "a" })); 2],
+            vec![plain(json!({ "keep_fee": true }))],
+            vec![plain(json!({ "kind": "hold", "force": true }))],
+        ] {
+            assert_eq!(
+                market.send("x", &postings).await,
+                "invalid_value",
+                "{postings:?}"
+            );
+        }
+        assert_eq!(
+            market.send("x", &[step("void", "cart/toys")]).await,
+            "transfer_not_found"
+        );
+        assert_eq!(market.ids("transactions?limit=9").await, ["cart"]);
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn a_chargeback_needs_its_scope_and_later_payments_cover_the_debt() {
+    run(async {
+        let mut market = Market::open().await;
+        market
+            .post("p", &[with(pay("ann", "s:books", "100.00"), fee("10%"))])
+            .await;
+        market
+            .post("out", &[pay("s:books", "bob", "available")])
+            .await;
+        assert_eq!(
+            market.send("r", &[step("refund", "p")]).await,
+            "exceeds_credits"
+        );
+        market
+            .must("PATCH", "accounts/s:books", json!({ "closed": true }))
+            .await;
+        let chargeback = with(
+            step("refund", "p"),
+            json!({ "id": "back", "force": true, "keep_fee": true }),
+        );
+        market
+            .act_as("shop", &["ledger:write", "ledger:force:s:"])
+            .await;
+        assert_eq!(
+            market
+                .ask("POST", "transfers", chargeback.clone())
+                .await
+                .status,
+            403
+        );
+        market
+            .act_as("disputes", &["ledger:write", "ledger:force"])
+            .await;
+        assert_eq!(
+            market.must("POST", "transfers", chargeback).await["forced"],
+            true
+        );
+        market
+            .must("PATCH", "accounts/s:books", json!({ "closed": false }))
+            .await;
+        market
+            .post("next", &[with(pay("ann", "s:books", "50.00"), fee("10%"))])
+            .await;
+        assert_eq!(market.balance("s:books").await, "-55.00");
+        // Only the parts of a payment are covered by it.
+        let spend = [
+            with(pay("ann", "s:books", "50.00"), fee("10%")),
+            pay("s:books", "bob", "1"),
+        ];
+        assert_eq!(market.send("spend", &spend).await, "exceeds_credits");
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn a_freeze_stops_one_side_and_leaves_the_id_free() {
+    run(async {
+        let mut market = Market::open().await;
+        market.post("cart", &cart()).await;
+        let freeze = async |market: &Market, sides| {
+            market
+                .ask("PUT", "accounts/ann/freeze", json!({ "frozen": sides }))
+                .await
+        };
+        let since = market.get("accounts/ann").await["index"].take();
+        assert_eq!(freeze(&market, "debits").await.json()["frozen"], "debits");
+        let feed = market
+            .get(&format!("feed?since={}", since.as_str().unwrap()))
+            .await;
+        assert_eq!(feed["events"][0]["data"]["frozen"], "debits");
+        market
+            .post(
+                "seize",
+                &[with(pay("ann", "bob", "1"), json!({ "force": true }))],
+            )
+            .await;
+        market.act_as("shop", &["ledger:write"]).await;
+        assert_eq!(freeze(&market, "none").await.status, 403);
+        market
+            .post("in", &[with(pay("bob", "ann", "1.00"), fee("10%"))])
+            .await;
+        market.post("v", &[step("void", "cart/books")]).await;
+        let blocked = [
+            pay("ann", "bob", "1"),
+            cart()[0].clone(),
+            step("capture", "cart"),
+            step("refund", "in"),
+        ];
+        for (number, posting) in blocked.chunks(1).enumerate() {
+            assert_eq!(
+                market.send(&format!("t{number}"), posting).await,
+                "account_frozen"
+            );
+        }
+        market
+            .act_as("risk", &["ledger:write", "ledger:freeze:ann"])
+            .await;
+        assert_eq!(freeze(&market, "credits").await.status, 200);
+        for (number, posting) in blocked.chunks(1).enumerate() {
+            assert_eq!(market.send(&format!("t{number}"), posting).await, "created");
+        }
+        assert_eq!(
+            market.send("gift", &[pay("bob", "ann", "1")]).await,
+            "account_frozen"
+        );
+        assert_eq!(freeze(&market, "none").await.json().get("frozen"), None);
+        assert_eq!(
+            market.send("gift", &[pay("bob", "ann", "1")]).await,
+            "created"
+        );
+        market.nodes.end().await;
+    });
+}
