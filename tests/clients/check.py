@@ -21,24 +21,31 @@ from pathlib import Path
 import testbed
 from disturbances import Disturbances, Forks
 from operations import Operations, ProxiedOperations
+from payments import Payments, ProxiedPayments
 from support import BUSY, CLUSTER, FULL, HERE, LONG_TTL, PYTHON, SHORT_TTL, WORK, Case, Failure
 from support import Proxy, fields, forward, hang, lose_answer, problem, run
 from testbed import BINARY, PATIENCE, ROOT, Cluster, send, wait_for, with_elections
 
 PYTHON_TOOLS, NODE_MODULES = Path(os.environ["PYTHON_TOOLS"]), Path(os.environ["NODE_TOOLS"], "node_modules")
 STREAM = {"quorate-served-by": "1", "content-type": "text/event-stream"}
-EXAMPLE_LINES_MAX = {"checkout.py": 30, "checkout.mts": 30, "marketplace.py": 60, "marketplace.mts": 60}
-# Each seller gets 12 payments of 19.99, less a fee of 0.87 each. Bob refunds 5.00.
+EXAMPLE_LINES_MAX = {"checkout.py": 30, "checkout.mts": 30, "marketplace.py": 80, "marketplace.mts": 80}
+# Each seller gets 12 payments of 19.99, less a fee of 0.87 each. The fees of the cart are 1.17 for Bob and 2.33 for Eve.
+# The refund of order 7 does not count for January.
 MARKETPLACE = "\n".join([
-    "Payout to Bob: 224.44",
+    "Refund of bikes 35.00 to buyers:ann",
+    "Refund of bikes.fee 1.16 to sellers:eve",
+    "Payout to Bob: 253.48",
+    "In debt: sellers:bob -30.00",
     "The last twenty payments of Ann:",
     *(f"paid-{order} 19.99 refunded {'5.00' if order == 7 else '0.00'}" for order in range(24, 4, -1)),
     "Order 7:",
-    "hold 19.99 to sellers:bob captured",
-    "capture 19.99 to sellers:bob posted",
-    "transfer 0.87 to fees posted",
-    "refund 5.00 to buyers:ann posted",
-    "All sellers: 229.44 USD\n",
+    "hold payment 19.99 to sellers:bob captured",
+    "capture payment 19.99 to sellers:bob posted",
+    "transfer fee 0.87 to fees posted",
+    "refund payment 5.00 to buyers:ann posted",
+    "refund fee 0.21 to sellers:bob posted",
+    "All sellers: 233.27 USD",
+    "Revenue of January: 23.22 USD\n",
 ])
 
 
@@ -123,7 +130,7 @@ class Requests:
             self.q.transaction(f"{self.tid}x", postings("60", "60"))
         self.assertEqual(fields(self.q.transaction(self.tid, postings("1", "2")), "amount", "created"), [("1.00", True), ("2.00", True)])
         self.assertEqual(self.balance(), "97.00")
-        self.assertEqual(fields(self.q.refund(f"{self.tid}r", self.tid), "amount"), [("2.00",), ("1.00",)])
+        self.assertEqual(fields(self.q.refund(f"{self.tid}r", self.tid), "amount"), [("1.00",), ("2.00",)])
 
     def test_records_name_their_asset_refusal_and_date(self):
         with self.fails("Refused"):
@@ -306,6 +313,10 @@ class Retries:
         self.assertEqual(self.connect(url, ca=ca, token_file=str(token)).transfer("t", *accounts[:2], "1")["amount"], "1.00")
         self.assertEqual(fields(self.connect(url, ca=ca, token_file=str(token)).transfers(accounts[0]), "amount"), [("2.00",), ("1.00",)])
         self.assertEqual(client.get_transfer("t")["author"], "shop")
+        self.assertEqual(fields(client.transfers(author="shop"), "id", "author"), [("t", "shop")])
+        feed = client.feed(author="shop", since="0")
+        self.assertEqual(fields([next(event["transfer"] for event in feed if event["transfer"])], "id", "author"), [("t", "shop")])
+        feed.stop()
         self.connect(url, ca=ca, token=run(*admin, "token", "create", "deploy", "--scope", "keys:write")).put("k", "v")
         self.assertEqual(fields(client.key_history("k")["changes"], "author"), [("deploy",)])
         with self.fails("Refused", "token"):
@@ -514,19 +525,23 @@ class Kills:
         print(f"\n{type(self).__name__}: {total} transfers, {kills} leaders killed, {dict(sum(counts, Counter()))}", file=sys.stderr)
 
 
-class Blocking(Requests, Operations, ProxiedOperations, Retries, Locks, Disturbances, Forks, Kills, Case):
+class Blocking(Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Retries, Locks, Disturbances, Forks, Kills, Case):
     command = [PYTHON, HERE / "driver.py", "blocking"]
+
+    def test_a_small_decimal_is_accepted_as_str_writes_it(self):
+        self.q.create_ledger(self.tid, "BTC", 8)
+        self.assertEqual(self.q.transfer(self.tid, *self.open("a", "b", ledger=self.tid), "5.0E-7")["amount"], "0.00000050")
 
     def test_a_time_without_a_zone_is_refused(self):
         with self.fails("Invalid", "time zone"):
             self.q.account(self.wallet, at={"time": "2100-01-01T10:00:00"})
 
 
-class Async(Requests, Operations, ProxiedOperations, Retries, Locks, Disturbances, Kills, Case):
+class Async(Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Retries, Locks, Disturbances, Kills, Case):
     command = [PYTHON, HERE / "driver.py", "async"]
 
 
-class Node(Requests, Operations, ProxiedOperations, Retries, Locks, Disturbances, Kills, Case):
+class Node(Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Retries, Locks, Disturbances, Kills, Case):
     command = ["node", "driver.mjs"]
 
     def test_a_signal_ends_a_watch(self):
@@ -546,7 +561,7 @@ class Node(Requests, Operations, ProxiedOperations, Retries, Locks, Disturbances
 
 
 @unittest.skipUnless(os.environ["CHROMIUM"], "Chromium cannot be installed (Debian: chromium)")
-class Browser(Requests, Operations, Case):
+class Browser(Requests, Operations, Payments, Case):
     command = [PYTHON_TOOLS / "python", HERE / "driver_browser.py", os.environ["CHROMIUM"], CLUSTER.urls[0], WORK]
 
 
@@ -628,12 +643,12 @@ class Manual(unittest.TestCase):
         self.tsc.result()
         self.follow(["node", "recipes.mjs"], ["node", "checkout.mjs"], ["node", "package.mjs"])
 
-    def test_the_examples_are_short_and_need_no_raw_request(self):
+    def test_the_examples_are_short_and_need_no_raw_request_or_posting_number(self):
         for name, lines_max in EXAMPLE_LINES_MAX.items():
             text = (HERE / name).read_text()
             self.assertLessEqual(len(text.splitlines()), lines_max, name)
             self.assertLessEqual(max(map(len, text.splitlines())), 140, name)
-            self.assertNotRegex(text, r"\.request\b|/v1/", name)
+            self.assertNotRegex(text, r"\.request\b|/v1/|/[0-9]", name)
 
     def test_the_marketplace_survives_the_death_of_the_leader(self):
         self.tsc.result()
@@ -641,14 +656,14 @@ class Manual(unittest.TestCase):
             list(pool.map(self.trade, [(PYTHON, "marketplace.py"), ("node", "marketplace.mjs")]))
 
     def trade(self, program):
-        """The leader dies after it has posted the capture of order 7, and before the program has the answer."""
+        """The leader dies after it has posted the capture of the cart, and before the program has the answer."""
         with Cluster(3, env=with_elections()) as cluster:
             killed, proxies = [], []
 
             def relay(url, request):
                 with suppress(ConnectionError):
                     answer = send(url, request.command, request.path, request.body, dict(request.headers))
-                    if killed or b'"paid-7"' not in request.body or answer[0] >= 300:
+                    if killed or b'"cart-paid"' not in request.body or answer[0] >= 300:
                         return answer
                     killed.append(cluster.leader())
                     cluster.signal(killed[0], signal.SIGKILL)
@@ -664,7 +679,7 @@ class Manual(unittest.TestCase):
             self.assertEqual(run(*program, env={**os.environ, "QUORATE_ENDPOINTS": ",".join(cluster.urls)}), MARKETPLACE)
             self.assertEqual(
                 {row["id"]: row["available"] for row in cluster.rows("/v1/accounts?ledger=usd")},
-                {"bank": "-27556", "buyers:ann": "2524", "fees": "2088", "sellers:bob": "0", "sellers:eve": "22944"},
+                {"bank": "-34652", "buyers:ann": "9024", "fees": "2301", "sellers:bob": "-3000", "sellers:eve": "26327"},
             )
 
     def test_the_rust_program_has_the_recipes(self):

@@ -1,4 +1,4 @@
-"""A marketplace, from the deposit to the payout. Each write has its own id, so the program can run again after any failure."""
+"""A marketplace, from the deposit to the close of a month. Each write has its own id, so the program can run again after a failure."""
 
 import os
 from datetime import timedelta
@@ -12,20 +12,35 @@ q.create_account("bank", "usd")
 for name in ["buyers:ann", "sellers:bob", "sellers:eve", "fees"]:
     q.create_account(name, "usd", debits_must_not_exceed_credits=True)
 
-q.transfer("deposit-1", "bank", "buyers:ann", "500.00")
+# The metadata `date` puts a payment into a month. Without it, the day of posting counts.
+january = {"date": "2026-01-20"}
+q.transfer("deposit-1", "bank", "buyers:ann", "600.00", metadata=january)
 
-# An order reserves its price. The money moves when the seller ships.
+# A cart reserves its prices. The money moves when the goods are shipped, and each seller pays a fee.
 fee = quorate.Fee("fees", share="2.9%", amount="0.30")
+q.transaction("cart", [
+    quorate.Posting("buyers:ann", "sellers:bob", "30.00", kind="hold", name="books"),
+    quorate.Posting("buyers:ann", "sellers:eve", "70.00", kind="hold", name="bikes"),
+])
+q.capture("cart-paid", "cart", fee=fee, metadata=january)
+
+# Ann returns half of the bikes, so Eve gets half of her fee back.
+for part in q.refund("cart-return", "cart-paid/bikes", amount="35.00", metadata=january):
+    print("Refund of", part.name, part.amount, "to", part.credit_account)
+
 for order in range(1, 25):
     seller = "sellers:bob" if order % 2 else "sellers:eve"
     q.hold(f"order-{order}", "buyers:ann", seller, Decimal("19.99"), expires_in=timedelta(days=7), metadata={"order": str(order)})
-    q.capture(f"paid-{order}", f"order-{order}", fee=fee)
-
-# Ann returns a part of order 7. Posting 1 is the payment, and posting 2 its fee.
-q.refund("return-7", "paid-7/1", amount="5.00")
+    q.capture(f"paid-{order}", f"order-{order}", fee=fee, metadata=january)
+q.refund("return-7", "paid-7", amount="5.00")
 
 payout = q.transfer("payout-1", "sellers:bob", "bank", quorate.Available())
 print("Payout to Bob:", payout.amount)
+
+# Ann disputes the books. Bob has been paid out, so only force can take the money back.
+q.refund("chargeback-1", "cart-paid/books", force=True, keep_fee=True)
+for debtor in q.accounts(prefix="sellers:", status="negative"):
+    print("In debt:", debtor.id, debtor.balance)
 
 print("The last twenty payments of Ann:")
 for payment in q.transfers("buyers:ann", side="debit", newest_first=True, limit=20):
@@ -33,7 +48,12 @@ for payment in q.transfers("buyers:ann", side="debit", newest_first=True, limit=
 
 print("Order 7:")
 for step in q.transfers(metadata={"order": "7"}):
-    print(step.kind, step.amount, "to", step.credit_account, step.status)
+    print(step.kind, step.role or "payment", step.amount, "to", step.credit_account, step.status)
 
 sellers = q.sums("usd", "sellers:")
 print("All sellers:", sellers.balance, sellers.asset)
+
+# After the close, the figures of January never change.
+q.close_ledger("usd", "2026-02-01", time_zone="Europe/Berlin")
+revenue = q.turnover("usd", "fees", from_="2026-01-01", to="2026-02-01", by="date")
+print("Revenue of January:", revenue.balance, revenue.asset)

@@ -5,7 +5,7 @@ import json
 from support import BUSY, CLUSTER, FULL, fields, forward, lose_answer, problem
 
 
-def new(kind, **members):
+def new(kind, /, **members):
     """Stands for an object of this class in Python, and for its counterpart in TypeScript."""
     return {"new": kind, **members}
 

@@ -5,26 +5,26 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import Sequence
 
-from ._amounts import Amount, Available, Fee, MinorUnits
+from ._amounts import Amount, Available, Fee, MinorUnits, Split
 from ._blocking import Client
 from ._call import Caller, Error, File, Level, Refused, Unavailable, Unknown
 from ._client import AsyncClient
-from ._filters import AccountFilter, Moment, Period, TransferFilter
+from ._filters import AccountFilter, Moment, Period, TransactionFilter, TransferFilter, TurnoverFilter
 from ._io import AsyncIo, BlockingIo
 from ._key_transactions import Comparison, KeyTransaction, Operation, OperationResult
 from ._lock import Lock, LockLost
 from ._records import (
-    Account, BatchResult, Change, Entry, Event, Group, KeyHistory, Lease, Ledger, Listing, NewTransaction, NewTransfer, Page, Posting,
-    Response, StatementLine, Sums, Transaction, Transfer, TrialBalance,
+    Account, BatchResult, Change, CodeSums, Entry, Event, Group, KeyHistory, Lease, Ledger, LedgerClose, Listing, NewTransaction,
+    NewTransfer, Page, Posting, Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover,
 )
-from ._times import Duration, Time
+from ._times import Duration, Time, Zone
 
 __all__ = [
     "connect", "connect_async", "Client", "AsyncClient", "Level", "Lock",
     "Error", "Refused", "Unavailable", "Unknown", "LockLost",
-    "Amount", "Available", "Fee", "MinorUnits", "Duration", "Time",
-    "AccountFilter", "Moment", "Period", "TransferFilter", "Page", "Response",
-    "Account", "Group", "Ledger", "StatementLine", "Sums", "TrialBalance",
+    "Amount", "Available", "Fee", "MinorUnits", "Split", "Duration", "Time", "Zone",
+    "AccountFilter", "Moment", "Period", "TransactionFilter", "TransferFilter", "TurnoverFilter", "Page", "Response",
+    "Account", "CodeSums", "Group", "Ledger", "LedgerClose", "StatementLine", "Sums", "TrialBalance", "Turnover",
     "BatchResult", "Event", "NewTransaction", "NewTransfer", "Posting", "Transaction", "Transfer",
     "Change", "Comparison", "Entry", "KeyHistory", "KeyTransaction", "Lease", "Listing", "Operation", "OperationResult",
 ]

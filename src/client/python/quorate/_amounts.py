@@ -1,4 +1,4 @@
-"""Amounts and fees. Conversions use digits only, because arithmetic rounds to the precision of the decimal context."""
+"""Amounts, fees and splits. Conversions use digits only, because arithmetic rounds to the precision of the decimal context."""
 
 from __future__ import annotations
 
@@ -7,6 +7,8 @@ import re
 from dataclasses import dataclass
 from decimal import Decimal
 from typing import Literal, Union
+
+from ._call import Json, present
 
 
 @dataclass(frozen=True)
@@ -45,6 +47,18 @@ class Fee:
     amount: Amount | MinorUnits | None = None
     share: str | None = None
     remainder: Literal["payee", "fee"] = "payee"
+    code: int | None = None
+
+
+@dataclass(frozen=True)
+class Split:
+    """What a further payee gets of a payment: an amount, a share such as "50%", or their sum. The payee keeps the rest."""
+
+    account: str
+    amount: Amount | MinorUnits | None = None
+    share: str | None = None
+    name: str | None = None
+    code: int | None = None
 
 
 class AmountWriter:
@@ -59,6 +73,24 @@ class AmountWriter:
             return None
         if isinstance(amount, MinorUnits):
             return str(amount.count)
+        whole, fraction = self._digits(amount, scale)
+        if scale is None:
+            return f"{whole}.{fraction or 0}"
+        return (whole + fraction.ljust(scale, "0")).lstrip("0") or "0"
+
+    def write_part(self, part: Fee | Split, scale: int | None) -> Json:
+        """A decimal stays one: `scale` is that of the first hold of a cart, and the holds that are left can have another."""
+        if part.amount is None or isinstance(part.amount, MinorUnits):
+            return present({**vars(part), "amount": self.write(part.amount)})
+        whole, fraction = self._digits(part.amount, scale)
+        return present({**vars(part), "amount": f"{whole}.{fraction or 0}"})
+
+    def _digits(self, amount: Amount, scale: int | None) -> tuple[str, str]:
+        """Checks an amount, and returns its digits before and after the point."""
+        # `str` writes a small result in this form, such as 5.0E-7. Results cannot be of a subclass that prints better, because
+        # libraries such as sqlite3 find their adapters by the exact type.
+        if isinstance(amount, str) and re.fullmatch(r"[0-9](\.[0-9]+)?E-[0-9]{1,2}", amount):
+            amount = Decimal(amount)
         text = format(amount, "f") if isinstance(amount, Decimal) and abs(amount.adjusted()) < 100 else amount
         parts = re.fullmatch(r"([0-9]+)(?:\.([0-9]+))?", text) if isinstance(text, str) else None
         if not parts:
@@ -66,11 +98,9 @@ class AmountWriter:
         whole, fraction = parts[1], (parts[2] or "").rstrip("0")
         if parts[2] is None and scale != 0 and whole.strip("0"):
             self._warn(whole, scale)
-        if scale is None:
-            return f"{whole}.{fraction or 0}"
-        if len(fraction) > scale:
+        if scale is not None and len(fraction) > scale:
             raise ValueError(f"the amount {text} has more than the {scale} decimal places of its ledger")
-        return (whole + fraction.ljust(scale, "0")).lstrip("0") or "0"
+        return whole, fraction
 
     def _warn(self, whole: str, scale: int | None) -> None:
         if not self._has_warned:

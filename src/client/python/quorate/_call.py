@@ -73,6 +73,14 @@ class Answer(NamedTuple):
     body: bytes = b""
 
 
+class Source(NamedTuple):
+    """The request for a list. `older_query` replaces `query` for a node that does not know all its parameters."""
+
+    path: str
+    query: Mapping[str, object] = {}
+    older_query: Mapping[str, object] | None = None
+
+
 def describe(problem: Json) -> str:
     details = [error["detail"] for error in problem.get("errors", [])] or [problem.get("detail", "")]
     return f"{'; '.join(details)} ({problem['code']})"
@@ -93,6 +101,12 @@ def keyed(key: str | None = None) -> dict[str, str]:
 def present(fields: Mapping[str, object]) -> Json:
     """Leaves out the fields that are None. A node refuses a field that it does not know, even if it is null."""
     return {name: value for name, value in fields.items() if value is not None}
+
+
+def is_final(refusal: Json, headers: Mapping[str, str]) -> bool:
+    """Tells whether a refusal also holds for an earlier attempt, which may still be on its way to another node."""
+    # Only the replicated state can promise that. A freeze can end, and its refusal is stored only under an idempotency key.
+    return refusal.get("index") is not None and (refusal["code"] != "account_frozen" or "idempotency-key" in headers)
 
 
 def is_endpoint(url: str) -> bool:
@@ -238,8 +252,7 @@ class Caller:
                     failure, may_be_applied = describe(data), data["outcome"] != "not_applied"
                     is_passing = data.get("retryable") or status >= 500 or (status == 421 and data["code"] != "wrong_host")
                     if not may_be_applied and not is_passing:
-                        # Only the replicated state remembers a refusal. Another node may have accepted the earlier attempt.
-                        if doubt and data.get("index") is None:
+                        if doubt and not is_final(data, headers):
                             raise Unknown(f"{doubt}; then {failure}", headers.get("idempotency-key"))
                         raise Refused(data)
                     refusing.clear()
@@ -287,15 +300,26 @@ class Caller:
             headers.setdefault("quorate-consistency", self.level)
         return await self.call(method, path, query, body, headers, is_raw=True, is_repeatable=is_repeatable or method == "GET")
 
-    async def pages(self, path: str, query: Mapping[str, object], limit: int | None = None) -> AsyncGenerator[Json, None]:
+    async def page(self, source: Source, limit: float | None, cursor: str | None) -> Json:
+        """Reads one page of a list."""
+        place = {"limit": limit, "cursor": cursor}
+        try:
+            return (await self.call("GET", source.path, {**source.query, **place})).data
+        except Refused as refusal:
+            # A list that an older node has begun has a cursor for the older query.
+            if source.older_query is None or refusal.code not in ("unknown_parameter", "invalid_cursor"):
+                raise
+        return (await self.call("GET", source.path, {**source.older_query, **place})).data
+
+    async def pages(self, source: Source, limit: int | None = None) -> AsyncGenerator[Json, None]:
         """Reads the pages of a list, until they have `limit` rows."""
         if limit is not None and (type(limit) is not int or limit < 0):
             raise ValueError(f"limit must be a whole number without a sign, not {limit!r}")
         cursor, left = None, math.inf if limit is None else limit
         while left > 0:
-            page = (await self.call("GET", path, {**query, "limit": min(left, PAGE_ROWS_MAX), "cursor": cursor})).data
+            page = await self.page(source, min(left, PAGE_ROWS_MAX), cursor)
             if cursor is None and "complete_from" in page:
-                logging.getLogger("quorate").warning("the list %s may lack transfers from before %s", path, page["complete_from"])
+                logging.getLogger("quorate").warning("the list %s may lack transfers from before %s", source.path, page["complete_from"])
             left -= len(page["data"])
             yield page
             if not (cursor := page["next_cursor"]):

@@ -2,25 +2,30 @@
 
 from __future__ import annotations
 
+import re
+from datetime import date
 from decimal import Decimal
-from typing import TYPE_CHECKING, AsyncContextManager, AsyncGenerator, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, AsyncContextManager, AsyncGenerator, Iterable, Literal, Mapping, Sequence
 
-from ._amounts import Amount, AmountWriter, Available, Fee, MinorUnits
-from ._call import Caller, Error, Json, Level, Refused, Unknown, keyed, present, segment
-from ._filters import AccountFilter, Moment, Period, TransferFilter, to_query, transfer_list
+from ._amounts import Amount, AmountWriter, Available, Fee, MinorUnits, Split
+from ._call import Caller, Error, Json, Level, Refused, Source, Unknown, keyed, present, segment
+from ._filters import AccountFilter, Moment, Period, TransactionFilter, TransferFilter, TurnoverFilter, to_query, transaction_list, transfer_list
 from ._key_transactions import Comparison, KeyTransaction, Operation, comparison_row, operation_row, to_key_transaction
 from ._lock import Lock, locked
 from ._records import (
-    Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, Listing, NewTransaction, NewTransfer, Page, Posting, Response,
-    StatementLine, Sums, Transaction, Transfer, TrialBalance, Unit,
-    to_account, to_batch_result, to_bytes, to_change, to_entry, to_lease, to_ledger, to_page, to_sums, to_transfer, to_trial_balance, unit_of,
+    Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, LedgerClose, Listing, NewTransaction, NewTransfer, Page, Posting,
+    Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover, Unit,
+    to_account, to_batch_result, to_bytes, to_change, to_close, to_entry, to_lease, to_ledger, to_page, to_sums, to_transfer,
+    to_trial_balance, to_turnover, unit_of,
 )
-from ._times import Duration, Time, to_duration, to_time
+from ._times import Duration, Time, Zone, to_duration, to_time
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
 UNITS_MAX = 10_000
+# Seconds between two requests for a close. The node waits too, before it answers that the close is not complete.
+CLOSE_PAUSE = 0.1
 
 
 class AsyncClient:
@@ -67,7 +72,7 @@ class AsyncClient:
 
     async def ledgers(self, *, limit: int | None = None) -> AsyncGenerator[Ledger, None]:
         """Lists the ledgers by id."""
-        async for page in self._caller.pages("/v1/ledgers", {}, limit):
+        async for page in self._caller.pages(Source("/v1/ledgers"), limit):
             for row in page["data"]:
                 yield to_ledger(row)
 
@@ -78,6 +83,33 @@ class AsyncClient:
     async def sums(self, ledger: str, prefix: str, *, depth: int = 0, **moment: Unpack[Moment]) -> Sums:
         """Sums the accounts whose ids begin with `prefix`, with `depth` levels of groups."""
         return to_sums(await self._read(f"/v1/ledgers/{segment(ledger)}/sums", {"prefix": prefix, "depth": depth, **to_query(moment, Moment)}))
+
+    async def turnover(self, ledger: str, prefix: str, *, depth: int = 0, **options: Unpack[TurnoverFilter]) -> Turnover:
+        """Sums the debits and credits of a period for the accounts whose ids begin with `prefix`, by groups and by codes."""
+        query = {"prefix": prefix, "depth": depth, **to_query(options, TurnoverFilter)}
+        return to_turnover(await self._read(f"/v1/ledgers/{segment(ledger)}/turnover", query))
+
+    async def close_ledger(self, ledger: str, before: date | str, *, time_zone: Zone | None = None) -> LedgerClose:
+        """Closes all days before `before`, and waits until their sums are stored. This cannot be undone."""
+        path = f"/v1/ledgers/{segment(ledger)}/close"
+        body = present({"before": to_time(before), "time_zone": None if time_zone is None else str(time_zone)})
+        answer = await self._caller.call("PUT", path, body=body)
+        try:
+            # Only a repetition makes a new leader continue.
+            while not answer.data["complete"]:
+                await self._caller.io.sleep(CLOSE_PAUSE)
+                answer = await self._caller.call("PUT", path, body=body)
+        except Error as error:
+            # No repetition helps while a period file is missing.
+            if isinstance(error, Refused) and error.code == "history_archived":
+                raise
+            raise Unknown(f"the days are closed, but their sums may not be stored: {error}") from error
+        return to_close(answer.data)
+
+    async def get_close(self, ledger: str) -> LedgerClose | None:
+        """Reads the last close of a ledger. Returns None if the ledger does not exist."""
+        row = await self._find(f"/v1/ledgers/{segment(ledger)}/close", "ledger_not_found")
+        return None if row is None else to_close(row)
 
     async def create_account(
         self, id: str, ledger: str, *, debits_must_not_exceed_credits: bool = False, credits_must_not_exceed_debits: bool = False,
@@ -94,18 +126,22 @@ class AsyncClient:
         })
         return self._account((await self._caller.call("POST", "/v1/accounts", body=body, headers=keyed())).data)
 
-    async def account(self, id: str, *, at: Time | None = None, at_index: str | None = None) -> Account:
+    async def account(self, id: str, *, at: Time | None = None, at_index: str | None = None, time_zone: Zone | None = None) -> Account:
         """Reads an account that must exist: as it is now, right before `at`, or after the log entry `at_index`."""
-        return self._account(await self._read(f"/v1/accounts/{segment(id)}", {"at": to_time(at), "at_index": at_index}))
+        query = {"at": to_time(at), "at_index": at_index, "time_zone": time_zone}
+        return self._account(await self._read(f"/v1/accounts/{segment(id)}", query))
 
-    async def get_account(self, id: str, *, at: Time | None = None, at_index: str | None = None) -> Account | None:
+    async def get_account(
+        self, id: str, *, at: Time | None = None, at_index: str | None = None, time_zone: Zone | None = None,
+    ) -> Account | None:
         """Reads an account as `account` does. Returns None if there is none."""
-        row = await self._find(f"/v1/accounts/{segment(id)}", "account_not_found", {"at": to_time(at), "at_index": at_index})
+        query = {"at": to_time(at), "at_index": at_index, "time_zone": time_zone}
+        row = await self._find(f"/v1/accounts/{segment(id)}", "account_not_found", query)
         return None if row is None else self._account(row)
 
     async def accounts(self, *, limit: int | None = None, **options: Unpack[AccountFilter]) -> AsyncGenerator[Account, None]:
-        """Lists accounts by id."""
-        async for page in self._caller.pages("/v1/accounts", to_query(options, AccountFilter), limit):
+        """Lists accounts by id, or with `status` in the order of their creation."""
+        async for page in self._caller.pages(Source("/v1/accounts", to_query(options, AccountFilter)), limit):
             # The scales are noted at once, because the history can change while the caller iterates.
             for account in [self._account(row) for row in page["data"]]:
                 yield account
@@ -123,12 +159,23 @@ class AsyncClient:
         body = present({"closed": closed, "credit_limit": self._amounts.write(credit_limit), "metadata": dict(metadata) or None})
         return self._account((await self._caller.call("PATCH", f"/v1/accounts/{segment(id)}", body=body, headers=keyed(idempotency_key))).data)
 
+    async def freeze_account(
+        self, id: str, *, side: Literal["debits", "credits", "both"] = "both", idempotency_key: str | None = None,
+    ) -> Account:
+        """Stops the transfers, holds, captures and refunds on `side` of an account. This replaces an earlier freeze."""
+        return await self._freeze(id, side, idempotency_key)
+
+    async def unfreeze_account(self, id: str, *, idempotency_key: str | None = None) -> Account:
+        """Ends the freeze of an account."""
+        return await self._freeze(id, "none", idempotency_key)
+
     async def transfer(
         self, id: str, debit_account: str, credit_account: str, amount: Amount | MinorUnits | Available, *, fee: Fee | None = None,
-        code: int | None = None, metadata: Mapping[str, str] = {},
+        splits: Sequence[Split] = (), force: bool = False, code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Transfer:
-        """Posts a transfer, or finds the existing one with the same fields. With `fee`, it is the first posting of a transaction."""
-        return (await self._step(id, Posting(debit_account, credit_account, amount, code=code, fee=fee), metadata))[0]
+        """Posts a transfer, or finds the existing one with the same fields. `get_transaction` also shows its fee and splits."""
+        posting = Posting(debit_account, credit_account, amount, code=code, fee=fee, splits=splits, force=force)
+        return (await self._step(id, posting, metadata))[0]
 
     async def hold(
         self, id: str, debit_account: str, credit_account: str, amount: Amount | MinorUnits | Available, *,
@@ -139,18 +186,22 @@ class AsyncClient:
 
     async def capture(
         self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, keep: bool = False, fee: Fee | None = None,
-        metadata: Mapping[str, str] = {},
+        splits: Sequence[Split] = (), force: bool = False, metadata: Mapping[str, str] = {},
     ) -> Transaction:
-        """Moves held money, by default all of it. The rest is released, unless `keep` is set. A fee above zero is a second posting."""
-        return await self._step(id, Posting(amount=amount, kind="capture", of=of, keep=keep or None, fee=fee), metadata)
+        """Moves held money, by default all of it. The rest is released, unless `keep` is set. Each hold gets `fee` and `splits`."""
+        posting = Posting(amount=amount, kind="capture", of=of, keep=keep or None, fee=fee, splits=splits, force=force)
+        return await self._step(id, posting, metadata)
 
     async def void(self, id: str, of: str, *, metadata: Mapping[str, str] = {}) -> Transaction:
         """Releases held money. Returns a transfer per posting of `of`."""
         return await self._step(id, Posting(kind="void", of=of), metadata)
 
-    async def refund(self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, metadata: Mapping[str, str] = {}) -> Transaction:
-        """Moves money back, by default all that is left. Returns a transfer per posting of `of`."""
-        return await self._step(id, Posting(amount=amount, kind="refund", of=of), metadata)
+    async def refund(
+        self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, keep_fee: bool = False, force: bool = False,
+        metadata: Mapping[str, str] = {},
+    ) -> Transaction:
+        """Moves money back, by default all that is left, with the same fraction of each split and, unless `keep_fee` is set, of the fee."""
+        return await self._step(id, Posting(amount=amount, kind="refund", of=of, keep_fee=keep_fee, force=force), metadata)
 
     async def transaction(self, id: str, postings: Sequence[Posting], *, metadata: Mapping[str, str] = {}) -> Transaction:
         """Posts all postings or none."""
@@ -188,8 +239,8 @@ class AsyncClient:
     async def transfers(
         self, account: str | None = None, *, limit: int | None = None, **options: Unpack[TransferFilter],
     ) -> AsyncGenerator[Transfer, None]:
-        """Lists the transfers that moved money of an account or a ledger, or all steps of the payments with some metadata."""
-        async for page in self._caller.pages(*transfer_list(account, options), limit):
+        """Lists the transfers that moved money. `kind`, `status` and `metadata` also find holds and voids."""
+        async for page in self._caller.pages(transfer_list(account, options), limit):
             for row in page["data"]:
                 yield await self._transfer(row)
 
@@ -197,19 +248,33 @@ class AsyncClient:
         self, account: str | None = None, *, limit: int | None = None, cursor: str | None = None, **options: Unpack[TransferFilter],
     ) -> Page[Transfer]:
         """Reads one page of `transfers`. `cursor` is the `next_cursor` of the page before it."""
-        path, query = transfer_list(account, options)
-        page = await self._read(path, {**query, "limit": limit, "cursor": cursor})
+        page = await self._caller.page(transfer_list(account, options), limit, cursor)
         return to_page(page, [await self._transfer(row) for row in page["data"]])
+
+    async def transactions(
+        self, account: str | None = None, *, limit: int | None = None, **options: Unpack[TransactionFilter],
+    ) -> AsyncGenerator[Transaction, None]:
+        """Lists each transaction or single transfer of which a posting matches, also holds, voids and refusals."""
+        async for page in self._caller.pages(transaction_list(account, options), limit):
+            for row in page["data"]:
+                yield await self._transaction(row)
+
+    async def transaction_page(
+        self, account: str | None = None, *, limit: int | None = None, cursor: str | None = None, **options: Unpack[TransactionFilter],
+    ) -> Page[Transaction]:
+        """Reads one page of `transactions`. `cursor` is the `next_cursor` of the page before it."""
+        page = await self._caller.page(transaction_list(account, options), limit, cursor)
+        return to_page(page, [await self._transaction(row) for row in page["data"]])
 
     async def steps(self, id: str) -> AsyncGenerator[Transfer, None]:
         """Lists the whole payment to which a transfer belongs, the oldest step first: hold, captures, fees, void and refunds."""
-        async for page in self._caller.pages(f"/v1/transfers/{segment(id)}/steps", {}):
+        async for page in self._caller.pages(Source(f"/v1/transfers/{segment(id)}/steps")):
             for row in page["data"]:
                 yield await self._transfer(row)
 
     async def statement(self, account: str, **period: Unpack[Period]) -> AsyncGenerator[StatementLine, None]:
         """Lists the opening balance, each transfer and the closing balance."""
-        async for page in self._caller.pages(f"/v1/accounts/{segment(account)}/statement", to_query(period, Period)):
+        async for page in self._caller.pages(Source(f"/v1/accounts/{segment(account)}/statement", to_query(period, Period))):
             for row in page["data"]:
                 debit, credit = (None if row.get(side) is None else Decimal(row[side]) for side in ("debit", "credit"))
                 yield StatementLine(
@@ -217,9 +282,9 @@ class AsyncClient:
                     row.get("metadata") or {},
                 )
 
-    async def feed(self, *, ledger: str | None = None, since: Time | None = None) -> AsyncGenerator[Event, None]:
+    async def feed(self, *, ledger: str | None = None, author: str | None = None, since: Time | None = None) -> AsyncGenerator[Event, None]:
         """Follows the changes of one ledger or of all. `since` is the id of an event, a time, or "0" for all changes."""
-        async for id, kind, data in self._caller.events("/v1/feed", {"ledger": ledger}, to_time(since)):
+        async for id, kind, data in self._caller.events("/v1/feed", {"ledger": ledger, "author": author}, to_time(since)):
             if kind != "progress":
                 yield Event(id, kind, await self._transfer(data) if data.get("id") and "amount" in data else None, data)
 
@@ -247,12 +312,12 @@ class AsyncClient:
 
     async def keys(self, prefix: str, *, at_index: str | None = None) -> Listing:
         """Reads all keys that begin with `prefix`, and the log index from which a watch continues."""
-        pages = [page async for page in self._caller.pages("/v1/kv", {"prefix": prefix, "at_index": at_index})]
+        pages = [page async for page in self._caller.pages(Source("/v1/kv", {"prefix": prefix, "at_index": at_index}))]
         return Listing([to_entry(row) for page in pages for row in page["data"]], at_index or pages[0]["index"])
 
     async def entries(self, prefix: str, *, at_index: str | None = None, limit: int | None = None) -> AsyncGenerator[Entry, None]:
         """Lists the keys that begin with `prefix`, with only one page in memory."""
-        async for page in self._caller.pages("/v1/kv", {"prefix": prefix, "at_index": at_index}, limit):
+        async for page in self._caller.pages(Source("/v1/kv", {"prefix": prefix, "at_index": at_index}), limit):
             for row in page["data"]:
                 yield to_entry(row)
 
@@ -320,6 +385,10 @@ class AsyncClient:
                 raise
             return None
 
+    async def _freeze(self, id: str, side: str, idempotency_key: str | None) -> Account:
+        path = f"/v1/accounts/{segment(id)}/freeze"
+        return self._account((await self._caller.call("PUT", path, body={"frozen": side}, headers=keyed(idempotency_key))).data)
+
     def _account(self, row: Json) -> Account:
         unit, history = unit_of(row), self._caller.history
         if len(self._units) > UNITS_MAX:
@@ -344,13 +413,23 @@ class AsyncClient:
         return unit_of(answer.data)
 
     async def _transfer(self, row: Json, created: bool = False) -> Transfer:
-        return to_transfer(row, await self._unit(row, self._caller.level), created)
+        try:
+            unit = await self._unit(row, self._caller.level)
+        except Refused as refusal:
+            # A list of refusals must not end at a transfer between two unknown accounts.
+            if row["status"] != "refused" or refusal.problem.get("status") not in (403, 404):
+                raise
+            unit = Unit(None, 0)
+        return to_transfer(row, unit, created)
 
     async def _transaction(self, data: Json, created: bool = False) -> Transaction:
         return Transaction([await self._transfer(row, created) for row in data.get("postings", [data])])
 
     async def _posting_scale(self, posting: Posting) -> int | None:
-        if posting.amount is None and (posting.fee is None or posting.fee.amount is None):
+        if all(part is None or part.amount is None for part in (posting, posting.fee, *posting.splits)):
+            return None
+        # A path cannot have the name of a posting, so the node converts the amount.
+        if posting.of is not None and re.search(r"/[A-Za-z]", posting.of):
             return None
         # A follower may not know a new account or transfer yet.
         source = vars(posting) if posting.of is None else await self._read(f"/v1/transfers/{segment(posting.of)}", {"consistency": "leader"})
@@ -364,11 +443,14 @@ class AsyncClient:
         else:
             row["amount"] = self._amounts.write(posting.amount, scale)
         if posting.fee is not None:
-            row["fee"] = present({**vars(posting.fee), "amount": self._amounts.write(posting.fee.amount, scale)})
+            row["fee"] = self._amounts.write_part(posting.fee, scale)
+        # Older nodes refuse these fields even if they ask for nothing.
+        splits = [self._amounts.write_part(split, scale) for split in posting.splits]
+        row.update(splits=splits or None, force=posting.force or None, keep_fee=posting.keep_fee or None)
         return present(row)
 
     async def _step(self, id: str, posting: Posting, metadata: Mapping[str, str]) -> Transaction:
-        if posting.fee is not None:
+        if posting.fee is not None or posting.splits:
             return await self.transaction(id, [posting], metadata=metadata)
         row = self._posting(posting, await self._posting_scale(posting))
         return await self._write("POST", "/v1/transfers", id, {"id": id, **row, "metadata": dict(metadata)})

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Literal, TypedDict
 
-from ._call import Json, segment
-from ._times import Time, to_time
+from ._call import Json, Source, segment
+from ._times import Time, Zone, to_time
 
 
 class Moment(TypedDict, total=False):
@@ -14,6 +14,7 @@ class Moment(TypedDict, total=False):
 
     at: Time | None
     at_index: str | None
+    time_zone: Zone | None
     by: Literal["date"] | None
 
 
@@ -24,6 +25,14 @@ class Period(TypedDict, total=False):
     to: Time | None
     since: Time | None
     until: Time | None
+    time_zone: Zone | None
+
+
+class TurnoverFilter(Period, total=False):
+    """The transfers that count. With `by="date"`, a payment counts on the day of its metadata `date`."""
+
+    code: int | None
+    by: Literal["date"] | None
 
 
 class AccountFilter(Moment, total=False):
@@ -32,25 +41,34 @@ class AccountFilter(Moment, total=False):
     ledger: str | None
     prefix: str | None
     ids: Sequence[str] | None
+    status: Literal["negative", "frozen", "closed"] | None
     code: int | None
     metadata: Mapping[str, str] | None
 
 
-class TransferFilter(Period, total=False):
-    """The conditions that each listed transfer meets. `status="held"` lists the open holds of an account.
-
-    A search by `metadata` also finds holds and all steps of each match, unless `steps` is false or there is a filter that steps
-    would not meet: status, side, code or period.
-    """
+class TransactionFilter(TurnoverFilter, total=False):
+    """The conditions that a posting meets. A capture, void or refund counts as if it had the `metadata` of its earlier transfer."""
 
     ledger: str | None
+    #: The beginning of the id of one of the two accounts.
+    prefix: str | None
     metadata: Mapping[str, str] | None
-    steps: bool
-    status: Literal["posted", "held"] | None
+    kind: Literal["transfer", "hold", "capture", "void", "refund"] | None
+    status: Literal["posted", "refused", "held", "captured", "voided", "expired"] | None
     side: Literal["debit", "credit"] | None
-    code: int | None
-    by: Literal["date"] | None
+    #: The name of the token that has posted it.
+    author: str | None
+    forced: Literal[True] | None
     newest_first: bool
+
+
+class TransferFilter(TransactionFilter, total=False):
+    """The conditions that each listed transfer meets.
+
+    With `steps`, only the own metadata of a transfer counts. True adds all steps of each match, whatever the other conditions are.
+    """
+
+    steps: bool
 
 
 TIME_PARAMETERS = {"at": "at", "from_": "from", "since": "from", "to": "to", "until": "to"}
@@ -73,19 +91,27 @@ def to_query(options: Mapping[str, object], form: type) -> Json:
             query.update({f"metadata.{key}": text for key, text in value.items()})
         elif name == "ids":
             query[name] = value if isinstance(value, str) else ",".join(value)
+        elif name == "newest_first":
+            query["sort"] = "-created_at" if value else None
+        elif name == "forced":
+            query[name] = str(value).lower()
         else:
             query[name] = value
     return query
 
 
-def transfer_list(account: str | None, options: TransferFilter) -> tuple[str, Json]:
-    """Returns the path and the query of a list of transfers."""
+def transaction_list(account: str | None, options: TransactionFilter) -> Source:
+    return Source("/v1/transactions", {**to_query(options, TransactionFilter), "account": account})
+
+
+def transfer_list(account: str | None, options: TransferFilter) -> Source:
     query = to_query(options, TransferFilter)
-    if query.pop("newest_first", False):
-        query["sort"] = "-created_at"
-    is_narrowed = bool(query.keys() & {"status", "side", "code", "from", "to"})
-    if query.pop("steps", bool(options.get("metadata")) and not is_narrowed):
-        query["steps"] = "true"
-    if account is None or "ledger" in query or "steps" in query:
-        return "/v1/transfers", {**query, "account": account}
-    return f"/v1/accounts/{segment(account)}/transfers", query
+    steps = query.pop("steps", None)
+    if steps is None and options.get("metadata"):
+        query["account"] = account
+        # An older node can add only whole payments, whose steps would not meet these conditions.
+        is_narrowed = query.keys() & {"status", "side", "code", "from", "to", "kind", "prefix", "author", "forced"}
+        return Source("/v1/transfers", {**query, "inherit": "true"}, query if is_narrowed else {**query, "steps": "true"})
+    if account is None or "ledger" in query or steps:
+        return Source("/v1/transfers", {**query, "account": account, "steps": "true" if steps else None})
+    return Source(f"/v1/accounts/{segment(account)}/transfers", query)

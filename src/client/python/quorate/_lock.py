@@ -8,7 +8,7 @@ import time
 from contextlib import asynccontextmanager
 from typing import AsyncIterator
 
-from ._call import Caller, Error, Refused, keyed, segment
+from ._call import Caller, Error, Refused, Source, keyed, segment
 from ._times import Duration, to_duration, to_seconds
 
 LEADER = {"consistency": "leader"}
@@ -84,7 +84,7 @@ class Lock:
         put = await self._caller.call("PUT", f"/v1/kv/{segment(key)}", {"lease": self._lease}, b"", {**keyed(), "if-none-match": "*"})
         self._created = put.data["mod_index"]
         while True:
-            pages = [page async for page in self._caller.pages("/v1/kv", query)]
+            pages = [page async for page in self._caller.pages(Source("/v1/kv", query))]
             queue = sorted((row for page in pages for row in page["data"]), key=lambda row: int(row.get("create_revision", 1)))
             place = next((place for place, row in enumerate(queue) if row["key"] == key), None)
             if place is None:

@@ -9,7 +9,7 @@ from datetime import timedelta
 from decimal import Decimal
 from typing import Any, Generic, Literal, Mapping, Sequence, TypeVar
 
-from ._amounts import Amount, Available, Fee, MinorUnits, to_decimal, to_optional_decimal
+from ._amounts import Amount, Available, Fee, MinorUnits, Split, to_decimal, to_optional_decimal
 from ._call import Json
 from ._times import Duration, to_timedelta
 
@@ -29,6 +29,13 @@ class Posting:
     expires_in: Duration | None = None
     code: int | None = None
     fee: Fee | None = None
+    splits: Sequence[Split] = ()
+    #: Captures and refunds keep the name, and `of` can refer to it, as in "cart/books".
+    name: str | None = None
+    #: Ignores limits, freezes and closed accounts. The token needs the scope `ledger:force`.
+    force: bool = False
+    #: A refund leaves the fee where it is.
+    keep_fee: bool = False
 
 
 @dataclass(frozen=True)
@@ -109,6 +116,34 @@ class Sums(Group):
 
 
 @dataclass(frozen=True)
+class CodeSums:
+    """What the transfers with one code add to a turnover. `balance` is credits minus debits."""
+
+    code: int
+    debits_posted: Decimal
+    credits_posted: Decimal
+    balance: Decimal
+
+
+@dataclass(frozen=True)
+class Turnover(Sums):
+    """The debits and credits of a period. `codes` has the same total by the codes of the transfers."""
+
+    codes: list[CodeSums]
+
+
+@dataclass(frozen=True)
+class LedgerClose:
+    """The last close of a ledger. `before` is the first open day. It is `complete` once the sums of the closed days are stored."""
+
+    ledger: str
+    #: None if the ledger was never closed.
+    before: str | None
+    time_zone: str
+    complete: bool
+
+
+@dataclass(frozen=True)
 class Account:
     """An account. `available` is the balance without the held money, and None for a past balance."""
 
@@ -129,6 +164,8 @@ class Account:
     spendable: Decimal | None = field(default=None, compare=False)
     #: Only for a past balance: false if a later transfer could still count.
     final: bool | None = field(default=None, compare=False)
+    #: The frozen sides. None if there are none, and for a past balance.
+    frozen: Literal["debits", "credits", "both"] | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)
@@ -152,13 +189,22 @@ class Transfer:
     refunded: Decimal | None = field(default=None, compare=False)
     refundable: Decimal | None = field(default=None, compare=False)
     expires_at: str | None = field(default=None, compare=False)
-    #: The name of the token that has posted it. Only a read of one transfer or transaction has it.
+    #: The name of the token that has posted it. The answer to a write lacks it.
     author: str | None = field(default=None, compare=False)
     #: None if the transfer was refused because an account did not exist.
     ledger: str | None = field(default=None, compare=False)
+    #: None if neither account exists. `amount` is then in minor units.
     asset: str | None = field(default=None, compare=False)
     #: The code of the refusal, such as `exceeds_credits`, if the status is `refused`.
     refusal: str | None = field(default=None, compare=False)
+    #: The name of the posting, which its captures and refunds have too.
+    name: str | None = field(default=None, compare=False)
+    #: Set for a fee or a split and for their refunds, with the `id` of the posting that they belong to.
+    role: Literal["fee", "split"] | None = field(default=None, compare=False)
+    part_of: str | None = field(default=None, compare=False)
+    #: The `id` of the transfer that `of` refers to.
+    of_id: str | None = field(default=None, compare=False)
+    forced: bool = field(default=False, compare=False)
 
 
 class Transaction(list[Transfer]):
@@ -167,7 +213,8 @@ class Transaction(list[Transfer]):
     @property
     def id(self) -> str:
         """The id of the transaction."""
-        return self[0].id
+        # The first posting can be hidden from the token.
+        return self[0].id.partition("/")[0]
 
     @property
     def created(self) -> bool:
@@ -301,6 +348,15 @@ def to_sums(row: Json) -> Sums:
     return Sums(**vars(to_group(row, row["scale"])), asset=row["asset"], index=row["index"], final=row.get("final"))
 
 
+def to_turnover(row: Json) -> Turnover:
+    codes = [CodeSums(sums["code"], *posted_sums(sums, row["scale"]), Decimal(sums["display"])) for sums in row["codes"]]
+    return Turnover(**vars(to_sums(row)), codes=codes)
+
+
+def to_close(row: Json) -> LedgerClose:
+    return LedgerClose(row["ledger"], row["before"], row["time_zone"], row["complete"])
+
+
 def scale_of(account: Json) -> int:
     return len(account["balance"]["display"].partition(".")[2])
 
@@ -310,7 +366,7 @@ def to_account(row: Json) -> Account:
     amounts = {name: to_optional_decimal(row.get(name), scale_of(row)) for name in names}
     return Account(
         row["id"], row["ledger"], row["balance"]["asset"], Decimal(row["balance"]["display"]),
-        closed=row["closed"], code=row["code"], metadata=row["metadata"], final=row.get("final"), **amounts,
+        closed=row["closed"], code=row["code"], metadata=row["metadata"], final=row.get("final"), frozen=row.get("frozen"), **amounts,
     )
 
 
@@ -323,7 +379,7 @@ def to_batch_result(row: Json) -> BatchResult:
 class Unit:
     """The asset of a ledger, and its decimal places."""
 
-    asset: str
+    asset: str | None
     scale: int
 
 
@@ -337,7 +393,9 @@ def to_transfer(row: Json, unit: Unit, created: bool) -> Transfer:
     return Transfer(
         row["id"], row.get("kind", "transfer"), row["status"], row["debit_account"], row["credit_account"], to_decimal(row["amount"], scale),
         remaining, row.get("of"), row["code"], row["metadata"] or {}, row["created_at"], created, refunded, refundable, row.get("expires_at"),
-        row.get("author"), row.get("ledger"), unit.asset, row.get("refusal"),
+        row.get("author"), row.get("ledger"), unit.asset, row.get("refusal"), row.get("name"), row.get("role"), row.get("part_of"),
+        # Older nodes send no `of_id`.
+        of_id=row["of"].removesuffix("/1") if row.get("of") else None, forced=row.get("forced", False),
     )
 
 

@@ -5,9 +5,12 @@ from __future__ import annotations
 import re
 from datetime import date, datetime, timedelta, timezone
 from typing import Union
+from zoneinfo import ZoneInfo
 
-#: A `datetime` with a time zone, a `date`, which means its midnight in UTC, or one of them as in RFC 3339.
+#: A `datetime` with a time zone, a `date`, which means its midnight in `time_zone` or in UTC, or one of them as in RFC 3339.
 Time = Union[datetime, date, str]
+#: A time zone of the IANA database, such as "Europe/Berlin".
+Zone = Union[ZoneInfo, str]
 #: Whole seconds: a `timedelta`, a string such as "7d", or their number.
 Duration = Union[timedelta, str, int]
 

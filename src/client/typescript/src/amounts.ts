@@ -1,4 +1,4 @@
-// Amounts and fees. Conversions use digits only, because numbers are not exact.
+// Amounts, fees and splits. Conversions use digits only, because numbers are not exact.
 
 import { only } from "./call.js";
 
@@ -22,6 +22,12 @@ export interface Fee {
   share?: string;
   /** The side that gets the minor unit which the share splits. The default is `payee`. */
   remainder?: "payee" | "fee";
+  code?: number;
+}
+
+/** What a further payee gets of a payment: an amount, a share such as "50%", or their sum. The payee keeps the rest. */
+export interface Split extends Omit<Fee, "remainder"> {
+  name?: string;
 }
 
 /** An amount in the smallest unit of the asset: `minorUnits(1250)` is 12.50 USD. */
@@ -45,20 +51,30 @@ export class AmountWriter {
   write(amount: Amount | MinorUnits | undefined, scale?: number): string | undefined {
     if (amount === undefined) return undefined;
     if (amount instanceof MinorUnits) return amount.count.toString();
+    const [whole, fraction] = this.#digits(amount, scale);
+    if (scale === undefined) return `${whole}.${fraction}`;
+    return BigInt(whole + fraction.slice(0, scale).padEnd(scale, "0")).toString();
+  }
+
+  /** A decimal stays one: `scale` is that of the first hold of a cart, and the holds that are left can have another. */
+  writePart({ account, amount, share, remainder, name, code, ...rest }: Fee & Split, scale?: number): Fee & Split {
+    only(rest);
+    const written = typeof amount === "string" ? this.#digits(amount, scale).join(".") : this.write(amount);
+    return { account, amount: written, share, remainder, name, code };
+  }
+
+  /** Checks an amount, and returns its digits before and after the point. */
+  #digits(amount: Amount, scale?: number): [string, string] {
     const parts = typeof amount === "string" && /^(\d+)(?:\.(\d+))?$/.exec(amount);
     if (!parts) {
       throw new TypeError(`an amount must be a string such as "12.50" or minorUnits(1250), without a sign, not the ${typeof amount} ${amount}`);
     }
     const [whole, fraction] = [parts[1]!, parts[2] ?? ""];
     if (!fraction && scale !== 0 && /[1-9]/.test(whole)) this.#warn(whole, scale);
-    if (scale === undefined) return `${whole}.${fraction || 0}`;
-    if (/[1-9]/.test(fraction.slice(scale))) throw new TypeError(`the amount ${amount} has more than the ${scale} decimal places of its ledger`);
-    return BigInt(whole + fraction.slice(0, scale).padEnd(scale, "0")).toString();
-  }
-
-  writeFee({ account, amount, share, remainder, ...rest }: Fee, scale?: number): Fee {
-    only(rest);
-    return { account, amount: this.write(amount, scale), share, remainder };
+    if (scale !== undefined && /[1-9]/.test(fraction.slice(scale))) {
+      throw new TypeError(`the amount ${amount} has more than the ${scale} decimal places of its ledger`);
+    }
+    return [whole, fraction || "0"];
   }
 
   #warn(whole: string, scale = 1): void {

@@ -71,6 +71,13 @@ export type Transport = (
 
 export type Query = Record<string, string | number | boolean | undefined>;
 
+/** The request for a list. `olderQuery` replaces `query` for a node that does not know all its parameters. */
+export interface Source {
+  path: string;
+  query?: Query;
+  olderQuery?: Query;
+}
+
 interface Ask {
   query?: Query;
   body?: Json | Uint8Array;
@@ -124,6 +131,12 @@ export function sleep(milliseconds: number, signal?: AbortSignal): Promise<void>
     const timer = setTimeout(wake, signal?.aborted ? 0 : Math.min(milliseconds, 2 ** 31 - 1));
     signal?.addEventListener("abort", wake);
   });
+}
+
+/** Tells whether a refusal also holds for an earlier attempt, which may still be on its way to another node. */
+function isFinal(refusal: Json, headers: Record<string, string>): boolean {
+  // Only the replicated state can promise that. A freeze can end, and its refusal is stored only under an idempotency key.
+  return refusal.index != null && (refusal.code !== "account_frozen" || "idempotency-key" in headers);
 }
 
 function isEndpoint(url: string): boolean {
@@ -313,8 +326,7 @@ export class Caller {
           [failure, mayBeApplied] = [describe(data), data.outcome !== "not_applied"];
           const isPassing = data.retryable || status >= 500 || (status === 421 && data.code !== "wrong_host");
           if (!mayBeApplied && !isPassing) {
-            // Only the replicated state remembers a refusal. Another node may have accepted the earlier attempt.
-            if (doubt && data.index == null) throw new Unknown(`${doubt}; then ${failure}`, headers["idempotency-key"]);
+            if (doubt && !isFinal(data, headers)) throw new Unknown(`${doubt}; then ${failure}`, headers["idempotency-key"]);
             throw new Refused(data);
           }
           refusing.clear();
@@ -342,16 +354,28 @@ export class Caller {
     throw doubt ? new Unknown(doubt, headers["idempotency-key"]) : new Unavailable(why || "the timeout is too short for a request");
   }
 
+  /** Reads one page of a list. */
+  async page({ path, query, olderQuery }: Source, limit?: number, cursor?: string | null): Promise<Json> {
+    const place = { limit, cursor: cursor ?? undefined };
+    try {
+      return await this.call("GET", path, { query: { ...query, ...place } });
+    } catch (error) {
+      // A list that an older node has begun has a cursor for the older query.
+      if (!(olderQuery && error instanceof Refused && ["unknown_parameter", "invalid_cursor"].includes(error.code))) throw error;
+      return this.call("GET", path, { query: { ...olderQuery, ...place } });
+    }
+  }
+
   /** Reads the pages of a list, until they have `limit` rows. */
-  async *pages(path: string, query: Query, limit?: number): AsyncGenerator<Json, void> {
+  async *pages(source: Source, limit?: number): AsyncGenerator<Json, void> {
     if (limit !== undefined && (!Number.isSafeInteger(limit) || limit < 0)) {
       throw new TypeError(`limit must be a whole number without a sign, not ${limit}`);
     }
     let cursor: string | undefined;
     let left = limit ?? Infinity;
     while (left > 0) {
-      const page = await this.call("GET", path, { query: { ...query, limit: Math.min(left, PAGE_ROWS_MAX), cursor } });
-      if (!cursor && page.complete_from) console.warn(`the list ${path} may lack transfers from before ${page.complete_from}`);
+      const page = await this.page(source, Math.min(left, PAGE_ROWS_MAX), cursor);
+      if (!cursor && page.complete_from) console.warn(`the list ${source.path} may lack transfers from before ${page.complete_from}`);
       left -= page.data.length;
       yield page;
       cursor = page.next_cursor;
@@ -360,14 +384,14 @@ export class Caller {
   }
 
   /** Yields the rows of `pages`. */
-  async *rows(path: string, query: Query, limit?: number): AsyncGenerator<Json, void> {
-    for await (const page of this.pages(path, query, limit)) yield* page.data;
+  async *rows(source: Source, limit?: number): AsyncGenerator<Json, void> {
+    for await (const page of this.pages(source, limit)) yield* page.data;
   }
 
   /** Reads all keys with a prefix, and the log index of the first page. */
   async list(query: Query): Promise<{ rows: Json[]; index: string }> {
     const pages = [];
-    for await (const page of this.pages("/v1/kv", query)) pages.push(page);
+    for await (const page of this.pages({ path: "/v1/kv", query })) pages.push(page);
     return { rows: pages.flatMap((page) => page.data), index: pages[0]!.index };
   }
 

@@ -1,21 +1,27 @@
 // The requests of the client.
 
-import { type Amount, AmountWriter, Available, type Fee, type MinorUnits } from "./amounts.js";
-import { type Caller, type Json, type Level, type Query, Refused, Unknown, keyed, only, segment } from "./call.js";
-import type { AccountFilter, Moment, Period, TransferFilter } from "./filters.js";
-import { accountQuery, momentQuery, periodQuery, transferList } from "./filters.js";
+import { type Amount, AmountWriter, Available, type MinorUnits } from "./amounts.js";
+import { type Caller, type Json, type Level, type Query, Refused, Unknown, keyed, only, segment, sleep } from "./call.js";
+import type { AccountFilter, Moment, Period, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
+import { accountQuery, momentQuery, periodQuery, transactionList, transferList, turnoverQuery } from "./filters.js";
 import { type Comparison, type KeyTransaction, type Operation, comparisonRow, operationRow, toKeyTransaction } from "./key-transactions.js";
 import { type Lock, locked } from "./lock.js";
 import type {
-  Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, Listing, Metadata, NewPosting, NewTransaction, NewTransfer, Page,
-  Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Unit,
+  Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, LedgerClose, Listing, Metadata, NewPosting, NewTransaction,
+  NewTransfer, Page, Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover, Unit,
 } from "./records.js";
-import { toAccount, toBytes, toChange, toEntry, toLease, toLedger, toPage, toSums, toTransfer, toTrialBalance, unitOf } from "./records.js";
+import {
+  toAccount, toBytes, toChange, toClose, toEntry, toLease, toLedger, toPage, toSums, toTransfer, toTrialBalance, toTurnover, unitOf,
+} from "./records.js";
 import { type Duration, type Time, toDuration, toSeconds, toTime } from "./times.js";
 
 const UNITS_MAX = 10_000;
+/** Milliseconds between two requests for a close. The node waits too, before it answers that the close is not complete. */
+const CLOSE_PAUSE = 100;
 
 type Described = { metadata?: Metadata };
+/** Without `amount`, a step takes all that is left. */
+type Step = Described & { amount?: Amount | MinorUnits };
 /** `signal` ends the iteration with its reason. */
 type Following<Start = string> = { since?: Start; signal?: AbortSignal };
 type Keyed = { idempotencyKey?: string };
@@ -80,7 +86,7 @@ export class Client {
   /** Lists the ledgers by id. */
   async *ledgers({ limit, ...rest }: Limited = {}): AsyncGenerator<Ledger, void> {
     only(rest);
-    for await (const row of this.#caller.rows("/v1/ledgers", {}, limit)) yield toLedger(row);
+    for await (const row of this.#caller.rows({ path: "/v1/ledgers" }, limit)) yield toLedger(row);
   }
 
   /** Sums the debits and the credits of all accounts of a ledger. */
@@ -91,6 +97,36 @@ export class Client {
   /** Sums the accounts whose ids begin with `prefix`, with `depth` levels of groups. */
   async sums(ledger: string, prefix: string, { depth, ...moment }: Moment & { depth?: number } = {}): Promise<Sums> {
     return toSums(await this.#read(`/v1/ledgers/${segment(ledger)}/sums`, { prefix, depth, ...momentQuery(moment) }));
+  }
+
+  /** Sums the debits and credits of a period for the accounts whose ids begin with `prefix`, by groups and by codes. */
+  async turnover(ledger: string, prefix: string, { depth, ...filter }: TurnoverFilter & { depth?: number } = {}): Promise<Turnover> {
+    return toTurnover(await this.#read(`/v1/ledgers/${segment(ledger)}/turnover`, { prefix, depth, ...turnoverQuery(filter) }));
+  }
+
+  /** Closes all days before `before`, such as "2026-02-01", and waits until their sums are stored. This cannot be undone. */
+  async closeLedger(ledger: string, before: Time, { timeZone, ...rest }: { timeZone?: string } = {}): Promise<LedgerClose> {
+    only(rest);
+    const [path, body] = [`/v1/ledgers/${segment(ledger)}/close`, { before: toTime(before), time_zone: timeZone }];
+    let row = await this.#caller.call("PUT", path, { body });
+    try {
+      // Only a repetition makes a new leader continue.
+      while (!row.complete) {
+        await sleep(CLOSE_PAUSE);
+        row = await this.#caller.call("PUT", path, { body });
+      }
+    } catch (error) {
+      // No repetition helps while a period file is missing.
+      if (error instanceof Refused && error.code === "history_archived") throw error;
+      throw new Unknown(`the days are closed, but their sums may not be stored: ${(error as Error).message}`);
+    }
+    return toClose(row);
+  }
+
+  /** Reads the last close of a ledger. Returns null if the ledger does not exist. */
+  async getClose(ledger: string): Promise<LedgerClose | null> {
+    const row = await this.#find(`/v1/ledgers/${segment(ledger)}/close`, "ledger_not_found");
+    return row && toClose(row);
   }
 
   /** Creates an account, or finds the existing one with the same fields. Its balance may go below zero by `creditLimit`. */
@@ -122,9 +158,9 @@ export class Client {
     return row && this.#account(row);
   }
 
-  /** Lists accounts by id. */
+  /** Lists accounts by id, or with `status` in the order of their creation. */
   async *accounts({ limit, ...filter }: AccountFilter & Limited = {}): AsyncGenerator<Account, void> {
-    for await (const page of this.#caller.pages("/v1/accounts", accountQuery(filter), limit)) yield* this.#accounts(page);
+    for await (const page of this.#caller.pages({ path: "/v1/accounts", query: accountQuery(filter) }, limit)) yield* this.#accounts(page);
   }
 
   /** Reads one page of `accounts`. */
@@ -140,13 +176,23 @@ export class Client {
     return this.#account(await this.#caller.call("PATCH", `/v1/accounts/${segment(id)}`, { body, headers: keyHeader(key) }));
   }
 
-  /** Posts a transfer, or finds the existing one with the same fields. With `fee`, it is the first posting of a transaction. */
+  /** Stops the transfers, holds, captures and refunds on `side` of an account, by default on both. This replaces an earlier freeze. */
+  freezeAccount(id: string, { side = "both", ...key }: Keyed & { side?: "debits" | "credits" | "both" } = {}): Promise<Account> {
+    return this.#freeze(id, side, key);
+  }
+
+  /** Ends the freeze of an account. */
+  unfreezeAccount(id: string, key: Keyed = {}): Promise<Account> {
+    return this.#freeze(id, "none", key);
+  }
+
+  /** Posts a transfer, or finds the existing one with the same fields. `getTransaction` also shows its fee and splits. */
   async transfer(
     id: string,
     debitAccount: string,
     creditAccount: string,
     amount: Amount | MinorUnits | Available,
-    options: Described & { fee?: Fee; code?: number } = {},
+    options: Described & Pick<NewPosting, "fee" | "splits" | "force" | "code"> = {},
   ): Promise<Transfer> {
     return (await this.#step(id, options, { debitAccount, creditAccount, amount }))[0]!;
   }
@@ -162,8 +208,8 @@ export class Client {
     return (await this.#step(id, options, { kind: "hold", debitAccount, creditAccount, amount }))[0]!;
   }
 
-  /** Moves held money, by default all of it. The rest is released, unless `keep` is set. A fee above zero is a second posting. */
-  capture(id: string, of: string, options: Described & { amount?: Amount | MinorUnits; keep?: boolean; fee?: Fee } = {}): Promise<Transaction> {
+  /** Moves held money, by default all of it. The rest is released, unless `keep` is set. Each hold gets `fee` and `splits`. */
+  capture(id: string, of: string, options: Step & Pick<NewPosting, "keep" | "fee" | "splits" | "force"> = {}): Promise<Transaction> {
     return this.#step(id, options, { kind: "capture", of });
   }
 
@@ -172,8 +218,8 @@ export class Client {
     return this.#step(id, options, { kind: "void", of });
   }
 
-  /** Moves money back, by default all that is left. Returns a transfer per posting of `of`. */
-  refund(id: string, of: string, options: Described & { amount?: Amount | MinorUnits } = {}): Promise<Transaction> {
+  /** Moves money back, by default all that is left, with the same fraction of each split and, unless `keepFee` is set, of the fee. */
+  refund(id: string, of: string, options: Step & Pick<NewPosting, "keepFee" | "force"> = {}): Promise<Transaction> {
     return this.#step(id, options, { kind: "refund", of });
   }
 
@@ -225,39 +271,57 @@ export class Client {
     return data && this.#transaction(data);
   }
 
-  /** Lists the transfers that moved money of an account or a ledger, or all steps of the payments with some metadata. */
+  /** Lists the transfers that moved money. `kind`, `status` and `metadata` also find holds and voids. */
   transfers(filter: TransferFilter & Limited): AsyncGenerator<Transfer, void>;
   transfers(account: string, filter?: Omit<TransferFilter, "account"> & Limited): AsyncGenerator<Transfer, void>;
   async *transfers(first: string | (TransferFilter & Limited), second?: TransferFilter & Limited): AsyncGenerator<Transfer, void> {
     const { limit, ...filter } = typeof first === "string" ? { ...second, account: first } : first;
-    const { path, query } = transferList(filter);
-    for await (const row of this.#caller.rows(path, query, limit)) yield this.#transfer(row);
+    for await (const row of this.#caller.rows(transferList(filter), limit)) yield this.#transfer(row);
   }
 
   /** Reads one page of `transfers`. */
   async transferPage({ limit, cursor, ...filter }: TransferFilter & Paged): Promise<Page<Transfer>> {
-    const { path, query } = transferList(filter);
-    const page = await this.#read(path, { ...query, limit, cursor: cursor ?? undefined });
+    const page = await this.#caller.page(transferList(filter), limit, cursor);
     return toPage(page, await this.#transfers(page.data));
+  }
+
+  /** Lists each transaction or single transfer of which a posting matches, also holds, voids and refusals. */
+  transactions(filter?: TransactionFilter & Limited): AsyncGenerator<Transaction, void>;
+  transactions(account: string, filter?: Omit<TransactionFilter, "account"> & Limited): AsyncGenerator<Transaction, void>;
+  async *transactions(
+    first: string | (TransactionFilter & Limited) = {},
+    second?: TransactionFilter & Limited,
+  ): AsyncGenerator<Transaction, void> {
+    const { limit, ...filter } = typeof first === "string" ? { ...second, account: first } : first;
+    for await (const row of this.#caller.rows(transactionList(filter), limit)) yield this.#transaction(row);
+  }
+
+  /** Reads one page of `transactions`. */
+  async transactionPage({ limit, cursor, ...filter }: TransactionFilter & Paged = {}): Promise<Page<Transaction>> {
+    const page = await this.#caller.page(transactionList(filter), limit, cursor);
+    const transactions = [];
+    for (const row of page.data) transactions.push(await this.#transaction(row));
+    return toPage(page, transactions);
   }
 
   /** Lists the whole payment to which a transfer belongs, the oldest step first: hold, captures, fees, void and refunds. */
   async *steps(id: string): AsyncGenerator<Transfer, void> {
-    for await (const row of this.#caller.rows(`/v1/transfers/${segment(id)}/steps`, {})) yield this.#transfer(row);
+    for await (const row of this.#caller.rows({ path: `/v1/transfers/${segment(id)}/steps` })) yield this.#transfer(row);
   }
 
   /** Lists the opening balance, each transfer and the closing balance. */
   async *statement(account: string, period: Period = {}): AsyncGenerator<StatementLine, void> {
-    const rows = this.#caller.rows(`/v1/accounts/${segment(account)}/statement`, periodQuery(period));
+    const rows = this.#caller.rows({ path: `/v1/accounts/${segment(account)}/statement`, query: periodQuery(period) });
     for await (const { type, id, time, other_account, debit, credit, balance, date, metadata } of rows) {
       yield { type, id, time, otherAccount: other_account, debit, credit, balance, date: date ?? null, metadata: metadata ?? {} };
     }
   }
 
   /** Follows the changes of one ledger or of all. `since` is the id of an event, a time, or "0" for all changes. */
-  async *feed({ ledger, since, signal, ...rest }: Following<Time> & { ledger?: string } = {}): AsyncGenerator<Event, void> {
+  async *feed(options: Following<Time> & { ledger?: string; author?: string } = {}): AsyncGenerator<Event, void> {
+    const { ledger, author, since, signal, ...rest } = options;
     only(rest);
-    for await (const { id, kind, data } of this.#caller.events("/v1/feed", { ledger }, toTime(since), signal)) {
+    for await (const { id, kind, data } of this.#caller.events("/v1/feed", { ledger, author }, toTime(since), signal)) {
       if (kind !== "progress") yield { id, kind, transfer: data.id && data.amount ? await this.#transfer(data) : null, data };
     }
   }
@@ -301,7 +365,7 @@ export class Client {
   /** Lists the keys that begin with `prefix`, with only one page in memory. */
   async *entries(prefix: string, { atIndex, limit, ...rest }: AtIndex & Limited = {}): AsyncGenerator<Entry, void> {
     only(rest);
-    for await (const row of this.#caller.rows("/v1/kv", { prefix, at_index: atIndex }, limit)) yield toEntry(row);
+    for await (const row of this.#caller.rows({ path: "/v1/kv", query: { prefix, at_index: atIndex } }, limit)) yield toEntry(row);
   }
 
   /** Reads the last changes of a key, by default 100. */
@@ -379,6 +443,10 @@ export class Client {
     }
   }
 
+  async #freeze(id: string, frozen: string, key: Keyed): Promise<Account> {
+    return this.#account(await this.#caller.call("PUT", `/v1/accounts/${segment(id)}/freeze`, { body: { frozen }, headers: keyHeader(key) }));
+  }
+
   #account(row: Json): Account {
     const { id, ledger } = row;
     const [unit, history] = [unitOf(row), this.#caller.history];
@@ -407,7 +475,12 @@ export class Client {
   }
 
   async #transfer(row: Json, created = false): Promise<Transfer> {
-    return toTransfer(row, await this.#unit(row, this.#caller.level), created);
+    const unit = await this.#unit(row, this.#caller.level).catch((error) => {
+      // A list of refusals must not end at a transfer between two unknown accounts.
+      if (row.status === "refused" && error instanceof Refused && [403, 404].includes(error.problem.status)) return { asset: null, scale: 0 };
+      throw error;
+    });
+    return toTransfer(row, unit, created);
   }
 
   async #transfers(rows: Json[], created = false): Promise<Transfer[]> {
@@ -421,18 +494,25 @@ export class Client {
     return Object.defineProperties(await this.#transfers(data.postings ?? [data], created), { id: { value: data.id }, created: { value: created } });
   }
 
-  async #postingScale({ debitAccount, creditAccount, amount, of, fee }: NewPosting): Promise<number | undefined> {
-    if (amount === undefined && fee?.amount === undefined) return undefined;
+  async #postingScale({ debitAccount, creditAccount, amount, of, fee, splits = [] }: NewPosting): Promise<number | undefined> {
+    if (amount === undefined && [fee, ...splits].every((part) => part?.amount === undefined)) return undefined;
+    // A path cannot have the name of a posting, so the node converts the amount.
+    if (of !== undefined && /\/[A-Za-z]/.test(of)) return undefined;
     // A follower may not know a new account or transfer yet.
     if (of === undefined) return (await this.#unit({ debit_account: debitAccount, credit_account: creditAccount }, "leader")).scale;
     return (await this.#unit(await this.#read(`/v1/transfers/${segment(of)}`, { consistency: "leader" }), "leader")).scale;
   }
 
   /** Returns a posting as the API takes it. A batch gives no `scale`, which would cost a read for each row. */
-  #posting({ debitAccount, creditAccount, amount, kind, of, keep, expiresIn, code, fee, ...rest }: NewPosting, scale?: number): Json {
+  #posting(posting: NewPosting, scale?: number): Json {
+    const { debitAccount, creditAccount, amount, kind, of, keep, expiresIn, code, fee, splits, name, force, keepFee, ...rest } = posting;
     only(rest);
-    const row: Json = { debit_account: debitAccount, credit_account: creditAccount, kind, of, keep, expires_in: toDuration(expiresIn), code };
-    if (fee !== undefined) row.fee = this.#amounts.writeFee(fee, scale);
+    const row: Json = { debit_account: debitAccount, credit_account: creditAccount, kind, of, keep, expires_in: toDuration(expiresIn), code, name };
+    if (fee !== undefined) row.fee = this.#amounts.writePart(fee, scale);
+    // Older nodes refuse these fields even if they ask for nothing.
+    if (splits !== undefined && splits.length !== 0) row.splits = splits.map((split) => this.#amounts.writePart(split, scale));
+    if (force) row.force = force;
+    if (keepFee) row.keep_fee = keepFee;
     if (amount instanceof Available) return { ...row, amount: "available", max_amount: this.#amounts.write(amount.maxAmount, scale) };
     return { ...row, amount: this.#amounts.write(amount, scale) };
   }
@@ -442,7 +522,7 @@ export class Client {
     if (typeof options !== "object") throw new TypeError(`the options must be an object, not the ${typeof options} ${options}`);
     const { metadata, ...rest } = options;
     const posting = { ...rest, ...fields };
-    if (posting.fee !== undefined) return this.transaction(id, [posting], { metadata });
+    if (posting.fee !== undefined || posting.splits?.length) return this.transaction(id, [posting], { metadata });
     return this.#write("POST", "/v1/transfers", id, { id, ...this.#posting(posting, await this.#postingScale(posting)), metadata });
   }
 

@@ -1,13 +1,15 @@
 // The options that select rows or a moment, and their query parameters.
 
-import { type Query, only, segment } from "./call.js";
-import type { Metadata } from "./records.js";
+import { type Query, type Source, only, segment } from "./call.js";
+import type { Metadata, Transfer } from "./records.js";
 import { type Time, toTime } from "./times.js";
 
 /** Right before `at`, or after the log entry `atIndex`. With `by`, a payment counts on the day of its metadata `date`. */
 export interface Moment {
   at?: Time;
   atIndex?: string;
+  /** The zone in which days begin, such as "Europe/Berlin". */
+  timeZone?: string;
   by?: "date";
 }
 
@@ -17,6 +19,14 @@ export interface Period {
   to?: Time;
   since?: Time;
   until?: Time;
+  /** The zone in which days begin, such as "Europe/Berlin". */
+  timeZone?: string;
+}
+
+/** The transfers that count. With `by`, a payment counts on the day of its metadata `date`. */
+export interface TurnoverFilter extends Period {
+  code?: number;
+  by?: "date";
 }
 
 /** The conditions that each listed account meets. */
@@ -24,34 +34,47 @@ export interface AccountFilter extends Moment {
   ledger?: string;
   prefix?: string;
   ids?: readonly string[];
+  status?: "negative" | "frozen" | "closed";
   code?: number;
   metadata?: Metadata;
 }
 
-/** The conditions that each listed transfer meets. */
-export interface TransferFilter extends Period {
+/** The conditions that a posting meets. */
+export interface TransactionFilter extends TurnoverFilter {
   account?: string;
   ledger?: string;
-  /** A search also finds holds and all steps of each match, unless `steps` is false or status, side, code or period is set. */
+  /** The beginning of the id of one of the two accounts. */
+  prefix?: string;
+  /** A capture, void or refund counts as if it had the metadata of its earlier transfer. */
   metadata?: Metadata;
-  steps?: boolean;
-  /** `held` lists the open holds of an account. */
-  status?: "posted" | "held";
+  kind?: Transfer["kind"];
+  status?: Transfer["status"];
   side?: "debit" | "credit";
-  code?: number;
-  by?: "date";
+  /** The name of the token that has posted it. */
+  author?: string;
+  forced?: true;
   newestFirst?: boolean;
 }
 
-export function momentQuery({ at, atIndex, by, ...rest }: Moment): Query {
-  only(rest);
-  return { at: toTime(at), at_index: atIndex, by };
+/** The conditions that each listed transfer meets. */
+export interface TransferFilter extends TransactionFilter {
+  /** If set, only the own metadata of a transfer counts. True adds all steps of each match, whatever the other conditions are. */
+  steps?: boolean;
 }
 
-export function periodQuery({ from, to, since, until, ...rest }: Period): Query {
+export function momentQuery({ at, atIndex, by, timeZone, ...rest }: Moment): Query {
+  only(rest);
+  return { at: toTime(at, { by, timeZone }), at_index: atIndex, by, time_zone: timeZone };
+}
+
+export function periodQuery({ from, to, since, until, timeZone, ...rest }: Period, by?: "date"): Query {
   only(rest);
   if ((from && since) || (to && until)) throw new TypeError("give either from and to, or since and until");
-  return { from: toTime(from ?? since), to: toTime(to ?? until) };
+  return { from: toTime(from ?? since, { by, timeZone }), to: toTime(to ?? until, { by, timeZone }), by, time_zone: timeZone };
+}
+
+export function turnoverQuery({ code, by, ...period }: TurnoverFilter): Query {
+  return { code, ...periodQuery(period, by) };
 }
 
 function metadataQuery(metadata: Metadata): Query {
@@ -59,17 +82,28 @@ function metadataQuery(metadata: Metadata): Query {
   return Object.fromEntries(Object.entries(metadata).map(([name, value]) => [`metadata.${name}`, value]));
 }
 
-export function accountQuery({ ledger, prefix, ids, code, metadata = {}, ...moment }: AccountFilter): Query {
-  return { ledger, prefix, ids: ids?.join(","), code, ...metadataQuery(metadata), ...momentQuery(moment) };
+export function accountQuery({ ledger, prefix, ids, status, code, metadata = {}, ...moment }: AccountFilter): Query {
+  return { ledger, prefix, ids: ids?.join(","), status, code, ...metadataQuery(metadata), ...momentQuery(moment) };
 }
 
-/** Returns the path and the query of a list of transfers. */
-export function transferList(filter: TransferFilter): { path: string; query: Query } {
-  const { account, ledger, metadata = {}, steps, status, side, code, by, newestFirst, ...period } = filter;
-  const query: Query = { status, side, code, by, ...metadataQuery(metadata), ...periodQuery(period) };
-  if (newestFirst) query.sort = "-created_at";
-  const isNarrowed = [status, side, code, query.from, query.to].some((value) => value !== undefined);
-  if (steps ?? (Object.keys(metadata).length > 0 && !isNarrowed)) query.steps = true;
-  if (account === undefined || ledger !== undefined || query.steps) return { path: "/v1/transfers", query: { ...query, account, ledger } };
-  return { path: `/v1/accounts/${segment(account)}/transfers`, query };
+function postingQuery(filter: TransactionFilter): Query {
+  const { account, ledger, prefix, metadata = {}, kind, status, side, author, forced, newestFirst, ...rest } = filter;
+  const sort = newestFirst ? "-created_at" : undefined;
+  return { account, ledger, prefix, kind, status, side, author, forced, sort, ...metadataQuery(metadata), ...turnoverQuery(rest) };
+}
+
+export function transactionList(filter: TransactionFilter): Source {
+  return { path: "/v1/transactions", query: postingQuery(filter) };
+}
+
+export function transferList({ steps, ...filter }: TransferFilter): Source {
+  const [path, query] = ["/v1/transfers", postingQuery(filter)];
+  if (steps == null && Object.keys(filter.metadata ?? {}).length > 0) {
+    // An older node can add only whole payments, whose steps would not meet these conditions.
+    const isNarrowed = ["status", "side", "code", "from", "to", "kind", "prefix", "author", "forced"].some((name) => query[name] !== undefined);
+    return { path, query: { ...query, inherit: true }, olderQuery: isNarrowed ? query : { ...query, steps: true } };
+  }
+  if (steps) return { path, query: { ...query, steps: true } };
+  if (filter.account === undefined || filter.ledger !== undefined) return { path, query };
+  return { path: `/v1/accounts/${segment(filter.account)}/transfers`, query: { ...query, account: undefined } };
 }

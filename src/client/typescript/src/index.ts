@@ -3,15 +3,15 @@
 import { Caller, type Options, type Transport } from "./call.js";
 import { Client } from "./client.js";
 
-export { type Amount, type Available, type Fee, type MinorUnits, available, minorUnits } from "./amounts.js";
+export { type Amount, type Available, type Fee, type MinorUnits, type Split, available, minorUnits } from "./amounts.js";
 export { type Level, type Options, QuorateError, Refused, Unavailable, Unknown } from "./call.js";
 export type { Client } from "./client.js";
-export type { AccountFilter, Moment, Period, TransferFilter } from "./filters.js";
+export type { AccountFilter, Moment, Period, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
 export type { Comparison, KeyTransaction, Operation, OperationResult } from "./key-transactions.js";
 export { type Lock, LockLost } from "./lock.js";
 export type {
-  Account, BatchResult, Change, Entry, Event, Group, KeyHistory, Lease, Ledger, Listing, Metadata, NewPosting, NewTransaction, NewTransfer,
-  Page, Posting, Response, StatementLine, Sums, Transaction, Transfer, TrialBalance,
+  Account, BatchResult, Change, CodeSums, Entry, Event, Group, KeyHistory, Lease, Ledger, LedgerClose, Listing, Metadata, NewPosting,
+  NewTransaction, NewTransfer, Page, Posting, Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover,
 } from "./records.js";
 export type { Duration, Time } from "./times.js";
 

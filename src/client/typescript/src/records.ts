@@ -1,6 +1,6 @@
 // The values that the client takes and returns. Times are strings in the format of RFC 3339.
 
-import { type Amount, type Available, type Fee, type MinorUnits, toDecimal, toOptionalDecimal } from "./amounts.js";
+import { type Amount, type Available, type Fee, type MinorUnits, type Split, toDecimal, toOptionalDecimal } from "./amounts.js";
 import type { Json } from "./call.js";
 import { type Duration, parseSeconds } from "./times.js";
 
@@ -18,6 +18,13 @@ export interface NewPosting {
   expiresIn?: Duration;
   code?: number;
   fee?: Fee;
+  splits?: readonly Split[];
+  /** Captures and refunds keep the name, and `of` can refer to it, as in "cart/books". */
+  name?: string;
+  /** Ignores limits, freezes and closed accounts. The token needs the scope `ledger:force`. */
+  force?: boolean;
+  /** A refund leaves the fee where it is. */
+  keepFee?: boolean;
 }
 
 /** A posting whose amount is a decimal, and whose duration is in seconds. */
@@ -29,7 +36,7 @@ export interface Posting extends NewPosting {
 /** A row of a batch. With `linked`, it is posted together with the next row or not at all. */
 export interface NewTransfer {
   id: string;
-  posting: Omit<NewPosting, "fee">;
+  posting: Omit<NewPosting, "fee" | "splits" | "name">;
   metadata?: Metadata;
   linked?: boolean;
 }
@@ -88,6 +95,26 @@ export interface Sums extends Group {
   final: boolean | null;
 }
 
+/** What the transfers with one code add to a turnover. `balance` is credits minus debits. */
+export interface CodeSums extends PostedSums {
+  code: number;
+  balance: Amount;
+}
+
+/** The debits and credits of a period. `codes` has the same total by the codes of the transfers. */
+export interface Turnover extends Sums {
+  codes: CodeSums[];
+}
+
+/** The last close of a ledger. `before` is the first open day. It is `complete` once the sums of the closed days are stored. */
+export interface LedgerClose {
+  ledger: string;
+  /** Null if the ledger was never closed. */
+  before: string | null;
+  timeZone: string;
+  complete: boolean;
+}
+
 /** An account. `available` is the balance without the held money, and null for a past balance. */
 export interface Account {
   id: string;
@@ -107,6 +134,8 @@ export interface Account {
   spendable?: Amount | null;
   /** Only for a past balance: false if a later transfer could still count. */
   final?: boolean | null;
+  /** The frozen sides. Null if there are none, and for a past balance. */
+  frozen?: "debits" | "credits" | "both" | null;
 }
 
 /** A transfer, hold, capture, void or refund. `created` is true if this answer made it, and false if it existed. */
@@ -129,13 +158,23 @@ export interface Transfer {
   /** The amount that remains after `refunded`. */
   refundable?: Amount | null;
   expiresAt?: string | null;
-  /** The name of the token that has posted it. Only a read of one transfer or transaction has it. */
+  /** The name of the token that has posted it. The answer to a write lacks it. */
   author?: string | null;
   /** Null if the transfer was refused because an account did not exist. */
   ledger?: string | null;
-  asset?: string;
+  /** Null if neither account exists. `amount` is then in minor units. */
+  asset?: string | null;
   /** The code of the refusal, such as `exceeds_credits`, if the status is `refused`. */
   refusal?: string | null;
+  /** The name of the posting, which its captures and refunds have too. */
+  name?: string | null;
+  /** Set for a fee or a split, and for their refunds. */
+  role?: "fee" | "split" | null;
+  /** The `id` of the posting that a fee or a split belongs to. */
+  partOf?: string | null;
+  /** The `id` of the transfer that `of` refers to. */
+  ofId?: string | null;
+  forced?: boolean;
 }
 
 /** An array of postings, with `id` and `created` as a single transfer has them. */
@@ -244,6 +283,15 @@ export function toSums(row: Json): Sums {
   return { ...toGroup(row, row.scale), asset: row.asset, index: row.index, final: row.final ?? null };
 }
 
+export function toTurnover(row: Json): Turnover {
+  const codes = row.codes.map((sums: Json) => ({ code: sums.code, ...postedSums(sums, row.scale), balance: sums.display }));
+  return { ...toSums(row), codes };
+}
+
+export function toClose({ ledger, before, time_zone, complete }: Json): LedgerClose {
+  return { ledger, before, timeZone: time_zone, complete };
+}
+
 function scaleOf(account: Json): number {
   return account.balance.display.split(".")[1]?.length ?? 0;
 }
@@ -264,12 +312,13 @@ export function toAccount(row: Json): Account {
     creditLimit: toOptionalDecimal(row.credit_limit, scale),
     spendable: toOptionalDecimal(row.spendable, scale),
     final: row.final ?? null,
+    frozen: row.frozen ?? null,
   };
 }
 
 /** The asset of a ledger, and its decimal places. */
 export interface Unit {
-  asset: string;
+  asset: string | null;
   scale: number;
 }
 
@@ -298,6 +347,12 @@ export function toTransfer(row: Json, { asset, scale }: Unit, created: boolean):
     ledger: row.ledger ?? null,
     asset,
     refusal: row.refusal ?? null,
+    name: row.name ?? null,
+    role: row.role ?? null,
+    partOf: row.part_of ?? null,
+    // Older nodes send no `of_id`.
+    ofId: row.of?.replace(/\/1$/, "") ?? null,
+    forced: row.forced ?? false,
   };
 }
 

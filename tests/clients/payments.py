@@ -1,0 +1,162 @@
+"""Tests of splits, chargebacks, freezes, lists for support and closes. check.py runs them for each client."""
+
+import json
+
+from operations import ids, new
+from support import CLUSTER, FULL, fields, forward, lose_answer, problem
+
+
+class Payments:
+    """Tests with healthy nodes."""
+
+    def open(self, *names, ledger=None):
+        return [self.q.create_account(f"{self.name}:{name}", ledger or self.name)["id"] for name in names]
+
+    def test_a_cart_is_captured_with_parts_and_refunded_by_name(self):
+        (fees, courier), paid = self.open("fees", "courier"), f"{self.tid}c"
+        self.q.transaction(self.tid, [self.posting("30.00", kind="hold", name="books"), self.posting("70.00", kind="hold", name="bikes")])
+        fee, split = new("Fee", account=fees, share="10%", code=7), new("Split", account=courier, amount="2", name="post", code=8)
+        books, _, _, bikes, *parts = self.q.capture(paid, self.tid, fee=fee, splits=[split])
+        self.assertEqual(fields([books], "name", "role", "part_of", "of_id", "forced"), [("books", None, None, self.tid, False)])
+        self.assertEqual(
+            fields(parts, "name", "role", "part_of", "amount", "code"),
+            [("bikes.fee", "fee", bikes["id"], "7.00", 7), ("bikes.post", "split", bikes["id"], "2.00", 8)],
+        )
+        back = self.connect(*CLUSTER.urls).refund(f"{self.tid}r", f"{paid}/bikes", amount="35")
+        self.assertEqual(fields(back, "amount", "of_id"), list(zip(["35.00", "3.50", "1.00"], ids([bikes, *parts]), strict=True)))
+        back = self.q.refund(f"{self.tid}k", f"{paid}/books", keep_fee=True)
+        self.assertEqual(fields(back, "name", "amount"), [("books", "30.00"), ("books.post", "2.00")])
+
+    def test_splits_need_no_fee(self):
+        [author] = self.open("author")
+        splits = [new("Split", account=author, share="50%", amount=new("MinorUnits", count=5))]
+        self.q.transfer(self.tid, self.wallet, self.bank, "10.00", splits=splits)
+        self.q.transaction_batch([new("NewTransaction", id=f"{self.tid}b", postings=[self.posting("2.00", splits=splits)])])
+        self.assertEqual(self.q.account(author)["balance"], "6.10")
+
+    def test_steps_on_a_cart_in_two_assets_have_the_right_decimal_places(self):
+        self.q.create_ledger(self.tid, "JPY", 0)
+        buyer, seller, fees = self.open("buyer", "seller", "fees", ledger=self.tid)
+        yen = new("Posting", debit_account=buyer, credit_account=seller, amount="9000", kind="hold", name="yen")
+        self.q.transaction(self.tid, [self.posting("1.00", kind="hold", name="dollars"), yen])
+        self.assertEqual(fields(self.q.capture(f"{self.tid}a", f"{self.tid}/yen", amount="10", keep=True), "amount"), [("10",)])
+        self.q.void(f"{self.tid}v", f"{self.tid}/dollars")
+        rest = self.q.capture(f"{self.tid}b", self.tid, fee=new("Fee", account=fees, amount="30"))
+        self.assertEqual(fields(rest, "amount"), [("8990",), ("30",)])
+
+    def test_a_freeze_stops_all_but_forced_transfers(self):
+        hold = self.q.hold(f"{self.tid}h", self.wallet, self.bank, "5.00")["id"]
+        self.assertEqual([self.q.freeze_account(self.wallet, **side)["frozen"] for side in ({}, {"side": "debits"})], ["both", "debits"])
+        self.assertEqual(ids(self.q.accounts(ledger=self.name, status="frozen")), [self.wallet])
+        with self.fails("Refused", "account_frozen"):
+            self.pay(self.q)
+        forced = [
+            self.q.transfer(f"{self.tid}f", self.wallet, self.bank, "1.00", force=True),
+            *self.q.capture(f"{self.tid}c", hold, force=True),
+            *self.q.refund(f"{self.tid}r", self.name, amount="1.00", force=True),
+        ]
+        self.assertIsNone(self.q.unfreeze_account(self.wallet)["frozen"])
+        self.assertTrue(self.pay(self.q)["created"])
+        self.assertEqual(fields(self.q.transfers(self.wallet, forced=True), "id", "forced"), [(id, True) for id in ids(forced)])
+
+    def test_a_search_by_metadata_means_the_same_with_any_other_option(self):
+        [other], order, hold = self.open("other"), {"order": self.name}, f"{self.tid}h"
+        self.q.hold(hold, self.wallet, self.bank, "5.00", metadata=order)
+        self.q.hold(other, other, self.bank, "5.00")
+        settled = ids(self.q.transaction(self.tid, [new("Posting", kind="capture", of=of) for of in (hold, other)]))
+        for options, expected in [
+            ({}, [hold, self.tid]), ({"from_": "2020-01-01"}, [hold, self.tid]), ({"side": "debit", "code": 0}, [hold, self.tid]),
+            ({"status": "posted"}, [self.tid]), ({"kind": "hold"}, [hold]), ({"newest_first": True, "limit": 1}, [self.tid]),
+            ({"steps": True}, [hold, other, *settled]), ({"steps": False}, []),
+        ]:
+            self.assertEqual(ids(self.q.transfers(self.wallet, metadata=order, **options)), expected, options)
+
+    def test_transactions_are_listed_with_all_their_postings(self):
+        posted, prefix = ids(self.q.transaction(self.tid, [self.posting("1.00")] * 2)), f"{self.name}:"
+        hold = self.q.hold(f"{self.tid}h", self.wallet, self.bank, "5.00")["id"]
+        self.assertEqual(list(map(ids, self.q.transactions(self.wallet))), [[self.name], posted, [hold]])
+        self.assertEqual(list(map(ids, self.q.transactions(prefix=prefix, status="held"))), [[hold]])
+        first = self.q.transaction_page(prefix=prefix, limit=2)
+        self.assertEqual(list(map(ids, self.q.transaction_page(prefix=prefix, cursor=first["next_cursor"])["items"])), [[hold]])
+
+    def test_a_refusal_between_unknown_accounts_does_not_end_a_list(self):
+        posting = new("Posting", debit_account="nobody", credit_account="none", amount=new("MinorUnits", count=5))
+        self.q.transfer_batch([new("NewTransfer", id=self.tid, posting=posting, metadata={"order": self.name})])
+        [refused] = self.q.transactions(status="refused", metadata={"order": self.name})
+        self.assertEqual(fields(refused, "id", "amount", "asset"), [(self.tid, "5", None)])
+
+    def test_a_month_is_added_up_and_closed(self):
+        def pay(day, code):
+            self.q.transfer(f"{self.tid}{day}", self.wallet, self.bank, f"{code}.00", code=code, metadata={"date": day})
+
+        for code, day in enumerate(["2019-12-31", "2020-01-01", "2020-01-31", "2020-02-01"], 1):
+            pay(day, code)
+        self.assertEqual([self.q.get_close(self.name)["before"], self.q.get_close("none")], [None, None])
+        zone, february = "Pacific/Auckland", {"time": "2020-02-01"}
+        closes = [self.q.close_ledger(self.name, february, time_zone=zone), self.q.get_close(self.name)]
+        self.assertEqual(fields(closes, "before", "time_zone", "complete"), [("2020-02-01", zone, True)] * 2)
+        january = {"from_": "2020-01-01", "to": february, "by": "date", "time_zone": zone}
+        turnover = self.q.turnover(self.name, self.wallet, **january)
+        self.assertEqual(fields([turnover], "debits_posted", "balance", "final"), [("5.00", "-5.00", True)])
+        self.assertEqual(fields(turnover["codes"], "code", "debits_posted", "balance"), [(2, "2.00", "-2.00"), (3, "3.00", "-3.00")])
+        self.assertEqual(fields(self.q.turnover(self.name, self.name, depth=1, code=3, **january)["groups"], "debits_posted"), [("3.00",)])
+        with self.fails("Refused", "date_closed"):
+            pay("2020-01-15", 5)
+
+    def test_a_time_zone_moves_days_but_not_moments(self):
+        for start, expected in [("2020-01-01", "2019-12-31T11:00"), ({"time": "2020-01-01T00:00:00+00:00"}, "2020-01-01T00:00")]:
+            opening, *_ = self.q.statement(self.wallet, from_=start, time_zone="Pacific/Auckland")
+            self.assertIn(expected, opening["time"])
+        for read, id in [(self.q.account, self.wallet), (self.q.get_account, self.wallet), (self.q.trial_balance, self.name)]:
+            with self.fails("Refused", "Nowhere"):
+                read(id, at="2020-01-01", time_zone="Nowhere")
+
+
+class ProxiedPayments:
+    """Tests that lose or choose the answers."""
+
+    def test_a_freeze_settles_an_unknown_outcome_only_with_an_idempotency_key(self):
+        single, several, batch = (self.proxy(None, forward) for _ in range(3))
+        self.q.freeze_account(self.wallet)
+        with self.fails("Unknown", "account_frozen"):
+            self.pay(self.connect(single))
+        with self.fails("Unknown", "account_frozen"):
+            self.connect(several).transaction(f"{self.tid}s", [self.posting("2.00")] * 2)
+        [row] = self.connect(batch).transfer_batch([new("NewTransfer", id=f"{self.tid}b", posting=self.posting("10.00"))])
+        self.assertEqual(row["code"], "account_frozen")
+        self.q.unfreeze_account(self.wallet)
+        # The first attempts arrive only now.
+        for proxy in (single, several, batch):
+            forward(proxy.picked[0])
+        self.assertEqual(self.balance(), "95.00")
+
+    def test_a_repeated_unfreeze_does_not_end_a_newer_freeze(self):
+        with self.fails("Unknown") as caught:
+            self.connect(self.proxy(lose_answer, FULL)).unfreeze_account(self.wallet)
+        self.q.freeze_account(self.wallet)
+        self.assertEqual(self.q.unfreeze_account(self.wallet, idempotency_key=caught.exception.idempotency_key)["frozen"], "both")
+
+    def test_a_close_is_repeated_until_it_is_complete(self):
+        body = {"ledger": self.name, "before": "2020-02-01", "time_zone": "UTC", "complete": False}
+        begun = 202, {"quorate-served-by": "1"}, json.dumps(body).encode()
+        for error, *script in [
+            ("Unavailable", FULL), ("Unknown", begun, FULL), ("Unknown", begun, problem(401, "invalid_token")),
+            ("Refused", begun, problem(410, "history_archived")),
+        ]:
+            with self.subTest(script), self.fails(error):
+                self.connect(self.proxy(*script)).close_ledger(self.name, "2020-02-01")
+        self.assertTrue(self.connect(self.proxy(begun, begun, forward)).close_ledger(self.name, "2020-02-01")["complete"])
+
+    def test_an_older_node_gets_requests_that_it_knows(self):
+        def is_new(request):
+            return "inherit" in request.path or any(field in request.body for field in (b"splits", b"force", b"keep_fee", b"name"))
+
+        older, order, hold = self.connect(self.proxy(problem(400, "unknown_parameter"), picks=is_new)), {"order": self.name}, f"{self.tid}h"
+        older.hold(hold, self.wallet, self.bank, "5.00", metadata=order)
+        older.capture(self.tid, hold, splits=[], force=False)
+        [refund] = ids(older.refund(f"{self.tid}r", self.tid, keep_fee=False, metadata=order))
+        self.assertEqual(ids(older.transfers(metadata=order)), [hold, self.tid, refund])
+        self.assertEqual(ids(older.transfers(self.wallet, metadata=order, side="credit")), [refund])
+        # The list continues at a node that is upgraded.
+        cursor = older.transfer_page(metadata=order, limit=1)["next_cursor"]
+        self.assertEqual(ids(self.q.transfer_page(metadata=order, cursor=cursor)["items"]), [self.tid, refund])
