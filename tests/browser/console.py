@@ -525,6 +525,8 @@ def test_keyboard_and_phone(browser):
         f"ledger?transfer={'0' * 100}": "#timeline",
         "ledger?tab=payments": "#payment-list",
         f"ledger?find=0={'0' * 64}": ".empty",
+        "ledger?find=000": "#accounts tr:first-child",
+        "ledger?tab=month": "#totals",
         "keys": "#keys",
         "overview": "#members",
         "laboratory": "#links",

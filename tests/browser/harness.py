@@ -1,6 +1,7 @@
 """What the browser tests share: their arguments, requests to the cluster, and a tab."""
 
 import json
+import re
 import sys
 
 import testbed
@@ -68,7 +69,7 @@ def button(place, name):
 
 
 def fill_in(page, title, fields):
-    """Opens the dialog with this title if it is closed, and sends it with these fields. True checks a box."""
+    """Opens the dialog with this title if it is closed, and sends these fields. True checks a box, and a pattern selects an option."""
     dialog = page.get_by_role("dialog", name=title)
     if not dialog.is_visible():
         button(page, title).click()
@@ -76,6 +77,8 @@ def fill_in(page, title, fields):
         field = dialog.locator(f"[name={name}]")
         if value is True:
             field.check()
+        elif isinstance(value, re.Pattern):
+            field.select_option(label=field.locator("option", has_text=value).text_content())
         else:
             field.fill(value)
     dialog.locator("[type=submit]").click()

@@ -15,6 +15,11 @@ def export(page, label="Export CSV"):
     return download.value.path().read_text(encoding="utf-8-sig").splitlines()
 
 
+def find(page, text):
+    page.get_by_label("Find payments and accounts").fill(text)
+    button(page, "Search").click()
+
+
 def test_ledger(browser):
     """Forms create a ledger, accounts and a transfer, and the books are shown."""
     tab = Tab(browser)
@@ -109,9 +114,9 @@ def test_statement(browser):
     expect(page.locator("#funds")).to_contain_text("Balance at the end of")
     expect(balances).to_have_count(5)
 
-    # The postings of the transaction are one timeline, although they are rows of their own in the statement.
+    # The postings of the transaction are one payment, although they are rows of their own in the statement.
     page.get_by_role("link", name="books:1/2").click()
-    expect(page.locator("h1")).to_have_text("1.00 USD Posted")
+    expect(page.locator("h1")).to_have_text("26.50 USD Posted")
     expect(page.locator("#timeline li")).to_have_count(2)
     expect(page.locator("main")).to_contain_text("order: 17")
     tab.shoot("transaction")
@@ -170,16 +175,11 @@ def test_metadata(browser):
     tab = Tab(browser)
     page = tab.page
     tab.open("ledger?ledger=find")
-
-    def find(text):
-        page.get_by_label("Find payments").fill(text)
-        button(page, "Search").click()
-
     found = page.locator("#payment-list tbody tr")
-    find("order=77")
+    find(page, "order=77")
     expect(found).to_have_count(2)
     expect(found.first).to_contain_text("find:b")
-    find("order = 77, via=the web")
+    find(page, "order = 77, via=the web")
     expect(found).to_have_count(1)
     other = Tab(browser)
     other.page.goto(page.url)
@@ -189,7 +189,7 @@ def test_metadata(browser):
     page.get_by_label("First day (UTC)").fill(str(tomorrow))
     expect(page.locator("main")).to_contain_text("No payment matches")
     for text in ["order=77 order=7", "via=" + "x" * 65, "via="]:
-        find(text)
+        find(page, text)
         expect(page.get_by_role("alert")).to_contain_text("up to 64 bytes" if "x" in text else "pairs such as order=77")
         expect(page.locator("main")).not_to_contain_text("No payment matches")
 
@@ -197,8 +197,8 @@ def test_metadata(browser):
         answer = route.fetch()
         route.fulfill(response=answer, json={**answer.json(), "complete_from": "2026-02-01T10:00:00Z"})
 
-    page.route("**/v1/transfers?*", upgraded)
-    find("via=the web")
+    page.route("**/v1/transactions?*", upgraded)
+    find(page, "via=the web")
     expect(page.locator("main")).to_contain_text("Transfers from before 2026-02-01 10:00:00 UTC can be missing.")
     tab.shoot("metadata")
 
@@ -218,7 +218,7 @@ def test_metadata(browser):
 
 
 def test_metadata_of_postings(browser):
-    """The form of a posting changes only this posting, unless the user chooses all."""
+    """The form changes the whole payment, unless the user chooses a posting."""
     open_wallet("parts")
     order = {"debit_account": "parts:wallet", "credit_account": "parts:shop", "amount": "100"}
     ask("POST", "/v1/transactions", {"id": "parts:1", "metadata": {"order": "7"}, "postings": [order, order]})
@@ -226,10 +226,12 @@ def test_metadata_of_postings(browser):
     page = tab.page
     tab.open("ledger?ledger=parts&transfer=parts:1")
     expect(page.locator("#timeline li")).to_have_count(2)
-    for fields, value, second in [({}, "8", "7"), ({"whole": True}, "9", "9")]:
+    for target, value, second in [(1, "8", "7"), (None, "9", "9")]:
         button(page, "Edit metadata").click()
+        if target:
+            page.get_by_label("Applies to").select_option(index=target)
         page.get_by_label("order").fill(value)
-        fill_in(page, "Edit metadata", fields)
+        fill_in(page, "Edit metadata", {})
         expect(page.locator("#timeline .pair")).to_have_text([f"order: {value}", f"order: {second}"])
     tab.end()
 
@@ -285,19 +287,19 @@ def test_order(browser):
     fill_in(page, "Refund", {"amount": "20"})
     expect(heading).to_have_text("100.00 USD Partly refunded")
     expect(page.locator("#facts")).to_contain_text("Refunded20.00 USDRemaining80.00 USD")
-    expect(page.locator("#timeline b:first-child")).to_have_text(["Hold", "Capture", "Transfer", "Refund"])
+    expect(page.locator("#timeline b:first-child")).to_have_text(["Hold", "Capture", "Fee", "Refund", "Refund of fee"])
     expect(page.locator("#timeline")).to_contain_text(SCRIPT)
-    expect(page.locator("#net dd")).to_have_text(["-80.00 USD", "+76.80 USD", "+3.20 USD"])
-    assert len(export(page)) == 5
+    expect(page.locator("#net dd")).to_have_text(["-80.00 USD", "+77.44 USD", "+2.56 USD"])
+    assert len(export(page)) == 6
     tab.shoot("payment")
-    fill_in(page, "Refund", {"whole": True})
+    fill_in(page, "Refund", {})
     expect(heading).to_have_text("100.00 USD Refunded")
     expect(page.locator("#net dd")).to_have_text(["0.00 USD"] * 3)
     expect(button(page, "Refund")).to_have_count(0)
 
     tab.open("ledger?ledger=order&find=order=9")
-    expect(page.locator("#payment-list .badge")).to_have_text([*["Refund"] * 3, "Refunded", "Refunded", "Captured"])
-    assert len(export(page)) == 7
+    expect(page.locator("#payment-list .badge")).to_have_text(["Refund", "Refund", "Refunded", "Captured"])
+    assert len(export(page)) == 8
     wait_until(page, lambda: ask("GET", "/v1/transfers/order:late")["status"] == "expired")
     page.route("**/steps?*", lambda route: refuse(route, 410, "archived", "a period file is missing"))
     tab.open("ledger?transfer=order:late")
@@ -398,6 +400,7 @@ def test_limited_reads(browser):
     page.get_by_label("Prefix of the token").fill("own:")
     button(page, "Show accounts").click()
     expect(page.locator("#totals")).to_contain_text("3 accounts")
+    expect(page.locator("#recent")).to_contain_text("own:deposit")
     page.get_by_role("link", name="own:wallet", exact=True).click()
     expect(page.locator("#transfers")).to_contain_text("+1,500.00")
     has_leader = False
@@ -408,4 +411,194 @@ def test_limited_reads(browser):
     has_leader = True
     button(page, "Refresh").click()
     expect(page.locator("#unconfirmed")).to_have_count(0)
+    tab.end()
+
+
+def move(ledger, debit, credit, amount, **fields):
+    """Returns a posting between two accounts whose ids begin with that of their ledger."""
+    return {"debit_account": f"{ledger}:{debit}", "credit_account": f"{ledger}:{credit}", "amount": amount, **fields}
+
+
+def pay(payment, *postings, **metadata):
+    ask("POST", "/v1/transactions", {"id": payment, "postings": postings, "metadata": metadata})
+
+
+def add_seller(ledger, account, **metadata):
+    limits = {"debits_must_not_exceed_credits": True}
+    ask("POST", "/v1/accounts", {"id": f"{ledger}:{account}", "ledger": ledger, "limits": limits, "metadata": metadata})
+
+
+def test_whole_payments(browser):
+    """Postings without names or roles are shown and refunded together, in whatever order they are."""
+    open_wallet("fx")
+    ask("POST", "/v1/ledgers", {"id": "yen", "asset": "JPY", "scale": 0})
+    for name in ["bank", "wallet"]:
+        ask("POST", "/v1/accounts", {"id": f"yen:{name}", "ledger": "yen"})
+    price, fee = move("fx", "wallet", "shop", "10.00"), move("fx", "shop", "bank", "0.30")
+    tab = Tab(browser)
+    page = tab.page
+    cases = [
+        ([price, move("yen", "bank", "wallet", "1500")], "10.00 USD and 1,500 JPY Posted"),
+        ([fee, price], "10.00 USD Posted"),
+        ([{**price, "kind": "hold"}, price, fee], "20.00 USD Held Posted"),
+    ]
+    for number, (postings, heading) in enumerate(cases):
+        pay(f"fx:{number}", *postings)
+        tab.open(f"ledger?transfer=fx:{number}")
+        expect(page.locator("h1")).to_have_text(heading)
+        fill_in(page, "Refund", {})
+        expect(page.locator("h1")).to_have_text(heading.replace("Posted", "Refunded"))
+        expect(page.locator("#net")).not_to_contain_text(re.compile("[1-9]"))
+
+    page.route("**/v1/transactions/*", lambda route: refuse(route, 403, "forbidden", "the token permits only a prefix"))
+    tab.open("ledger?transfer=fx:0/2")
+    expect(page.locator("main")).to_contain_text("only a part of the payment")
+    tab.end()
+
+
+def test_cart(browser):
+    """A cart is captured as a whole. A named posting is refunded with its fee, and the rest is charged back after the payout."""
+    open_wallet("cart")
+    add_seller("cart", "bikes")
+    books = move("cart", "wallet", "shop", "30.00", kind="hold", name="books")
+    pay("cart:1", books, move("cart", "wallet", "bikes", "70.00", kind="hold", name="bikes"))
+    tab = Tab(browser)
+    page = tab.page
+    heading, net = page.locator("h1"), page.locator("#net dd")
+    tab.open("ledger?transfer=cart:1")
+    expect(heading).to_have_text("100.00 USD Held")
+    button(page, "Capture").click()
+    page.get_by_label("Take a fee").check()
+    fill_in(page, "Capture", {"share": "10", "fee_account": "cart:bank"})
+    expect(heading).to_have_text("100.00 USD Captured")
+    page.locator(".news a").click()
+    expect(heading).to_have_text("100.00 USD Posted")
+    fill_in(page, "Refund", {"target": re.compile("^books ")})
+    expect(heading).to_have_text("100.00 USD Partly refunded")
+    expect(net).to_have_text(["-70.00 USD", "0.00 USD", "+7.00 USD", "+63.00 USD"])
+    fill_in(page, "Refund", {"amount": "10"})
+    expect(net).to_have_text(["-60.00 USD", "0.00 USD", "+6.00 USD", "+54.00 USD"])
+
+    pay("cart:payout", move("cart", "bikes", "bank", "available"))
+    fill_in(page, "Refund", {"keep_fee": True})
+    expect(page.get_by_role("alert")).to_contain_text("exceeds_credits")
+    expect(page.locator("dialog li")).to_have_text(["60.00 USD can go back from cart:bikes to cart:wallet bikes"])
+    fill_in(page, "Refund", {"force": True})
+    expect(heading).to_have_text("100.00 USD Refunded")
+    expect(net).to_have_text(["0.00 USD", "0.00 USD", "+6.00 USD", "-6.00 USD"])
+    expect(page.locator("#timeline li").last).to_contain_text("Forced")
+    tab.open("ledger?ledger=cart")
+    page.get_by_label("Status").select_option("negative")
+    expect(page.locator("#accounts tbody th")).to_have_text(["cart:bank", "cart:bikes"])
+    tab.end()
+
+
+def test_payment_list(browser):
+    """The list has one row for each payment, and filters. The search finds accounts, ids and amounts."""
+    open_wallet("list")
+    add_seller("list", "ann", name="Ann Example")
+    parts = {"fee": {"account": "list:bank", "share": "10%"}, "splits": [{"account": "list:ann", "amount": "5.00", "name": "tip"}]}
+    pay("list:hold", move("list", "wallet", "shop", "40.00", kind="hold"), order="31")
+    pay("list:paid", {"kind": "capture", "of": "list:hold", **parts})
+    pay("list:back", {"kind": "refund", "of": "list:paid", "amount": "8.00", "force": True})
+    ask("POST", "/v1/transfers/batch", {"transfers": [move("list", "ann", "bank", "99.00", id="list:much")]})
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=list&tab=payments")
+    rows, ids = page.locator("#payment-list tbody tr"), page.locator("#payment-list td:nth-child(3) > a")
+    expect(rows.locator("td:nth-child(2)")).to_have_text(["Refused", "Refund Forced", "Partly refunded", "Captured", "Posted"])
+    expect(rows.nth(2)).to_have_text(re.compile("^40.00 USD.*order: 31.*fee 4.00 USD.*split tip 5.00 USD"))
+    page.get_by_label("Account begins with").fill("list:a")
+    expect(ids).to_have_text(["list:much", "list:back", "list:paid"])
+    for kind, status, wanted in [("refund", "", "list:back"), ("", "refused", "list:much"), ("", "forced", "list:back")]:
+        page.get_by_label("Kind").select_option(kind)
+        page.get_by_label("Status").select_option(status)
+        expect(ids).to_have_text([wanted])
+    expect(rows).to_contain_text("order: 31")
+    page.get_by_label("Author").fill("nobody")
+    expect(page.locator("main")).to_contain_text("No payment matches")
+
+    for text in ["ann exam", "name=Ann Example"]:
+        find(page, text)
+        expect(page.locator("#accounts a")).to_have_text(["list:ann"])
+        find(page, "40")
+        expect(ids).to_have_text(["list:paid", "list:hold"])
+    for text, heading in [("list:ann", "list:ann"), ("list:back", "8.00 USD Refund Forced")]:
+        tab.open("ledger?ledger=list")
+        expect(page.locator("#recent")).to_be_visible()
+        find(page, text)
+        expect(page.locator("h1")).to_have_text(heading)
+
+    # This cluster has no tokens, and no node of an older release.
+    def with_author(route):
+        answer = route.fetch().json()
+        answer["data"][0]["postings"][0]["author"] = SCRIPT
+        route.fulfill(json=answer)
+
+    page.route("**/v1/transactions?*", with_author)
+    tab.open("ledger?ledger=list&tab=payments")
+    expect(rows.first).to_contain_text(f"by {SCRIPT}")
+    page.route("**/v1/transactions?*", lambda route: refuse(route, 405, "method_not_allowed", "only POST"))
+    button(page, "Refresh").click()
+    expect(rows).to_have_count(7)
+    tab.end()
+
+
+def test_freeze(browser):
+    """A frozen account is listed, and pays only by force until it is unfrozen."""
+    open_wallet("ice")
+    ask("PATCH", "/v1/accounts/ice:bank", {"closed": True})
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?account=ice:wallet")
+    fill_in(page, "Freeze", {"frozen": re.compile("only debits")})
+    expect(page.locator("h1")).to_have_text("ice:wallet debits frozen")
+    fill_in(page, "New transfer", {"credit_account": "ice:shop", "amount": "1"})
+    expect(page.get_by_role("alert")).to_contain_text("account_frozen")
+    fill_in(page, "New transfer", {"force": True})
+    expect(page.locator("#transfers")).to_contain_text("Forced")
+    page.get_by_role("link", name="All accounts").click()
+    for status, wanted in [("closed", "ice:bank closed"), ("frozen", "ice:wallet debits frozen")]:
+        page.get_by_label("Status").select_option(status)
+        expect(page.locator("#accounts tbody th")).to_have_text([wanted])
+    page.locator("#accounts a").click()
+    button(page, "Unfreeze").click()
+    expect(page.locator("h1")).to_have_text("ice:wallet")
+    page.go_back()
+    expect(page.locator("main")).to_contain_text("No account is frozen")
+    tab.end()
+
+
+def test_month(browser):
+    """A month has its turnover by group and code. Its close needs a confirmation, and can be continued."""
+    open_wallet("month")
+    add_seller("month", "fees:card")
+    for date, amount, code in [("2019-11-30", "1.00", 7), ("2019-12-01", "2.00", 7), ("2019-12-31", "4.00", 8), ("2020-01-01", "8.00", 8)]:
+        pay(f"month:{date}", move("month", "wallet", "fees:card", amount, code=code), date=date)
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=month&tab=month&prefix=month:")
+    page.get_by_label("Month", exact=True).fill("2019-12")
+    page.get_by_label("Time zone").fill("Pacific/Auckland")
+    with page.expect_request(re.compile("turnover.*time_zone=Pacific%2FAuckland")):
+        button(page, "Show").click()
+    expect(page.locator("#groups td")).to_have_text(["month:fees:", "0.00", "6.00", "6.00", "others", "6.00", "0.00", "-6.00"])
+    page.locator("#groups a").click()
+    expect(page.locator("#codes td:last-child")).to_have_text(["2.00", "4.00"])
+    page.locator("#codes a").last.click()
+    expect(page.locator("#totals b").last).to_have_text("4.00 USD")
+    assert ",4.00,USD" in export(page)[1]
+    expect(page.locator("h2 .badge")).to_have_text("Can still change")
+
+    fill_in(page, "Close the books", {"confirmation": "yes"})
+    expect(page.get_by_role("alert")).to_contain_text("type month to confirm")
+    assert ask("GET", "/v1/ledgers/month/close")["before"] is None
+    # The close, the read after it and the first repetition find the sums incomplete.
+    page.route("**/close*", lambda route: route.fulfill(json={**route.fetch().json(), "complete": False}), times=3)
+    fill_in(page, "Close the books", {"confirmation": "month"})
+    expect(page.locator("#close")).to_contain_text("2019-12-31 are closed, in the time zone Pacific/Auckland")
+    button(page, "Store the sums").click()
+    expect(page.locator("#close .notice")).to_have_count(0)
+    expect(page.locator("h2 .badge")).to_have_text("Final")
+    tab.shoot("month")
     tab.end()

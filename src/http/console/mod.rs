@@ -10,7 +10,7 @@
 //! | `clients.js`, `faults.js` | the clients of the playground; the faults of the laboratory |
 //! | `signal.js` | lets the pages follow this data |
 //! | `parts.js`, `chart.js` | elements that several pages use |
-//! | `ledger/` | balances, accounts and payments; `page.js` chooses among them |
+//! | `ledger/` | balances, accounts, payments and months; `page.js` chooses among them |
 //! | `docs.js` | the description of the API |
 //! | `vendor/` | libraries of other authors, unchanged, with their licenses |
 //! | the others | one page each |
@@ -63,10 +63,14 @@ const FILES: &[File] = files! {
     "ledger/elements.js" SCRIPT,
     "ledger/forms.js" SCRIPT,
     "ledger/home.js" SCRIPT,
+    "ledger/month.js" SCRIPT,
     "ledger/page.js" SCRIPT,
     "ledger/payment.js" SCRIPT,
     "ledger/payments.js" SCRIPT,
+    "ledger/postings.js" SCRIPT,
     "ledger/requests.js" SCRIPT,
+    "ledger/search.js" SCRIPT,
+    "ledger/steps.js" SCRIPT,
     "masters.js" SCRIPT,
     "overview.js" SCRIPT,
     "parts.js" SCRIPT,

@@ -32,6 +32,9 @@ export const query = (values) => new URLSearchParams(Object.entries(values).filt
 /** Formats a time of day as the charts do. */
 export const clock = (time) => time.toLocaleTimeString([], { hourCycle: 'h23' });
 
+/** Formats a time of day as the lists do. */
+export const utcClock = (time) => `${time.toISOString().slice(11, 19)} UTC`;
+
 /** Formats a duration in milliseconds. */
 export function duration(ms) {
   if (ms == null) return '–';
@@ -77,6 +80,11 @@ export const Request = ({ url, method = 'GET', path, ...options }) => html`<${Co
 
 /** An input with its label. */
 export const Field = ({ label, ...rest }) => html`<label>${label}<input autocomplete="off" spellcheck=${false} ...${rest} /></label>`;
+
+/** A choice with its label. `options` has a text for each value. Without a `value`, it begins with `initial`. */
+export const Select = ({ label, options, initial, ...rest }) => html`<label>${label}<select ...${rest}>
+  ${Object.entries(options).map(([value, text]) => html`<option value=${value} defaultSelected=${value === initial}>${text}</option>`)}
+</select></label>`;
 
 /** A checkbox with its label. `set` is told whether it is checked. */
 export const Check = ({ label, name, set }) => html`<label class="wide">
@@ -144,7 +152,7 @@ export function useData(load, inputs) {
       loadsChanged();
     };
     const set = (change) => loads.has(request) && setState((old) => ({ ...old, ...change }));
-    const source = () => `From node ${node} at ${clock(new Date())}`;
+    const source = () => `From node ${node} at ${utcClock(new Date())}`;
     loads.add(request);
     loadsChanged();
     request.then((data) => set({ data, source: source(), failure: null }), (failure) => set({ failure })).then(end);

@@ -3,9 +3,9 @@
 import { html } from '../vendor/preact.js';
 import { Act, Empty, Pending, Refresh, Tabs, address, money, useData, useList } from '../parts.js';
 import {
-  Badge, Closed, Export, Metadata, Period, Tile, Trail, accountLink, dayAfter, moment, transferLink,
+  Badges, Export, Marks, Metadata, Period, Tile, Trail, accountLink, dayAfter, moment, nameOf, transferLink,
 } from './elements.js';
-import { CreditLimit, EditMetadata, NewTransfer } from './forms.js';
+import { CreditLimit, EditMetadata, Freeze, NewTransfer } from './forms.js';
 import { PaymentList } from './payments.js';
 import { LIMIT, get, ledgerOfAccount, patch } from './requests.js';
 
@@ -35,7 +35,8 @@ function Statement({ account, balance, ledger, period, turn }) {
       <tbody>${total('Closing balance', lines[0]?.balance ?? balance)}
         ${lines.map(({ row, other, change, balance }) => html`<tr key=${row.id}>
           <td class="time quiet">${moment(row.created_at)}</td>
-          <td>${transferLink(ledger, row.id)} <${Badge} row=${row} /> <${Metadata} pairs=${row.metadata} /></td>
+          <td>${transferLink(ledger, row.id)} <small>${nameOf(row)}</small><${Badges} rows=${[row]} />
+            ${' '}<${Metadata} pairs=${row.metadata} /></td>
           <td>${accountLink(ledger, other)}</td>
           <td class="number"><b class=${change > 0 ? 'good' : ''}>${change > 0 ? '+' : ''}${amount(change)}</b></td>
           <td class="number">${amount(balance)}</td></tr>`)}
@@ -69,16 +70,17 @@ export function Account({ shown, turn, done, refresh }) {
     done();
   };
   return html`<${Trail} ledger=${ledger?.id ?? shown.ledger} text="Account" />
-    <div class="title"><h1>${id}<${Closed} when=${account?.closed} /></h1>
+    <div class="title"><h1>${id}${account && html`<${Marks} account=${account} />`}</h1>
       <${Refresh} source=${state.source} refresh=${refresh} />
       ${account && html`<div class="actions">
         ${!account.closed && html`<${NewTransfer} ledger=${ledger} from=${id} done=${done} />`}
-        ${!state.data.until && html`<${CreditLimit} account=${account} ledger=${ledger} done=${done} />`}
+        ${!state.data.until && html`<${CreditLimit} account=${account} ledger=${ledger} done=${done} />
+          <${Freeze} account=${account} done=${done} />`}
         <${Act} act=${close}>${account.closed ? 'Reopen account' : 'Close account'}<//></div>`}</div>
     <${Pending} of=${state} />
     ${account?.closed && html`<p class="notice">This account is closed. Reopen it to move money.</p>`}
     ${account && html`<div class="pairs"><${Metadata} pairs=${account.metadata} />
-        <${EditMetadata} path=${path} pairs=${account.metadata} done=${done} /></div>
+        <${EditMetadata} targets=${[{ path, pairs: account.metadata }]} done=${done} /></div>
       <${Funds} ...${state.data} ledger=${ledger} />
       <${Tabs} label="Parts of the account" tabs=${[tab(undefined, 'Statement'), tab('holds', 'Open holds')]}>
         ${shown.tab !== 'holds' && html`<${Export} name=${id} path=${`${path}/statement`} values=${period} />`}<//>

@@ -1,12 +1,14 @@
 // The accounts of a ledger in groups, with their sums.
 
 import { html, useState } from '../vendor/preact.js';
-import { Empty, Field, Pending, Problem, clock, money, useData, useList, useSettled } from '../parts.js';
-import { Closed, Day, DayBasis, Export, Tile, change, dayAfter, link } from './elements.js';
+import { Empty, Pending, Problem, money, useData, useList, useSettled, utcClock } from '../parts.js';
+import { Day, DayBasis, Export, Filter, Marks, Tile, dayAfter, link } from './elements.js';
 import { LIMIT, get, sumsOf } from './requests.js';
 
 /** The number of groups that get a tile. */
 const TILES = 3;
+
+const STATUSES = { '': 'all', negative: 'below zero', frozen: 'frozen', closed: 'closed' };
 
 const count = (accounts) => `${money(accounts, 0)} ${accounts === '1' ? 'account' : 'accounts'}`;
 
@@ -28,6 +30,7 @@ function Table({ ledger, filter, groups, shown, turn, last }) {
   const { rows, first, more } = list;
   if (!rows) return html`<${Pending} of=${list} />`;
   if (!rows.length && !more) {
+    if (filter.status) return html`<${Empty} title=${`No ${filter.prefix ? 'such ' : ''}account is ${STATUSES[filter.status]}`} />`;
     return filter.prefix || filter.at
       ? html`<${Empty} title="No account matches">Enter fewer letters of the id, or a later day.<//>`
       : html`<${Empty} title="No accounts yet">Create two with "New account", such as bank and buyers:alice.<//>`;
@@ -39,8 +42,8 @@ function Table({ ledger, filter, groups, shown, turn, last }) {
     <th scope="row">${link({ ...shown, prefix }, prefix)} <small>${count(accounts)}</small></th>
     <td class="extra"></td><td class="number">${amount(balance)}</td></tr>`;
   const accountRow = (row, kind = '') => html`<tr key=${row.id} class=${`${kind} ${moved.includes(row.id) ? 'chosen' : ''}`}>
-    <th scope="row">${link({ ledger: ledger.id, account: row.id, until: !filter.by && shown.until }, row.id)}
-      ${' '}<small>${row.metadata?.name}</small><${Closed} when=${row.closed} /></th>
+    <th scope="row">${link({ ledger: ledger.id, account: row.id, until: filter.at && !filter.by && shown.until }, row.id)}
+      ${' '}<small>${row.metadata?.name}</small><${Marks} account=${row} /></th>
     <td class="number extra quiet">${amount(row.available)}</td>
     <td class="number">${row.normal_side === 'debit' && html`<small>debit </small>`}${amount(row.balance.balance)}</td></tr>`;
   const nested = () => [
@@ -66,7 +69,9 @@ function Table({ ledger, filter, groups, shown, turn, last }) {
 export function Balances({ ledger, root, shown, turn, last, children }) {
   const prefix = useSettled(shown.prefix) || root;
   const until = useSettled(shown.until);
-  const past = until ? { at: dayAfter(until), by: shown.by } : {};
+  const { status } = shown;
+  // A status describes the present.
+  const past = until && !status ? { at: dayAfter(until), by: shown.by } : {};
   // Further letters only narrow the groups, so typing asks for no new sums.
   const group = prefix.slice(0, Math.max(prefix.lastIndexOf(':') + 1, root.length));
   const summed = { prefix: group, ...past };
@@ -75,11 +80,11 @@ export function Balances({ ledger, root, shown, turn, last, children }) {
   const { data, failure } = useData(load, [subject, turn]);
   const sums = !failure && data?.subject === subject ? data : null;
   const groups = sums?.groups.filter((group) => group.prefix.startsWith(prefix)) ?? [];
-  const filter = { ledger: ledger.id, prefix, ...past };
+  const filter = { ledger: ledger.id, prefix, status, ...past };
   return html`${sums && html`<${Totals} sums=${sums} ledger=${ledger} shown=${shown} />`}
     ${!sums && !failure && html`<div class="tile waiting" role="status">Adding up the accounts…</div>`}
     <${Problem} failure=${failure && { ...failure, message: `No sums: ${failure.message}` }} />
-    ${sums?.keptAt && html`<p class="quiet">These sums are from ${clock(sums.keptAt)}. "Refresh" adds up
+    ${sums?.keptAt && html`<p class="quiet">These sums are from ${utcClock(sums.keptAt)}. "Refresh" adds up
       ${' '}the ${count(sums.accounts)} again.</p>`}
     ${sums?.final === false && html`<p class="quiet">Later transfers can still change the balances of ${until}.</p>`}
     <div class="panels"><section class="card">
@@ -88,10 +93,10 @@ export function Balances({ ledger, root, shown, turn, last, children }) {
           <${Export} label="Export sums" name=${`${ledger.id}-sums`} path=${`/v1/ledgers/${ledger.id}/sums`}
             values=${{ prefix, ...past, depth: groups.length ? 1 : 0 }} /></div></div>
       <div class="bar">
-        <${Field} label="Id begins with" type="search" value=${shown.prefix ?? ''} placeholder=${root}
-          onInput=${change(shown, 'prefix')} />
-        <${Day} label="At the end of (UTC)" name="until" shown=${shown} />
-        ${shown.until && html`<${DayBasis} shown=${shown} />`}</div>
-      <${Table} key=${JSON.stringify(filter)} ...${{ ledger, filter, groups, shown, turn, last }} />
+        <${Filter} label="Id begins with" name="prefix" type="search" placeholder=${root} shown=${shown} />
+        <${Filter} label="Status" name="status" options=${STATUSES} shown=${shown} />
+        ${!status && html`<${Day} label="At the end of" name="until" shown=${shown} />
+          ${shown.until && html`<${DayBasis} shown=${shown} />`}`}</div>
+      <${Table} key=${JSON.stringify(filter)} groups=${status ? [] : groups} ...${{ ledger, filter, shown, turn, last }} />
     </section>${children}</div>`;
 }

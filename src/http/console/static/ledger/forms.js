@@ -1,15 +1,15 @@
 // The buttons that change a ledger, with their forms.
 
 import { html, useState } from '../vendor/preact.js';
-import { Check, Dialog, Field, address, minor, money, useData } from '../parts.js';
-import { pairsOf, withAsset } from './elements.js';
-import { get, patch, post, useTransfer } from './requests.js';
+import { Act, Check, Dialog, Field, Select, address, minor, money, useData } from '../parts.js';
+import { pairsOf } from './elements.js';
+import { get, patch, post, put, useTransfer } from './requests.js';
 
 const SUGGESTIONS = 10;
 
-const optionalAmount = (text, ledger) => (text ? minor(text, ledger.scale) : undefined);
+export const optionalAmount = (text, ledger) => (text ? minor(text, ledger.scale) : undefined);
 
-const Amount = ({ ledger, label = 'Amount', name = 'amount', ...rest }) => html`
+export const Amount = ({ ledger, label = 'Amount', name = 'amount', ...rest }) => html`
   <${Field} label=${`${label} in ${ledger.asset}`} name=${name} inputmode="decimal" ...${rest} />`;
 
 /** An input for an account that suggests existing ones, with the money that they can spend. */
@@ -25,23 +25,24 @@ function AccountField({ ledger, ...rest }) {
     </datalist>`;
 }
 
-const Notes = () => html`<${Field} label="Note" name="note" />
+export const Notes = () => html`<${Field} label="Note" name="note" />
   <${Field} label="Metadata" name="pairs" placeholder="such as order=77" />`;
 
-const metadataOf = ({ note, pairs }) =>
+export const metadataOf = ({ note, pairs }) =>
   ({ ...Object.fromEntries(pairsOf(pairs)), ...(note && { note }) });
 
-function Fee({ ledger }) {
+export const Force = () => html`<${Check} label="Force: ignore limits, freezes and closed accounts" name="force" />`;
+
+export function Fee({ ledger, payer = 'the payee' }) {
   const [hasFee, setHasFee] = useState(false);
-  return html`<${Check} label="Take a fee from the payee" set=${setHasFee} />
+  return html`<${Check} label=${`Take a fee from ${payer}`} set=${setHasFee} />
     ${hasFee && html`<${Field} label="Share in %" name="share" inputmode="decimal" />
       <${Amount} ledger=${ledger} label="Fixed fee" name="fixed" />
       <${AccountField} ledger=${ledger} label="Fee account" name="fee_account" required />
-      <label>Round the share<select name="remainder">
-        <option value="payee">down</option><option value="fee">up</option></select></label>`}`;
+      <${Select} label="Round the share" name="remainder" options=${{ payee: 'down', fee: 'up' }} />`}`;
 }
 
-const feeOf = ({ fee_account: account, fixed, share, remainder }, ledger) => account && {
+export const feeOf = ({ fee_account: account, fixed, share, remainder }, ledger) => account && {
   account,
   amount: optionalAmount(fixed, ledger),
   ...(share && { share: `${share.trim().replace(/\s*%$/, '')}%`, remainder }),
@@ -59,92 +60,61 @@ function TransferFields({ ledger, from }) {
     <${Check} label="Only hold the money" name="held" set=${setHold} />
     ${isHold && html`<div class="wide">
       <${Field} label="Expires in" name="expires_in" placeholder="such as 7d; empty for never" /></div>`}
-    ${!isAll && !isHold && html`<${Fee} ledger=${ledger} />`}<${Notes} />`;
+    ${!isAll && !isHold && html`<${Fee} ledger=${ledger} />`}${!isHold && html`<${Force} />`}<${Notes} />`;
 }
 
 export function NewTransfer({ ledger, from, done }) {
   const transfer = useTransfer(done);
   const send = (values) => {
     const amount = optionalAmount(values.amount, ledger);
-    return transfer({
+    return transfer([{
       debit_account: values.debit_account,
       credit_account: values.credit_account,
       ...(values.all ? { amount: 'available', max_amount: amount } : { amount }),
       ...(values.held && { kind: 'hold', expires_in: values.expires_in || undefined }),
       fee: feeOf(values, ledger),
-      metadata: metadataOf(values),
-    });
+      force: values.force && true,
+    }], metadataOf(values));
   };
   return html`<${Dialog} main title="New transfer" label="Send" send=${send}>
     <${TransferFields} ledger=${ledger} from=${from} /><//>`;
 }
 
-/** The id of a transaction stands for all postings. Its first posting has a name of its own. */
-export const postingId = ({ id }) => (id.includes('/') ? id : `${id}/1`);
-
-/** The two steps that can follow an open hold. */
-export function Settle({ row, main, done }) {
-  const { ledger, remaining } = row;
-  const transfer = useTransfer(done);
-  const of = postingId(row);
-  const capture = (values) => {
-    const fee = feeOf(values, ledger);
-    // The node calculates a fee only from a stated amount.
-    const amount = optionalAmount(values.amount, ledger) ?? (fee && remaining);
-    const keep = values.keep && true;
-    return transfer({ kind: 'capture', of, amount, keep, fee, metadata: metadataOf(values) });
-  };
-  const release = (values) => transfer({ kind: 'void', of, metadata: metadataOf(values) });
-  return html`<${Dialog} main=${main} title="Capture" send=${capture}>
-      <p>${withAsset(remaining, ledger)} is held for ${row.credit_account}.</p>
-      <${Amount} ledger=${ledger} placeholder="all that is left" />
-      <${Check} label="Keep the rest held" name="keep" /><${Fee} ledger=${ledger} /><${Notes} /><//>
-    <${Dialog} title="Void" send=${release}>
-      <p>${withAsset(remaining, ledger)} becomes free again on ${row.debit_account}.</p><${Notes} /><//>`;
+function MetadataFields({ targets }) {
+  const [chosen, setChosen] = useState(0);
+  return html`${targets.length > 1 && html`<div class="wide"><${Select} label="Applies to" name="target" value=${chosen}
+      options=${targets.map(({ label }) => label)} onChange=${(event) => setChosen(event.target.value)} /></div>`}
+    ${Object.entries(targets[chosen].pairs ?? {}).map(([name, value], place) => html`<div class="wide" key=${`${chosen} ${name}`}>
+      <${Field} label=${name} name=${place} defaultValue=${value} placeholder="will be removed" /></div>`)}
+    <${Field} label="New name" name="name" /><${Field} label="Its value" name="value" />`;
 }
 
-function RefundFields({ row, transaction }) {
-  const [isWhole, setWhole] = useState(false);
-  const left = withAsset(row.refundable ?? row.amount, row.ledger);
-  return html`<p>Up to ${left} can go back from ${row.credit_account} to ${row.debit_account}.</p>
-    <div class="wide">
-      <${Amount} ledger=${row.ledger} placeholder="all that is left" disabled=${isWhole} /></div>
-    ${transaction && html`<${Check} label="Refund all postings, including fees" name="whole" set=${setWhole} />`}
-    <${Notes} />`;
-}
-
-/** `transaction` is the id of the transaction of `row`, if it has other postings too. */
-export function Refund({ row, transaction, main, done }) {
-  const transfer = useTransfer(done);
-  if (row.status !== 'posted' || row.kind === 'void' || row.refundable === '0') return null;
-  const send = (values) => transfer({
-    kind: 'refund',
-    of: values.whole ? transaction : postingId(row),
-    amount: optionalAmount(values.amount, row.ledger),
-    metadata: metadataOf(values),
-  });
-  return html`<${Dialog} main=${main} title="Refund" send=${send}>
-    <${RefundFields} row=${row} transaction=${transaction} /><//>`;
-}
-
-/** Changes the metadata of the account or posting at `path`, or of its whole `transaction`. */
-export function EditMetadata({ path, transaction, pairs, done }) {
-  const old = Object.entries(pairs ?? {});
-  const send = async ({ name, value, whole, ...values }) => {
+/** Changes the metadata of one of `targets`, which have a `label`, a `path` and their `pairs`. */
+export function EditMetadata({ targets, done }) {
+  const send = async ({ name, value, target = 0, ...values }) => {
+    const { path, pairs } = targets[target];
     // Pairs that were not edited are left out, because another client may have changed them.
     // Inputs drop line breaks.
-    const edited = old.map(([name], place) => [name, values[place]])
+    const edited = Object.keys(pairs ?? {}).map((name, place) => [name, values[place]])
       .filter(([name, value]) => value !== pairs[name].replace(/[\r\n]/g, ''));
     if (name || value) edited.push([name, value]);
     const metadata = Object.fromEntries(edited.map(([name, value]) => [name, value || null]));
-    await patch(whole ? `/v1/transactions/${transaction}` : path, { metadata });
+    await patch(path, { metadata });
     done();
   };
-  return html`<${Dialog} title="Edit metadata" label="Save" send=${send}>
-    ${old.map(([name, value], place) => html`<div class="wide" key=${name}>
-      <${Field} label=${name} name=${place} defaultValue=${value} placeholder="will be removed" /></div>`)}
-    <${Field} label="New name" name="name" /><${Field} label="Its value" name="value" />
-    ${transaction && html`<${Check} label="Change all postings of the transaction" name="whole" />`}<//>`;
+  return html`<${Dialog} title="Edit metadata" label="Save" send=${send}><${MetadataFields} targets=${targets} /><//>`;
+}
+
+export function Freeze({ account, done }) {
+  const send = async ({ frozen }) => {
+    await put(`/v1/accounts/${account.id}/freeze`, { frozen });
+    done();
+  };
+  const sides = { both: 'debits and credits', debits: 'only debits', credits: 'only credits' };
+  return html`<${Dialog} title=${account.frozen ? 'Change freeze' : 'Freeze'} send=${send}>
+      <p>A frozen side takes part in no transfer, hold, capture or refund, unless that is forced. Holds can still be voided.</p>
+      <div class="wide"><${Select} label="Refuse" name="frozen" options=${sides} initial=${account.frozen} /></div><//>
+    ${account.frozen && html`<${Act} act=${() => send({ frozen: 'none' })}>Unfreeze<//>`}`;
 }
 
 export function CreditLimit({ account, ledger, done }) {

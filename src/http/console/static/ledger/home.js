@@ -1,13 +1,15 @@
-// The first page: the choice of the ledger, with its balances or its payments.
+// The first page: the choice of the ledger, with its balances, its payments or a month.
 
 import { html } from '../vendor/preact.js';
 import { token } from '../api.js';
 import { Action, Empty, Field, Pending, Problem, Refresh, Tabs, address, useList } from '../parts.js';
 import { Balances } from './balances.js';
-import { Find, change } from './elements.js';
+import { change } from './elements.js';
 import { NewAccount, NewLedger, NewTransfer } from './forms.js';
+import { Month } from './month.js';
 import { Payments, Recent } from './payments.js';
 import { get, ledgerOfAccount } from './requests.js';
+import { Find, Results } from './search.js';
 
 /** The choice of the ledger should contain all of them. This is the maximum for one request. */
 const LEDGERS = 1000;
@@ -28,6 +30,15 @@ function Prefix({ done }) {
   return html`<${Action} class="bar" label="Show accounts" send=${send}>
     <${Field} label="Prefix of the token" name="prefix" placeholder="such as shop:" defaultValue=${token.prefix()} /><//>`;
 }
+
+const Overview = (common) => html`<${Balances} ...${common}><div><${Recent} ...${common} />
+  ${common.root && html`<section class="card"><${Prefix} done=${common.done} /></section>`}</div><//>`;
+
+const PARTS = [
+  { label: 'Balances', Part: Overview },
+  { label: 'Payments', tab: 'payments', Part: Payments },
+  { label: 'Month', tab: 'month', Part: Month },
+];
 
 function NoLedger({ list, done }) {
   if (list.failure?.code === 'forbidden' || (list.rows && token.prefix())) {
@@ -51,15 +62,10 @@ export function Home({ shown, turn, done, refresh, last }) {
       <section class="card"><${NoLedger} list=${list} done=${done} /></section>`;
   }
   const root = token.prefix();
-  const isPayments = shown.tab === 'payments' || Boolean(shown.find);
-  const tabs = [
-    { label: 'Balances', href: address('ledger', { ledger: ledger.id }), isCurrent: !isPayments },
-    { label: 'Payments', href: address('ledger', { ledger: ledger.id, tab: 'payments' }), isCurrent: isPayments },
-  ];
-  const common = { ledger, shown: { ...shown, ledger: ledger.id }, turn, done };
-  const limited = html`<section class="card"><${Empty} title="This token is limited to a prefix">
-    <p>Open an account to see its payments, or search for the id of one.</p><${Prefix} done=${done} /><//></section>`;
-  const payments = root ? limited : html`<${isPayments ? Payments : Recent} ...${common} />`;
+  const current = PARTS.find(({ tab }) => tab === (shown.find ? 'payments' : shown.tab)) ?? PARTS[0];
+  const tabs = PARTS.map(({ label, tab }) =>
+    ({ label, href: address('ledger', { ledger: ledger.id, tab }), isCurrent: tab === current.tab }));
+  const common = { ledger, root, shown: { ...shown, ledger: ledger.id }, turn, done, last };
   return html`<div class="title"><h1>Ledger</h1>
       <select id="ledger" aria-label="Ledger" value=${ledger.id} onChange=${change({ tab: shown.tab, find: shown.find }, 'ledger')}>
         ${list.rows.map((row) => html`<option value=${row.id}>${row.id} (${row.asset})</option>`)}
@@ -68,6 +74,5 @@ export function Home({ shown, turn, done, refresh, last }) {
         <${NewAccount} ledger=${ledger} done=${done} />${!root && html`<${NewLedger} done=${done} />`}</div></div>
     <${Pending} of=${list} />
     <${Tabs} label="Parts of the ledger" tabs=${tabs}><${Find} key=${shown.find} ledger=${ledger.id} text=${shown.find} /><//>
-    <div key=${ledger.id}>
-      ${isPayments ? payments : html`<${Balances} ...${common} root=${root} last=${last}>${payments}<//>`}</div>`;
+    <div key=${ledger.id}><${shown.find ? Results : current.Part} key=${shown.find} ...${common} /></div>`;
 }

@@ -4,7 +4,7 @@ import { html, useEffect, useState } from '../vendor/preact.js';
 import { useAddress, useData } from '../parts.js';
 import { useSeen } from '../watch.js';
 import { Account } from './account.js';
-import { link, withAsset } from './elements.js';
+import { link, total, withAsset } from './elements.js';
 import { Home } from './home.js';
 import { Payment } from './payment.js';
 import { forgetSums, isCutOff, retryLeader, useIsLocal, withLedgers } from './requests.js';
@@ -12,16 +12,16 @@ import { forgetSums, isCutOff, retryLeader, useIsLocal, withLedgers } from './re
 /** The number of postings that a confirmation names: enough for a payment and its fee. */
 const NAMED = 2;
 
-function effectOf({ kind, amount, ledger, debit_account: from, credit_account: to }) {
+function effectOf({ kind, role, amount, ledger, debit_account: from, credit_account: to }) {
   const effects = { hold: `is held on ${from} for ${to}`, void: `is free again on ${from}` };
-  return `${withAsset(amount, ledger)} ${effects[kind] ?? `moved from ${from} to ${to}`}. `;
+  return `${role ? `A ${role} of ` : ''}${withAsset(amount, ledger)} ${effects[kind] ?? `moved from ${from} to ${to}`}. `;
 }
 
 /** Says what a transfer or a transaction has done. */
 function News({ answer }) {
   const { data: rows } = useData(() => withLedgers(answer.postings ?? [answer]), []);
   return rows && html`<p>${answer.result === 'exists' && 'Nothing new was sent. Earlier, '}
-    ${rows.slice(0, NAMED).map(effectOf)}${rows.length > NAMED && `${rows.length} postings in all. `}
+    ${rows.length > NAMED ? `${rows.length} postings for ${total(rows)} were recorded. ` : rows.map(effectOf)}
     ${link({ ledger: rows[0].ledger.id, transfer: answer.id }, 'Show')}</p>`;
 }
 

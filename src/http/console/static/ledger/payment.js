@@ -3,40 +3,35 @@
 import { html } from '../vendor/preact.js';
 import { Empty, Pending, Refresh, useData, useList } from '../parts.js';
 import {
-  Badge, Export, Find, Gap, Metadata, Route, Trail, accountLink, moment, transferLink, withAsset,
+  Badges, Export, Forced, Gap, Metadata, Route, Trail, accountLink, link, moment, postingLabel, total, transferLink, withAsset,
 } from './elements.js';
-import { EditMetadata, Refund, Settle, postingId } from './forms.js';
-import { get, getTransfers, withLedgers } from './requests.js';
+import { EditMetadata } from './forms.js';
+import { hasMoved, mergedMetadata, netOf, postingId, principal, transactionId } from './postings.js';
+import { getPayment, getTransfers, transferPath } from './requests.js';
+import { Find } from './search.js';
+import { Refund, Settle } from './steps.js';
 
-const STEPS = { hold: 'Hold', capture: 'Capture', void: 'Void', refund: 'Refund' };
+const TITLES = { hold: 'Hold', capture: 'Capture', void: 'Void', refund: 'Refund', fee: 'Fee', split: 'Split' };
 
-const transferPath = (id) => `/v1/transfers/${encodeURIComponent(id)}`;
+const titleOf = ({ kind, role }) => (kind && role ? `${TITLES[kind]} of ${role}` : TITLES[kind ?? role] ?? 'Transfer');
 
-/** `o77/2` is the second posting of `o77`. */
-const transactionId = (id) => id.split('/')[0];
+const postingsIn = (steps, id) => steps.filter((row) => transactionId(row.id) === id);
 
-async function postingsOf(id) {
-  const { postings } = await get(`/v1/transactions/${encodeURIComponent(transactionId(id))}`);
-  return withLedgers(postings);
-}
-
-/** Returns the id of the transaction of `row`, if `steps` has other postings of it. */
-function transactionOf(row, steps) {
-  const id = transactionId(row.id);
-  return [row, ...steps].some((step) => step.id.startsWith(`${id}/`)) ? id : undefined;
-}
-
-function Timeline({ payment, steps, done }) {
+/** With `offersRefunds`, a button follows the last posting of each capture. */
+function Timeline({ id, steps, offersRefunds, done }) {
+  const refund = (row) => {
+    const postings = postingsIn(steps, transactionId(row.id));
+    return row === postings.at(-1) && postings.some(({ kind }) => kind === 'capture')
+      && html`<div class="actions"><${Refund} postings=${postings} done=${done} /></div>`;
+  };
   const entry = (row) => html`<li key=${row.id} class=${row.status === 'refused' ? 'refused' : row.kind}
-      aria-current=${row.id === payment.id ? 'step' : null}>
-    <div class="step"><span><b>${STEPS[row.kind] ?? 'Transfer'}</b>${' '}
-      ${!['refund', 'void'].includes(row.kind) && html`<${Badge} row=${row} />`}</span>
+      aria-current=${transactionId(row.id) === id ? 'step' : null}>
+    <div class="step"><span><b>${titleOf(row)}</b> ${row.name !== row.role && row.name}
+      <${['refund', 'void'].includes(row.kind) ? Forced : Badges} rows=${[row]} /></span>
       <b>${withAsset(row.amount, row.ledger)}</b></div>
     <${Route} row=${row} /> <span class="bad">${row.refusal}</span>
-    <div><small>${moment(row.created_at)} UTC · ${transferLink(row.ledger, row.id)}</small></div>
-    <${Metadata} pairs=${row.metadata} />
-    ${payment.kind === 'hold' && row.kind === 'capture' && html`<div class="actions">
-      <${Refund} row=${row} transaction=${transactionOf(row, steps)} done=${done} /></div>`}</li>`;
+    <div><small>${moment(row.created_at)} UTC · ${transferLink(row.ledger, row.id)}${row.author && ` · by ${row.author}`}</small></div>
+    <${Metadata} pairs=${row.metadata} />${offersRefunds && refund(row)}</li>`;
   const expiry = (row) => html`<li key=${`expiry ${row.id}`} class="void">
     <div class="step"><b>Hold expired</b></div><small>${moment(row.expires_at)} UTC · ${row.id}</small></li>`;
   // An expiry is no transfer, so the node does not list it.
@@ -48,71 +43,91 @@ function Timeline({ payment, steps, done }) {
   return html`<ol id="timeline">${events.map(({ item }) => item)}</ol>`;
 }
 
-function Facts({ row }) {
-  const amount = (units) => units != null && withAsset(units, row.ledger);
+function Facts({ postings }) {
+  const own = principal(postings);
+  const [{ created_at: created, author }] = postings;
   const time = (text) => text && `${moment(text)} UTC`;
+  const lines = (items) => items.length > 0 && items.map((item) => html`<div>${item}</div>`);
+  const each = (rows, field, show = (value) => value) =>
+    lines([...new Map(rows.filter((row) => row[field]).map((row) => [row[field], show(row[field], row)])).values()]);
+  const accounts = (side) => each(own, side, (id, row) => accountLink(row.ledger, id));
+  const parts = (role) => total(postings.filter((row) => row.role === role));
+  const origins = (kind) => each(
+    postings.filter((row) => row.kind === kind && row.of).map((row) => ({ ...row, origin: transactionId(row.of) })),
+    'origin',
+    (id, row) => link({ ledger: row.ledger.id, transfer: row.of }, id),
+  );
   const facts = [
-    ['Amount', amount(row.amount)],
-    ['Refunded', amount(row.refunded)],
-    ['Remaining', amount(row.refundable)],
-    ['Still held', amount(row.remaining)],
-    ['Refusal', row.refusal],
-    ['From', accountLink(row.ledger, row.debit_account)],
-    ['To', accountLink(row.ledger, row.credit_account)],
-    [`${STEPS[row.kind]} of`, row.of && transferLink(row.ledger, row.of)],
-    ['Created', time(row.created_at)],
-    ['Author', row.author],
-    ['Expires', row.status === 'held' && time(row.expires_at)],
-    ['Code', row.code],
+    ['Amount', total(postings)],
+    ['Fees in it', parts('fee')],
+    ['Splits in it', parts('split')],
+    ['Refunded', total(postings, 'refunded')],
+    ['Remaining', total(postings, 'refundable')],
+    ['Still held', total(postings, 'remaining')],
+    ['Refusal', postings.at(-1).refusal],
+    ['From', accounts('debit_account')],
+    ['To', accounts('credit_account')],
+    ...['capture', 'void', 'refund'].map((kind) => [`${TITLES[kind]} of`, origins(kind)]),
+    ['Created', time(created)],
+    ['Author', author],
+    ['Expires', each(own.filter((row) => row.status === 'held'), 'expires_at', time)],
+    ['Code', each(own, 'code')],
   ];
   return html`<section class="card" id="facts"><h2>Details</h2>
     <dl>${facts.map(([name, value]) => Boolean(value) && html`<dt>${name}</dt><dd>${value}</dd>`)}</dl>
-    <${Metadata} pairs=${row.metadata} /></section>`;
+    <${Metadata} pairs=${mergedMetadata(postings)} /></section>`;
 }
 
 /** What each account has gained or lost, after fees and refunds. */
 function Net({ steps }) {
-  const moves = steps.filter((row) => row.status === 'posted' && row.kind !== 'void');
-  const accounts = new Map();
-  const add = (id, ledger, units) => accounts.set(id, { ledger, sum: (accounts.get(id)?.sum ?? 0n) + units });
-  for (const row of moves) {
-    add(row.debit_account, row.ledger, -BigInt(row.amount));
-    add(row.credit_account, row.ledger, BigInt(row.amount));
-  }
+  const moves = steps.filter(hasMoved);
   return moves.length > 1 && html`<section class="card" id="net"><h2>Net of these steps</h2>
-    <dl>${[...accounts].map(([id, { ledger, sum }]) => html`
-      <dt>${accountLink(ledger, id)}</dt><dd>${sum > 0 ? '+' : ''}${withAsset(sum, ledger)}</dd>`)}</dl></section>`;
+    <dl>${netOf(moves).map(({ id, ledger, units }) => html`
+      <dt>${accountLink(ledger, id)}</dt><dd>${units > 0 ? '+' : ''}${withAsset(units, ledger)}</dd>`)}</dl></section>`;
 }
 
+function metadataTargets(id, postings) {
+  const single = postings.map((row) => ({ label: postingLabel(row), path: transferPath(postingId(row)), pairs: row.metadata }));
+  const whole = { label: 'The whole payment', path: `/v1/transactions/${id}`, pairs: mergedMetadata(postings) };
+  return postings.length > 1 ? [whole, ...single] : single;
+}
+
+/** The id of any posting leads to its whole payment. */
 export function Payment({ shown, turn, done, refresh }) {
-  const path = transferPath(shown.transfer);
-  const state = useData(async () => withLedgers([await get(path)]), [turn]);
-  const list = useList((cursor) => getTransfers(`${path}/steps`, { cursor }), [turn]);
-  // A refused transaction has no steps, and the request for them can fail on its own.
-  const lacksSteps = Boolean(list.failure) || list.rows?.length === 0;
-  const postings = useData(async () => lacksSteps && postingsOf(shown.transfer), [lacksSteps, turn]);
-  const [row] = state.data ?? [];
+  const path = `${transferPath(shown.transfer)}/steps`;
+  const id = transactionId(shown.transfer);
+  const state = useData(() => getPayment(shown.transfer), [turn]);
+  const list = useList((cursor) => getTransfers(path, { cursor }), [turn]);
+  const payment = state.data;
   const renew = html`<${Refresh} source=${state.source} refresh=${refresh} />`;
-  const trail = html`<${Trail} ledger=${row?.ledger.id ?? shown.ledger} text=${`Payment ${shown.transfer}`} />`;
-  if (!row) {
+  const trail = html`<${Trail} ledger=${payment?.postings[0].ledger.id ?? shown.ledger} text=${`Payment ${id}`} />`;
+  if (!payment) {
     return html`${trail}<div class="title"><h1>Payment</h1>${renew}</div><section class="card">
       ${state.failure?.status === 404
         ? html`<${Empty} title="No payment has this id"><p>Check the id, or search by metadata.</p>
             <${Find} ledger=${shown.ledger} /><//>`
         : html`<${Pending} of=${state} />`}</section>`;
   }
-  const steps = (lacksSteps ? postings.data : list.rows) || [row];
-  const transaction = transactionOf(row, steps);
-  return html`${trail}<div class="title"><h1>${withAsset(row.amount, row.ledger)} <${Badge} row=${row} /></h1>${renew}
-      <div class="actions">${row.status === 'held' && html`<${Settle} main row=${row} done=${done} />`}
-        <${Refund} main=${row.kind !== 'refund'} row=${row} transaction=${transaction} done=${done} />
-        ${row.status !== 'refused' && html`<${EditMetadata} path=${transferPath(postingId(row))}
-          transaction=${transaction} pairs=${row.metadata} done=${done} />`}</div></div>
+  // A refused transaction has no steps, and the request for them can fail on its own.
+  const hasSteps = !list.failure && list.rows?.length > 0;
+  const hasAllSteps = hasSteps && !list.more;
+  const steps = hasSteps ? list.rows : payment.postings;
+  const readable = payment.isPartial && hasAllSteps ? postingsIn(steps, id) : [];
+  const postings = readable.length ? readable : payment.postings;
+  const isRefused = postings.some((row) => row.status === 'refused');
+  const isRefundLikely = principal(postings).some((row) => row.kind !== 'refund' && row.refundable !== '0');
+  return html`${trail}<div class="title"><h1>${total(postings)}<${Badges} rows=${postings} /></h1>${renew}
+      ${!isRefused && html`<div class="actions"><${Settle} main postings=${postings} done=${done} />
+        <${Refund} main=${isRefundLikely} postings=${postings} done=${done} />
+        <${EditMetadata} targets=${metadataTargets(id, postings)} done=${done} /></div>`}</div>
     <${Pending} of=${state} />
+    ${payment.isPartial && html`<p class="notice">This is only a part of the payment. The token may not read all its postings.</p>`}
+    ${isRefused && postings[0].linked && html`<p class="notice">Nothing was posted. The payment can have had more postings than
+      ${' '}these, so the amount is that of the refused one.</p>`}
     <div class="panels"><section class="card">
-        <div class="title"><h2>Timeline</h2>${list.rows?.length > 0 && html`
-          <div class="actions"><${Export} name=${row.id} path=${`${path}/steps`} /></div>`}</div>
-        <${Timeline} payment=${row} steps=${steps} done=${done} />
+        <div class="title"><h2>Timeline</h2>${hasSteps && html`
+          <div class="actions"><${Export} name=${id} path=${path} /></div>`}</div>
+        <${Timeline} id=${id} steps=${steps} offersRefunds=${hasAllSteps && postings.every((row) => row.kind === 'hold')} done=${done} />
         <${Pending} of=${list} />${list.more}<${Gap} page=${list.first} /></section>
-      <div><${Facts} row=${row} />${!lacksSteps && !list.more && html`<${Net} steps=${steps} />`}</div></div>`;
+      <div><${Facts} postings=${postings} />${hasAllSteps && html`<${Net} steps=${steps} />`}</div></div>`;
 }

@@ -5,6 +5,7 @@ import { ask, json, token } from '../api.js';
 import { query } from '../parts.js';
 import { signal } from '../signal.js';
 import { here, seen } from '../watch.js';
+import { transactionId } from './postings.js';
 
 /** The rows of one page. */
 export const LIMIT = 50;
@@ -15,6 +16,15 @@ const MANY_ACCOUNTS = 20000;
 
 export const post = (path, value) => json(here(), 'POST', path, value);
 export const patch = (path, value) => json(here(), 'PATCH', path, value);
+export const put = (path, value) => json(here(), 'PUT', path, value);
+
+export const transferPath = (id) => `/v1/transfers/${encodeURIComponent(id)}`;
+
+/** Returns null if `request` asks for something that is no valid id, is forbidden or does not exist. */
+export const optional = (request) => request.catch((failure) => {
+  if (![400, 403, 404].includes(failure.status)) throw failure;
+  return null;
+});
 
 export const isCutOff = () =>
   !seen.cluster.leader || Boolean(seen.reports[seen.node]?.kinds?.includes('no_leader'));
@@ -60,6 +70,15 @@ export async function download(name, path, values) {
   URL.revokeObjectURL(url);
 }
 
+/** Returns sums with one level of groups, or without groups if the node finds too many. */
+export function getTree(path, values) {
+  const read = (depth) => get(path, { ...values, depth }, { patience: LONG_MS });
+  return read(1).catch((failure) => {
+    if (failure.status !== 400) throw failure;
+    return read(0);
+  });
+}
+
 const keptSums = new Map();
 
 export const forgetSums = () => keptSums.clear();
@@ -68,13 +87,7 @@ export const forgetSums = () => keptSums.clear();
 export async function sumsOf(ledger, values) {
   const key = JSON.stringify([token.get(), ledger, values]);
   if (keptSums.has(key)) return keptSums.get(key);
-  const read = (depth) =>
-    get(`/v1/ledgers/${ledger}/sums`, { ...values, depth }, { patience: LONG_MS });
-  const sums = await read(1).catch((failure) => {
-    // The node refuses an answer with too many groups.
-    if (failure.status !== 400) throw failure;
-    return read(0);
-  });
+  const sums = await getTree(`/v1/ledgers/${ledger}/sums`, values);
   if (Number(sums.accounts) > MANY_ACCOUNTS && !isLocal) {
     sums.keptAt = new Date();
     keptSums.set(key, sums);
@@ -114,28 +127,55 @@ export async function getTransfers(path, values) {
   return { ...page, data: await withLedgers(page.data) };
 }
 
+/** Returns a page of payments, each with its `id` and its `postings`. */
+export async function getPayments(values) {
+  const page = await get('/v1/transactions', { limit: LIMIT, ...values }).catch(async (failure) => {
+    if (failure.status !== 405) throw failure;
+    // During an upgrade, the selected node can be one that lists only postings.
+    const steps = Object.keys(values).some((name) => name.startsWith('metadata.'));
+    const page = await get('/v1/transfers', { limit: LIMIT, ...values, steps });
+    return { ...page, data: page.data.map((row) => ({ id: row.id, postings: [row] })) };
+  });
+  const data = [];
+  for (const { id, postings } of page.data) data.push({ id, postings: await withLedgers(postings) });
+  return { ...page, data };
+}
+
+/** Returns the payment that has the posting `name`. It `isPartial` if the token may not read all of it. */
+export async function getPayment(name) {
+  const id = transactionId(name);
+  const whole = get(`/v1/transactions/${encodeURIComponent(id)}`).catch((failure) => {
+    // A linked transfer of a batch is no transaction.
+    if (![403, 404].includes(failure.status)) throw failure;
+    return { isPartial: failure.status === 403 };
+  });
+  const [named, { postings = [named], isPartial }] = await Promise.all([get(transferPath(name)), whole]);
+  return { id, postings: await withLedgers(postings), isPartial };
+}
+
 /** Returns a new transfer id. Browsers have `randomUUID` only on encrypted and local pages. */
 const newId = () => crypto.randomUUID?.() ?? `${Date.now()}-${Math.random()}`;
 
 /**
- * Returns a function that posts a transfer. The next attempt has the same id until the cluster has
+ * Returns a function that sends postings. The next attempt has the same id until the cluster has
  * posted or refused the transfer, so that nothing moves twice. An error of a single node proves
  * nothing about earlier attempts.
  */
 export function useTransfer(done) {
   const [id, setId] = useState(newId);
-  return async ({ metadata, ...posting }) => {
+  return async (postings, metadata) => {
     let answer;
     try {
-      answer = await (posting.fee
-        ? post('/v1/transactions', { id, metadata, postings: [posting] })
-        : post('/v1/transfers', { id, metadata, ...posting }));
+      answer = await (postings.length > 1 || postings[0].fee
+        ? post('/v1/transactions', { id, metadata, postings })
+        : post('/v1/transfers', { id, metadata, ...postings[0] }));
     } catch (failure) {
       if (failure.code === 'exists_with_different_fields') {
         failure.message = `An earlier attempt was processed as transfer ${id}. `
           + `Look at it before you send again. ${failure.message}`;
       }
-      if (failure.isFinal) setId(newId());
+      // A freeze leaves the id free, so a delayed attempt can still be posted under it.
+      if (failure.isFinal && failure.code !== 'account_frozen') setId(newId());
       throw failure;
     }
     setId(newId());

@@ -1,0 +1,113 @@
+// The turnover of a month, and the close of the ledger.
+
+import { html, useState } from '../vendor/preact.js';
+import { Act, Action, Dialog, Empty, Field, Pending, Select, address, money, useData } from '../parts.js';
+import { Export, Tile, dayAfter, dayBefore, link } from './elements.js';
+import { LIMIT, get, getTree, put } from './requests.js';
+
+const PAUSE_MS = 1000;
+const ZONES = ['UTC', ...Intl.supportedValuesOf('timeZone')];
+/** Some browsers show a plain input for a month. */
+const MONTH = /^\d{4}-(0[1-9]|1[0-2])$/;
+
+const thisMonth = () => new Date().toISOString().slice(0, 7);
+
+/** Returns the first day after a month such as `2026-01`. */
+function endOf(month) {
+  const day = new Date(`${month}-01`);
+  day.setUTCMonth(day.getUTCMonth() + 1);
+  return day.toISOString().slice(0, 10);
+}
+
+const Zone = (rest) => html`<${Field} label="Time zone" name="zone" list="zones" required ...${rest} />`;
+
+function Sums({ id, title, rows, name, ledger }) {
+  const [limit, setLimit] = useState(LIMIT);
+  return rows.length > 0 && html`<section class="card scroll"><table id=${id}>
+    <thead><tr><th>${title}</th>${['Debits', 'Credits', 'Net'].map((text) => html`<th class="number">${text}</th>`)}</tr></thead>
+    <tbody>${rows.slice(0, limit).map((row) => html`<tr><td>${name(row)}</td>
+      ${[row.debits_posted, row.credits_posted, row.balance].map((units) => html`
+        <td class="number">${money(units, ledger.scale)}</td>`)}</tr>`)}</tbody></table>
+    ${rows.length > limit && html`<button type="button" onClick=${() => setLimit(limit + LIMIT)}>More</button>`}</section>`;
+}
+
+/** Returns the groups that have moved money, and a row without a prefix for the remaining accounts. */
+function groupsOf(sums) {
+  const rest = ['debits_posted', 'credits_posted', 'balance'].map((field) =>
+    [field, `${sums.groups.reduce((left, group) => left - BigInt(group[field]), BigInt(sums[field]))}`]);
+  const rows = sums.groups.length ? [...sums.groups, Object.fromEntries(rest)] : [];
+  return rows.filter((row) => row.debits_posted !== '0' || row.credits_posted !== '0');
+}
+
+function Turnover({ ledger, month, filter, shown, turn }) {
+  const path = `/v1/ledgers/${ledger.id}/turnover`;
+  const state = useData(() => getTree(path, filter), [turn]);
+  const sums = state.data;
+  if (!sums) return html`<${Pending} of=${state} />`;
+  const tile = (label, units) => html`<${Tile} label=${label} units=${units} ledger=${ledger} />`;
+  return html`<${Pending} of=${state} /><div class="title"><h2>Turnover of ${month}${' '}
+        <span class=${`badge ${sums.final ? 'good' : 'warn'}`}>${sums.final ? 'Final' : 'Can still change'}</span></h2>
+      <div class="actions"><${Export} name=${`${ledger.id}-turnover-${month}`} path=${path}
+        values=${{ ...filter, depth: sums.groups.length ? 1 : 0 }} /></div></div>
+    <div class="tiles" id="totals">${tile('Debits', sums.debits_posted)}${tile('Credits', sums.credits_posted)}
+      ${tile('Credits minus debits', sums.balance)}</div>
+    <${Sums} id="groups" title="Group" rows=${groupsOf(sums)} ledger=${ledger}
+      name=${({ prefix }) => (prefix ? link({ ...shown, prefix }, prefix) : 'others')} />
+    <${Sums} id="codes" title="Code" rows=${sums.codes} ledger=${ledger}
+      name=${({ code }) => link({ ...shown, code: `${code}` }, code)} />
+    ${!sums.codes.length && html`<${Empty} title="No money has moved">Choose another month, or fewer filters.<//>`}`;
+}
+
+function Close({ ledger, close, month, zone, root, done }) {
+  const request = (body) => put(`/v1/ledgers/${ledger.id}/close`, body);
+  const send = async ({ until, zone, confirmation }) => {
+    if (confirmation !== ledger.id) throw new Error(`type ${ledger.id} to confirm`);
+    if (close.before && until < close.before) throw new Error(`${until} is closed already`);
+    // The days can be closed although the request fails, so the page always reads the state again.
+    await request({ before: dayAfter(until), time_zone: zone }).finally(done);
+  };
+  const complete = async () => {
+    while (!(await request({ before: close.before })).complete) {
+      await new Promise((resume) => setTimeout(resume, PAUSE_MS));
+    }
+    done();
+  };
+  const lastDay = dayBefore(month < thisMonth() ? endOf(month) : `${thisMonth()}-01`);
+  const lacksSums = close.before && !close.complete;
+  return html`<section class="card" id="close"><h2>Close</h2>
+    <p>${close.before
+      ? html`All days up to and including <b>${dayBefore(close.before)}</b> are closed, in the time zone ${close.time_zone}.`
+      : 'No day is closed. A transfer with an earlier date can still change a past month.'}</p>
+    ${lacksSums && html`<p class="notice">The sums of the closed days are not stored yet.</p>`}
+    ${!root && html`<div class="actions">${lacksSums && html`<${Act} act=${complete}>Store the sums<//>`}
+      <${Dialog} title="Close the books" label="Close for ever" send=${send}>
+        <p class="notice"><b>A close cannot be undone.</b> All accounts of ${ledger.id} will refuse every transfer, capture and
+          ${' '}refund that is dated on this day or earlier. The first close also fixes the time zone.</p>
+        <${Field} label="Last day to close" name="until" type="date" defaultValue=${lastDay} required />
+        <${Zone} defaultValue=${close.before ? close.time_zone : zone} readOnly=${Boolean(close.before)} />
+        <div class="wide"><${Field} label=${`Type ${ledger.id} to confirm`} name="confirmation" autocapitalize="off" required /></div>
+      <//></div>`}</section>`;
+}
+
+export function Month({ ledger, root, shown, turn, done }) {
+  const state = useData(() => get(`/v1/ledgers/${ledger.id}/close`), [turn]);
+  const close = state.data;
+  if (!close) return html`<${Pending} of=${state} />`;
+  const month = MONTH.test(shown.month) ? shown.month : thisMonth();
+  const { zone = close.time_zone, by = 'date', prefix = root, code } = shown;
+  const filter = { from: `${month}-01`, to: endOf(month), time_zone: zone, by: by === 'date' && by, prefix, code };
+  // A turnover can read many transfers, so typing alone asks for none.
+  const show = (values) => {
+    location.hash = address('ledger', { ...shown, ...values });
+  };
+  const key = JSON.stringify(filter);
+  return html`<${Pending} of=${state} /><${Action} key=${key} class="bar" label="Show" send=${show}>
+      <${Field} label="Month" name="month" type="month" pattern=${MONTH.source} placeholder="2026-01" defaultValue=${month} required />
+      <${Zone} defaultValue=${zone} />
+      <${Field} label="Account begins with" name="prefix" size="12" defaultValue=${prefix} />
+      <${Field} label="Code" name="code" size="6" inputmode="numeric" placeholder="all" defaultValue=${code} />
+      <${Select} label="Count by" name="by" initial=${by} options=${{ date: 'date of payment', time: 'time of posting' }} /><//>
+    <datalist id="zones">${ZONES.map((name) => html`<option value=${name} />`)}</datalist>
+    <div class="panels"><div><${Turnover} key=${key} ...${{ ledger, month, filter, shown, turn }} /></div>
+      <${Close} ...${{ ledger, close, month, zone, root, done }} /></div>`;
+}
