@@ -457,11 +457,11 @@ def test_whole_payments(browser):
 
 
 def test_cart(browser):
-    """A cart is captured as a whole. A named posting is refunded with its fee, and the rest is charged back after the payout."""
+    """A cart is captured as a whole. Postings with and without a name are refunded with their fees, and the rest is charged back."""
     open_wallet("cart")
     add_seller("cart", "bikes")
     books = move("cart", "wallet", "shop", "30.00", kind="hold", name="books")
-    pay("cart:1", books, move("cart", "wallet", "bikes", "70.00", kind="hold", name="bikes"))
+    pay("cart:1", books, move("cart", "wallet", "bikes", "70.00", kind="hold"))
     tab = Tab(browser)
     page = tab.page
     heading, net = page.locator("h1"), page.locator("#net dd")
@@ -482,7 +482,7 @@ def test_cart(browser):
     pay("cart:payout", move("cart", "bikes", "bank", "available"))
     fill_in(page, "Refund", {"keep_fee": True})
     expect(page.get_by_role("alert")).to_contain_text("exceeds_credits")
-    expect(page.locator("dialog li")).to_have_text(["60.00 USD can go back from cart:bikes to cart:wallet bikes"])
+    expect(page.locator("dialog li")).to_have_text(["60.00 USD can go back from cart:bikes to cart:wallet"])
     fill_in(page, "Refund", {"force": True})
     expect(heading).to_have_text("100.00 USD Refunded")
     expect(net).to_have_text(["0.00 USD", "0.00 USD", "+6.00 USD", "-6.00 USD"])

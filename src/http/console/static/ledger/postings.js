@@ -1,6 +1,9 @@
 // What the postings of a payment mean together. None of them stands for the whole: a cart has one
 // for each seller, an exchange one for each currency, and a fee can lack its role.
 
+/** In `of`, a name begins with a letter. */
+const NAME = /^[A-Za-z]/;
+
 export const distinct = (values) => [...new Set(values)];
 
 /** `o77/2` is the second posting of `o77`. */
@@ -58,5 +61,9 @@ export function referenceTo(row, postings) {
   const hasOwnName = row.name && postings.every((other) => other === row || other.name !== row.name);
   if (hasOwnName) return { of: `${id}/${row.name}`, rows };
   if (rows.length > 1 && rows.length === postings.length) return { of: id, rows };
+  // The payee can take the place of a name. A number would leave out the fee and the splits.
+  const payee = row.credit_account;
+  const hasOwnPayee = postings.every((other) => other.name !== payee && (other === row || other.credit_account !== payee));
+  if (rows.length > 1 && hasOwnPayee && NAME.test(payee)) return { of: `${id}/${payee}`, rows };
   return { of: postingId(row), rows: [row] };
 }
