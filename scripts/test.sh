@@ -112,6 +112,8 @@ clusters() {
     'tests/compat/migration.sh'
   program_step postgres 1 '' "the copy of the ledger in PostgreSQL" \
     'tests/postgres/postgres.sh'
+  program_step undo 1 '' "the wrong payments of one token are reversed, also while the leader is killed" \
+    'tests/undo/undo.sh'
   program_step rust-client 1 '' "a program outside the checkout that depends on the Rust client" \
     'tests/install/rust-client.sh'
   program_step kubernetes 1 '' "the manifest for Kubernetes" \
@@ -166,6 +168,8 @@ long_steps() {
     'tests/clients/grpc.sh release; tests/backups/backups.sh release'
   program_step long-clients 2 unit-build "the clients under 20 killed leaders, and 4,000 generated requests" \
     "$RECIPES tests/clients/client-check.sh release; tests/compat/schemathesis.sh release"
+  program_step long-undo 2 '' "10,000 wrong transfers among 100,000 good ones are reversed while the leader is killed" \
+    'QUORATE_UNDO_TRANSFERS=10000 tests/undo/undo.sh ThreeNodes'
   program_step all-limits 1 '' "the most expensive request to every route neither ends nor stalls a node" \
     'tests/limits/limits.sh release'
   program_step proxies 1 release-tools "plain Python, Node.js and nginx work with the API" \

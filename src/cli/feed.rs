@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use clap::Args;
 use quorate_client::api::events::{FeedObject, KeyLog, KeyState};
+use quorate_client::api::transfers::TransferBody;
 use quorate_client::events::{Event, EventKind, Events};
 use quorate_client::{Ask, Error};
 use serde::Deserialize as _;
@@ -37,6 +38,9 @@ pub struct Feed {
     /// Only changes of this ledger.
     #[arg(long)]
     ledger: Option<String>,
+    /// Only the transfers that the token with this name has posted. A copy in SQL needs all of them, and has the column `author`.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["sql", "schema"])]
+    author: Option<String>,
     /// Begin after this id of an event or log index, or at this time. 0 stands for all changes [default: now].
     #[arg(long, value_name = "ID")]
     since: Option<String>,
@@ -59,9 +63,12 @@ impl Feed {
             print(sql::PREAMBLE);
             return self.copy(global).await.inspect_err(|_| print(sql::FAILURE));
         }
-        let events = global
+        let mut events = global
             .client()?
             .feed(self.ledger.as_deref(), self.since.as_deref());
+        if let Some(author) = &self.author {
+            events = events.author(author);
+        }
         list(global, events).await
     }
 
@@ -126,12 +133,11 @@ fn line(global: &Global, event: &Event) {
         Format::Table => {
             let mut cells = vec![id.clone(), name.clone(), summary(data)];
             cells.extend(event.time.clone());
-            cells.extend(
-                event
-                    .author
-                    .as_ref()
-                    .map(|author| format!("by {}", json!(author))),
-            );
+            let author = event
+                .author
+                .clone()
+                .or_else(|| TransferBody::deserialize(data).ok()?.author);
+            cells.extend(author.map(|author| format!("by {}", json!(author))));
             print(&format!("{}\n", cells.join("  ")));
         }
         format => show(format, &json!(event)),

@@ -32,6 +32,7 @@ mod serve;
 mod statement;
 mod status;
 mod trial_balance;
+mod undo;
 mod unit;
 
 use std::path::PathBuf;
@@ -136,6 +137,7 @@ enum Command {
     /// Exchange journals with hledger, ledger and beancount.
     #[command(subcommand)]
     Journal(journal::Journal),
+    Undo(undo::Undo),
     Feed(feed::Feed),
     /// Read and write the key-value store.
     #[command(subcommand)]
@@ -232,7 +234,7 @@ impl Command {
 fn run(cli: Cli) -> Result {
     if cli.global.output == Format::Spreadsheet && !cli.command.has_spreadsheet() {
         return Err(Failure::usage(
-            "-o spreadsheet is only for `account list|statement|sum`, `transfer list|steps` and `trial-balance`: use -o csv",
+            "-o spreadsheet is only for `account list|statement|sum|turnover`, `transfer list|steps` and `trial-balance`: use -o csv",
         ));
     }
     let result = run_command(cli.command, &cli.global);
@@ -276,6 +278,7 @@ fn run_command(command: Command, global: &Global) -> Result {
         Command::Transfer(transfer) => asking(transfer.run(global)),
         Command::Transaction(transaction) => asking(transaction.run(global)),
         Command::Journal(journal) => asking(journal.run(global)),
+        Command::Undo(undo) => asking(undo.run(global)),
         Command::Feed(feed) => asking(feed.run(global)),
         Command::Kv(kv) => asking(kv.run(global)),
         Command::Lock(lock) => asking(lock.run(global)),

@@ -36,7 +36,7 @@ def run(*command, env=ENV, **options):
 
 
 def ask(method, target, **body):
-    return testbed.ask(NODE.url, method, target, body or None)
+    return testbed.ask(NODE.url, method, target, body or None, {"authorization": f"Bearer {ENV['QUORATE_TOKEN']}"})
 
 
 def post(ledger="usd", **metadata):
@@ -61,6 +61,10 @@ def setUpModule():
     run("pg_ctl", "start", "-t", PATIENCE, "-D", data, "-l", data / "log", "-o", f"-F -h '' -k '{data}'", user=user)
     unittest.addModuleCleanup(run, "pg_ctl", "stop", "-D", data, "--mode=immediate", user=user)
     NODE.start().form()
+    ENV["QUORATE_TOKEN"] = testbed.ask(NODE.url, "POST", "/v1/tokens", {"name": "billing", "scopes": ["admin"]})["secret"]
+    # Only a node that requires tokens records authors.
+    NODE.kill()
+    NODE.start("--require-tokens").wait_for("/readyz")
     for ledger in ("usd", "eur"):
         ask("POST", "/v1/ledgers", id=ledger, asset=ledger.upper(), scale=2)
         for side in "ab":
@@ -115,7 +119,7 @@ def new_copy():
     return Copy(RECIPE).create()
 
 
-def released_copy(query=""):
+def released_copy(query="", file="released.sql"):
     """Returns tables as the released program leaves them. Their position is some entries after their last change."""
     for _ in range(3):
         ask("PUT", "/v1/kv/filler", value=1)
@@ -124,7 +128,7 @@ def released_copy(query=""):
         page = ask("GET", f"/v1/feed?since={page['since']}{query}")
         events += page["events"]
     rows = (f"({event['id'].replace('.', ',')}, '{event['event']}', $json${json.dumps(event['data'])}$json$)" for event in events)
-    schema = (HERE / "released.sql").read_text()
+    schema = (HERE / file).read_text()
     copy.sql(f"{schema} insert into quorate_events values {','.join(rows)}; update quorate_feed set position = {page['since']}")
     return copy
 
@@ -171,6 +175,59 @@ class Feed(unittest.TestCase):
         self.assert_continues(copy := new_copy())
         joined = "select p.id from quorate_transfers p join quorate_transfers r on r.of = p.id where r.id like 'return%' order by p.seq"
         self.assertEqual(copy.sql(joined).splitlines(), ["cart", "cart/11"])
+
+    def test_steps_have_their_labels_and_the_metadata_of_their_hold(self):
+        hold = {"name": "books", "kind": "hold", "debit_account": "usd:a", "credit_account": "usd:b", "amount": "100"}
+        capture = {"kind": "capture", "of": "order", "fee": {"account": "usd:a", "share": "10%"}}
+        ask("POST", "/v1/transactions", id="order", postings=[hold], metadata={"note": "first"})
+        ask("POST", "/v1/transactions", id="paid", postings=[capture])
+        ask("POST", "/v1/transfers", id="charged", kind="refund", of="paid/books", force=True, metadata={"note": "last"})
+        ask("PATCH", "/v1/transfers/order", metadata={"order": "77"})
+        upgraded = released_copy(file="released-views.sql")
+        upgraded.sql("create view of_the_user as select * from quorate_transfers")
+        for copy in (new_copy(), upgraded.create().create()):
+            self.assert_continues(copy)
+            labels = "select id, of, name, role, part_of, forced, author from quorate_transfers where id ~ '^(paid|charged)'"
+            self.assertCountEqual(copy.sql(labels).splitlines(), [
+                "paid|order|books|||f|billing", "paid/2||books.fee|fee|paid|f|billing",
+                "charged|paid|books|||t|billing", "charged/2|paid/2|books.fee|fee|charged|t|billing",
+            ])
+            steps = copy.sql("select id, metadata->>'note' from quorate_steps where metadata->>'order' = '77'").splitlines()
+            self.assertCountEqual(steps, ["order|first", "paid|first", "paid/2|first", "charged|last", "charged/2|last"])
+
+    def test_holds_follow_their_steps(self):
+        hold = {"kind": "hold", "debit_account": "usd:a", "credit_account": "usd:b", "amount": "100"}
+        part, void = {"kind": "capture", "amount": "30"}, {"kind": "void"}
+        kept = {**part, "keep": True}
+        cases = [
+            ([kept], "held|0.70"), ([], "held|1.00"), ([kept, part], "captured|0.00"), ([kept, void], "voided|0.00"),
+            ([kept, {**kept, "amount": "70"}], "captured|0.00"),
+        ]
+        ask("POST", "/v1/transactions", id="holds", postings=[hold] * len(cases))
+        early = new_copy()
+        ask("POST", "/v1/transfers", id="holds-brief", expires_in="2s", **hold)
+        self.assert_continues(early)
+        for number, (steps, _) in enumerate(cases, 1):
+            for step in steps:
+                ask("POST", "/v1/transfers", id=f"t{next(NUMBERS)}", of=f"holds/{number}", **step)
+        wait_for("the expiry", lambda: ask("GET", "/v1/transfers/holds-brief")["status"] == "expired")
+        query = "select status, decimal_remaining from quorate_holds where id like 'holds%' order by log_index, seq"
+        expected = [state for _, state in cases] + ["expired|0.00"]
+        for copy, of_older_nodes in [(new_copy(), expected), (early, ["|", expected[1], "|", *expected[3:]])]:
+            self.assert_continues(copy)
+            self.assertEqual(copy.sql(query).splitlines(), expected)
+            copy.sql("update quorate_events set data = data - 'keep'")
+            self.assertEqual(copy.sql(query).splitlines(), of_older_nodes)
+
+    def test_accounts_follow_their_changes(self):
+        copy = new_copy()
+        for method, target, body, expected in [
+            ("POST", "", {"id": "usd:c", "ledger": "usd"}, "USD|f|"), ("PUT", "/usd:c/freeze", {"frozen": "debits"}, "USD|f|debits"),
+            ("PATCH", "/usd:c", {"closed": True}, "USD|t|debits"), ("PUT", "/usd:c/freeze", {"frozen": "none"}, "USD|t|"),
+        ]:
+            ask(method, f"/v1/accounts{target}", **body)
+            self.assert_continues(copy)
+            self.assertEqual(copy.sql("select asset, closed, frozen from quorate_accounts where id = 'usd:c'"), expected)
 
     def test_a_copy_that_begins_late_has_whole_balances(self):
         copy = new_copy()

@@ -10,13 +10,17 @@ insert into quorate_feed select 0 where not exists (select from quorate_feed);
 create index if not exists quorate_transfer_changes
   on quorate_events ((data->>'created_index'), (data->>'seq'), log_index, seq) where event = 'transfer_changed';
 create index if not exists quorate_creations on quorate_events (event) where event in ('ledger', 'account');
+create index if not exists quorate_ids on quorate_events ((data->>'id'));
+create index if not exists quorate_hold_steps
+  on quorate_events ((regexp_replace(data->>'of', '/1$', ''))) where event in ('capture', 'void');
+create index if not exists quorate_expiries on quorate_events ((data->>'created_index'), (data->>'seq')) where event = 'expired';
 -- An amount times `minor_unit` has exactly the decimal places of the asset. A division would round.
 create or replace view quorate_ledgers as
   select data->>'id' as id, data->>'asset' as asset, (data->>'scale')::int as scale,
     ('1e-' || (data->>'scale'))::numeric as minor_unit
   from quorate_events where event = 'ledger';
 -- New columns go at the end, because PostgreSQL cannot replace the view otherwise.
-create or replace view quorate_transfers as
+create or replace view quorate_postings as
   select log_index, seq, event, data->>'id' as id, data->>'ledger' as ledger, data->>'debit_account' as debit_account,
     data->>'credit_account' as credit_account, (data->>'amount')::numeric as amount, (data->>'code')::bigint as code,
     (data->>'created_at')::timestamptz as created_at,
@@ -28,10 +32,60 @@ create or replace view quorate_transfers as
     ), data->'metadata') as metadata,
     (data->>'amount')::numeric * ledgers.minor_unit as decimal_amount, ledgers.asset,
     -- The API calls the first posting ID/1 here, but its id is that of its transaction.
-    regexp_replace(data->>'of', '/1$', '') as "of"
+    regexp_replace(data->>'of', '/1$', '') as "of",
+    data->>'name' as name, data->>'role' as role, data->>'part_of' as part_of,
+    coalesce((data->>'forced')::boolean, false) as forced, data->>'author' as author
   -- A copy that began after the creation of a ledger does not know its asset.
   from quorate_events posted left join quorate_ledgers ledgers on ledgers.id = data->>'ledger'
-  where event in ('transfer', 'capture', 'refund');
+  where event in ('transfer', 'hold', 'capture', 'void', 'refund');
+create or replace view quorate_transfers as
+  select log_index, seq, event, id, ledger, debit_account, credit_account, amount, code, created_at, metadata, decimal_amount, asset, "of",
+    name, role, part_of, forced, author
+  from quorate_postings where event in ('transfer', 'capture', 'refund');
+-- A view of its own, so that other queries do not pay for the recursion. Of two values with one name, the later one counts.
+create or replace view quorate_steps as
+  select log_index, seq, event, id, ledger, debit_account, credit_account, amount, code, created_at,
+    case when coalesce("of", part_of) is null then metadata else (
+      with recursive ancestors (depth, earlier, pairs) as (
+        select 0, coalesce(step."of", step.part_of), coalesce(nullif(step.metadata, 'null'), '{}')
+        union all
+        select depth + 1, coalesce(parent."of", parent.part_of), coalesce(nullif(parent.metadata, 'null'), '{}') || pairs
+        from ancestors, lateral (select * from quorate_postings where id = earlier limit 1) parent
+      )
+      select pairs from ancestors order by depth desc limit 1
+    ) end as metadata,
+    decimal_amount, asset, "of", name, role, part_of, forced, author
+  from quorate_postings step;
+-- The event of a hold has its state at the time of reading. The later events complete it.
+create or replace view quorate_holds as
+  select log_index, seq, hold.id, ledger, debit_account, credit_account, amount, code, created_at, metadata, decimal_amount, hold.asset,
+    name, author, (data->>'expires_at')::timestamptz as expires_at, status, remaining, remaining * minor_unit as decimal_remaining
+  from quorate_postings hold join quorate_events using (log_index, seq) left join quorate_ledgers ledgers on ledgers.id = ledger,
+  lateral (
+    select coalesce(sum((step.data->>'amount')::numeric), 0) as taken, bool_or(step.event = 'void') as is_voided,
+      (array_agg((step.data->>'keep')::boolean order by step.log_index desc, step.seq desc))[1] as is_kept
+    from quorate_events step where step.event in ('capture', 'void') and regexp_replace(step.data->>'of', '/1$', '') = hold.id
+  ) steps,
+  lateral (
+    select case
+      when data->>'status' <> 'held' then data->>'status'
+      when is_voided then 'voided'
+      when taken = amount or not is_kept then 'captured'
+      when exists (
+        select from quorate_events expiry where expiry.event = 'expired'
+          and expiry.data->>'created_index' = hold.log_index::text and expiry.data->>'seq' = hold.seq::text
+      ) then 'expired'
+      -- Older nodes do not say whether a capture keeps the rest. The status can then be null.
+      when is_kept or amount - taken >= (data->>'remaining')::numeric then 'held'
+    end as status
+  ) state,
+  lateral (select case when status = 'held' then amount - taken when status is not null then 0 end as remaining) rest
+  where hold.event = 'hold';
+create or replace view quorate_accounts as
+  select distinct on (data->>'id') data->>'id' as id, data->>'ledger' as ledger, data->'balance'->>'asset' as asset,
+    (data->>'code')::bigint as code, (data->>'created_at')::timestamptz as created_at, data->'metadata' as metadata,
+    (data->>'credit_limit')::numeric as credit_limit, coalesce((data->>'closed')::boolean, false) as closed, data->>'frozen' as frozen
+  from quorate_events where event in ('account', 'account_changed') order by data->>'id', log_index desc, seq desc;
 -- Each transfer has the totals of its accounts, which never fall. Unlike a sum, their maximum is
 -- also right if the copy lacks earlier transfers.
 create or replace view quorate_balances as

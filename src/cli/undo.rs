@@ -1,0 +1,111 @@
+//! `quorate undo` reverses what one token has posted in a period.
+//!
+//! The command keeps no state. Each of its postings takes *all that is left* of an earlier one, so
+//! the ledger itself prevents a second reversal, whichever process sends it under whichever id.
+
+mod incident;
+mod payments;
+mod plan;
+mod post;
+mod report;
+
+use clap::Args;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use quorate_client::{Client, Error};
+
+use self::incident::Incident;
+use self::payments::Payments;
+use self::plan::{Plan, Planner};
+use self::post::{Outcome, Poster};
+use self::report::{Mode, Report};
+use super::Global;
+use super::output::{Failure, Result, is_lost};
+
+/// Maximum number of passes over the period. A reversal can free the money for one that was refused
+/// before it, and another writer can overtake a plan.
+const PASSES_MAX: usize = 3;
+/// Number of payments whose steps are read at once.
+const READS_MAX: usize = 8;
+
+/// Reverse what one token has posted in a period.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  quorate undo --author billing --from 2026-03-02T14:03:00Z --to 2026-03-02T14:20:00Z
+  quorate undo --author billing --from 2026-03-02T14:03:00Z --to 2026-03-02T14:20:00Z --yes
+
+The command refunds transfers and voids open holds, the newest first, and each transaction completely
+or not at all. It is safe to interrupt and to repeat. With --yes, it ends with 10 if it lists
+something as not reversed.")]
+pub struct Undo {
+    #[command(flatten)]
+    incident: Incident,
+    /// Only transactions with a posting in this ledger.
+    #[arg(long)]
+    ledger: Option<String>,
+    /// Post the reversals. Without this option, the command only shows them.
+    #[arg(long)]
+    yes: bool,
+    /// Ignore limits, freezes and closed accounts. This needs the scope ledger:force.
+    #[arg(long)]
+    force: bool,
+}
+
+impl Undo {
+    /// Runs the command.
+    pub async fn run(self, global: &Global) -> Result {
+        self.incident.check()?;
+        let client = global.client()?;
+        let mode = if self.yes { Mode::Post } else { Mode::Show };
+        let mut report = Report::new(global, mode)?;
+        for _ in 0..PASSES_MAX {
+            report.begin_pass()?;
+            if let Err(failure) = self.pass(global, &client, &mut report).await {
+                return Err(report.interrupted(failure));
+            }
+            if !report.needs_another_pass() {
+                break;
+            }
+        }
+        report.finish(&self.incident)
+    }
+
+    async fn pass(&self, global: &Global, client: &Client, report: &mut Report<'_>) -> Result {
+        let failed = |error: Error| Failure::of(error, client);
+        let incident = &self.incident;
+        let mut payments = Payments::open(client, incident, self.ledger.as_deref())
+            .await
+            .map_err(failed)?;
+        let planner = Planner::new(client, incident);
+        let poster = Poster {
+            global,
+            client,
+            incident,
+            is_forced: self.force,
+        };
+        while self.yes || !is_lost() {
+            let batch = payments.next_batch().await.map_err(failed)?;
+            if batch.is_empty() {
+                break;
+            }
+            let plans = stream::iter(batch).map(|payment| planner.plan(payment));
+            let plans: Vec<Plan> = plans
+                .buffered(READS_MAX)
+                .try_collect()
+                .await
+                .map_err(failed)?;
+            report.add_obstacles(&plans).await?;
+            let plans = Vec::from_iter(plans.into_iter().filter(|plan| !plan.targets.is_empty()));
+            let mut rest = &plans[..];
+            while !rest.is_empty() {
+                let outcomes = if self.yes {
+                    poster.post_some(rest).await.map_err(failed)?
+                } else {
+                    vec![Outcome::Planned; rest.len()]
+                };
+                report.add_outcomes(rest, &outcomes).await?;
+                rest = &rest[outcomes.len()..];
+            }
+        }
+        payments.gaps.iter().try_for_each(|gap| report.add_gap(gap))
+    }
+}

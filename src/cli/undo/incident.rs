@@ -1,0 +1,58 @@
+//! Tells the wrong transfers from the good ones, and from their reversals.
+
+use clap::Args;
+use quorate_client::api::transfers::TransferBody;
+use quorate_machine::calendar::parse_time;
+
+use crate::cli::output::{Failure, Result};
+
+/// The beginning of the id of a reversal.
+pub const ID_PREFIX: &str = "undo-";
+/// The metadata of a reversal that names the wrong transaction.
+pub const UNDO_OF: &str = "undo_of";
+/// The metadata of a reversal that names the author of that transaction.
+pub const UNDO_AUTHOR: &str = "undo_author";
+
+/// A token, and the period in which its transfers are wrong.
+#[derive(Debug, Args)]
+pub struct Incident {
+    /// The name of the token. It can be revoked.
+    #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub author: String,
+    /// The beginning of the period: a time, or a date in UTC.
+    #[arg(long = "from", value_name = "TIME", value_parser = time)]
+    pub from_ns: u64,
+    /// The end of the period, which is excluded.
+    #[arg(long = "to", value_name = "TIME", value_parser = time)]
+    pub to_ns: u64,
+}
+
+fn time(text: &str) -> Result<u64, &'static str> {
+    parse_time(text).ok_or("write a time such as 2026-03-02T14:03:00Z, or a date")
+}
+
+impl Incident {
+    /// Fails if the period is empty.
+    pub fn check(&self) -> Result {
+        if self.from_ns >= self.to_ns {
+            return Err(Failure::usage("--from must be before --to"));
+        }
+        Ok(())
+    }
+
+    /// Returns whether `transfer` is wrong. A token can undo its own transfers, and those reversals
+    /// are not wrong even within the period.
+    pub fn contains(&self, transfer: &TransferBody) -> bool {
+        let period = self.from_ns..self.to_ns;
+        transfer.author.as_ref() == Some(&self.author)
+            && transfer.refusal.is_none()
+            && parse_time(&transfer.created_at).is_some_and(|time| period.contains(&time))
+            && undone_author(transfer) != Some(&self.author)
+    }
+}
+
+/// If `transfer` is a reversal, returns the author of the wrong transaction.
+pub fn undone_author(transfer: &TransferBody) -> Option<&String> {
+    let author = transfer.metadata.as_ref()?.get(UNDO_AUTHOR)?;
+    transfer.id.starts_with(ID_PREFIX).then_some(author)
+}

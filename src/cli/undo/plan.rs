@@ -1,0 +1,303 @@
+//! Decides which refunds and voids reverse a wrong payment.
+//!
+//! A transfer, its refunds and their refunds form a tree. The net amount that the tree moves is the
+//! sum of `refundable` over the transfer and every second generation below it. A refund of all that
+//! is left of these therefore makes it zero, whoever has posted the other refunds. A wrong refund
+//! within the tree of a wrong transfer needs no reversal of its own.
+
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::rc::Rc;
+
+use quorate_client::api::transfers::TransferBody;
+use quorate_client::ledgers::path;
+use quorate_client::{Ask, Client, Error, Level};
+use quorate_machine::id::{is_posting, posting};
+use serde::Serialize;
+
+use super::incident::{ID_PREFIX, Incident, undone_author};
+use super::payments::{Payment, Shape};
+
+/// The kind of a transfer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Kind {
+    Transfer,
+    Hold,
+    Capture,
+    Void,
+    Refund,
+}
+
+impl Kind {
+    pub fn of(transfer: &TransferBody) -> Kind {
+        match transfer.kind.as_deref() {
+            Some("hold") => Kind::Hold,
+            Some("capture") => Kind::Capture,
+            Some("void") => Kind::Void,
+            Some("refund") => Kind::Refund,
+            _ => Kind::Transfer,
+        }
+    }
+
+    /// Returns the kind of the step that reverses a transfer of this kind.
+    fn reversed(self) -> Kind {
+        if self == Kind::Hold {
+            Kind::Void
+        } else {
+            Kind::Refund
+        }
+    }
+}
+
+/// Returns the minor units that a refund or a void of `transfer` can take.
+pub fn left_of(transfer: &TransferBody) -> u128 {
+    transfer.refundable.or(transfer.remaining).unwrap_or(0)
+}
+
+/// The reason why something is not reversed.
+#[derive(Clone, Debug)]
+pub struct Reason {
+    pub code: String,
+    pub detail: String,
+}
+
+impl Reason {
+    fn new(code: &str, detail: impl Into<String>) -> Reason {
+        Reason {
+            code: code.to_owned(),
+            detail: detail.into(),
+        }
+    }
+
+    /// Returns the reason in `error`, or the error if no other request would fare better.
+    pub fn of(error: Error) -> Result<Reason, Error> {
+        match error {
+            Error::Rejection(rejection)
+                if matches!(rejection.problem.status, 400 | 403 | 404 | 410 | 413) =>
+            {
+                Ok(Reason::new(
+                    &rejection.problem.code,
+                    &rejection.problem.detail,
+                ))
+            }
+            error => Err(error),
+        }
+    }
+}
+
+/// The reversal of one payment.
+#[derive(Default)]
+pub struct Plan {
+    /// The id of the reversal.
+    pub id: String,
+    /// The id of the payment.
+    pub of: String,
+    /// The transfers to void or to refund, in this order.
+    pub targets: Vec<TransferBody>,
+    /// Set if one step on the whole transaction covers exactly the targets.
+    is_whole: bool,
+    /// The effects that stay even if the reversal is posted.
+    pub obstacles: Vec<(TransferBody, Reason)>,
+}
+
+impl Plan {
+    /// Returns `kind` and `of` for each posting of the reversal.
+    pub fn steps(&self) -> Vec<(Kind, String)> {
+        // In this form, the limits apply to the joint effect, so a fee can cover its payment.
+        if self.is_whole {
+            return vec![(Kind::Refund, self.of.clone())];
+        }
+        let step = |target: &TransferBody| {
+            let of = if is_posting(&target.id) {
+                target.id.clone()
+            } else {
+                posting(&target.id, 1)
+            };
+            (Kind::of(target).reversed(), of)
+        };
+        self.targets.iter().map(step).collect()
+    }
+}
+
+/// The steps of a payment, by the id of the transfer that they refer to.
+#[derive(Default)]
+struct Steps(HashMap<String, Vec<TransferBody>>);
+
+impl Steps {
+    fn of(&self, transfer: &TransferBody) -> &[TransferBody] {
+        self.0.get(&transfer.id).map_or(&[], Vec::as_slice)
+    }
+}
+
+/// Makes plans, and reads the other steps that they depend on.
+pub struct Planner<'a> {
+    client: &'a Client,
+    incident: &'a Incident,
+    /// Neighbours often share their steps, such as the postings of a transaction.
+    last_steps: RefCell<Rc<Steps>>,
+}
+
+impl<'a> Planner<'a> {
+    pub fn new(client: &'a Client, incident: &'a Incident) -> Planner<'a> {
+        Planner {
+            client,
+            incident,
+            last_steps: RefCell::default(),
+        }
+    }
+
+    /// Returns the plan for `payment`. It has no targets if nothing is left to reverse.
+    pub async fn plan(&self, payment: Payment) -> Result<Plan, Error> {
+        let first = &payment.postings[0];
+        // The position is short, whatever the id is. A remembered refusal advances the log index,
+        // so the next attempt has a free id.
+        let id = format!(
+            "{ID_PREFIX}{}.{}-{}",
+            first.created_index, first.seq, payment.index
+        );
+        let mut plan = Plan {
+            id,
+            of: payment.id,
+            ..Plan::default()
+        };
+        if payment.shape == Shape::PartlyHidden {
+            let detail = format!("the token may not read all postings of {}", plan.of);
+            plan.obstacles
+                .push((first.clone(), Reason::new("forbidden", detail)));
+            return Ok(plan);
+        }
+        for wrong in payment.postings.iter().rev() {
+            if let Err(error) = self.add(wrong, &mut plan).await {
+                let detail = format!(
+                    "its transaction stays as it is, because its steps cannot be read: {}",
+                    Reason::of(error)?.detail
+                );
+                plan.obstacles
+                    .push((wrong.clone(), Reason::new("steps_unknown", detail)));
+                plan.targets.clear();
+                return Ok(plan);
+            }
+        }
+        let open = payment.postings.iter().rev().filter(|row| left_of(row) > 0);
+        plan.is_whole = payment.shape == Shape::Transaction
+            && payment.postings.iter().all(|row| row.refundable.is_some())
+            && open
+                .map(|row| &row.id)
+                .eq(plan.targets.iter().map(|row| &row.id));
+        // Voids free money for the refunds.
+        plan.targets
+            .sort_by_key(|target| Kind::of(target) != Kind::Hold);
+        Ok(plan)
+    }
+
+    /// Adds to `plan` what the posting `wrong` needs.
+    async fn add(&self, wrong: &TransferBody, plan: &mut Plan) -> Result<(), Error> {
+        let kind = Kind::of(wrong);
+        if self.is_covered(wrong).await? {
+            return Ok(());
+        }
+        if left_of(wrong) > 0 {
+            plan.targets.push(wrong.clone());
+        }
+        if matches!(kind, Kind::Capture | Kind::Void)
+            && !self
+                .earlier(wrong)
+                .await?
+                .is_some_and(|hold| self.incident.contains(&hold))
+        {
+            let hold = wrong.of_id.as_deref().unwrap_or("its hold");
+            let detail = format!("{hold} cannot reserve this amount again: post a new hold");
+            plan.obstacles
+                .push((wrong.clone(), Reason::new("hold_lost", detail)));
+        }
+        if kind == Kind::Void || left_of(wrong) == wrong.amount {
+            return Ok(());
+        }
+        let steps = self.steps(wrong).await?;
+        if kind == Kind::Hold {
+            let is_kept = |step: &&TransferBody| left_of(step) > 0 && !self.incident.contains(step);
+            for capture in steps.of(wrong).iter().filter(is_kept) {
+                let detail = format!(
+                    "it captures the wrong hold {}, but has another author or time: refund it if it is wrong",
+                    wrong.id
+                );
+                plan.obstacles
+                    .push((capture.clone(), Reason::new("capture_kept", detail)));
+            }
+            return Ok(());
+        }
+        let mut unvisited = vec![wrong];
+        while let Some(transfer) = unvisited.pop() {
+            for again in steps
+                .of(transfer)
+                .iter()
+                .flat_map(|refund| steps.of(refund))
+            {
+                plan.targets
+                    .extend((left_of(again) > 0).then(|| again.clone()));
+                unvisited.push(again);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether `wrong` is a refund in the tree of a transfer that is wrong too, or that the
+    /// undo of another period or token has reversed since.
+    async fn is_covered(&self, wrong: &TransferBody) -> Result<bool, Error> {
+        let mut refund = wrong.clone();
+        while Kind::of(&refund) == Kind::Refund
+            && let Some(earlier) = self.earlier(&refund).await?
+        {
+            let is_reversal = |other: &TransferBody| {
+                other.created_index > wrong.created_index
+                    && undone_author(other).is_some()
+                    && left_of(other) > 0
+                    && !self.incident.contains(other)
+            };
+            let has_other_refunds = earlier.refunded > Some(refund.amount);
+            if self.incident.contains(&earlier)
+                || has_other_refunds
+                    && self
+                        .steps(&earlier)
+                        .await?
+                        .of(&earlier)
+                        .iter()
+                        .any(is_reversal)
+            {
+                return Ok(true);
+            }
+            refund = earlier;
+        }
+        Ok(false)
+    }
+
+    /// Reads the transfer that `step` refers to, unless its id is only in a missing period file.
+    async fn earlier(&self, step: &TransferBody) -> Result<Option<TransferBody>, Error> {
+        let Some(id) = &step.of_id else {
+            return Ok(None);
+        };
+        let ask = Ask::read(path("transfers", id, ""), Level::Leader).with_details();
+        let answer = self.client.ask(&ask).await?;
+        serde_json::from_slice(&answer.body).map_err(|why| Error::Protocol(why.to_string()))
+    }
+
+    async fn steps(&self, transfer: &TransferBody) -> Result<Rc<Steps>, Error> {
+        let last = self.last_steps.borrow().clone();
+        if last.0.contains_key(&transfer.id) {
+            return Ok(last);
+        }
+        let ask = Ask::read(path("transfers", &transfer.id, "/steps"), Level::Leader);
+        let mut rows = self.client.rows::<TransferBody>(ask.with_details());
+        let mut steps = Steps::default();
+        while let Some(step) = rows.next().await? {
+            steps.0.entry(step.id.clone()).or_default();
+            if let Some(of) = step.of_id.clone() {
+                steps.0.entry(of).or_default().push(step);
+            }
+        }
+        let steps = Rc::new(steps);
+        self.last_steps.replace(steps.clone());
+        Ok(steps)
+    }
+}

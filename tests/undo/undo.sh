@@ -1,0 +1,16 @@
+#!/usr/bin/env bash
+# Tests `quorate undo`: each kind of wrong payment, and many of them among ten times as many good ones while the leader is killed.
+#
+#   tests/undo/undo.sh [TEST...]
+#
+#   QUORATE_BIN             a built binary to run instead of building one
+#   QUORATE_UNDO_TRANSFERS  the number of those wrong transfers, at least 1000 (default: 1000)
+set -euo pipefail
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
+help_if_asked "$@"
+
+export WRONG_TRANSFERS=${QUORATE_UNDO_TRANSFERS:-1000}
+prepare_nodes 300
+tolerate_load
+python3 "$ROOT/tests/undo/check.py" "$@"
