@@ -2,21 +2,29 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_machine::closes::CloseCommand;
 use quorate_machine::entry::Entry;
+use quorate_machine::postings::{Posting, PostingTerms};
 use quorate_machine::reply::Existence;
 use quorate_machine::{
-    AccountRef, COPY_BUDGET, ChangeOf, Command, Expect, Fault, Memory, NO_MAXIMUM, NewTransfer,
-    Past, Record, Rejection, Reply, Step, Store, TransferResult,
+    AccountRef, COPY_BUDGET, ChangeOf, Command, Expect, Fault, Freeze, Memory, NO_MAXIMUM, Past,
+    Record, Rejection, Reply, Step, Store, TransferResult,
 };
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use self::postings::EntryPostings;
 use crate::{Kind, LogEntry, LogId};
 
+mod postings;
 #[cfg(test)]
 mod tests;
 
 /// A command that a node has applied. A batch of transfers has one line for each transfer.
+///
+/// The postings of a transaction with names, parts or force have their final ids and amounts, and one
+/// that had nothing to move has no line. If they were refused, or if [`pair`] finds no records of
+/// them, they have the requested amount and share.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Line {
     /// Log index of the entry that contains the command.
@@ -32,8 +40,8 @@ pub struct Line {
     /// key. Absent for other commands without an idempotency key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub op: Option<String>,
-    /// Type of the command: `put`, `delete`, `ledger`, `account`, `transfer`, `hold`, `capture`, `void`, `refund` or `change`. All other
-    /// commands have the type `other`, and their lines contain only their outcome.
+    /// Type of the command: `put`, `delete`, `ledger`, `account`, `transfer`, `hold`, `capture`, `void`, `refund`, `change`, `freeze` or
+    /// `close`. All other commands have the type `other`, and their lines contain only their outcome.
     pub f: &'static str,
     /// The object that the command creates or changes: a key, or the id of a ledger, an account or a transfer.
     pub key: String,
@@ -115,8 +123,10 @@ pub(crate) fn accounts(entry: &LogEntry) -> Result<Vec<u64>, Fault> {
         return Ok(numbers);
     }
     for (command, _) in commands(entry, 0)? {
-        if let Command::Transfers(batch) = unwrap(&command).1 {
-            let named = batch.iter().flat_map(|new| [new.debit, new.credit]);
+        if let Some(batch) = postings::of(unwrap(&command).1) {
+            let named = batch
+                .iter()
+                .flat_map(|new| [new.transfer.debit, new.transfer.credit]);
             numbers.extend(named.filter_map(|account| match account {
                 AccountRef::Number(number) => Some(number),
                 AccountRef::Id(_) => None,
@@ -183,10 +193,15 @@ pub(crate) fn pair(
         };
         recorded.insert((f, object), Past::of(record).and_then(|past| past.refusal));
     }
-    let mut lines = EntryLines::new(Known::Names(name));
+    let commands = commands(entry, time_ns)?;
+    let posted = EntryPostings::new(
+        records,
+        commands.iter().map(|(command, _)| unwrap(command).1),
+    )?;
+    let mut lines = EntryLines::new(Known::Records(name, &posted));
     // Places of the lines whose commands have no idempotency key.
     let mut open = Vec::new();
-    for (command, blank) in &commands(entry, time_ns)? {
+    for (command, blank) in &commands {
         let (key, plain) = unwrap(command);
         if let Some(reply) = key.and_then(|key| stored_replies.remove(key)) {
             lines.add(
@@ -196,9 +211,12 @@ pub(crate) fn pair(
             )?;
             continue;
         }
-        let asked = match plain {
-            Command::Transfers(batch) => batch.iter().map(|new| lines.asked(new, blank)).collect(),
-            other => Ok(vec![described(other, blank)]),
+        let asked = match postings::of(plain) {
+            Some(batch) => postings::chains(&batch)
+                .flat_map(|chain| posted.postings(chain))
+                .map(|new| lines.asked(&new, blank))
+                .collect(),
+            None => Ok(vec![described(plain, blank)]),
         };
         for mut line in asked? {
             open.extend(key.is_none().then_some(lines.lines.len()));
@@ -240,8 +258,8 @@ pub(crate) fn pair(
 enum Known<'a> {
     /// The state after the entry.
     State(&'a mut dyn Store),
-    /// Only the ids of accounts.
-    Names(&'a Name<'a>),
+    /// Only the ids of accounts, and the records of the entry.
+    Records(&'a Name<'a>, &'a EntryPostings<'a>),
 }
 
 /// The lines of an entry.
@@ -270,20 +288,15 @@ impl<'a> EntryLines<'a> {
             first => (first, false),
         };
         let from = self.lines.len();
-        match (command, reply) {
-            (Command::Transfers(batch), Reply::Transfers(results)) => {
-                let mut results = results.iter();
-                for chain in batch.chunk_by(|member, _| member.linked) {
-                    let results: Vec<_> = results.by_ref().take(chain.len()).collect();
-                    let is_refused =
-                        |result: &&TransferResult| matches!(result, TransferResult::Refused(_));
-                    let has_failed = chain.len() > 1 && results.iter().any(is_refused);
-                    for (new, result) in chain.iter().zip(results) {
-                        self.transfer(new, result, key.is_some(), has_failed, blank)?;
-                    }
+        match (&postings::of(command), reply) {
+            (Some(batch), Reply::Transfers(results)) => {
+                let mut results = results.iter().copied();
+                for chain in postings::chains(batch) {
+                    let results = Vec::from_iter(results.by_ref().take(chain.len()));
+                    self.chain(chain, &results, key.is_some(), blank)?;
                 }
             }
-            (Command::Transfers(batch), Reply::Rejected(rejection)) => {
+            (Some(batch), Reply::Rejected(rejection)) => {
                 for new in batch {
                     let line = self.asked(new, blank)?;
                     self.lines.push(line.told(Some(*rejection)));
@@ -298,20 +311,55 @@ impl<'a> EntryLines<'a> {
         Ok(())
     }
 
+    /// Adds the lines of a linked chain or of a single transfer.
+    fn chain(
+        &mut self,
+        chain: &[Posting<'_>],
+        results: &[TransferResult],
+        has_key: bool,
+        blank: &Line,
+    ) -> Result<(), Fault> {
+        let is_refused = |result: &TransferResult| matches!(result, TransferResult::Refused(_));
+        let has_failed = chain.len() > 1 && results.iter().any(is_refused);
+        let has_terms = chain
+            .iter()
+            .any(|posting| posting.terms != PostingTerms::default());
+        let remaining = postings::remaining(chain, |place| {
+            results.get(place) == Some(&TransferResult::Skipped)
+        });
+        let results = results
+            .iter()
+            .filter(|result| **result != TransferResult::Skipped);
+        for (mut posting, result) in remaining.into_iter().zip(results) {
+            if has_terms && let Some(at) = result.position() {
+                let amount = match &mut self.known {
+                    Known::State(state) => Some(state.past(at)?.amount),
+                    Known::Records(_, recorded) => {
+                        recorded.amounts.get(posting.transfer.id).copied()
+                    }
+                };
+                postings::set_amount(&mut posting, amount);
+            }
+            self.transfer(&posting, result, has_key, has_failed, blank)?;
+        }
+        Ok(())
+    }
+
     /// Adds the line of a transfer with the result `result`. `has_failed` is true if the transfer belongs to a linked chain
     /// that was not posted.
     fn transfer(
         &mut self,
-        new: &NewTransfer<'_>,
+        posting: &Posting<'_>,
         result: &TransferResult,
         has_key: bool,
         has_failed: bool,
         blank: &Line,
     ) -> Result<(), Fault> {
+        let new = &posting.transfer;
         let before = match &mut self.known {
             Known::State(state) => state.find_transfer(new.id)?,
             // The command has an idempotency key, so its outcome does not depend on this.
-            Known::Names(_) => None,
+            Known::Records(..) => None,
         };
         let is_known =
             before.is_some_and(|at| at.index < blank.index) || self.recorded.contains(new.id);
@@ -324,7 +372,7 @@ impl<'a> EntryLines<'a> {
         if matches!(result, TransferResult::Created(_)) || refusal.is_some() {
             self.recorded.insert(new.id.to_owned());
         }
-        let line = self.asked(new, blank)?;
+        let line = self.asked(posting, blank)?;
         self.lines.push(match *result {
             TransferResult::Created(_) => line.told(None),
             TransferResult::Exists(_) if has_key || !has_failed => line.repeated(None),
@@ -344,11 +392,12 @@ impl<'a> EntryLines<'a> {
     }
 
     /// Returns the line of a transfer, without its outcome.
-    fn asked(&mut self, new: &NewTransfer<'_>, blank: &Line) -> Result<Line, Fault> {
+    fn asked(&mut self, posting: &Posting<'_>, blank: &Line) -> Result<Line, Fault> {
+        let new = &posting.transfer;
         let mut id = |account: AccountRef<'_>| match (account, &mut self.known) {
             (AccountRef::Id(id), _) => Ok(id.to_owned()),
             (AccountRef::Number(number), Known::State(state)) => state.account_id(number),
-            (AccountRef::Number(number), Known::Names(name)) => name(number),
+            (AccountRef::Number(number), Known::Records(name, _)) => name(number),
         };
         let mut value = json!({
             "from": id(new.debit)?,
@@ -362,12 +411,13 @@ impl<'a> EntryLines<'a> {
                 value["max_amount"] = json!(new.amount.to_string());
             }
         }
+        postings::describe(&posting.terms, &mut value);
         if new.linked {
             value["linked"] = json!(true);
         }
         match (new.step.of(), &mut self.known) {
             (Some(of), Known::State(state)) => value["of"] = json!(state.past(of)?.id),
-            (Some(of), Known::Names(_)) => value["of_position"] = json!(of.to_string()),
+            (Some(of), Known::Records(..)) => value["of_position"] = json!(of.to_string()),
             (None, _) => {}
         }
         match new.step.recorded() {
@@ -425,6 +475,16 @@ fn described(command: &Command<'_>, blank: &Line) -> Line {
             }
             ("change", id, value, None)
         }
+        Command::Freeze(command) => {
+            let frozen = command.freeze.map_or("none", Freeze::name);
+            (
+                "freeze",
+                command.account.as_str(),
+                json!({ "frozen": frozen }),
+                None,
+            )
+        }
+        Command::Close(step) => ("close", "", close_step(step), None),
         Command::Keys(command) => ("keys", "", json!(command), None),
         Command::KeysFrom(request) => ("keys", "", json!(request.command), None),
         Command::SkipRevisions { to } => ("skip_revisions", "", json!(to.to_string()), None),
@@ -462,6 +522,25 @@ fn told(command: &Command<'_>, reply: &Reply, has_key: bool, blank: &Line) -> Li
         }
         Reply::Rejected(rejection) => line.told(Some(*rejection)),
         _ => line.told(None),
+    }
+}
+
+fn close_step(step: &CloseCommand) -> Value {
+    match step {
+        CloseCommand::Begin {
+            ledger,
+            boundary,
+            time_zone,
+        } => json!({
+            "step": "begin",
+            "ledger_number": ledger,
+            "before": boundary.before.to_string(),
+            "time_zone": time_zone,
+        }),
+        CloseCommand::Store(rows) => json!({ "step": "store", "rows": rows.len() }),
+        CloseCommand::Complete { ledger, before, .. } => {
+            json!({ "step": "complete", "ledger_number": ledger, "before": before.to_string() })
+        }
     }
 }
 

@@ -1,5 +1,8 @@
-use quorate_machine::testing::{delete, put};
-use quorate_machine::{KvPut, entry};
+use quorate_machine::idempotency::fingerprint;
+use quorate_machine::notes::Role;
+use quorate_machine::postings::{Tie, WHOLE_SHARE};
+use quorate_machine::testing::{account, delete, ledger, put, transfer};
+use quorate_machine::{KeyedCommand, KvPut, Limits, entry};
 
 use super::*;
 use crate::testing;
@@ -31,4 +34,73 @@ fn a_conditional_put_that_may_be_deferred_gets_no_reason_from_the_records() {
     let records = Vec::from_iter(records.map(|(_, bytes)| Record::decode(bytes).unwrap()));
     let paired = pair(&last, 0, &records, &|number| Ok(number.to_string())).unwrap();
     assert_eq!((paired[16].result, paired[16].code), (Some(false), None));
+}
+
+/// Returns a forced payment of 10 whose first and last part round to zero.
+fn sale() -> Command<'static> {
+    let [ann, shop, author] = [1, 2, 3].map(AccountRef::Number);
+    let posting = |transfer| Posting {
+        transfer,
+        terms: PostingTerms::default(),
+    };
+    let mut payment = posting(transfer("t", ann, shop, 10));
+    payment.transfer.linked = true;
+    payment.terms.label.name = Some("book".to_owned());
+    payment.terms.label.is_forced = true;
+    let parts = [("t/2", 1), ("t/3", 50), ("t/4", 1)].map(|(id, percent)| {
+        let mut part = posting(transfer(id, shop, author, 0));
+        part.transfer.linked = id != "t/4";
+        part.terms.tie = Tie::Part;
+        part.terms.label.role = Some(Role::Split);
+        part.terms.share.size = WHOLE_SHARE / 100 * percent;
+        part
+    });
+    Command::Postings([payment].into_iter().chain(parts).collect())
+}
+
+#[test]
+fn postings_have_their_final_ids_and_amounts_with_and_without_the_state() {
+    let ids = ["ann", "shop", "author"];
+    let name = |number| Ok(ids[usize::try_from(number).unwrap() - 1].to_owned());
+    let shown = |lines: &[Line]| {
+        Value::from_iter(
+            lines
+                .iter()
+                .map(|line| json!([line.key, line.result, line.value])),
+        )
+    };
+    let due = json!([
+        ["t", true, {"from": "ann", "to": "shop", "amount": "10", "code": 0, "linked": true, "name": "book", "force": true}],
+        ["t/2", true, {"from": "shop", "to": "author", "amount": "5", "code": 0, "role": "split"}],
+    ]);
+    let keyed = Command::Keyed(KeyedCommand {
+        key: "k",
+        fingerprint: fingerprint("test", &sale()),
+        command: Box::new(sale()),
+    });
+    for command in [sale(), keyed] {
+        let mut memory = Memory::new();
+        memory
+            .apply(1, &entry::switch(entry::CLUSTER_VERSION))
+            .unwrap();
+        let mut all = vec![ledger("usd"), put("other", b"")];
+        all.extend(ids.map(|id| account(id, "usd", Limits::default())));
+        all.push(command.clone());
+        let (first, earlier) = (testing::commands(2, &all), memory.journal().count());
+        assert_eq!(
+            BTreeSet::from_iter(accounts(&first).unwrap()),
+            [1, 2, 3].into()
+        );
+        assert_eq!(shown(&apply(&mut memory, &first).unwrap()[5..]), due);
+        let records = memory.journal().skip(earlier);
+        let records = Vec::from_iter(records.map(|(_, bytes)| Record::decode(bytes).unwrap()));
+        assert_eq!(shown(&pair(&first, 0, &records, &name).unwrap()[5..]), due);
+
+        let again = testing::commands(3, &[command]);
+        let exact = apply(&mut memory, &again).unwrap();
+        assert_eq!(shown(&exact), due);
+        assert!(exact.iter().all(|line| line.dup));
+        let split = &pair(&again, 0, &[], &name).unwrap()[2];
+        assert_eq!((split.result, &split.value["share"]), (None, &json!("50%")));
+    }
 }
