@@ -211,7 +211,7 @@ mutants() {
   cp --force "$HARNESS" "$MUTANTS-harness"
   # With the package quorate among them, the dependencies keep their features and are not compiled again.
   built=$(with_mutants build_tests "building the unit tests with injected bugs" 200 --lib --package=quorate-{machine,storage,raft} \
-    --features quorate/mutants "${UNOPTIMIZED[@]}") || die "the unit tests do not build"
+    --test machine --features quorate/mutants "${UNOPTIMIZED[@]}") || die "the unit tests do not build"
   mapfile -t units <<<"$built"
   build_mutants
   "$HARNESS" mutants --root "$RUNS" --binary "$MUTANTS" --harness "$MUTANTS-harness" "${units[@]/#/--units=}" "$@"
@@ -280,6 +280,7 @@ runs() {
     beside --seed "$((seed + 1))" --seconds "$seconds" --workload "$workload" "${options[@]}"
     seed=$((seed + 2))
   done
+  beside --seed "$((first + 20))" --seconds "$seconds" --workload market --faults kill,partition,away,line --snapshots --cuts
   all_green
 }
 

@@ -14,6 +14,7 @@
 pub mod availability;
 pub mod checkers;
 pub mod history;
+pub mod market;
 pub mod report;
 pub mod run;
 pub mod statistics;

@@ -9,6 +9,7 @@ use crate::checkers::log_oracle::merge;
 use crate::history::books::{What, Write};
 use crate::history::nemesis::Done;
 use crate::history::{Answer, Call, Happening, History, Level, Operation};
+use crate::market::{Deal, Kind, Role};
 use crate::run::Evidence;
 
 /// Everything that `run.json` says about the run apart from the verdicts.
@@ -140,7 +141,45 @@ pub fn kinds(operation: &Operation) -> Vec<String> {
             kinds.push(SWEPT.to_owned());
         }
     }
+    kinds.extend(market_kinds(operation));
     kinds
+}
+
+/// The kinds of successful operations that a run of the marketplace needs.
+pub const MARKET_KINDS: [&str; 5] = [SPLIT, PARTS_REFUNDED, FORCED, REDATED, FINAL];
+const SPLIT: &str = "split";
+const PARTS_REFUNDED: &str = "partial refund with parts";
+const FORCED: &str = "forced posting";
+const REDATED: &str = "change of a date";
+const FINAL: &str = "final report";
+
+fn market_kinds(operation: &Operation) -> Vec<String> {
+    let kinds = match (&operation.call, operation.answer()) {
+        (_, Some(Answer::Receipt(Err(code)))) => return vec![refused(code)],
+        (Call::Deal(Deal::Post(new)), Some(Answer::Receipt(Ok(postings)))) => {
+            let is_partial = new
+                .orders
+                .iter()
+                .any(|order| order.kind == Kind::Refund && order.amount.is_some());
+            vec![
+                postings
+                    .iter()
+                    .any(|posting| posting.role == Some(Role::Split))
+                    .then_some(SPLIT),
+                postings
+                    .iter()
+                    .any(|posting| posting.forced)
+                    .then_some(FORCED),
+                (is_partial && postings.len() > 1).then_some(PARTS_REFUNDED),
+            ]
+        }
+        (Call::Deal(Deal::Redate { .. }), Some(_)) => vec![Some(REDATED)],
+        (_, Some(Answer::Figures(figures))) => {
+            vec![(figures.final_at.is_some() && !figures.sums.is_empty()).then_some(FINAL)]
+        }
+        _ => Vec::new(),
+    };
+    kinds.into_iter().flatten().map(str::to_owned).collect()
 }
 
 /// The phases with their beginnings, in nanoseconds.

@@ -2,13 +2,18 @@
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use quorate_machine::closes::{Boundary, CloseCommand, ClosedRow, DaySum, Opening};
+use quorate_machine::day::Day;
 use quorate_machine::entry::{self, Entry};
 use quorate_machine::idempotency::fingerprint;
+use quorate_machine::notes::{Label, Role};
+use quorate_machine::postings::{Posting, PostingTerms, Share, Tie};
 use quorate_machine::{
     AccountRecord, AccountRef, Balance, Change, ChangeOf, ChangeRecord, Changed, Command,
-    CreditLimitRecord, EndedRecord, Expect, ForgottenRecord, KEY_LEN_MAX, KeyedCommand, KvDelete,
-    KvMeta, KvPut, KvPutRecord, LedgerRecord, Limits, Memory, ModIndex, NewAccount, NewLedger,
-    NewTransfer, Position, Record, ReplyRecord, Step, StepRecord, TransferRecord,
+    CreditLimitRecord, EndedRecord, Expect, ForgottenRecord, Freeze, FreezeCommand, KEY_LEN_MAX,
+    KeyedCommand, KvDelete, KvMeta, KvPut, KvPutRecord, LedgerRecord, Limits, Memory, ModIndex,
+    NewAccount, NewLedger, NewTransfer, Position, Record, ReplyRecord, Step, StepRecord,
+    TransferRecord,
 };
 
 use crate::draw::for_all;
@@ -172,6 +177,21 @@ fn commands<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Command<'a>> {
             },
             metadata: &texts.metadata,
         }),
+        Command::Postings(
+            (0..3)
+                .map(|id| Posting {
+                    transfer: transfer(id),
+                    terms: terms(&ids[id], numbers, id),
+                })
+                .collect(),
+        ),
+        Command::Freeze(FreezeCommand {
+            account: ids[0].clone(),
+            freeze: [Freeze::Debits, Freeze::Credits, Freeze::Both]
+                .get(usize::from(numbers.small[6] % 4))
+                .copied(),
+        }),
+        Command::Close(close(&ids[0], numbers)),
         batch.clone(),
         once(batch),
         once(Command::KvDelete(KvDelete {
@@ -179,6 +199,70 @@ fn commands<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Command<'a>> {
             expect,
         })),
     ]
+}
+
+fn terms(name: &str, numbers: &Numbers, which: usize) -> PostingTerms {
+    let drawn = usize::from(numbers.small[7 - which]);
+    PostingTerms {
+        label: Label {
+            name: (drawn & 32 != 0).then(|| name.to_owned()),
+            role: [None, Some(Role::Fee), Some(Role::Split)][drawn % 3],
+            is_forced: drawn & 64 != 0,
+        },
+        tie: [Tie::First, Tie::Sibling, Tie::Part][drawn / 3 % 3],
+        share: Share {
+            size: numbers.account[which] >> (drawn % 64),
+            rounds_up: drawn & 128 != 0,
+        },
+    }
+}
+
+fn close(time_zone: &str, numbers: &Numbers) -> CloseCommand {
+    let before = Day::parse(&format!("{:04}-02-28", numbers.code % 10_000)).expect("a day");
+    let (code, index) = (numbers.code, numbers.account[0]);
+    let at = Position {
+        index,
+        record: code,
+    };
+    let [own, running] = [0, 2].map(|first| Balance {
+        debits: numbers.amount[first],
+        credits: numbers.amount[first + 1],
+    });
+    let rows = [
+        ClosedRow::Sum(DaySum {
+            day: before,
+            code,
+            own,
+            running,
+        }),
+        ClosedRow::Carried {
+            before,
+            page: code,
+            positions: vec![at],
+        },
+        ClosedRow::Opening(Opening {
+            before,
+            balance: running,
+            last: at,
+            pages: code,
+        }),
+    ];
+    match numbers.small[7] % 3 {
+        0 => CloseCommand::Begin {
+            ledger: code,
+            boundary: Boundary {
+                before,
+                last_entry: index,
+            },
+            time_zone: time_zone.to_owned(),
+        },
+        1 => CloseCommand::Store(numbers.account.iter().copied().zip(rows).collect()),
+        _ => CloseCommand::Complete {
+            ledger: code,
+            before,
+            open_from: at,
+        },
+    }
 }
 
 /// Draws the effect of a transfer. Half of the transfers are ordinary ones.

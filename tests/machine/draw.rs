@@ -24,8 +24,17 @@ pub(crate) fn for_all<S: Strategy>(
     strategy: &S,
     test: impl Fn(S::Value) -> Result<(), TestCaseError>,
 ) {
+    for_some(CASES, strategy, test);
+}
+
+/// Does the same as [`for_all`] with another number of `cases`.
+pub(crate) fn for_some<S: Strategy>(
+    cases: u32,
+    strategy: &S,
+    test: impl Fn(S::Value) -> Result<(), TestCaseError>,
+) {
     let seed = setting("QUORATE_SEED").unwrap_or(1);
-    let cases = setting("QUORATE_CASES").map_or(CASES, |cases| {
+    let cases = setting("QUORATE_CASES").map_or(cases, |cases| {
         u32::try_from(cases).expect("cases fit a u32")
     });
     let mut bytes = [0; 32];

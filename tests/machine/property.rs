@@ -405,6 +405,7 @@ fn name_result(result: &TransferResult) -> &'static str {
     match result {
         TransferResult::Created(_) => "created",
         TransferResult::Exists(_) => "exists",
+        TransferResult::Skipped => "skipped",
         TransferResult::Refused(rejection) => rejection.code(),
     }
 }
@@ -560,6 +561,7 @@ fn without_positions(reply: &Reply) -> String {
             let result = |result: &TransferResult| match result {
                 TransferResult::Created(_) => "created".to_owned(),
                 TransferResult::Exists(_) => "exists".to_owned(),
+                TransferResult::Skipped => "skipped".to_owned(),
                 TransferResult::Refused(rejection) => format!("{rejection:?}"),
             };
             results.iter().map(result).collect::<Vec<_>>().join(" ")

@@ -302,7 +302,9 @@ fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
         Command::CreateAccount(new) | Command::CreateAccountWithCredit { account: new, .. } => {
             new.id
         }
-        Command::Transfers(_) => "",
+        Command::Transfers(_) | Command::Postings(_) => "",
+        Command::Freeze(freeze) => &freeze.account,
+        Command::Close(_) => "close",
         Command::Change(change) => match change.of {
             ChangeOf::Account { id, .. }
             | ChangeOf::Transfer { id, .. }
@@ -355,6 +357,7 @@ fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
                     TransferResult::Created(at) => format!("created at {}.{}", at.index, at.record),
                     TransferResult::Exists(at) => format!("exists at {}.{}", at.index, at.record),
                     TransferResult::Refused(rejection) => show_rejection(rejection),
+                    TransferResult::Skipped => "skipped".to_owned(),
                 };
                 line(out, format_args!("{}: {result}", transfer.id));
             }
@@ -459,6 +462,8 @@ fn show_record(record: &Record<'_>) -> String {
         | Record::Cut { .. }
         | Record::KvWas(_)
         | Record::Row(..)
+        | Record::LedgerRow(..)
+        | Record::LedgerAuthors(_)
         | Record::Authors(_) => {
             format!("{record:?}")
         }

@@ -6,6 +6,7 @@
 //! although the plan expects something. Such a verdict makes the run red, like a violation.
 
 pub(crate) mod bank;
+pub(crate) mod closes;
 pub mod coverage;
 pub mod crash;
 pub(crate) mod digests;
@@ -41,6 +42,7 @@ pub const ALL: &[Checker] = &[
     bank::CHECKER,
     set::CHECKER,
     shop::CHECKER,
+    closes::CHECKER,
     once::CHECKER,
     durable::CHECKER,
     digests::CHECKER,

@@ -58,6 +58,8 @@ fn is_alike(first: &Operation, again: &Operation) -> bool {
                 }
             }
         }
+        // Most refusals leave the id free. The log oracle knows which ones do not.
+        (Call::Deal(_), Answer::Receipt(Err(_)), _) => true,
         _ => was == is,
     }
 }

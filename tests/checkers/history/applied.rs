@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::books::Fate;
-use super::operation::Call;
+use super::operation::{Call, DEAL};
 use super::read::{FormatError, parse_lines, read_text};
 
 /// One command that a node applied. A log entry may carry several commands: then several lines share an index, in the
@@ -29,11 +29,11 @@ pub struct Entry {
     /// As in the history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
-    /// The argument, as in an invoke.
+    /// The argument, as in an invoke. A deal has none, because the log has only what a node made of it.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub value: Value,
     /// For `cas` and `transfer`, whether the write was applied. For a write to the ledger, the
-    /// result of each part (see [`fits`]). Otherwise absent.
+    /// result of each part (see [`fits`]). For a deal, its postings or [`REFUSED`]. Otherwise absent.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub result: Value,
     /// The state machine recognised a retry and answered from its table.
@@ -104,8 +104,7 @@ impl NodeLog {
 }
 
 fn check(last: Option<&Entry>, entry: &Entry) -> Result<(), String> {
-    let call = Call::parse(&entry.f, &entry.value)?;
-    if !call.is_write() {
+    if entry.f != DEAL && !Call::parse(&entry.f, &entry.value)?.is_write() {
         return Err("a read is in the log".to_owned());
     }
     let Some(last) = last else { return Ok(()) };

@@ -12,7 +12,7 @@
 //! | `time` | monotonic nanoseconds since the start of the run, never less than in the line before |
 //! | `process` | logical client, one operation at a time; after `info` the number is never used again; -1 is the nemesis |
 //! | `type` | `invoke`, then `ok` (the answer is known), `fail` (certainly did not happen) or `info` (unknown) |
-//! | `f` | register: `read` `write` `cas`; bank: `transfer` `read`; set: `add` `read`; the ledger: see [`books`] |
+//! | `f` | register: `read` `write` `cas`; bank: `transfer` `read`; set: `add` `read`; the ledger: see [`books`]; the marketplace: `deal` `report` |
 //! | `key`, `value` | invoke: the argument; ok: the answer; see [`operation::Call`] and [`operation::Answer`] |
 //! | `result` | ok of `cas` and `transfer`: true applied, false refused by its condition, which is an answer, not a `fail` |
 //! | `level` | reads: `leader`, `lease` or `follower`; asked for in the invoke, reached in the ok |
@@ -41,6 +41,7 @@ pub mod event;
 pub mod nemesis;
 pub mod operation;
 pub mod read;
+pub mod reports;
 
 pub use event::{Event, Kind, Level};
 pub use nemesis::{Happening, Membership, Window};

@@ -7,6 +7,11 @@ use serde_json::{Value, json};
 
 use super::books::{self, Fate, Look, Seen, Write};
 use super::event::{Event, Level};
+use super::reports::{Figures, Report};
+use crate::market::{Deal, Receipt};
+
+/// The name of [`Call::Deal`].
+pub const DEAL: &str = "deal";
 
 /// A move of money.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -37,6 +42,10 @@ pub enum Call {
     Book(Write),
     /// Reads the books.
     Look(Look),
+    /// Writes to the marketplace.
+    Deal(Deal),
+    /// Reads the marketplace.
+    Report(Report),
 }
 
 impl Call {
@@ -50,12 +59,14 @@ impl Call {
             Call::Add(_) => "add",
             Call::Book(write) => write.name(),
             Call::Look(look) => look.name(),
+            Call::Deal(_) => DEAL,
+            Call::Report(_) => "report",
         }
     }
 
     /// Whether it goes through the log.
     pub fn is_write(&self) -> bool {
-        !matches!(self, Call::Read | Call::Look(_))
+        !matches!(self, Call::Read | Call::Look(_) | Call::Report(_))
     }
 
     /// From `f` and `value` of an invoke or of a line of an applied log.
@@ -72,6 +83,8 @@ impl Call {
                 .map(Call::Transfer)
                 .map_err(|e| format!("a transfer takes from, to and amount: {e}")),
             "add" => Ok(Call::Add(integer(value)?)),
+            DEAL => typed(value).map(Call::Deal),
+            "report" => typed(value).map(Call::Report),
             _ if books::is_write(f) => books::parse_write(f, value).map(Call::Book),
             _ if books::LOOKS.contains(&f) => books::parse_look(f, value).map(Call::Look),
             _ => Err(format!("unknown operation {f:?}")),
@@ -87,6 +100,8 @@ impl Call {
             Call::Transfer(transfer) => json!(transfer),
             Call::Book(write) => books::value(write),
             Call::Look(look) => books::value(look),
+            Call::Deal(deal) => json!(deal),
+            Call::Report(report) => json!(report),
         }
     }
 }
@@ -108,6 +123,10 @@ pub enum Answer {
     Fates(Vec<Fate>),
     /// The answer to a read of the ledger.
     Seen(Box<Seen>),
+    /// The outcome of a deal.
+    Receipt(Receipt),
+    /// The answer to a report.
+    Figures(Figures),
 }
 
 impl Answer {
@@ -131,6 +150,8 @@ impl Answer {
                 .ok_or_else(|| format!("an answered {} has no result", call.name())),
             Call::Book(write) => books::parse_fates(write, value).map(Answer::Fates),
             Call::Look(look) => Ok(Answer::Seen(Box::new(Seen::parse(look, value)?))),
+            Call::Deal(_) => typed(value).map(Answer::Receipt),
+            Call::Report(_) => typed(value).map(Answer::Figures),
         }
     }
 
@@ -143,6 +164,8 @@ impl Answer {
             Answer::Done | Answer::Applied(_) => Value::Null,
             Answer::Fates(fates) => books::value(fates),
             Answer::Seen(seen) => books::value(seen),
+            Answer::Receipt(receipt) => json!(receipt),
+            Answer::Figures(figures) => json!(figures),
         }
     }
 }
@@ -261,8 +284,9 @@ impl Operation {
 
     /// The log index of the state that it shows: the applied one, or the past one that it names.
     pub fn shows(&self) -> Option<u64> {
-        match &self.call {
-            Call::Look(Look::ShowPast(past)) => Some(past.index),
+        match (&self.call, self.answer()) {
+            (Call::Look(Look::ShowPast(past)), _) => Some(past.index),
+            (_, Some(Answer::Figures(figures))) => figures.final_at.or(self.applied),
             _ => self.applied,
         }
     }
@@ -295,6 +319,9 @@ impl Operation {
             (Call::Add(element), _) => format!("add of {element} to {key}"),
             (Call::Book(write), _) => write.told(),
             (Call::Look(look), _) => look.told(),
+            (call @ (Call::Deal(_) | Call::Report(_)), _) => {
+                format!("{} {}", call.name(), call.value())
+            }
         };
         let level = self
             .level
@@ -322,6 +349,10 @@ impl Operation {
 /// Formats the value of a register for reports.
 pub fn shown(value: Option<i64>) -> String {
     value.map_or_else(|| "absent".to_owned(), |value| value.to_string())
+}
+
+fn typed<'a, T: Deserialize<'a>>(value: &'a Value) -> Result<T, String> {
+    T::deserialize(value).map_err(|e| e.to_string())
 }
 
 fn integer(value: &Value) -> Result<i64, String> {

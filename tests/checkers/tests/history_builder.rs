@@ -110,12 +110,12 @@ fn begin(process: i64, words: &[&str], writes: &mut u64) -> Event {
             }
             return event;
         }
-        [look, level, value] if LOOKS.contains(look) => {
+        [look, level, value] if LOOKS.contains(look) || *look == "report" => {
             event.level = Level::ALL.into_iter().find(|known| known.name() == *level);
             event.value = parse(value);
             return event;
         }
-        [write, value] if books::is_write(write) => event.value = parse(value),
+        [write, value] if books::is_write(write) || *write == "deal" => event.value = parse(value),
         ["transfer", from, to, amount] => {
             event.value = json!({"from": from, "to": to, "amount": parse(amount)})
         }

@@ -5,6 +5,7 @@ mod format;
 mod history_builder;
 mod linear;
 mod log_oracle;
+mod market;
 mod members;
 mod others;
 mod reports;

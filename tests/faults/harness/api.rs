@@ -6,6 +6,9 @@
 //! | add to, read of set `s1` | `PUT /v1/kv/s1%2F12`, `GET /v1/kv?prefix=s1%2F` |
 //! | transfer, read of the bank | `POST /v1/transfers`, `GET /v1/accounts?ledger=bank` |
 //! | writes and reads of the ledger | see [`ledger_write`] and [`path`] |
+//! | deals and reports of the marketplace | see [`market`] |
+
+mod market;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +17,7 @@ use quorate_checkers::history::books::{
     Look, NewAccount, NewLedger, Seen, Sums, TransferRow, What, Write, is_transaction,
 };
 use quorate_checkers::history::{Answer, Call, Level};
+use quorate_checkers::market::{Deal, LEDGER};
 use quorate_test_support::http::{Request, Response};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -115,6 +119,8 @@ pub(crate) fn request(asked: &Asked) -> Request {
             request
         }
         Call::Book(write) => ledger_write(write),
+        Call::Deal(deal) => market::write(deal, asked.op.as_deref().unwrap_or_default()),
+        Call::Report(report) => market::read(report, asked.level.unwrap_or(Level::Leader)),
         Call::Look(look) => Request {
             method: "GET",
             path: path(
@@ -181,6 +187,10 @@ pub fn said(asked: &Asked, response: &Response) -> Said {
         (Call::Transfer(_), 422) if code == "exceeds_credits" => Some(Answer::Applied(false)),
         (Call::Book(write), 200..=299 | 409 | 422) => written(write, response),
         (Call::Look(look), 200 | 404) => seen(look, response),
+        (Call::Deal(deal), 200..=202 | 409 | 422) => {
+            market::receipt(deal, response).map(Answer::Receipt)
+        }
+        (Call::Report(_), 200) => market::figures(response).map(Answer::Figures),
         (_, 200..=299) => None,
         // A node may not have applied the index of a further page, or of a read that demands it. It then says so.
         (Call::Look(_) | Call::Read, 412) if code == "index_not_reached" => {
@@ -203,13 +213,18 @@ pub fn said(asked: &Asked, response: &Response) -> Said {
             response.text()
         ));
     };
+    // An answer about the past has the index of that moment, and a close has many entries.
+    let has_other_index = matches!(
+        asked.call,
+        Call::Look(Look::ShowPast(_)) | Call::Deal(Deal::Close(_))
+    ) || matches!(&answer, Answer::Figures(figures) if figures.final_at.is_some());
     Said::Done(Told {
         answer,
-        // A problem has it in its body. An answer about the past has the index that was asked for.
+        // A problem has it in its body.
         index: response
             .number("quorate-index")
             .or_else(|| response.field("index").parse().ok())
-            .filter(|_| !matches!(asked.call, Call::Look(Look::ShowPast(_)))),
+            .filter(|_| !has_other_index),
         reached: response.header("consistency-effective").and_then(level),
         staleness: response.header("quorate-staleness").and_then(nanos),
         session: response.header("quorate-session").map(str::to_owned),
@@ -581,8 +596,8 @@ pub(super) fn seen(look: &Look, response: &Response) -> Option<Answer> {
         },
         (Look::ListLedgers, 200) if body["has_more"] == false => {
             let mut rows = rows(&body, ledger)?;
-            // It is no part of the books.
-            rows.retain(|row| row.new.id != BANK);
+            // They are no part of the books.
+            rows.retain(|row| ![BANK, LEDGER].contains(&row.new.id.as_str()));
             Seen::Ledgers(rows)
         }
         (Look::Trial(id), 200) if body["ledger"] == id.as_str() => Seen::Trial {

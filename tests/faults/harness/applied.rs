@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 use anyhow::Context as _;
 use quorate_checkers::history::applied::{DONE, Entry, REFUSED, UNSAID};
 use quorate_checkers::history::books::{self, CREATED, EXISTS, STEPS, Write};
+use quorate_checkers::history::operation::DEAL;
+use quorate_checkers::market::Posting;
 use quorate_machine::ACCESS_KEY;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -101,9 +103,12 @@ pub(crate) fn translate_piece(lines: &[Line], tags: &Tags<'_>) -> anyhow::Result
         let command: Vec<&Line> = command.iter().collect();
         let line = command[0];
         let at = || format!("log index {}: {} {}", line.index, line.f, line.key);
-        let entry = match is_of_books(&command) {
-            true => ledger_entry(&command).map(Some),
-            false => entry(line, tags),
+        let entry = if let Some(op) = deal_name(line) {
+            deal_entry(op, &command).map(Some)
+        } else if is_of_books(&command) {
+            ledger_entry(&command).map(Some)
+        } else {
+            entry(line, tags)
         };
         if let Some(entry) = entry.with_context(at)? {
             text.push_str(&serde_json::to_string(&entry)?);
@@ -123,7 +128,7 @@ pub(crate) fn tags<'a>(lines: impl IntoIterator<Item = &'a Line>) -> anyhow::Res
 
 fn entry(line: &Line, tags: &Tags<'_>) -> anyhow::Result<Option<Entry>> {
     let op = line.op.clone().unwrap_or_default();
-    if op.starts_with(SETUP) || ["ledger", "account", "other"].contains(&line.f.as_str()) {
+    if op.starts_with(SETUP) || ["ledger", "account", "close", "other"].contains(&line.f.as_str()) {
         return Ok(None);
     }
     let result = json!(line.result);
@@ -278,4 +283,54 @@ fn said(line: &Line, has_key: bool, is_retry: bool) -> String {
         (Some(true), _) => CREATED,
     };
     said.to_owned()
+}
+
+/// The prefix of the names of deals in the marketplace.
+pub(crate) const DEALS: &str = "deal-";
+
+/// Returns the name of the deal that begins with `line`, if there is one.
+fn deal_name(line: &Line) -> Option<String> {
+    if line.f == "close" && line.value["step"] == "begin" {
+        return Some(format!("{DEALS}{}", line.value["before"].as_str()?));
+    }
+    line.op.clone().filter(|op| op.starts_with(DEALS))
+}
+
+/// Translates the lines of the deal `op`.
+fn deal_entry(op: String, lines: &[&Line]) -> anyhow::Result<Entry> {
+    let posting = |line: &&Line| -> anyhow::Result<Posting> {
+        let value = &line.value;
+        Ok(Posting {
+            id: line.key.clone(),
+            kind: serde_json::from_value(json!(line.f))?,
+            accounts: [
+                String::deserialize(&value["from"])?,
+                String::deserialize(&value["to"])?,
+            ],
+            amount: number(&value["amount"])?,
+            name: Option::deserialize(&value["name"])?,
+            role: Option::deserialize(&value["role"])?,
+            forced: value["force"] == true,
+        })
+    };
+    let accepted = lines.iter().filter(|line| line.result == Some(true));
+    let result = if accepted.clone().next().is_some() {
+        let postings = accepted.filter(|line| line.is_transfer()).map(posting);
+        json!(postings.collect::<Result<Vec<_>, _>>()?)
+    } else {
+        json!(REFUSED)
+    };
+    let first = lines[0];
+    Ok(Entry {
+        index: first.index,
+        term: first.term,
+        time_ns: first.time_ns(),
+        op,
+        f: DEAL.to_owned(),
+        key: None,
+        value: Value::Null,
+        result,
+        // The model must find out by itself that a transaction is a repetition.
+        dup: first.dup && !first.is_transfer(),
+    })
 }

@@ -297,6 +297,13 @@ fn begin(nodes: &mut Nodes, options: &Options, has_bank: bool) -> anyhow::Result
     if options.truncations {
         finish::set_retention(nodes, "1s")?;
     }
+    for (path, body) in options
+        .workloads()?
+        .iter()
+        .flat_map(|workload| workload.setup())
+    {
+        finish::wait_applied(nodes, post(nodes, path, &body.to_string())?)?;
+    }
     if !has_bank {
         return Ok(());
     }

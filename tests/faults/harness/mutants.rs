@@ -173,24 +173,28 @@ fn find_all(
 /// the command would then succeed without testing anything.
 fn unit_test(options: &Options, path: &str) -> anyhow::Result<Command> {
     let (package, test) = path.split_once("::").context("a path without a crate")?;
-    // Cargo names a test program after its crate.
-    let prefix = format!("quorate_{package}-");
-    let program = options.units.iter().find(|file| {
-        file.file_name()
-            .is_some_and(|name| name.to_string_lossy().starts_with(&prefix))
-    });
-    let program = program.with_context(|| format!("no unit tests of quorate-{package}"))?;
-    let listed = Command::new(program)
-        .arg("--list")
-        .output()
-        .with_context(|| program.display().to_string())?;
-    let exists = String::from_utf8_lossy(&listed.stdout)
-        .lines()
-        .any(|line| line.strip_suffix(": test") == Some(test));
-    anyhow::ensure!(exists, "quorate-{package} has no unit test {test}");
-    let mut command = Command::new(program);
-    command.args(["--exact", test]);
-    Ok(command)
+    // Cargo names a test program after its crate, or after its folder in `tests`.
+    let prefix = format!("{package}-");
+    let is_of_package = |file: &&PathBuf| {
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        name.trim_start_matches("quorate_").starts_with(&prefix)
+    };
+    for program in options.units.iter().filter(is_of_package) {
+        let listed = Command::new(program)
+            .arg("--list")
+            .output()
+            .with_context(|| program.display().to_string())?;
+        let listed = String::from_utf8_lossy(&listed.stdout);
+        if listed
+            .lines()
+            .any(|line| line.strip_suffix(": test") == Some(test))
+        {
+            let mut command = Command::new(program);
+            command.args(["--exact", test]);
+            return Ok(command);
+        }
+    }
+    anyhow::bail!("quorate-{package} has no unit test {test}")
 }
 
 /// Makes a mixed run with no bug active, which must be green.
@@ -247,7 +251,6 @@ fn run(
     dir: &Path,
     start: Instant,
 ) -> anyhow::Result<Vec<String>> {
-    let _ = fs::remove_dir_all(dir);
     let left = options.patience.saturating_sub(start.elapsed().as_secs());
     let mut command = match by {
         By::Test(test) => {
@@ -266,6 +269,7 @@ fn run(
             command
         }
     };
+    let _ = fs::remove_dir_all(dir);
     command
         .args(arguments(by, seed, left))
         .arg("--dir")

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_checkers::history::event::Recorder;
 use quorate_checkers::history::{Answer, Call, Event, Happening};
+use quorate_checkers::market::draw::Dealer;
 
 use super::known::Known;
 use super::roster::Roster;
@@ -30,6 +31,7 @@ pub(crate) struct World {
     keys: Mutex<BTreeMap<String, u64>>,
     /// Known rows of the ledger.
     known: Mutex<Known>,
+    dealer: Mutex<Dealer>,
     failures: Mutex<Vec<String>>,
 }
 
@@ -48,6 +50,7 @@ impl World {
             seen: Mutex::default(),
             keys: Mutex::default(),
             known: Mutex::default(),
+            dealer: Mutex::default(),
             failures: Mutex::default(),
         }
     }
@@ -120,6 +123,14 @@ impl World {
     /// Adds an answer about the ledger.
     pub(crate) fn learn(&self, call: &Call, answer: &Answer) {
         lock(&self.known).learn(call, answer);
+        if let Answer::Receipt(Ok(postings)) = answer {
+            self.dealer().learn(postings);
+        }
+    }
+
+    /// What the clients know of the marketplace.
+    pub(crate) fn dealer(&self) -> MutexGuard<'_, Dealer> {
+        lock(&self.dealer)
     }
 
     /// The answer to a write was lost.

@@ -6,6 +6,7 @@
 //! 1. [`merge`]: the nodes agree on what is at each index.
 //! 2. [`once`]: each acknowledged write is there once, with its answer; nothing failed is; nothing unknown is twice.
 //! 3. [`replay`]: an independent model ([`model`], [`books`]), fed with the log, gives every answer that the log and the clients were given.
+//!    [`deals`] does the same for the marketplace.
 //! 4. [`order`]: the order of the log does not contradict real time, nor do reads that promise to be fresh.
 //! 5. [`order::sessions`]: reads of one client at one node never go back, and demands of freshness are met.
 //! 6. [`order::times`]: log time does not run backwards.
@@ -13,6 +14,7 @@
 //! [`super::linear`] complements this checker, because it does not trust the logs.
 
 pub(crate) mod books;
+pub(crate) mod deals;
 pub(crate) mod model;
 pub(crate) mod once;
 pub(crate) mod order;
@@ -91,6 +93,7 @@ fn check(evidence: &Evidence, _: &Limits) -> Verdict {
     facts.extend(order::times(&oracle));
     // With an inconsistent log, the replay would only repeat the findings above.
     facts.extend(replay::check(&oracle));
+    facts.extend(deals::check(&oracle).err());
     Verdict::of(history.operations.len() + oracle.log.len(), facts)
 }
 

@@ -36,7 +36,9 @@ impl Model {
     pub(crate) fn apply(&mut self, key: Option<&str>, call: &Call) -> Value {
         let key = key.unwrap_or_default();
         match call {
-            Call::Read | Call::Look(_) | Call::Book(_) => Value::Null,
+            Call::Read | Call::Look(_) | Call::Book(_) | Call::Deal(_) | Call::Report(_) => {
+                Value::Null
+            }
             Call::Write(value) => {
                 self.registers.insert(key.to_owned(), *value);
                 Value::Null
@@ -112,7 +114,11 @@ impl Model {
                 }
             }
             Answer::Seen(seen) => self.contradicts_look(read, seen, until_ns),
-            Answer::Done | Answer::Applied(_) | Answer::Fates(_) => None,
+            Answer::Done
+            | Answer::Applied(_)
+            | Answer::Fates(_)
+            | Answer::Receipt(_)
+            | Answer::Figures(_) => None,
         }
     }
 

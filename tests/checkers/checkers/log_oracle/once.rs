@@ -85,7 +85,7 @@ fn of_answer(
 }
 
 fn is_of_books(operation: &Operation) -> bool {
-    matches!(operation.call, Call::Book(_))
+    matches!(operation.call, Call::Book(_) | Call::Deal(_))
 }
 
 /// A retry may be answered with the place of the retry or with that of the original.
@@ -113,7 +113,7 @@ fn of_entries(oracle: &Oracle<'_>, entries: &[&Entry]) -> Option<Fact> {
     for entry in entries {
         let is_asked = entry.f == operation.call.name()
             && entry.key == operation.key
-            && entry.value == operation.call.value();
+            && (matches!(operation.call, Call::Deal(_)) || entry.value == operation.call.value());
         if !is_asked {
             let what = format!(
                 "log index {}: {}, but asked was {}",

@@ -8,6 +8,7 @@ use crate::checkers::Fact;
 use crate::history::applied::{self, Entry};
 use crate::history::books::Fate;
 use crate::history::nemesis::Accounts;
+use crate::history::operation::DEAL;
 use crate::history::{Answer, Call, Happening, Operation};
 
 use super::model::Model;
@@ -39,11 +40,11 @@ pub(crate) fn check(oracle: &Oracle<'_>) -> Vec<Fact> {
     look(oracle, &model, 0, &reads, &mut facts);
     let (mut fates, mut is_whole) = (Fates::new(), true);
     for (at, entry) in oracle.log.iter().enumerate() {
-        let Ok(call) = Call::parse(&entry.f, &entry.value) else {
-            continue;
-        };
         model.books.pass(entry.time_ns);
-        if let Some(result) = contradiction(&mut model, &mut fates, entry, &call) {
+        if entry.f != DEAL
+            && let Ok(call) = Call::parse(&entry.f, &entry.value)
+            && let Some(result) = contradiction(&mut model, &mut fates, entry, &call)
+        {
             let fact = Fact::new(format!(
                 "log index {}: {}, the model says {result}",
                 entry.index,

@@ -24,7 +24,7 @@ pub(super) enum By {
 
 impl By {
     /// Returns true if other tests may run beside this one. Scenarios depend on short times, and
-    /// the remaining kinds keep all cores busy. An injected bug may have only one such case, because
+    /// the remaining kinds keep all cores busy. An injected bug may have only one such run, because
     /// the directory of a run is named after the bug.
     pub(super) fn shares_the_machine(&self) -> bool {
         matches!(self, By::Run(..) | By::Long(..) | By::Test(_))
@@ -54,6 +54,9 @@ pub(super) const INVARIANT: &str = "invariant";
 
 /// Released names of bugs that cannot be injected, because openraft has no such behavior.
 pub(super) const IMPOSSIBLE: &[Mutant] = &[Mutant::LeaderRestored];
+
+const MARKET: By = By::Run("market", "kill", 8);
+const MARKET_MODEL: By = By::Test("machine::payments::deals_have_the_effects_of_the_model");
 
 /// Every mutant that is found.
 pub(super) const CASES: &[Case] = &[
@@ -279,6 +282,16 @@ pub(super) const CASES: &[Case] = &[
         By::Run("shop", "none", 5),
         &["witness", "crash"],
     ),
+    case(Mutant::SplitLosesUnit, MARKET_MODEL, &[FAILED]),
+    case(Mutant::SplitLosesUnit, MARKET, &["witness"]),
+    case(Mutant::RefundsRoundAlone, MARKET_MODEL, &[FAILED]),
+    case(Mutant::RefundsRoundAlone, MARKET, &["witness"]),
+    case(Mutant::ForceLimited, MARKET_MODEL, &[FAILED]),
+    case(Mutant::ForceLimited, MARKET, &["witness"]),
+    case(Mutant::FrozenHoldCaptured, MARKET_MODEL, &[FAILED]),
+    case(Mutant::FrozenHoldCaptured, MARKET, &["witness"]),
+    case(Mutant::ClosedDatePosted, MARKET_MODEL, &[FAILED]),
+    case(Mutant::ClosedDatePosted, MARKET, &["witness"]),
     case(
         Mutant::ItemLostAtRestart,
         By::Test(

@@ -2,6 +2,7 @@
 
 pub(crate) mod bank;
 pub(crate) mod ledger;
+pub(crate) mod market;
 pub(crate) mod shop;
 
 use std::time::Duration;
@@ -10,6 +11,7 @@ use quorate_checkers::history::books::{Accounts, Look, Seen};
 use quorate_checkers::history::{Answer, Call, Level};
 use quorate_checkers::statistics::OWN;
 use quorate_test_support::random::Random;
+use serde_json::Value;
 
 use crate::api::Told;
 use crate::world::World;
@@ -94,6 +96,10 @@ pub(crate) trait Workload: Sync {
     fn needs_bank(&self) -> bool {
         false
     }
+    /// The paths and bodies to post before the history begins.
+    fn setup(&self) -> Vec<(&'static str, Value)> {
+        Vec::new()
+    }
     /// Share of answered writes that are sent again, in percent.
     fn resent(&self) -> u64 {
         3
@@ -116,6 +122,7 @@ pub(crate) const ALL: &[&dyn Workload] = &[
     &bank::Bank,
     &ledger::Ledger,
     &shop::Shop,
+    &market::Market,
     &Set,
     &Session,
     &Idle,

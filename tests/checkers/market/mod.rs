@@ -1,0 +1,174 @@
+//! A marketplace with fees, splits, refunds of parts, force, freezes and closes: its requests, a
+//! [`model`] of their effects, and a way to [`draw`] them.
+//!
+//! `tests/machine` includes this folder too, so it uses nothing else of this crate.
+
+pub mod draw;
+pub mod model;
+
+use serde::{Deserialize, Serialize};
+
+/// The only ledger.
+pub const LEDGER: &str = "market";
+/// The accounts, each with the side that must not exceed the other one.
+pub const ACCOUNTS: [(&str, Option<Side>); 6] = [
+    ("bank:eur", None),
+    ("ann:eur", Some(Side::Debits)),
+    ("bikes:eur", Some(Side::Debits)),
+    ("books:eur", Some(Side::Debits)),
+    ("fees:eur", Some(Side::Debits)),
+    ("loan:eur", Some(Side::Credits)),
+];
+
+/// A side of an account. It is also the place in a pair of accounts or of sums.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Side {
+    /// Money leaves the account.
+    Debits,
+    /// Money arrives.
+    Credits,
+}
+
+/// A write. Dates have the form `1971-01-28`, and so sort as text.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Deal {
+    /// Posts a transaction.
+    Post(Transaction),
+    /// Sets the frozen sides of an account.
+    Freeze(String, Vec<Side>),
+    /// Closes the days before a date.
+    Close(String),
+    /// Changes the date of all postings of a transaction.
+    Redate {
+        /// The transaction.
+        id: String,
+        /// Its new date.
+        date: String,
+    },
+}
+
+/// A requested transaction.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Transaction {
+    /// Its id.
+    pub id: String,
+    /// The date in its metadata.
+    pub date: String,
+    /// Its requested postings.
+    pub orders: Vec<Order>,
+}
+
+/// A requested posting.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Order {
+    /// Its effect.
+    pub kind: Kind,
+    /// Its accounts, or the earlier postings.
+    pub subject: Subject,
+    /// `None` is all that is left. A capture with an amount keeps the rest of its hold.
+    pub amount: Option<i64>,
+    /// The fee, if there is one, and then the splits.
+    pub parts: Vec<Part>,
+    /// Whether limits and freezes are ignored.
+    pub force: bool,
+    /// Whether a refund leaves out the fees.
+    pub keep_fee: bool,
+}
+
+/// What an [`Order`] is about.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Subject {
+    /// A new posting with this name, debit account and credit account.
+    New(String, [String; 2]),
+    /// An earlier transaction, or its posting with this name.
+    Earlier(String, Option<String>),
+}
+
+/// The effect of a posting.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Kind {
+    /// Moves money.
+    #[default]
+    Transfer,
+    /// Reserves money.
+    Hold,
+    /// Moves reserved money.
+    Capture,
+    /// Releases reserved money.
+    Void,
+    /// Moves money back.
+    Refund,
+}
+
+impl Kind {
+    fn moves(self) -> bool {
+        !matches!(self, Kind::Hold | Kind::Void)
+    }
+}
+
+/// A requested fee or split.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Part {
+    /// Which of the two it is.
+    pub role: Role,
+    /// The account that gets it.
+    pub account: String,
+    /// Its fixed amount.
+    pub fixed: i64,
+    /// Its share of the payment.
+    pub percent: i64,
+    /// Whether a fee gets the fraction of a minor unit.
+    pub rounds_up: bool,
+}
+
+impl Part {
+    /// Returns the name that this part of `payment` gets.
+    pub fn name(&self, payment: &Posting) -> Option<String> {
+        let name = payment.name.as_ref()?;
+        (self.role == Role::Fee).then(|| format!("{name}.fee"))
+    }
+}
+
+/// The role of a part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Role {
+    /// The fee.
+    Fee,
+    /// The part of a further payee.
+    Split,
+}
+
+/// An accepted posting.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Posting {
+    /// Its id, with its number from the second posting on.
+    pub id: String,
+    /// Its effect.
+    pub kind: Kind,
+    /// The debit account and the credit account.
+    pub accounts: [String; 2],
+    /// What it has moved, reserved or released.
+    pub amount: i64,
+    /// Its name. Splits have none.
+    pub name: Option<String>,
+    /// Its role, unless it is a payment.
+    pub role: Option<Role>,
+    /// Whether it was forced.
+    pub forced: bool,
+}
+
+/// The postings of a deal, or the code of its refusal.
+pub type Receipt = Result<Vec<Posting>, String>;
+
+/// Returns the id of the posting at `place`, from 0, in the transaction `id`.
+pub fn posting_id(id: &str, place: usize) -> String {
+    match place {
+        0 => id.to_owned(),
+        _ => format!("{id}/{}", place + 1),
+    }
+}

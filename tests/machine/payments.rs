@@ -1,0 +1,467 @@
+//! Postings with terms, freezes and closes against the model of a marketplace.
+
+use std::collections::BTreeSet;
+
+use proptest::prelude::*;
+use quorate_machine::closes::{Boundary, CloseCommand};
+use quorate_machine::day::Day;
+use quorate_machine::entry::{self, Entry};
+use quorate_machine::notes::{self, ByPosition, Label, Note};
+use quorate_machine::postings::{self, PostingTerms, Share, Tie, WHOLE_SHARE};
+use quorate_machine::store::parse_row;
+use quorate_machine::{
+    AccountRef, Change, ChangeOf, Command, Freeze, FreezeCommand, Limits, Memory, NewAccount,
+    NewLedger, NewTransfer, Position, Rejection, Reply, Step, Store, TransferResult,
+};
+
+use crate::draw::{CASES, for_some};
+use crate::history::assert_rebuilds;
+use crate::market::draw::{Dealer, Dice};
+use crate::market::model::Market;
+use crate::market::{
+    ACCOUNTS, Deal, Kind, LEDGER, Order, Posting, Receipt, Role, Side, Subject, Transaction,
+    posting_id,
+};
+
+/// Number of deals in a history.
+const DEALS: usize = 200;
+
+fn open() -> Memory {
+    let mut store = Memory::new();
+    store
+        .apply(1, &entry::switch(entry::CLUSTER_VERSION))
+        .expect("it applies");
+    execute(
+        &mut store,
+        Command::CreateLedger(NewLedger {
+            id: LEDGER,
+            asset: "EUR",
+            scale: 2,
+        }),
+    );
+    for (id, limit) in ACCOUNTS {
+        let limits = Limits {
+            debits_must_not_exceed_credits: limit == Some(Side::Debits),
+            credits_must_not_exceed_debits: limit == Some(Side::Credits),
+        };
+        execute(
+            &mut store,
+            Command::CreateAccount(NewAccount {
+                id,
+                ledger: LEDGER,
+                code: 0,
+                limits,
+                metadata: "",
+            }),
+        );
+    }
+    store
+}
+
+/// Applies `command`, after checking that it is read as it was written.
+fn execute(store: &mut Memory, command: Command<'_>) -> Reply {
+    let bytes = entry::assemble(std::slice::from_ref(&command), 0);
+    assert_eq!(
+        Vec::from_iter(Entry::parse(&bytes).expect("an entry").commands()),
+        [Ok(command)]
+    );
+    let reply = store
+        .apply(store.applied() + 1, &bytes)
+        .expect("it applies")
+        .replies
+        .remove(0);
+    assert_eq!(Reply::from_bytes(&reply.to_bytes()).as_ref(), Ok(&reply));
+    reply
+}
+
+fn dated(date: &str) -> String {
+    format!(r#"{{"date":"{date}"}}"#)
+}
+
+fn close(date: &str, last_entry: u64) -> Command<'static> {
+    let boundary = Boundary {
+        before: Day::parse(date).expect("a date"),
+        last_entry,
+    };
+    Command::Close(CloseCommand::Begin {
+        ledger: 1,
+        boundary,
+        time_zone: "UTC".to_owned(),
+    })
+}
+
+fn change<'a>(id: &'a str, original: &'a str, metadata: &'a str) -> Command<'a> {
+    Command::Change(Change {
+        of: ChangeOf::Transfer { id, original },
+        metadata,
+    })
+}
+
+/// Returns a posting without its id and metadata.
+fn requested(
+    accounts: [&str; 2],
+    amount: i64,
+    step: Step,
+    terms: PostingTerms,
+) -> postings::Posting<'static> {
+    let [debit, credit] = accounts.map(|id| {
+        AccountRef::Id(
+            ACCOUNTS
+                .iter()
+                .find(|known| known.0 == id)
+                .expect("an account")
+                .0,
+        )
+    });
+    let transfer = NewTransfer {
+        id: "",
+        debit,
+        credit,
+        amount: amount.unsigned_abs().into(),
+        code: 0,
+        linked: false,
+        metadata: "",
+        step,
+    };
+    postings::Posting { transfer, terms }
+}
+
+/// Returns the group of postings that a node makes of `order`.
+fn expand(store: &mut Memory, model: &Market, order: &Order) -> Vec<postings::Posting<'static>> {
+    let label = |name, role: Option<Role>| Label {
+        name,
+        role: role.map(|role| {
+            if role == Role::Fee {
+                notes::Role::Fee
+            } else {
+                notes::Role::Split
+            }
+        }),
+        is_forced: order.force,
+    };
+    let mut group = Vec::new();
+    for payment in model.payments(order) {
+        for (place, earlier) in payment.iter().enumerate() {
+            let mut of = || {
+                store
+                    .find_transfer(&earlier.id)
+                    .expect("memory does not fail")
+                    .expect("it was posted")
+            };
+            let [payer, payee] = earlier.accounts.each_ref().map(String::as_str);
+            let (step, accounts) = match order.kind {
+                Kind::Transfer => (Step::Transfer, [payer, payee]),
+                Kind::Hold => (Step::Hold { lasts_ns: 0 }, [payer, payee]),
+                Kind::Capture => (
+                    Step::Capture {
+                        of: of(),
+                        keep: order.amount.is_some(),
+                    },
+                    [payer, payee],
+                ),
+                Kind::Void => (Step::Void { of: of() }, [payer, payee]),
+                Kind::Refund => (Step::Refund { of: of() }, [payee, payer]),
+            };
+            let (tie, amount) = if place == 0 {
+                (Tie::Sibling, order.amount.unwrap_or(0))
+            } else {
+                (Tie::Part, 0)
+            };
+            let terms = PostingTerms {
+                label: label(earlier.name.clone(), earlier.role),
+                tie,
+                share: Share::default(),
+            };
+            group.push(requested(accounts, amount, step, terms));
+        }
+        for part in &order.parts {
+            let share = Share {
+                size: WHOLE_SHARE / 100 * part.percent.unsigned_abs(),
+                rounds_up: part.rounds_up,
+            };
+            let terms = PostingTerms {
+                label: label(part.name(&payment[0]), Some(part.role)),
+                tie: Tie::Part,
+                share,
+            };
+            group.push(requested(
+                [&payment[0].accounts[1], &part.account],
+                part.fixed,
+                Step::Transfer,
+                terms,
+            ));
+        }
+    }
+    group[0].terms.tie = Tie::First;
+    group
+}
+
+/// Reads the postings of a transaction, and checks how they refer to each other.
+fn recorded(store: &mut Memory, positions: &[Position]) -> Vec<Posting> {
+    let mut postings: Vec<Posting> = Vec::new();
+    for &at in positions {
+        let past = store.past(at).expect("a transfer");
+        let mut row = |kind: ByPosition| store.row(&kind.key(at)).expect("memory does not fail");
+        let Note { label, part_of, .. } =
+            parse_row(&row(ByPosition::Notes).expect("a note")).expect("it decodes");
+        assert_eq!(row(ByPosition::Forced).is_some(), label.is_forced);
+        assert_eq!(past.linked, Some(&at) != positions.last());
+        let kind =
+            serde_json::from_value(past.step.name().unwrap_or("transfer").into()).expect("a kind");
+        if kind == Kind::Transfer && label.role.is_some() {
+            assert_eq!(
+                part_of,
+                postings
+                    .iter()
+                    .rposition(|posting| posting.role.is_none())
+                    .map(|place| place + 1)
+            );
+        }
+        postings.push(Posting {
+            kind,
+            accounts: past
+                .accounts
+                .map(|number| store.account_id(number).expect("an account")),
+            amount: past.amount.try_into().expect("a small amount"),
+            id: past.id.expect("a whole record"),
+            name: label.name,
+            role: label.role.map(|role| {
+                if role == notes::Role::Fee {
+                    Role::Fee
+                } else {
+                    Role::Split
+                }
+            }),
+            forced: label.is_forced,
+        });
+    }
+    postings
+}
+
+fn post(store: &mut Memory, model: &Market, request: &Transaction) -> Receipt {
+    let all = Vec::from_iter(
+        request
+            .orders
+            .iter()
+            .flat_map(|order| expand(store, model, order)),
+    );
+    let ids = Vec::from_iter((0..all.len()).map(|place| posting_id(&request.id, place)));
+    let metadata = dated(&request.date);
+    let chain = all
+        .into_iter()
+        .zip(&ids)
+        .map(|(posting, id)| postings::Posting {
+            transfer: NewTransfer {
+                id,
+                linked: Some(id) != ids.last(),
+                metadata: &metadata,
+                ..posting.transfer
+            },
+            terms: posting.terms,
+        });
+    let Reply::Transfers(results) = execute(store, Command::Postings(chain.collect())) else {
+        panic!("no results");
+    };
+    assert_eq!(results.len(), ids.len());
+    let is_repeated = model.request(&request.id).is_some();
+    let positions = Vec::from_iter(results.iter().filter_map(TransferResult::position));
+    for result in results {
+        match result {
+            TransferResult::Created(_) => assert!(!is_repeated),
+            TransferResult::Exists(_) => assert!(is_repeated),
+            TransferResult::Skipped => {}
+            TransferResult::Refused(rejection) => {
+                assert!(positions.is_empty(), "a transaction is half posted");
+                match rejection {
+                    Rejection::ChainFailed => {}
+                    Rejection::PartsExceedPayment => return Err("parts_exceed_payment".to_owned()),
+                    cause => return Err(cause.code().to_owned()),
+                }
+            }
+        }
+    }
+    Ok(recorded(store, &positions))
+}
+
+/// Executes `deal` on the state machine. `model` has not seen it yet.
+fn apply(store: &mut Memory, model: &Market, deal: &Deal) -> Receipt {
+    let reply = match deal {
+        Deal::Post(request) => return post(store, model, request),
+        Deal::Freeze(account, sides) => {
+            let freeze = match sides[..] {
+                [] => None,
+                [Side::Debits] => Some(Freeze::Debits),
+                [Side::Credits] => Some(Freeze::Credits),
+                _ => Some(Freeze::Both),
+            };
+            execute(
+                store,
+                Command::Freeze(FreezeCommand {
+                    account: account.clone(),
+                    freeze,
+                }),
+            )
+        }
+        Deal::Close(date) => execute(store, close(date, 0)),
+        Deal::Redate { id, date } => {
+            let original = dated(&model.request(id).expect("it was posted").date);
+            execute(store, change(&format!("{id}/*"), &original, &dated(date)))
+        }
+    };
+    match reply {
+        Reply::Changed => Ok(Vec::new()),
+        Reply::Rejected(rejection) => Err(rejection.code().to_owned()),
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Now and then, makes a mistake that the clients of the fault tests avoid.
+fn spoil(deal: &mut Deal, dice: &mut Dice<'_>) {
+    if let Deal::Post(request) = deal {
+        match (dice(30), request.orders[0].parts.first_mut()) {
+            (0, Some(part)) => part.fixed += 20,
+            (1, _) => "2000-01-01".clone_into(&mut request.date),
+            _ => {}
+        }
+    }
+}
+
+/// Plays the history of `seed`, and returns the codes of its refusals.
+fn play(seed: u64) -> Result<BTreeSet<String>, TestCaseError> {
+    let mut stream = blake3::Hasher::new()
+        .update(&seed.to_le_bytes())
+        .finalize_xof();
+    let mut dice = |end: u64| {
+        let mut bytes = [0; 8];
+        stream.fill(&mut bytes);
+        u64::from_le_bytes(bytes) % end
+    };
+    let (mut store, mut model, mut dealer) = (open(), Market::default(), Dealer::default());
+    let (mut deals, mut refusals) = (Vec::<Deal>::new(), BTreeSet::new());
+    for number in 0..DEALS {
+        // A fifth of the deals are repetitions.
+        let place = usize::try_from(dice(5 * number as u64 + 1)).expect("a small number");
+        let mut deal = deals
+            .get(place)
+            .cloned()
+            .unwrap_or_else(|| dealer.draw(&format!("t{number}"), &mut dice));
+        spoil(&mut deal, &mut dice);
+        let receipt = apply(&mut store, &model, &deal);
+        prop_assert_eq!(&receipt, &model.apply(&deal), "deal {}: {:?}", number, deal);
+        match receipt {
+            Ok(postings) => dealer.learn(&postings),
+            Err(code) => refusals.extend([code]),
+        }
+        deals.push(deal);
+    }
+    let sums = model.sums(|_| true);
+    for ((id, _), number) in ACCOUNTS.into_iter().zip(1..) {
+        let balance = store.account(number).expect("an account").balance;
+        let due = sums
+            .get(id)
+            .unwrap_or(&[0; 2])
+            .map(|sum| u128::from(sum.unsigned_abs()));
+        prop_assert_eq!([balance.debits, balance.credits], due, "{}", id);
+    }
+    assert_rebuilds(&store);
+    Ok(refusals)
+}
+
+#[test]
+fn deals_have_the_effects_of_the_model() {
+    for_some(CASES / 8, &any::<u64>().no_shrink(), |seed| {
+        play(seed).map(drop)
+    });
+}
+
+#[test]
+fn the_drawn_deals_meet_every_refusal() {
+    let met = BTreeSet::from_iter((0..10).flat_map(|seed| play(seed).expect("it holds")));
+    let all = [
+        "account_frozen",
+        "date_closed",
+        "exceeds_credits",
+        "exceeds_debits",
+        "exceeds_remaining",
+        "exists_with_different_fields",
+        "hold_ended",
+        "parts_exceed_payment",
+    ];
+    assert_eq!(Vec::from_iter(met), all);
+}
+
+#[test]
+fn a_transfer_without_a_date_has_the_day_of_its_entry() {
+    let mut store = open();
+    let plain = requested(
+        ["bank:eur", "ann:eur"],
+        1,
+        Step::Transfer,
+        PostingTerms::default(),
+    )
+    .transfer;
+    for id in ["closed", "open"] {
+        execute(
+            &mut store,
+            Command::Transfers(vec![NewTransfer { id, ..plain }]),
+        );
+    }
+    let last_entry = store.applied() - 1;
+    execute(&mut store, close("1971-02-01", last_entry));
+    let refused = Reply::Rejected(Rejection::DateClosed {
+        before: Day::parse("1971-02-01").expect("a date"),
+    });
+    for (id, metadata, due) in [
+        ("closed", r#"{"date":"1971-02-01"}"#, &refused),
+        ("closed", r#"{"note":"late"}"#, &Reply::Changed),
+        ("open", r#"{"date":"1971-01-31"}"#, &refused),
+        ("open", r#"{"date":"1971-02-01"}"#, &Reply::Changed),
+        ("open", r#"{"date":null}"#, &Reply::Changed),
+    ] {
+        assert_eq!(
+            &execute(&mut store, change(id, "", metadata)),
+            due,
+            "{id} {metadata}"
+        );
+    }
+}
+
+#[test]
+fn only_force_passes_a_closed_account() {
+    for (force, refusal) in [(false, Some("account_closed")), (true, None)] {
+        let mut store = open();
+        execute(
+            &mut store,
+            Command::Change(Change {
+                of: ChangeOf::Account {
+                    id: "ann:eur",
+                    closed: Some(true),
+                },
+                metadata: "",
+            }),
+        );
+        let subject = Subject::New(
+            "bell".to_owned(),
+            ["bank:eur", "ann:eur"].map(str::to_owned),
+        );
+        let order = Order {
+            kind: Kind::Transfer,
+            subject,
+            amount: Some(1),
+            parts: Vec::new(),
+            force,
+            keep_fee: false,
+        };
+        let request = Transaction {
+            id: "t".to_owned(),
+            date: "1971-01-01".to_owned(),
+            orders: vec![order],
+        };
+        assert_eq!(
+            post(&mut store, &Market::default(), &request)
+                .err()
+                .as_deref(),
+            refusal
+        );
+    }
+}
