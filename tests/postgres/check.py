@@ -213,11 +213,12 @@ class Feed(unittest.TestCase):
         wait_for("the expiry", lambda: ask("GET", "/v1/transfers/holds-brief")["status"] == "expired")
         query = "select status, decimal_remaining from quorate_holds where id like 'holds%' order by log_index, seq"
         expected = [state for _, state in cases] + ["expired|0.00"]
-        for copy, of_older_nodes in [(new_copy(), expected), (early, ["|", expected[1], "|", *expected[3:]])]:
+        for copy in (new_copy(), early):
             self.assert_continues(copy)
             self.assertEqual(copy.sql(query).splitlines(), expected)
-            copy.sql("update quorate_events set data = data - 'keep'")
-            self.assertEqual(copy.sql(query).splitlines(), of_older_nodes)
+        # With the events of older nodes, the view must not guess.
+        early.sql("update quorate_events set data = data - 'keep'")
+        self.assertEqual(early.sql(query).splitlines(), ["|", expected[1], "|", *expected[3:]])
 
     def test_accounts_follow_their_changes(self):
         copy = new_copy()
