@@ -167,6 +167,11 @@ fn each_listener_has_its_protocol_and_a_lost_majority_is_a_passing_fault() {
             call(&at, "", "cluster/member/list", json!({})).await["members"],
             members
         );
+        let current = json!({ "linearizable": true });
+        assert_eq!(
+            call(&at, timeout, "cluster/member/list", current).await["code"],
+            14
+        );
         nodes.end().await;
     });
 }

@@ -12,6 +12,8 @@
 #                                                  Watches must miss no event. Memory and disk must
 #                                                  stay level, which only a run of 30 minutes can show
 #   tests/compat/kubernetes.sh move                a cluster moves from etcd to Quorate and back (2 min)
+#   tests/compat/kubernetes.sh kubeadm             the phases of `kubeadm init` that need no kubelet, with
+#                                                  Quorate as an external etcd (1 min)
 #
 #   KUBE_BIN     the folder with kubeadm and the three programs, of version 1.34 (default: micromamba
 #                installs them from conda-forge)
@@ -24,7 +26,7 @@ set -euo pipefail
 # shellcheck source=tests/lib/testbed.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 case ${1:-} in
-  checks | control | lists | soak | move) ;;
+  checks | control | lists | soak | move | kubeadm) ;;
   help | --help | -h) usage && exit ;;
   *) die "a command is missing; see --help" ;;
 esac

@@ -30,8 +30,8 @@ use crate::app::{Shared, blocking};
 use crate::core::headers::FORWARDED_HEADER;
 use crate::core::{ClientRequest, Result, deadline};
 
-/// The version of etcd whose behaviour a node has. Clients choose their calls by it.
-pub const VERSION: &str = "3.5.21";
+/// The version of etcd whose behaviour a node has. Clients choose their calls by it, and kubeadm refuses a lower one.
+pub const VERSION: &str = "3.5.24";
 /// Time for another node to name its listener.
 const ASKING: Duration = Duration::from_millis(500);
 
@@ -62,7 +62,10 @@ impl ReadMethod for MemberListRequest {
     type Response = MemberListResponse;
     const METHOD: EtcdMethod = EtcdMethod::new("/v3/cluster/member/list", KNOWN);
 
-    async fn serve(&self, app: &Shared, _: &ClientRequest) -> Result<Self::Response> {
+    async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
+        if self.linearizable {
+            catch_up(app, call, ReadLevel::Leader).await?;
+        }
         let members = app.raft.status().members;
         let scheme = if app.tls.is_some() { "https" } else { "http" };
         let urls = join_all(members.iter().map(|member| url_of(app, member))).await;
@@ -107,7 +110,15 @@ impl ReadMethod for StatusRequest {
         let revision = catch_up(app, call, ReadLevel::Follower).await?.revision;
         let (standing, view) = (app.raft.standing(), app.raft.view());
         let bytes = blocking(move || view.disk_bytes()).await?.cast_signed();
-        let members = app.raft.status().members;
+        let status = app.raft.status();
+        let mut errors = Vec::new();
+        if status.leader_missing(app.silence_max).is_some() {
+            errors.push("etcdserver: no leader".to_owned());
+        }
+        if status.writes_refused.is_some() {
+            // etcd's text also ends with a space.
+            errors.push(format!("memberID:{} alarm:NOSPACE ", status.node));
+        }
         Ok(StatusResponse {
             header: header(app, revision),
             version: VERSION.to_owned(),
@@ -117,7 +128,9 @@ impl ReadMethod for StatusRequest {
             raft_index: standing.committed_index.unwrap_or(0),
             raft_term: standing.term,
             raft_applied_index: app.raft.view().index(),
-            is_learner: members
+            errors,
+            is_learner: status
+                .members
                 .iter()
                 .any(|member| member.id == standing.node && !member.voter),
         })

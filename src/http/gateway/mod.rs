@@ -143,7 +143,7 @@ pub fn routes() -> Routes {
             LeaseLeasesRequest::METHOD,
             show::<LeaseLeasesRequest>,
         )
-        .show::<MemberListRequest>()
+        .read::<MemberListRequest>()
         .show::<StatusRequest>()
         .read::<HashKvRequest>()
         .read::<AlarmRequest>()

@@ -11,12 +11,12 @@ ETCD_CA = "pki/etcd/ca.crt"
 ETCD_CERT, ETCD_KEY = "pki/etcd/server.crt", "pki/etcd/server.key"
 CLIENT_CERT, CLIENT_KEY = "pki/apiserver-etcd-client.crt", "pki/apiserver-etcd-client.key"
 CLIENT_NAME = "kube-apiserver-etcd-client"
+KUBEADM = Path(os.environ["KUBE_BIN"], "kubeadm")
 
 
-def create():
+def write_config(**settings):
     # With a version, an address and a socket, kubeadm has nothing to look up. It refuses a loopback
     # address, so it gets one that is reserved for examples and appears only in the certificates.
-    kubeadm = Path(os.environ["KUBE_BIN"], "kubeadm")
     node = {
         "kind": "InitConfiguration",
         "localAPIEndpoint": {"advertiseAddress": "192.0.2.1"},
@@ -24,13 +24,18 @@ def create():
     }
     cluster = {
         "kind": "ClusterConfiguration",
-        "kubernetesVersion": run(kubeadm, "version", "--output=short").strip(),
+        "kubernetesVersion": run(KUBEADM, "version", "--output=short").strip(),
         "certificatesDir": f"{Path.cwd()}/pki",
         "apiServer": {"certSANs": ["127.0.0.1"]},
+        **settings,
     }
     documents = [json.dumps({"apiVersion": "kubeadm.k8s.io/v1beta4", **part}) for part in (node, cluster)]
     Path("kubeadm.yaml").write_text("\n---\n".join(documents))
-    run(kubeadm, "init", "phase", "certs", "all", "--config=kubeadm.yaml")
+
+
+def create():
+    write_config()
+    run(KUBEADM, "init", "phase", "certs", "all", "--config=kubeadm.yaml")
 
 
 def client_context(authority, certificate=None, key=None):

@@ -8,6 +8,7 @@ import tempfile
 
 import certificates
 from checks import CHECKS, compare_lists, run_checks
+from kubeadm import run_phases
 from move import move_and_return
 from processes import Process
 from report import Report
@@ -30,6 +31,8 @@ def choose(arguments):
             if not minutes.isdecimal() or int(minutes) < 3:
                 sys.exit(f"{minutes}: a number of minutes from 3 up is wanted")
             return lambda report: Soak(int(minutes)).run(report)
+        case ["kubeadm"]:
+            return run_phases
         case ["move"]:
             return move_and_return
     sys.exit("too many arguments; see --help")
