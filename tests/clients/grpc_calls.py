@@ -510,6 +510,8 @@ class LostLeader(Case):
             code, text = await end_of(call)
             self.assertEqual(code, StatusCode.UNAVAILABLE)
             self.assertNotIn("no leader", text)
+        status = await ask(self.connect(), "/etcdserverpb.Maintenance/Status", b"")
+        self.assertEqual(status[8], [b"etcdserver: no leader"])
 
 
 class Leases(Case):
@@ -552,7 +554,3 @@ class Leases(Case):
             due[lease] = time.monotonic() + self.PAUSE
         self.assertEqual((len(renewed), unanswered.qsize()), (2000, 0))
         self.assertEqual(len(parse(channel.unary_unary(LEASES)(b"", timeout=PATIENCE))[2]), 2000)
-
-
-if __name__ == "__main__":
-    testbed.main()

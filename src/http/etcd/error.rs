@@ -59,6 +59,13 @@ pub fn refusal(rejection: Rejection) -> ApiError {
     }
 }
 
+/// Returns whether a write that has failed with `status` may have been applied.
+pub fn may_be_applied(status: &Status) -> bool {
+    status
+        .message()
+        .starts_with("etcdserver: request timed out")
+}
+
 /// Returns the status of `call` for an error of any step of the service.
 pub fn status(call: &ClientRequest, problem: &Problem) -> Status {
     if let Some(code) = problem.grpc_code {

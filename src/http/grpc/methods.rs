@@ -9,7 +9,7 @@ use tonic::Status;
 
 use super::call::{Kind, Sender, unavailable};
 use super::frames::{Frames, Reader, Received, encoded, frame, of_read, of_write};
-use super::{recipes, renewals, watch};
+use super::{candidate, recipes, renewals, watch};
 use crate::etcd::method::{ReadMethod, WriteMethod};
 use crate::etcd::range::{FoundRange, PAGE_BYTES, Pages};
 use crate::service::spend::paced;
@@ -44,7 +44,9 @@ pub fn find(path: &str) -> Option<(Kind, Serve)> {
         etcd::HEALTH_CHECK => (Public, read::<etcd::HealthCheckRequest>),
         etcd::LOCK_LOCK => (Unary, |call, reader| unary(call, reader, recipes::lock)),
         etcd::LOCK_UNLOCK => (Unary, |call, reader| unary(call, reader, recipes::unlock)),
-        etcd::ELECTION_CAMPAIGN => (Unary, |call, reader| unary(call, reader, recipes::campaign)),
+        etcd::ELECTION_CAMPAIGN => (Unary, |call, reader| {
+            unary(call, reader, candidate::campaign)
+        }),
         etcd::ELECTION_PROCLAIM => (Unary, |call, reader| unary(call, reader, recipes::proclaim)),
         etcd::ELECTION_LEADER => (Unary, |call, reader| unary(call, reader, recipes::leader)),
         etcd::ELECTION_RESIGN => (Unary, |call, reader| unary(call, reader, recipes::resign)),
@@ -149,7 +151,7 @@ fn keep_alive(sender: Sender, reader: Reader) -> Serving {
 
 fn observe(sender: Sender, reader: Reader) -> Serving {
     Box::pin(async move {
-        let responses = recipes::observe(sender.clone(), reader.only().await?.message)?;
+        let responses = recipes::observe(sender.clone(), &reader.only().await?.message)?;
         Ok(encoded(sender, responses))
     })
 }

@@ -9,9 +9,11 @@
 //! | `frames` | the framing of messages, and their memory |
 //! | `watch`, `renewals` | many watches, or many leases, in one call |
 //! | `recipes` | the services for locks and elections |
+//! | `candidate` | a call that waits in their queue, or leaves it |
 //! | `methods` | the list of the methods |
 
 mod call;
+mod candidate;
 mod frames;
 mod methods;
 mod recipes;

@@ -6,40 +6,39 @@ use quorate_etcd::compare::CompareTarget;
 use quorate_etcd::range_request::{SortOrder, SortTarget};
 use quorate_etcd::request_op::Request;
 use quorate_etcd::{
-    CampaignRequest, CampaignResponse, Compare, DeleteRangeRequest, LeaderKey, LeaderRequest,
-    LeaderResponse, LeaseGrantRequest, LockRequest, LockResponse, ProclaimRequest,
-    ProclaimResponse, PutRequest, RangeRequest, RequestOp, ResignRequest, ResignResponse,
-    ResponseHeader, TxnRequest, UnlockRequest, UnlockResponse, WatchCreateRequest,
+    CampaignRequest, Compare, DeleteRangeRequest, Event, LeaderKey, LeaderRequest, LeaderResponse,
+    LockRequest, LockResponse, ProclaimRequest, ProclaimResponse, PutRequest, RangeRequest,
+    RequestOp, ResignRequest, ResignResponse, ResponseHeader, TxnRequest, UnlockRequest,
+    UnlockResponse, WatchCreateRequest,
 };
 use quorate_machine::KEY_LEN_MAX;
 use tonic::{Result, Status};
 
 use super::call::{Messages, Sender, interrupted, stopped};
+use super::candidate::campaign;
 use super::frames::Received;
 use crate::etcd::watch::Update;
 use crate::listener::Phase;
 
-/// Time to live of a candidate that has brought no lease, in seconds.
-const TTL_DEFAULT: i64 = 60;
-
 /// The name of a lock or an election.
-struct Name(Bytes);
+pub struct Name(Bytes);
 
 impl Name {
-    fn new(name: Bytes) -> Result<Name> {
+    pub fn new(name: &[u8]) -> Result<Name> {
         if name.len() > KEY_LEN_MAX {
             let why = format!("a name can have at most {KEY_LEN_MAX} bytes");
             return Err(Status::invalid_argument(why));
         }
-        Ok(Name(name))
+        // A slice would keep the whole request in memory.
+        Ok(Name(Bytes::copy_from_slice(name)))
     }
 
-    fn with(&self, end: &str) -> Bytes {
+    pub fn with(&self, end: &str) -> Bytes {
         [&self.0, end.as_bytes()].concat().into()
     }
 
     /// Returns a range with the oldest or the newest candidate.
-    fn candidate(&self, order: SortOrder) -> RangeRequest {
+    pub fn candidate(&self, order: SortOrder) -> RangeRequest {
         RangeRequest {
             key: self.with("/"),
             range_end: self.with("0"),
@@ -63,18 +62,27 @@ impl Name {
     }
 }
 
-fn revision(header: Option<ResponseHeader>) -> i64 {
+pub fn revision(header: Option<ResponseHeader>) -> i64 {
     header.unwrap_or_default().revision
 }
 
-fn removal(key: Bytes) -> DeleteRangeRequest {
+pub fn removal(key: Bytes) -> DeleteRangeRequest {
     DeleteRangeRequest {
         key,
         ..Default::default()
     }
 }
 
-fn only_if(condition: Compare, change: Request) -> TxnRequest {
+pub fn created_at(key: Bytes, create_revision: i64) -> Compare {
+    Compare {
+        key,
+        target: CompareTarget::Create.into(),
+        create_revision,
+        ..Default::default()
+    }
+}
+
+pub fn only_if(condition: Compare, change: Request) -> TxnRequest {
     TxnRequest {
         compare: vec![condition],
         success: vec![RequestOp {
@@ -90,12 +98,7 @@ fn as_leader(
     change: impl FnOnce(LeaderKey) -> Request,
 ) -> Result<TxnRequest> {
     let leader = leader.ok_or_else(|| Status::unknown("\"leader\" field must be provided"))?;
-    let leads = Compare {
-        key: leader.key.clone(),
-        target: CompareTarget::Create.into(),
-        create_revision: leader.rev,
-        ..Default::default()
-    };
+    let leads = created_at(leader.key.clone(), leader.rev);
     Ok(only_if(leads, change(leader)))
 }
 
@@ -149,15 +152,20 @@ pub async fn resign(sender: Sender, request: Received<ResignRequest>) -> Result<
 }
 
 pub async fn leader(sender: Sender, request: Received<LeaderRequest>) -> Result<LeaderResponse> {
-    let first = Name::new(request.message.name)?.first(&sender).await?;
+    let first = Name::new(&request.message.name)?.first(&sender).await?;
     if first.kv.is_none() {
         return Err(Status::unknown("election: no leader"));
     }
     Ok(first)
 }
 
-/// Waits until a key from `key` to `range_end` changes after `revision`.
-async fn wait(sender: &Sender, key: Bytes, range_end: Bytes, revision: i64) -> Result<()> {
+/// Waits until a key from `key` to `range_end` changes after `revision`. Returns the first changes, unless they are compacted.
+pub async fn wait(
+    sender: &Sender,
+    key: Bytes,
+    range_end: Bytes,
+    revision: i64,
+) -> Result<Vec<Event>> {
     let create = WatchCreateRequest {
         key,
         range_end,
@@ -172,109 +180,15 @@ async fn wait(sender: &Sender, key: Bytes, range_end: Bytes, revision: i64) -> R
             // A node that stops waits for its unary calls, and this one could take for ever.
             _ = phase.wait_for(|phase| *phase > Phase::Serving) => return Err(stopped()),
         };
-        if let Update::Response(_) = update {
-            return Ok(());
+        if let Update::Response(response) = update {
+            return Ok(response.events);
         }
     }
-}
-
-/// Removes the key of a candidate whose client has stopped waiting. A later call with the same lease may have been elected meanwhile, so
-/// the key must not have changed.
-struct Leaving<'a>(&'a Sender, Option<TxnRequest>);
-
-impl Drop for Leaving<'_> {
-    fn drop(&mut self) {
-        if let Some(txn) = self.1.take() {
-            let sender = self.0.clone();
-            // If this fails, the key ends with its lease.
-            tokio::spawn(async move { sender.write(&txn).await });
-        }
-    }
-}
-
-pub async fn campaign(
-    sender: Sender,
-    request: Received<CampaignRequest>,
-) -> Result<CampaignResponse> {
-    let Received { message, share } = request;
-    let name = Name::new(message.name)?;
-    let lease = match message.lease {
-        0 => {
-            sender
-                .write(&LeaseGrantRequest {
-                    ttl: TTL_DEFAULT,
-                    id: 0,
-                })
-                .await?
-                .id
-        }
-        lease => lease,
-    };
-    let key = name.with(&format!("/{lease:x}"));
-    let put = PutRequest {
-        key: key.clone(),
-        value: message.value,
-        lease,
-        prev_kv: true,
-        ..Default::default()
-    };
-    let stored = sender.write(&put).await?;
-    let written = revision(stored.header);
-    let created = stored.prev_kv.map_or(written, |old| old.create_revision);
-    // A waiting candidate must not keep values in memory.
-    drop((put, share));
-
-    let unchanged = Compare {
-        key: key.clone(),
-        target: CompareTarget::Mod.into(),
-        mod_revision: written,
-        ..Default::default()
-    };
-    let leave = only_if(unchanged, Request::RequestDeleteRange(removal(key.clone())));
-    // If the key was there before, an earlier call with this lease could be the holder.
-    let mut leaving = Leaving(&sender, (created == written).then_some(leave));
-    let ahead = RangeRequest {
-        max_create_revision: created - 1,
-        keys_only: true,
-        ..name.candidate(SortOrder::Descend)
-    };
-    loop {
-        let mut found = sender.read(&ahead).await?.message;
-        let Some(before) = found.kvs.pop() else {
-            break;
-        };
-        wait(&sender, before.key, Bytes::new(), revision(found.header)).await?;
-    }
-
-    // The lease may have ended during the wait.
-    let own = RangeRequest {
-        key: key.clone(),
-        keys_only: true,
-        ..Default::default()
-    };
-    let own = sender.read(&own).await?.message;
-    if own
-        .kvs
-        .first()
-        .is_none_or(|own| own.create_revision != created)
-    {
-        return Err(Status::unknown("mutex: session is expired"));
-    }
-    leaving.1 = None;
-    Ok(CampaignResponse {
-        header: own.header,
-        leader: Some(LeaderKey {
-            name: name.0,
-            key,
-            rev: created,
-            lease,
-        }),
-    })
 }
 
 /// Returns the elected candidate whenever it or its value has changed. Values that follow each other quickly can be left out.
-pub fn observe(sender: Sender, request: LeaderRequest) -> Result<Messages<LeaderResponse>> {
-    let start = (sender, Name::new(request.name)?, None);
+pub fn observe(sender: Sender, request: &LeaderRequest) -> Result<Messages<LeaderResponse>> {
+    let start = (sender, Name::new(&request.name)?, None);
     let changes = stream::try_unfold(start, |(sender, name, last)| async move {
         loop {
             let now = name.first(&sender).await?;
