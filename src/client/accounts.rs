@@ -75,6 +75,66 @@ impl AccountTerms {
     }
 }
 
+/// The sides of an account that take part in no transfer, unless it is forced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Freeze {
+    /// The account cannot be debited.
+    Debits,
+    /// The account cannot be credited.
+    Credits,
+    /// It can be neither debited nor credited.
+    Both,
+    /// A freeze that only a newer node knows.
+    Other,
+}
+
+impl Freeze {
+    fn from_name(name: &str) -> Freeze {
+        match name {
+            "debits" => Freeze::Debits,
+            "credits" => Freeze::Credits,
+            "both" => Freeze::Both,
+            _ => Freeze::Other,
+        }
+    }
+}
+
+/// Builds the request that freezes the account `id`, or lifts its freeze. Because of its key, a
+/// repetition cannot undo a newer request.
+#[doc(hidden)]
+pub fn freeze_ask(id: &str, sides: Option<Freeze>) -> Ask {
+    let frozen = sides.map_or(json!("none"), |sides| json!(sides));
+    Ask::put_json(
+        path("accounts", id, "/freeze"),
+        &json!({ "frozen": frozen }),
+        Repeat::ByKey(Key::make()),
+    )
+}
+
+/// A state by which accounts can be found.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum AccountStatus {
+    /// The balance is below zero.
+    Negative,
+    /// At least one side is frozen.
+    Frozen,
+    /// The account is closed.
+    Closed,
+}
+
+impl AccountStatus {
+    fn name(self) -> &'static str {
+        match self {
+            AccountStatus::Negative => "negative",
+            AccountStatus::Frozen => "frozen",
+            AccountStatus::Closed => "closed",
+        }
+    }
+}
+
 /// An account with all its fields. Amounts are in minor units, and are text if they can be negative.
 /// A read of the past has none of the fields that depend on holds. It dereferences to
 /// [`Account`], which has the id and the balance.
@@ -88,6 +148,8 @@ pub struct AccountState {
     pub metadata: BTreeMap<String, String>,
     /// Set if the account is closed now.
     pub closed: bool,
+    /// The frozen sides. A read of the past has none.
+    pub frozen: Option<Freeze>,
     /// Debits that open holds reserve.
     pub debits_pending: Option<u128>,
     /// Credits that open holds reserve.
@@ -116,6 +178,7 @@ impl From<AccountBody> for AccountState {
             account: body.posted,
             metadata: body.metadata,
             closed: body.closed,
+            frozen: body.frozen.as_deref().map(Freeze::from_name),
             debits_pending: body.debits_pending,
             credits_pending: body.credits_pending,
             available: body.available,
@@ -153,6 +216,7 @@ pub struct AccountQuery {
     ledger: Option<String>,
     prefix: Option<String>,
     code: Option<u32>,
+    status: Option<AccountStatus>,
     metadata: BTreeMap<String, String>,
     as_of: AsOf,
 }
@@ -179,6 +243,12 @@ impl AccountQuery {
     /// Only accounts with this metadata. Several pairs narrow the result.
     pub fn metadata(mut self, name: &str, value: &str) -> AccountQuery {
         self.metadata.insert(name.to_owned(), value.to_owned());
+        self
+    }
+
+    /// Only accounts that have this status now, in the order of their creation.
+    pub fn status(mut self, status: AccountStatus) -> AccountQuery {
+        self.status = Some(status);
         self
     }
 
@@ -227,6 +297,26 @@ impl Client {
             .await
     }
 
+    /// Freezes exactly these `sides` of an account. The token needs the scope `ledger:freeze`.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn freeze_account(
+        &self,
+        id: &str,
+        sides: Freeze,
+    ) -> Result<Written<AccountState>, Error> {
+        self.write(&freeze_ask(id, Some(sides))).await
+    }
+
+    /// Lifts the freeze of an account. The token needs the scope `ledger:freeze`.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn unfreeze_account(&self, id: &str) -> Result<Written<AccountState>, Error> {
+        self.write(&freeze_ask(id, None)).await
+    }
+
     /// Reads an account with all its fields. Returns `None` if the account does not exist.
     ///
     /// # Errors
@@ -254,6 +344,7 @@ impl Client {
             .param("ledger", query.ledger.as_deref())
             .param("prefix", query.prefix.as_deref())
             .param("code", query.code.map(|code| code.to_string()).as_deref())
+            .param("status", query.status.map(AccountStatus::name))
             .metadata(&query.metadata);
         self.rows(query.as_of.of(ask))
     }

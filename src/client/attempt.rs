@@ -332,6 +332,8 @@ fn is(why: &NotNow, code: &str) -> bool {
 /// request.
 fn is_proof(ask: &Ask, problem: &Problem) -> bool {
     match ask.repeat() {
+        // A freeze leaves the id free, so a delayed copy of the request can be posted after it.
+        Repeat::ById if problem.code == "account_frozen" => false,
         Repeat::ById | Repeat::ByKey(_) => problem.index.is_some(),
         Repeat::Read | Repeat::Never => false,
     }

@@ -41,7 +41,8 @@ pub struct Event {
     /// Log time of the change, as RFC 3339. Only the history of a key has it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<String>,
-    /// Name of the token that has made the change. Only the history of a key has it.
+    /// Name of the token that has made the change. Only the history of a key has it here: the feed
+    /// has [`TransferState::author`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,
 }
@@ -260,6 +261,13 @@ impl Client {
 }
 
 impl Events {
+    /// Limits a feed to the transfers that the token with this name has posted. Call it before the
+    /// first [`Events::next`].
+    pub fn author(mut self, name: &str) -> Events {
+        self.ask = self.ask.param("author", Some(name));
+        self
+    }
+
     /// Accepts only the lineage of `session`. By default, the first answer decides.
     pub fn within(mut self, session: Session) -> Events {
         self.session = Some(session);

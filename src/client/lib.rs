@@ -21,8 +21,9 @@
 //!
 //! | module | content |
 //! |---|---|
-//! | [`transactions`] | transfers, holds, captures, refunds and fees, and the search for them |
-//! | [`accounts`] | accounts, credit limits, statements and sums |
+//! | [`transactions`] | transfers, holds, captures, refunds, fees and splits, and the search for them |
+//! | [`accounts`] | accounts, credit limits, freezes, statements and sums |
+//! | [`books`] | the turnover of a period, and the close of a ledger |
 //! | [`ledgers`] | ledgers, changes of metadata, and batches with chains |
 //! | [`kv`], [`txn`], [`leases`], [`lock`] | keys; their transactions; leases; locks |
 //! | [`events`] | watches of keys, and the feed of the ledger |
@@ -71,6 +72,7 @@ pub mod api;
 mod attempt;
 mod balancer;
 mod batch;
+pub mod books;
 mod call;
 mod change;
 pub mod cluster;
@@ -80,6 +82,7 @@ pub mod leases;
 pub mod ledgers;
 pub mod lock;
 mod pages;
+mod parts;
 mod paths;
 #[doc(hidden)]
 pub mod payments;

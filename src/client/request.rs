@@ -112,6 +112,11 @@ impl Ask {
         Ask::json(Method::PATCH, target.into(), body, repeat)
     }
 
+    /// Builds a write that replaces an object by a JSON body.
+    pub(super) fn put_json(target: String, body: &impl Serialize, repeat: Repeat) -> Ask {
+        Ask::json(Method::PUT, target, body, repeat)
+    }
+
     fn json(method: Method, target: String, body: &impl Serialize, repeat: Repeat) -> Ask {
         let body = serde_json::to_vec(body).expect("our own types are JSON");
         Ask::write(method, target, body.into(), repeat).header("content-type", "application/json")

@@ -4,14 +4,30 @@ use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use quorate_machine::calendar::{parse_time, rfc3339};
+use quorate_machine::day::Day;
 use quorate_machine::units::nanos;
+use quorate_machine::zone::Zone;
 
+use super::answer::Error;
 use super::request::Ask;
 
 /// A time in a request: a [`SystemTime`], a text in the format of RFC 3339, or a day such as
-/// `"2026-02-01"`, which stands for its beginning in UTC. The node checks a text.
+/// `"2026-02-01"`, which stands for its beginning, by default in UTC. The node checks a text.
 #[derive(Clone, Debug)]
 pub struct Time(pub(super) String);
+
+impl Time {
+    /// Returns the beginning of a day, such as `2026-02-01`, in a time zone, such as `Europe/Berlin`.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if the day or the time zone does not exist.
+    pub fn start_of(day: &str, time_zone: &str) -> Result<Time, Error> {
+        let wrong = |text: &str, what| Error::Invalid(format!("{text:?} is not a {what}"));
+        let zone = Zone::parse(time_zone).ok_or_else(|| wrong(time_zone, "time zone"))?;
+        let day = Day::parse(day).ok_or_else(|| wrong(day, "day"))?;
+        Ok(Time(rfc3339(zone.start_ns(day))))
+    }
+}
 
 impl From<SystemTime> for Time {
     fn from(time: SystemTime) -> Time {
@@ -47,6 +63,13 @@ pub enum AsOf {
     /// Those whose date is before this day (`YYYY-MM-DD`). The date of a transfer is its metadata
     /// `date`, or else the day of posting.
     DatedBefore(String),
+    /// The same with the days of posting in another time zone than UTC, or than that of the close.
+    DatedBeforeIn {
+        /// The first day that does not count.
+        day: String,
+        /// A name such as `Pacific/Auckland`.
+        time_zone: String,
+    },
 }
 
 impl AsOf {
@@ -57,6 +80,9 @@ impl AsOf {
             AsOf::Before(time) => ask.param("at", Some(&time.0)),
             AsOf::Index(index) => ask.param("at_index", Some(&index.to_string())),
             AsOf::DatedBefore(day) => ask.param("at", Some(day)).param("by", Some("date")),
+            AsOf::DatedBeforeIn { day, time_zone } => AsOf::DatedBefore(day.clone())
+                .of(ask)
+                .param("time_zone", Some(time_zone)),
         }
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::{Duration, SystemTime};
 
+use quorate_machine::id::named_transfer;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -13,6 +14,7 @@ use super::answer::{Created, Error, Read, Written};
 use super::batch::BatchResults;
 use super::change::Change;
 use super::pages::Rows;
+pub use super::parts::{Fee, Remainder, Role, Split};
 use super::paths::path;
 use super::request::{Ask, Key, Repeat};
 use super::time::{Time, duration_text, system_time};
@@ -38,6 +40,16 @@ pub enum TransferKind {
 }
 
 impl TransferKind {
+    fn name(self) -> &'static str {
+        match self {
+            TransferKind::Hold => "hold",
+            TransferKind::Capture => "capture",
+            TransferKind::Void => "void",
+            TransferKind::Refund => "refund",
+            TransferKind::Other => "other",
+        }
+    }
+
     fn from_name(name: &str) -> TransferKind {
         match name {
             "hold" => TransferKind::Hold,
@@ -114,6 +126,14 @@ pub struct NewPosting {
     expires_in: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     fee: Option<Fee>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    splits: Vec<Split>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name: Option<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    keep_fee: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    force: bool,
 }
 
 /// The accounts of a posting.
@@ -139,6 +159,10 @@ impl NewPosting {
             keep: false,
             expires_in: None,
             fee: None,
+            splits: Vec::new(),
+            name: None,
+            keep_fee: false,
+            force: false,
         }
     }
 
@@ -181,7 +205,8 @@ impl NewPosting {
         NewPosting::of_earlier(TransferKind::Refund, of)
     }
 
-    /// Captures or refunds only this amount. `of` must then name one posting, such as `o77/1`.
+    /// Captures or refunds only this amount. `of` must then stand for one posting, such as
+    /// `paid/books`. A refund returns the same fraction of its fee and its splits.
     pub fn amount(mut self, amount: Amount) -> NewPosting {
         self.quantity = Some(amount.into());
         self
@@ -205,62 +230,33 @@ impl NewPosting {
         self
     }
 
+    /// Lets the payee of a transfer or a capture pass a part on. Each call adds one.
+    pub fn split(mut self, split: Split) -> NewPosting {
+        self.splits.push(split);
+        self
+    }
+
+    /// Names the posting. Its captures and refunds keep the name, so `of` can be `paid/books`.
+    pub fn name(mut self, name: &str) -> NewPosting {
+        self.name = Some(name.to_owned());
+        self
+    }
+
+    /// Lets a refund leave the fee where it is.
+    pub fn keep_fee(mut self) -> NewPosting {
+        self.keep_fee = true;
+        self
+    }
+
+    /// Ignores limits, freezes and closed accounts. The token needs the scope `ledger:force`.
+    pub fn force(mut self) -> NewPosting {
+        self.force = true;
+        self
+    }
+
     /// Sets a number that the caller chooses.
     pub fn code(mut self, code: u32) -> NewPosting {
         self.code = code;
-        self
-    }
-}
-
-/// A fee: a fixed amount, a share of its posting, or the sum of both.
-#[derive(Clone, Debug, Serialize)]
-#[must_use]
-pub struct Fee {
-    account: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    amount: Option<Amount>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    share: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    remainder: Option<Remainder>,
-}
-
-/// The side that gets the minor unit which a share cannot divide.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Remainder {
-    /// The fee is rounded down. This is the default.
-    Payee,
-    /// The fee is rounded up.
-    Fee,
-}
-
-impl Fee {
-    /// Creates a fee that `account` receives. It still needs an amount or a share.
-    pub fn to(account: &str) -> Fee {
-        Fee {
-            account: account.to_owned(),
-            amount: None,
-            share: None,
-            remainder: None,
-        }
-    }
-
-    /// Sets the fixed part.
-    pub fn amount(mut self, amount: Amount) -> Fee {
-        self.amount = Some(amount);
-        self
-    }
-
-    /// Sets the share of the posting, such as `"2.9%"`.
-    pub fn share(mut self, share: &str) -> Fee {
-        self.share = Some(share.to_owned());
-        self
-    }
-
-    /// Chooses how the share is rounded.
-    pub fn remainder(mut self, side: Remainder) -> Fee {
-        self.remainder = Some(side);
         self
     }
 }
@@ -322,14 +318,18 @@ impl TransactionTerms {
         json!(self.single())
     }
 
-    /// Only a single transfer can refer to all postings of an earlier transaction.
+    /// Older nodes let only a single transfer refer to all postings of an earlier transaction.
     fn single(&self) -> Option<Single<'_>> {
         match self.postings.as_slice() {
-            [posting] if posting.fee.is_none() => Some(Single {
-                id: &self.id,
-                posting,
-                metadata: &self.metadata,
-            }),
+            [posting]
+                if posting.fee.is_none() && posting.splits.is_empty() && posting.name.is_none() =>
+            {
+                Some(Single {
+                    id: &self.id,
+                    posting,
+                    metadata: &self.metadata,
+                })
+            }
             _ => None,
         }
     }
@@ -346,6 +346,15 @@ pub struct TransactionState {
     /// the next ones `o77/2`, `o77/3` and so on. A refused transaction has only its first posting
     /// and the one that caused the refusal.
     pub postings: Vec<TransferState>,
+}
+
+impl TransactionState {
+    /// Returns the posting with this name, such as `books` or `books.fee`.
+    pub fn posting(&self, name: &str) -> Option<&TransferState> {
+        self.postings
+            .iter()
+            .find(|posting| posting.name.as_deref() == Some(name))
+    }
 }
 
 impl TryFrom<PostedBody> for TransactionState {
@@ -384,6 +393,16 @@ pub struct TransferState {
     pub kind: Option<TransferKind>,
     /// The earlier transfer that was captured, voided or refunded.
     pub of: Option<String>,
+    /// The `id` of that transfer. For the first posting of a transaction, `of` has `/1` after it.
+    pub of_id: Option<String>,
+    /// The name of the posting, which its captures and refunds have too.
+    pub name: Option<String>,
+    /// Set for a fee or a split, and for their refunds.
+    pub role: Option<Role>,
+    /// For a fee or a split, the `id` of the posting that it belongs to.
+    pub part_of: Option<String>,
+    /// Set if the transfer was posted with [`NewPosting::force`].
+    pub forced: bool,
     /// The name of the status.
     #[deprecated(since = "0.1.5", note = "use the method `status`")]
     #[doc(hidden)]
@@ -412,7 +431,7 @@ pub struct TransferState {
     pub created_at: SystemTime,
     /// Index of the log entry that contains the transfer.
     pub created_index: u64,
-    /// Name of the token that has posted it. Only a read of one transfer or transaction has it.
+    /// Name of the token that has posted it. The response to a write lacks it.
     pub author: Option<String>,
     /// Log time at which a hold ends by itself.
     pub expires_at: Option<SystemTime>,
@@ -443,7 +462,13 @@ impl TryFrom<TransferBody> for TransferState {
         Ok(TransferState {
             id: body.id,
             kind: body.kind.as_deref().map(TransferKind::from_name),
+            // Older nodes send only `of`.
+            of_id: body.of.as_deref().map(|of| named_transfer(of).to_owned()),
             of: body.of,
+            name: body.name,
+            role: body.role.as_deref().map(Role::from_name),
+            part_of: body.part_of,
+            forced: body.forced,
             status: body.status.into_owned(),
             refusal: body.refusal.map(Cow::into_owned),
             ledger: body.ledger,
@@ -467,7 +492,7 @@ impl TryFrom<TransferBody> for TransferState {
     }
 }
 
-/// A search for transfers. It needs at least an account, a ledger or metadata.
+/// A search for transfers or transactions. One for transfers needs more than a period or a code.
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct TransferQuery {
@@ -478,7 +503,13 @@ pub struct TransferQuery {
     to: Option<Time>,
     code: Option<u32>,
     is_newest_first: bool,
-    is_held: bool,
+    status: Option<TransferStatus>,
+    kind: Option<&'static str>,
+    prefix: Option<String>,
+    author: Option<String>,
+    time_zone: Option<String>,
+    is_forced: bool,
+    inherits: bool,
     has_steps: bool,
     is_by_date: bool,
 }
@@ -508,6 +539,55 @@ impl TransferQuery {
         self
     }
 
+    /// Only transfers with an account whose id begins with this text.
+    pub fn prefix(mut self, prefix: &str) -> TransferQuery {
+        self.prefix = (!prefix.is_empty()).then(|| prefix.to_owned());
+        self
+    }
+
+    /// Only transfers of this kind.
+    pub fn kind(mut self, kind: TransferKind) -> TransferQuery {
+        self.kind = Some(kind.name());
+        self
+    }
+
+    /// Only ordinary transfers, which have no kind.
+    pub fn ordinary(mut self) -> TransferQuery {
+        self.kind = Some("transfer");
+        self
+    }
+
+    /// Only transfers that have this status now.
+    pub fn status(mut self, status: TransferStatus) -> TransferQuery {
+        self.status = Some(status);
+        self
+    }
+
+    /// Only transfers that the token with this name has posted.
+    pub fn author(mut self, name: &str) -> TransferQuery {
+        self.author = Some(name.to_owned());
+        self
+    }
+
+    /// Only forced transfers.
+    pub fn forced(mut self) -> TransferQuery {
+        self.is_forced = true;
+        self
+    }
+
+    /// Lets a search by metadata find holds too, and the later steps of a match with their fees and
+    /// splits. All other filters apply to each listed transfer.
+    pub fn inherit(mut self) -> TransferQuery {
+        self.inherits = true;
+        self
+    }
+
+    /// Lets days begin in this time zone, such as `Pacific/Auckland`.
+    pub fn time_zone(mut self, name: &str) -> TransferQuery {
+        self.time_zone = Some(name.to_owned());
+        self
+    }
+
     /// Only transfers from this time on.
     pub fn from(mut self, time: impl Into<Time>) -> TransferQuery {
         self.from = Some(time.into());
@@ -532,13 +612,13 @@ impl TransferQuery {
         self
     }
 
-    /// Lists the open holds of the account instead.
-    pub fn held(mut self) -> TransferQuery {
-        self.is_held = true;
-        self
+    /// Lists the open holds instead.
+    pub fn held(self) -> TransferQuery {
+        self.status(TransferStatus::Held)
     }
 
-    /// Lets a search by metadata find holds too, and all steps of each match.
+    /// Lists all steps of each match of a search by metadata, also those that the other filters
+    /// exclude. Most searches need [`TransferQuery::inherit`] instead.
     pub fn steps(mut self) -> TransferQuery {
         self.has_steps = true;
         self
@@ -546,13 +626,23 @@ impl TransferQuery {
 
     /// Builds the request for the first page of this search.
     pub fn ask(&self, level: Level) -> Ask {
+        self.filtered(Ask::read("/v1/transfers", level))
+            .param("inherit", self.inherits.then_some("true"))
+    }
+
+    /// Does the same for the list of transactions, in which steps always inherit metadata.
+    #[doc(hidden)]
+    pub fn ask_transactions(&self, level: Level) -> Ask {
+        self.filtered(Ask::read("/v1/transactions", level))
+    }
+
+    fn filtered(&self, ask: Ask) -> Ask {
         let order = if self.is_newest_first {
             "-created_at"
         } else {
             "created_at"
         };
-        Ask::read("/v1/transfers", level)
-            .with_details()
+        ask.with_details()
             .param("account", self.account.as_deref())
             .param("ledger", self.ledger.as_deref())
             .param("from", self.from.as_ref().map(|time| time.0.as_str()))
@@ -560,7 +650,15 @@ impl TransferQuery {
             .metadata(&self.metadata)
             .param("sort", Some(order))
             .param("code", self.code.map(|code| code.to_string()).as_deref())
-            .param("status", self.is_held.then_some("held"))
+            .param(
+                "status",
+                self.status.map(|status| status.to_string()).as_deref(),
+            )
+            .param("kind", self.kind)
+            .param("prefix", self.prefix.as_deref())
+            .param("author", self.author.as_deref())
+            .param("forced", self.is_forced.then_some("true"))
+            .param("time_zone", self.time_zone.as_deref())
             .param("steps", self.has_steps.then_some("true"))
             .param("by", self.is_by_date.then_some("date"))
     }
@@ -646,10 +744,14 @@ impl Client {
     /// Lists the steps of a payment, the oldest first: the hold, captures, void, refunds and fees
     /// that belong together. `id` can name any of them.
     pub fn steps(&self, id: &str) -> Rows<TransferState> {
-        self.rows(Ask::read(
-            path("transfers", id, "/steps"),
-            self.options().level,
-        ))
+        let ask = Ask::read(path("transfers", id, "/steps"), self.options().level);
+        self.rows(ask.with_details())
+    }
+
+    /// Lists the transactions of which a posting matches `query`, each with all its postings. Holds,
+    /// voids and refusals are included.
+    pub fn transactions(&self, query: &TransferQuery) -> Rows<TransactionState> {
+        self.rows(query.ask_transactions(self.options().level))
     }
 
     /// Lists the transfers that match `query`.

@@ -5,6 +5,8 @@
 #![expect(deprecated, reason = "these tests keep the released methods working")]
 
 #[deny(deprecated)]
+mod books;
+#[deny(deprecated)]
 mod operations;
 
 use std::collections::BTreeMap;

@@ -10,6 +10,8 @@ enum Event {
     Done,
     /// The state refused the request.
     No,
+    /// The state refused the request, and remembers that only under an idempotency key.
+    Frozen,
     /// A node could not parse the request.
     Unreadable,
     Busy,
@@ -32,6 +34,7 @@ fn attempt(ask: &Ask, event: Event) -> Attempt {
             .body(Content::Whole(Bytes::new()))
             .unwrap()),
         No => Ok(refusal(422, "exceeds_credits", "not_applied", Some("7"))),
+        Event::Frozen => Ok(refusal(422, "account_frozen", "not_applied", Some("7"))),
         Unreadable => Ok(refusal(400, "unknown_field", "not_applied", None)),
         Busy => Ok(refusal(503, "no_leader", "not_applied", None)),
         Full => Ok(refusal(
@@ -260,4 +263,12 @@ fn another_program_that_knows_no_such_path_has_not_applied_a_write() {
     let once = Ask::delete("/v1/kv/a", Repeat::Never);
     let judged = judge(&once, "a:1", absent());
     assert!(matches!(judged, Attempt::Doubtful { .. }));
+}
+
+#[test]
+fn a_freeze_proves_nothing_about_an_earlier_attempt_without_a_key() {
+    let by_id = Ask::post("/v1/transfers", &(), Repeat::ById);
+    assert_eq!(told(&by_id, &[Busy, Event::Frozen]), ".-");
+    assert_eq!(told(&by_id, &[Lost, Event::Frozen]), ".?");
+    assert_eq!(told(&by_key(), &[Lost, Event::Frozen]), ".-");
 }

@@ -1,0 +1,155 @@
+//! Adds up the transfers of a period, and closes a ledger up to a day.
+
+use serde::Serialize;
+
+use super::Client;
+use super::answer::{Error, Read, Unknown, Written};
+use super::paths::path;
+use super::request::{Ask, Repeat};
+use super::time::Time;
+pub use crate::api::sums::{CodeSums, LedgerClose, Turnover};
+
+/// The transfers that a turnover adds up. The default has all of them.
+#[derive(Clone, Debug, Default)]
+#[must_use]
+pub struct TurnoverQuery {
+    prefix: Option<String>,
+    depth: u8,
+    from: Option<Time>,
+    to: Option<Time>,
+    code: Option<u32>,
+    time_zone: Option<String>,
+    is_by_date: bool,
+}
+
+impl TurnoverQuery {
+    /// Only accounts whose ids begin with this text.
+    pub fn prefix(mut self, prefix: &str) -> TurnoverQuery {
+        self.prefix = (!prefix.is_empty()).then(|| prefix.to_owned());
+        self
+    }
+
+    /// Adds this many levels of groups.
+    pub fn depth(mut self, levels: u8) -> TurnoverQuery {
+        self.depth = levels;
+        self
+    }
+
+    /// Only transfers from this time on.
+    pub fn from(mut self, time: impl Into<Time>) -> TurnoverQuery {
+        self.from = Some(time.into());
+        self
+    }
+
+    /// Only transfers before this time.
+    pub fn to(mut self, time: impl Into<Time>) -> TurnoverQuery {
+        self.to = Some(time.into());
+        self
+    }
+
+    /// Only transfers with this code.
+    pub fn code(mut self, code: u32) -> TurnoverQuery {
+        self.code = Some(code);
+        self
+    }
+
+    /// Lets days begin in this time zone, such as `Pacific/Auckland`.
+    pub fn time_zone(mut self, name: &str) -> TurnoverQuery {
+        self.time_zone = Some(name.to_owned());
+        self
+    }
+
+    /// Compares `from` and `to`, which must be days, with the date of each transfer.
+    pub fn by_date(mut self) -> TurnoverQuery {
+        self.is_by_date = true;
+        self
+    }
+}
+
+/// Builds the request that begins or continues a close. A day that is closed changes nothing.
+#[doc(hidden)]
+pub fn close_ask(ledger: &str, before: &str, time_zone: Option<&str>) -> Ask {
+    #[derive(Serialize)]
+    struct Body<'a> {
+        before: &'a str,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        time_zone: Option<&'a str>,
+    }
+    Ask::put_json(
+        path("ledgers", ledger, "/close"),
+        &Body { before, time_zone },
+        Repeat::ById,
+    )
+}
+
+impl Client {
+    /// Adds up the debits and credits of a period, by groups of accounts and by code. Returns `None`
+    /// if the ledger does not exist.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn turnover(
+        &self,
+        ledger: &str,
+        query: &TurnoverQuery,
+    ) -> Result<Option<Read<Turnover>>, Error> {
+        let ask = Ask::read(path("ledgers", ledger, "/turnover"), self.options().level)
+            .param("prefix", query.prefix.as_deref())
+            .param("depth", Some(&query.depth.to_string()))
+            .param("from", query.from.as_ref().map(|time| time.0.as_str()))
+            .param("to", query.to.as_ref().map(|time| time.0.as_str()))
+            .param("code", query.code.map(|code| code.to_string()).as_deref())
+            .param("time_zone", query.time_zone.as_deref())
+            .param("by", query.is_by_date.then_some("date"));
+        self.find(&ask, "ledger_not_found").await
+    }
+
+    /// Closes all days before the day `before` for ever, and waits until their sums are stored. The
+    /// first close fixes the time zone, by default to UTC. The timeout applies to each repetition of
+    /// the request, so the call lasts as long as the cluster answers.
+    ///
+    /// # Errors
+    /// See [`Error`]. After a rejection with the code `history_archived`, the days are closed, but
+    /// their sums are not stored. Any other failure after the days were closed is [`Error::Unknown`].
+    pub async fn close_ledger(
+        &self,
+        ledger: &str,
+        before: &str,
+        time_zone: Option<&str>,
+    ) -> Result<Written<LedgerClose>, Error> {
+        let ask = close_ask(ledger, before, time_zone);
+        let mut close: Written<LedgerClose> = self.write(&ask).await?;
+        while !close.complete {
+            tokio::time::sleep(self.options().pause_first).await;
+            let attempts = close.attempts;
+            close = self
+                .write(&ask)
+                .await
+                .map_err(|error| unfinished(error, ledger, attempts))?;
+            close.attempts += attempts;
+        }
+        Ok(close)
+    }
+
+    /// Reads the last close of a ledger. Returns `None` if the ledger does not exist.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn get_close(&self, ledger: &str) -> Result<Option<Read<LedgerClose>>, Error> {
+        let ask = Ask::read(path("ledgers", ledger, "/close"), self.options().level);
+        self.find(&ask, "ledger_not_found").await
+    }
+}
+
+/// Converts the `error` of a repetition, which must not claim that nothing was applied.
+fn unfinished(error: Error, ledger: &str, attempts: u32) -> Error {
+    if error.code() == Some("history_archived") {
+        return error;
+    }
+    Error::Unknown(Box::new(Unknown {
+        why: format!("the days are closed, but their sums may not be stored: {error}"),
+        idempotency_key: None,
+        check: Some(path("ledgers", ledger, "/close")),
+        attempts,
+    }))
+}
