@@ -324,7 +324,7 @@ cat "$WORK"/unknown.* 2>/dev/null >"$WORK/unknown" || true
 tick "$(acknowledged) transfers acknowledged in all"
 
 heading "The customer sends a part back, and reads the statement"
-post /v1/transfers '{"id":"return-1","kind":"refund","of":"order-1-paid/1","amount":"15.00"}'
+post /v1/transfers '{"id":"return-1","kind":"refund","of":"order-1-paid","amount":"15.00","keep_fee":true}'
 "$(binary)" --endpoint "$(url "$(leader)" '')" --timeout "${PATIENCE}s" account statement customer -o csv >"$WORK/statement"
 while IFS=, read -r type _ _ id other debit credit balance asset _; do
   note "$(printf '%-10s%-14s%-15s%8s%8s%9s  %s' "$type" "$id" "$other" "$debit" "$credit" "$balance" "$asset")"

@@ -68,10 +68,30 @@ pub fn checked_id(text: &str) -> Result<String, String> {
 
 /// Returns `text` if it is a valid id of a transfer, which can be a posting of a transaction.
 pub fn checked_transfer(text: &str) -> Result<String, String> {
+    if let Some((transaction, _)) = named_posting(text) {
+        return Err(format!(
+            "only a capture, void or refund takes the name of a posting: `quorate transaction show {transaction}` lists the ids"
+        ));
+    }
     match id::names_transfer(text) {
         true => Ok(text.to_owned()),
         false => checked_id(text),
     }
+}
+
+/// Returns `text` if a step can refer to it: a transfer, a transaction, or a posting by its name.
+pub fn checked_reference(text: &str) -> Result<String, String> {
+    if named_posting(text).is_some() {
+        return Ok(text.to_owned());
+    }
+    checked_transfer(text)
+}
+
+/// Returns the transaction and the name in a reference such as `paid/books`.
+pub fn named_posting(reference: &str) -> Option<(&str, &str)> {
+    reference.split_once('/').filter(|(transaction, name)| {
+        id::is_valid(transaction) && id::is_valid(name) && name.starts_with(char::is_alphabetic)
+    })
 }
 
 /// Parses a duration above zero.

@@ -518,6 +518,8 @@ pub enum Token {
 
 Scopes:
   ledger:read, ledger:write     ledgers, accounts and transfers
+  ledger:force                  forced transfers and refunds, together with ledger:write
+  ledger:freeze                 freezes of accounts; without a prefix, also the close of a ledger
   keys:read, keys:write         the key-value store
   cluster:read, cluster:write   status and members of the cluster
   backup                        backups and the applied log, and reads of all data

@@ -6,7 +6,7 @@ use std::num::NonZeroU64;
 use clap::ValueEnum;
 use quorate_client::{Answer, Error};
 use quorate_interchange::record;
-use quorate_machine::decimal;
+use quorate_machine::{decimal, id};
 use quorate_storage::state::LedgerSummary;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -251,9 +251,22 @@ fn csv_cells(value: &Value) -> Cells {
         "credit_limit",
         "spendable",
         "author",
+        "frozen",
+        "forced",
+        "keep",
+        "of_id",
+        "part_of",
     ];
     let mut cells = flat(value);
     cells.retain(|(name, _)| !newer.contains(&name.as_str()));
+    // Other objects than transfers have always had a name or a role.
+    if value.get("debit_account").is_some() {
+        cells.retain(|(name, _)| name != "name" && name != "role");
+        // The column must equal an `id`, or a join would find nothing.
+        if let Some((_, of)) = cells.iter_mut().find(|(name, _)| name == "of") {
+            *of = id::named_transfer(of).to_owned();
+        }
+    }
     cells
 }
 

@@ -24,12 +24,14 @@ use quorate_client::ledgers::NewTransfer;
 use quorate_client::{Ask, Client, Level, Page};
 use quorate_interchange::journal::{DATE, is_day};
 use quorate_interchange::{Amount, Format, Options, Problem, Remedy, Transfer, Unreadable};
+use quorate_machine::day::Day;
 use quorate_machine::{BATCH_LEN_MAX, SCALE_MAX};
 
 use super::Global;
 use super::amount::Number;
 use super::arguments::read as read_file;
 use super::output::{Exit, Failure, Progress, Result, note};
+use super::past::ClosedDays;
 use super::unit::Unit;
 pub use journal::{ImportJournal, name_of};
 pub use post::CreateAll;
@@ -48,7 +50,7 @@ pub use whole::{each, list as whole_list};
 
 A CSV file has a heading with the columns id, debit_account, credit_account and amount, and optionally code, linked and
 metadata.NAME. Each line of a JSONL file is a transfer as the API takes it. Files from `transfer list -o csv` and `-o jsonl` can be
-posted too, unless they contain transactions, holds, captures, voids or refunds.
+posted too, unless they contain transactions, holds, captures, voids, refunds, names or forced transfers.
 
 An amount with a decimal point, such as 12.50, is in the unit of the asset. Whole numbers are read as minor units, with a warning,
 unless --decimal or --minor-units names their unit.
@@ -144,15 +146,7 @@ impl Import {
         if self.dry_run {
             let ids = transfers.iter().map(|transfer| transfer.id.as_str());
             let known = find(global, &client, "transfers", ids).await?;
-            return preview::run(
-                &file,
-                &transfers,
-                &ends,
-                &accounts,
-                &known,
-                0,
-                global.output,
-            );
+            return preview::run(&file, &transfers, &ends, &accounts, &known, 0, global).await;
         }
         let mut post = post::Post::new(global, &client, &transfers, max);
         post.all(&ends).await?;
@@ -407,6 +401,38 @@ impl Accounts {
     /// Returns the existing accounts.
     fn all(&self) -> impl Iterator<Item = &Account> + Clone {
         self.0.values().map(|body| &body.posted)
+    }
+
+    /// Reads the first open day of each closed ledger among those of the accounts.
+    async fn first_open_days(&self, global: &Global) -> Result<BTreeMap<&str, Day>> {
+        let mut days = BTreeMap::new();
+        for ledger in BTreeSet::from_iter(self.all().map(|account| account.ledger.as_str())) {
+            days.extend(
+                ClosedDays::read(global, ledger)
+                    .await?
+                    .map(|closed| (ledger, closed.before)),
+            );
+        }
+        Ok(days)
+    }
+
+    /// Fails if one of the transfers in `file` has a closed date.
+    async fn check_dates(&self, file: &File<Transfer>, global: &Global) -> Result {
+        let open = self.first_open_days(global).await?;
+        let mut date = None;
+        let checked = file.check(|transfer| {
+            // Only the first posting of a transaction has the metadata.
+            date = transfer
+                .metadata
+                .get(DATE)
+                .map_or(date, |text| Day::parse(text));
+            let before = transfer.ledger.as_deref().and_then(|id| open.get(id));
+            match date.zip(before) {
+                Some((date, before)) if date < *before => Err(format!("the date {date} is closed")),
+                _ => Ok(()),
+            }
+        });
+        checked.map_err(|why| Failure::new(Exit::Refused, format!("nothing was sent\n{why}")))
     }
 
     /// Returns the unit of the amounts in the account `id`, if it exists.

@@ -1,15 +1,18 @@
 //! The commands `quorate ledger`, `quorate account`, `quorate transfer` and `quorate transaction`.
 
+mod close;
 mod create;
+mod filters;
 mod layout;
 mod pay;
+mod payments;
 mod show;
 mod sum;
 mod transaction;
 mod transfer;
 
-use clap::Subcommand;
-use quorate_client::accounts::AccountTerms;
+use clap::{Subcommand, ValueEnum};
+use quorate_client::accounts::{AccountTerms, Freeze, freeze_ask};
 use quorate_client::ledgers::{Change, Limits, NewLedger, path};
 use quorate_client::{Amount, Answer, AsOf, Ask, Key, Repeat};
 use serde::Serialize;
@@ -18,19 +21,20 @@ use super::Global;
 use super::amount::Number;
 use super::arguments::{check_once, checked_id};
 use super::changes::{Pairs, pair};
-use super::format::{decode, footer, print_record};
+use super::format::{Format, WithJson, decode, footer, print_record};
 use super::import::CreateAll;
-use super::list::{Length, list};
+use super::list::{Length, list, list_with};
 use super::output::Result;
-use super::past::Past;
+use super::past::{ClosedDays, Past, ZoneOption};
 use super::statement::Statement;
 use super::unit::Unit;
+use close::Close;
 use create::create;
 use sum::Sum;
 pub use transaction::Transaction;
 pub use transfer::Transfer;
 
-/// Create and show ledgers.
+/// Create, show and close ledgers.
 #[derive(Debug, Subcommand)]
 pub enum Ledger {
     /// Create a ledger. Repeating the command is harmless.
@@ -52,7 +56,8 @@ pub enum Ledger {
         #[command(flatten)]
         amount: Length,
     },
-    /// Show a ledger with its totals.
+    Close(Close),
+    /// Show a ledger with its totals and its close.
     #[command(
         visible_alias = "get",
         after_help = "Example:\n  quorate ledger show usd"
@@ -76,10 +81,18 @@ impl Ledger {
             Ledger::List { amount } => {
                 list(global, &global.read("/v1/ledgers"), layout::LEDGERS, amount).await?;
             }
+            Ledger::Close(close) => close.run(global).await?,
             Ledger::Show { id } => {
                 let ask = global.read(&format!("/v1/ledgers/{id}"));
                 let answer = global.ask(&ask).await?;
-                print_record(global.output, &answer, layout::ledger);
+                let closed = if global.output == Format::Table {
+                    ClosedDays::read(global, &id).await?
+                } else {
+                    None
+                };
+                print_record(global.output, &answer, |ledger| {
+                    layout::ledger(ledger, closed)
+                });
                 footer(&answer);
             }
         }
@@ -146,12 +159,31 @@ pub enum Account {
         #[arg(value_parser = checked_id)]
         id: String,
     },
+    /// Freeze an account, also for the captures of its holds. It needs the scope ledger:freeze.
+    #[command(after_help = "Example:\n  quorate account freeze shop --side debits")]
+    Freeze {
+        /// Id of the account.
+        #[arg(value_parser = checked_id)]
+        id: String,
+        /// The sides that are frozen from now on.
+        #[arg(long, value_enum, default_value_t = Side::Both)]
+        side: Side,
+    },
+    /// Lift the freeze of an account.
+    #[command(after_help = "Example:\n  quorate account unfreeze shop")]
+    Unfreeze {
+        /// Id of the account.
+        #[arg(value_parser = checked_id)]
+        id: String,
+    },
     /// Create the accounts in a file.
     Batch(CreateAll),
+    #[command(flatten)]
     Sum(Sum),
     /// List accounts and their balances by id.
     #[command(after_help = "Examples:
   quorate account list --ledger usd --prefix users: --limit 20
+  quorate account list --status negative
   quorate account list -o spreadsheet >accounts.csv")]
     List {
         /// Only accounts of this ledger.
@@ -163,6 +195,9 @@ pub enum Account {
         /// Only accounts with this metadata. The option can be repeated.
         #[arg(long, value_name = "KEY=VALUE", value_parser = pair)]
         metadata: Vec<(String, String)>,
+        /// Only accounts with this status, in the order of their creation.
+        #[arg(long, value_parser = ["negative", "frozen", "closed"], conflicts_with = "at")]
+        status: Option<String>,
         #[command(flatten)]
         past: Past,
         #[command(flatten)]
@@ -182,6 +217,8 @@ pub enum Account {
         /// Show the balance right before this time or date.
         #[arg(long, value_name = "TIME")]
         at: Option<String>,
+        #[command(flatten)]
+        zone: ZoneOption,
     },
     /// Print the statement of an account: its balance at first, each transfer, and its balance at last.
     #[command(after_help = "Examples:
@@ -194,6 +231,14 @@ pub enum Account {
         #[command(flatten)]
         statement: Statement,
     },
+}
+
+/// The sides of an account.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub enum Side {
+    Debits,
+    Credits,
+    Both,
 }
 
 impl Account {
@@ -237,22 +282,37 @@ impl Account {
             Account::Sum(sum) => sum.run(global).await,
             Account::Close { id } => close(global, &id, true).await,
             Account::Reopen { id } => close(global, &id, false).await,
+            Account::Freeze { id, side } => freeze(global, &id, Some(side)).await,
+            Account::Unfreeze { id } => freeze(global, &id, None).await,
             Account::Batch(all) => all.run(global).await,
             Account::List {
                 ledger,
                 prefix,
                 metadata,
+                status,
                 past,
                 amount,
             } => {
                 check_once("metadata", metadata.iter().map(|(name, _)| name))?;
                 let ask = accounts(global, ledger.as_deref(), prefix.as_deref());
                 let ask = ask.metadata(&metadata.into_iter().collect());
-                list(global, &past.of(ask), layout::ACCOUNTS, amount).await
+                let ask = past.of(ask.param("status", status.as_deref()));
+                let (cells, all) = (WithJson::cells, async |row| Some(row));
+                list_with(
+                    global,
+                    &ask,
+                    layout::ACCOUNTS,
+                    cells,
+                    &["STATUS"],
+                    amount,
+                    all,
+                )
+                .await
+                .map(drop)
             }
-            Account::Show { id, at } => {
+            Account::Show { id, at, zone } => {
                 let as_of = at.map_or(AsOf::Now, |time| AsOf::Before(time.as_str().into()));
-                let ask = as_of.of(global.read(&format!("/v1/accounts/{id}")));
+                let ask = zone.of(as_of.of(global.read(&format!("/v1/accounts/{id}"))));
                 let answer = global.ask(&ask).await?;
                 print_record(global.output, &answer, layout::account);
                 footer(&answer);
@@ -261,6 +321,18 @@ impl Account {
             Account::Statement { id, statement } => statement.run(global, &id).await,
         }
     }
+}
+
+/// Freezes the account `id`, or lifts its freeze.
+async fn freeze(global: &Global, id: &str, side: Option<Side>) -> Result {
+    let sides = side.map(|side| match side {
+        Side::Debits => Freeze::Debits,
+        Side::Credits => Freeze::Credits,
+        Side::Both => Freeze::Both,
+    });
+    let answer = global.ask(&freeze_ask(id, sides)).await?;
+    print_record(global.output, &answer, layout::account);
+    Ok(())
 }
 
 /// Closes the account `id`, or opens it again.

@@ -69,8 +69,8 @@ pub async fn list<T: DeserializeOwned>(
 }
 
 /// Prints a list as [`list`] does, but replaces each row by the rows that `change` returns, and
-/// prints their `cells` as CSV. `rare` names cells that only some rows have, and that must not be
-/// lost. Returns the log index of the last page.
+/// prints their `cells` as CSV. `rare` names cells or `columns` that only some rows have. They are
+/// left out if it is certain that no row has them. Returns the log index of the last page.
 pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R>>>(
     global: &Global,
     ask: &Ask,
@@ -90,6 +90,10 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
     }
     let mut left = length.rows_max(std::io::stdout().is_terminal());
     let (mut table, mut csv) = (Table::default(), Csv::default());
+    let (rare_columns, rare_cells): (Vec<&str>, Vec<&str>) = rare
+        .iter()
+        .partition(|name| columns.iter().any(|(heading, _)| heading == *name));
+    let mut shown: Option<Vec<Column<R>>> = None;
     let (mut separator, mut cursor) = ("{\"data\":[", None);
     loop {
         let limit = left.min(PAGE_MAX).to_string();
@@ -106,19 +110,21 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
         })?;
         let mut rows = Vec::new();
         for row in page.data {
+            let before = rows.len();
             rows.extend(change(row).await);
+            left = left.saturating_sub(u64::from(rows.len() > before));
         }
         cursor = page.next_cursor;
         // The headings of a table wait for the first rows, which decide the widths of the columns.
         if rows.is_empty() && cursor.is_some() {
             continue;
         }
-        left = left.saturating_sub(rows.len() as u64);
+        let has_more = cursor.is_some() && left > 0;
         print(&match global.output {
             Format::Jsonl => rows.iter().map(|row| format!("{}\n", row.json)).collect(),
             Format::Csv | Format::Spreadsheet => {
                 let mut page: Vec<Cells> = rows.iter().map(cells).collect();
-                add_rare_cells(&mut page, rare, cursor.is_some() && left > 0);
+                add_rare_cells(&mut page, &rare_cells, has_more);
                 page.iter().map(|cells| csv.row(cells)).collect()
             }
             Format::Json => {
@@ -131,14 +137,21 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
             }
             Format::Table => {
                 let rows: Vec<_> = rows.into_iter().map(|row| row.value).collect();
-                table.part(columns, &rows)
+                let is_needed = |(heading, cell): &Column<R>| {
+                    has_more
+                        || !rare_columns.contains(heading)
+                        || rows.iter().any(|row| !cell(row).is_empty())
+                };
+                let shown = shown
+                    .get_or_insert_with(|| columns.iter().copied().filter(is_needed).collect());
+                table.part(shown, &rows)
             }
         });
         let index = answer.index().unwrap_or(0);
         if is_lost() {
             return Ok(index);
         }
-        if cursor.is_some() && left > 0 {
+        if has_more {
             continue;
         }
         if global.output == Format::Json {

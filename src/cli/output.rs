@@ -293,6 +293,10 @@ fn of_code(code: &str) -> Option<&'static str> {
         "debit_account_not_found" | "credit_account_not_found" => {
             "this transfer id stays refused: create the account with `quorate account create`, then use a new id"
         }
+        "account_frozen" => {
+            "the id stays free: after the freeze, repeat the command with the same id"
+        }
+        "date_closed" => "`quorate ledger show` names the first open day",
         "ledger_not_found" => "`quorate ledger list` shows the ledgers",
         "account_not_found" => "`quorate account list` shows the accounts",
         "key_not_found" => "`quorate kv list` shows the keys",

@@ -1,7 +1,15 @@
-//! The options `--at` and `--by`, which select past balances.
+//! The options `--at`, `--by` and `--time-zone`, and the closed days of a ledger.
 
 use clap::{Args, ValueEnum};
-use quorate_client::{AsOf, Ask};
+use quorate_client::books::LedgerClose;
+use quorate_client::ledgers::path;
+use quorate_client::{AsOf, Ask, Error};
+use quorate_machine::day::Day;
+use quorate_machine::zone::Zone;
+
+use super::Global;
+use super::format::decode;
+use super::output::{Failure, Result};
 
 /// The value that says when a transfer counts.
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -19,6 +27,8 @@ pub struct Past {
     /// Count a transfer from another time than that of its posting.
     #[arg(long, value_enum, requires = "at")]
     pub by: Option<By>,
+    #[command(flatten)]
+    zone: ZoneOption,
 }
 
 impl Past {
@@ -29,6 +39,70 @@ impl Past {
             (Some(time), None) => AsOf::Before(time.into()),
             (Some(day), Some(By::Date)) => AsOf::DatedBefore(day.to_owned()),
         };
-        as_of.of(ask)
+        self.zone.of(as_of.of(ask))
+    }
+}
+
+/// Selects the time zone of days.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct ZoneOption {
+    /// The time zone in which days begin, such as Europe/Berlin [default: UTC; for the dates in a closed ledger, that of its close].
+    #[arg(long, value_name = "NAME", value_parser = zone)]
+    pub time_zone: Option<Zone>,
+}
+
+fn zone(name: &str) -> Result<Zone, &'static str> {
+    Zone::parse(name).ok_or("not a time zone such as Europe/Berlin")
+}
+
+impl ZoneOption {
+    /// Adds the parameter of this option to the request `ask`.
+    pub fn of(self, ask: Ask) -> Ask {
+        ask.param("time_zone", self.time_zone.map(Zone::name))
+    }
+
+    /// Returns the time zone of the dates in a ledger with these `closed` days, as a node chooses it.
+    pub fn of_dates(self, closed: Option<ClosedDays>) -> Zone {
+        self.time_zone
+            .or(closed.map(|closed| closed.zone))
+            .unwrap_or_default()
+    }
+}
+
+/// The closed days of a ledger.
+#[derive(Clone, Copy, Debug)]
+pub struct ClosedDays {
+    /// The first open day.
+    pub before: Day,
+    pub zone: Zone,
+    /// Set once their sums are stored.
+    pub is_complete: bool,
+}
+
+impl ClosedDays {
+    /// Reads the closed days of `ledger`. A new ledger has none, and neither has a node that is too
+    /// old to know the request.
+    pub async fn read(global: &Global, ledger: &str) -> Result<Option<ClosedDays>> {
+        let (client, ask) = (
+            global.client()?,
+            global.read(&path("ledgers", ledger, "/close")),
+        );
+        let close: LedgerClose = match global.try_ask(&client, &ask).await {
+            Ok(answer) => decode(&answer)?,
+            Err(Error::Rejection(_)) => return Ok(None),
+            Err(error) => return Err(Failure::of(error, &client)),
+        };
+        let zone = Zone::parse(&close.time_zone).ok_or_else(|| {
+            Failure::refused(format!(
+                "{ledger} is closed in the time zone {}, which needs a newer program",
+                close.time_zone
+            ))
+        })?;
+        let before = close.before.as_deref().and_then(Day::parse);
+        Ok(before.map(|before| ClosedDays {
+            before,
+            zone,
+            is_complete: close.complete,
+        }))
     }
 }

@@ -95,7 +95,7 @@ pub struct Draft<'a, R> {
     index: Option<u64>,
     /// Position of the exported transfer in its log entry.
     seq: Option<u32>,
-    /// Set once the row was refused as a hold or a step, which two of its fields can show.
+    /// Set once the row was refused as no ordinary transfer, which several of its fields can show.
     is_step: bool,
     line: usize,
     /// The fields that have a value.
@@ -209,7 +209,7 @@ pub fn shown(text: &str) -> String {
 /// A row cannot become a step, because an export lacks a part of the request, such as whether a
 /// capture keeps the rest. As an ordinary transfer, it would leave the money to be taken again.
 const ONLY_TRANSFERS: &str = "a file contains only ordinary transfers, so send holds and steps as JSON, \
-    or with `quorate transfer hold|capture|void|refund`";
+    or with `quorate transfer send|hold|capture|void|refund`, and likewise forced transfers";
 
 impl Row for Transfer {
     const VALID: &'static str =
@@ -226,6 +226,9 @@ impl Row for Transfer {
         "status",
         "kind",
         "of",
+        "of_id",
+        "force",
+        "forced",
         "created_index",
         "seq",
     ];
@@ -238,6 +241,7 @@ impl Row for Transfer {
         "refunded",
         "refundable",
         "author",
+        "keep",
         "remaining",
         "expires_at",
         "balances_after",
@@ -298,7 +302,8 @@ impl Row for Transfer {
                     shown(text)
                 ));
             }
-            "kind" | "of" if !draft.is_step => {
+            "force" | "forced" if text.eq_ignore_ascii_case("false") => {}
+            "kind" | "of" | "of_id" | "force" | "forced" if !draft.is_step => {
                 draft.is_step = true;
                 draft.refuse(format!(
                     "the row has {name} {}: {ONLY_TRANSFERS}",
@@ -372,6 +377,7 @@ impl Row for CreditAccount {
         "available",
         "spendable",
         "closed",
+        "frozen",
     ];
 
     fn new(line: usize) -> CreditAccount {

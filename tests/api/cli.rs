@@ -1,12 +1,14 @@
 //! The command line against running nodes: its output in each format, its messages and its exit codes.
 
 mod arguments;
+mod books;
 mod builds;
 mod messages;
 mod payments;
 mod pipes;
 mod placement;
 mod refusals;
+mod support;
 
 use std::process::{Command, Stdio};
 
@@ -32,6 +34,21 @@ impl Ran {
     /// Standard output as JSON.
     pub(crate) fn json(&self) -> Value {
         serde_json::from_str(&self.out).unwrap_or_else(|error| panic!("{error}: {self:?}"))
+    }
+
+    /// The text of the field `name` in each line of JSON that has it.
+    fn each(&self, name: &str) -> Vec<String> {
+        self.lines()
+            .iter()
+            .filter_map(|row| row[name].as_str().map(str::to_owned))
+            .collect()
+    }
+
+    /// Checks that standard output has `words`, whatever white space is between them.
+    #[track_caller]
+    fn assert_shows(&self, words: &str) {
+        let out = Vec::from_iter(self.out.split_whitespace()).join(" ");
+        assert!(out.contains(words), "{words}:\n{}", self.out);
     }
 
     /// Standard output as JSON, line by line.
@@ -66,6 +83,13 @@ pub(crate) async fn quorate(endpoints: &str, args: &[&str]) -> Ran {
         out: String::from_utf8(output.stdout).unwrap(),
         err: String::from_utf8(output.stderr).unwrap(),
     }
+}
+
+/// Runs the words of `line`, and checks the exit code.
+pub(crate) async fn expect(url: &str, code: i32, line: &str) -> Ran {
+    let ran = quorate(url, &Vec::from_iter(line.split_whitespace())).await;
+    assert_eq!(ran.code, code, "{line}: {ran:?}");
+    ran
 }
 
 /// One node, the URL of its client listener, and a ledger with a bank and a wallet.

@@ -4,7 +4,7 @@ use std::slice;
 
 use serde_json::{Value, json};
 
-use crate::cli::{Ran, file, prepared, quorate};
+use crate::cli::{Ran, expect, file, prepared, quorate};
 use crate::nodes::{Nodes, run};
 use crate::window::{cluster, set_age, transfer, wait_closed};
 
@@ -404,6 +404,32 @@ fn import_and_export_work_without_a_period_file() {
         );
         let ran = quorate(&url, &["journal", "export", "--to", "2020-01-01"]).await;
         assert_eq!((ran.code, &*ran.out), (1, ""), "{ran:?}");
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn a_transaction_that_moves_to_a_closed_date_is_not_reversed() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        let rent = |day| {
+            [
+                paid(1, day, "Rent", "expenses:rent", "980"),
+                paid(2, 25, "Coffee", "expenses:food", "3.50"),
+            ]
+            .map(|rows| rows.replace("2026", "2020"))
+        };
+        assert_eq!(import(&url, &rent(20), &[]).await.code, 0);
+        expect(&url, 0, "ledger close usd --before 2020-01-10").await;
+        for (day, code) in [(9, 5), (10, 0)] {
+            let ran = import(&url, &rent(day), &["--edited", "replace"]).await;
+            assert_eq!(
+                (ran.code, ran.err.contains("nothing was sent")),
+                (code, code != 0),
+                "{ran:?}"
+            );
+            assert_eq!(balance(&nodes, "expenses:rent@USD").await, "980.00");
+        }
         nodes.end().await;
     });
 }

@@ -2,18 +2,12 @@
 
 use serde_json::json;
 
-use crate::cli::{Ran, file, prepared, quorate};
+use crate::cli::{expect, file, prepared};
 use crate::nodes::{Nodes, run};
 
 const PAY: &str = "--debit bank --credit users:alice --amount 1.00";
 const REFUSAL: &str = "a file contains only ordinary transfers";
 const MEDIA: [(&str, &str); 2] = [("csv", "text/csv"), ("jsonl", "application/x-ndjson")];
-
-async fn expect(url: &str, code: i32, line: &str) -> Ran {
-    let ran = quorate(url, &Vec::from_iter(line.split_whitespace())).await;
-    assert_eq!(ran.code, code, "{line}: {ran:?}");
-    ran
-}
 
 async fn download(nodes: &Nodes, target: &str, media: &str) -> String {
     let response = nodes.ask(1, "GET", target, &[("accept", media)], "").await;
@@ -72,6 +66,8 @@ fn no_export_of_a_hold_or_a_step_is_posted_as_an_ordinary_transfer() {
                 }
             }
         }
+        let forced = expect(&url, 0, &format!("transfer send {PAY} --force -o jsonl")).await;
+        assert_refused(&new, &forced.out, "application/x-ndjson", REFUSAL).await;
         let sheet = expect(&url, 0, "transfer list --ledger usd -o spreadsheet").await;
         assert_refused(&new, &sheet.out, "text/csv", "unknown columns").await;
         assert_eq!(new.0.get(1, "/v1/transfers/sent").await.status, 404);

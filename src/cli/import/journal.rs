@@ -187,15 +187,11 @@ impl ImportJournal {
             let existing = Accounts::of(&file.rows, global, &client).await?;
             let accounts = Accounts(accounts.0.into_iter().chain(existing.0).collect());
             let (known, exist) = (BTreeMap::new(), plan.exist);
-            return preview::run(
-                &file,
-                &transfers,
-                &ends,
-                &accounts,
-                &known,
-                exist,
-                global.output,
-            );
+            return preview::run(&file, &transfers, &ends, &accounts, &known, exist, global).await;
+        }
+        // An old version must not be reversed if the new one can never be posted.
+        if !reversed.is_empty() {
+            accounts.check_dates(&file, global).await?;
         }
         for unit in new_ledgers.values() {
             let ledger = NewLedger {

@@ -10,18 +10,22 @@ use quorate_client::api::text;
 use quorate_client::ledgers::{Account, NewTransfer};
 use quorate_client::request::new_key;
 use quorate_client::transactions::TransferState;
+use quorate_interchange::journal::DATE;
 use quorate_interchange::metadata_json;
+use quorate_machine::closes::{Boundary, CloseCommand};
+use quorate_machine::day::Day;
 use quorate_machine::id::{self, AccountNumber};
 use quorate_machine::{
-    AccountRecord, AccountRef, Balance, Change, ChangeOf, Command, Fault, LedgerRecord, Limits,
-    Memory, Record, Rejection, Reply, Step, Store as _, TransferRecord, TransferResult, entry,
-    refusal,
+    AccountRecord, AccountRef, Balance, Change, ChangeOf, Command, Fault, Freeze, FreezeCommand,
+    LedgerRecord, Limits, Memory, Record, Rejection, Reply, Step, Store as _, TransferRecord,
+    TransferResult, entry, refusal,
 };
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::post::{RowResult, lines, refusals};
 use super::{Accounts, File};
+use crate::cli::Global;
 use crate::cli::format::{Column, Csv, Format, fields, tabulate};
 use crate::cli::output::{Exit, Failure, Result, note, print};
 use crate::cli::unit::Unit;
@@ -29,17 +33,26 @@ use crate::cli::unit::Unit;
 /// Posts `transfers` to an in-memory copy of the accounts, and prints the effects. `ends` contains the end of each
 /// batch, as an index into `transfers`. `known` contains those of them that already exist, by their ids.
 /// `exist` is the number of rows that `transfers` lacks, because they are known to exist.
-pub fn run(
+pub async fn run(
     file: &File<quorate_interchange::Transfer>,
     transfers: &[NewTransfer],
     ends: &[usize],
     accounts: &Accounts,
     known: &BTreeMap<String, TransferState>,
     exist: usize,
-    format: Format,
+    global: &Global,
 ) -> Result {
     let impossible = |fault: Fault| Failure::refused(format!("no dry run is possible: {fault}"));
     let mut books = Books::new(accounts, known.values()).map_err(impossible)?;
+    // Only a date in the metadata can be closed.
+    if transfers
+        .iter()
+        .any(|transfer| transfer.metadata.contains_key(DATE))
+    {
+        for (ledger, before) in accounts.first_open_days(global).await? {
+            books.close(ledger, before).map_err(impossible)?;
+        }
+    }
     let mut results: Vec<LineResult> = Vec::with_capacity(transfers.len());
     // For each debited account, the number of new transfers and the sum of their amounts.
     let mut moved: BTreeMap<&str, (u64, u128)> = BTreeMap::new();
@@ -92,7 +105,14 @@ pub fn run(
     let exist = exist + count(BatchFate::Exists);
     let summary =
         json!({ "created": count(BatchFate::Created), "exists": exist, "refused": refused });
-    print_effects(format, &results, &summary, accounts, &mut books, &moved);
+    print_effects(
+        global.output,
+        &results,
+        &summary,
+        accounts,
+        &mut books,
+        &moved,
+    );
     note("this is a dry run: nothing was posted");
     match refused {
         0 => Ok(()),
@@ -257,6 +277,9 @@ fn detail(
         Rejection::CreditAccountNotFound => format!("the account {credit} does not exist"),
         Rejection::ExceedsCredits { balance } => too_little(debit, balance),
         Rejection::ExceedsDebits { balance } => too_little(credit, balance),
+        Rejection::AccountFrozen { is_debit: true } => format!("{debit} is frozen for debits"),
+        Rejection::AccountFrozen { is_debit: false } => format!("{credit} is frozen for credits"),
+        Rejection::DateClosed { before } => format!("the days before {before} are closed"),
         _ => rejection.code().replace('_', " "),
     }
 }
@@ -312,7 +335,7 @@ impl Books {
         Ok(books)
     }
 
-    /// Gives an account its held money and its credit limit.
+    /// Gives an account its held money and its credit limit, and freezes or closes it.
     fn restrict(&mut self, account: &AccountBody) -> Result<(), Fault> {
         let id = account.posted.id.as_str();
         let rest = format!("rest of {}", account.posted.ledger);
@@ -352,7 +375,34 @@ impl Books {
         if let Some(credit_limit) = account.credit_limit {
             self.apply(limit(credit_limit))?;
         }
+        if let Some(name) = &account.frozen {
+            let freeze = [Freeze::Debits, Freeze::Credits, Freeze::Both]
+                .into_iter()
+                .find(|freeze| freeze.name() == name);
+            let account = id.to_owned();
+            self.apply(Command::Freeze(FreezeCommand { account, freeze }))?;
+        }
+        if account.closed {
+            let of = ChangeOf::Account {
+                id,
+                closed: Some(true),
+            };
+            self.apply(Command::Change(Change { of, metadata: "" }))?;
+        }
         Ok(())
+    }
+
+    /// Closes the days of `ledger` that are `before` a day.
+    fn close(&mut self, ledger: &str, before: Day) -> Result<(), Fault> {
+        let begin = CloseCommand::Begin {
+            ledger: self.0.find_ledger(ledger).expect("it has an account"),
+            boundary: Boundary {
+                before,
+                last_entry: 0,
+            },
+            time_zone: "UTC".to_owned(),
+        };
+        self.apply(Command::Close(begin)).map(drop)
     }
 
     fn apply(&mut self, command: Command<'_>) -> Result<Option<Reply>, Fault> {

@@ -5,12 +5,15 @@
 
 use std::collections::{BTreeMap, BinaryHeap, HashMap, VecDeque};
 use std::fmt;
+use std::time::UNIX_EPOCH;
 
 use quorate_client::ledgers::{Account, path};
 use quorate_client::transactions::TransferState;
-use quorate_client::{Ask, Client, Error, Level, Page, Time};
+use quorate_client::{Ask, Client, Error, Level, Page};
 use quorate_interchange::Amount;
 use quorate_interchange::journal::{DATE, PREFIX, add_pair, date};
+use quorate_machine::units::nanos;
+use quorate_machine::zone::Zone;
 use serde::Deserialize;
 
 use super::whole::GROUP_LEN_MAX;
@@ -116,7 +119,7 @@ impl Posted {
 
     /// Gives the transaction a valid date: that of its metadata, unless it is before `earliest`, or else the day of posting. Returns false
     /// if the metadata has another value, which then gets another name.
-    pub fn settle_date(&mut self, earliest: &str) -> bool {
+    pub fn settle_date(&mut self, earliest: &str, zone: Zone) -> bool {
         let TransferState {
             metadata,
             created_at,
@@ -127,8 +130,8 @@ impl Posted {
             metadata.insert(DATE.to_owned(), date);
             return true;
         }
-        let time = Time::from(*created_at).to_string();
-        if let Some(other) = metadata.insert(DATE.to_owned(), time.chars().take(10).collect()) {
+        let day = zone.day(created_at.duration_since(UNIX_EPOCH).map_or(0, nanos));
+        if let Some(other) = metadata.insert(DATE.to_owned(), day.to_string()) {
             add_pair(metadata, DATE, other);
             return false;
         }
@@ -137,7 +140,7 @@ impl Posted {
 
     /// Converts the transaction to the form that it has in a file.
     pub fn chain(mut self) -> Vec<quorate_interchange::Transfer> {
-        self.settle_date("");
+        self.settle_date("", Zone::default());
         self.transfers[0].id = self.id().to_owned();
         let row = |transfer: TransferState| quorate_interchange::Transfer {
             line: 0,
@@ -257,6 +260,7 @@ impl<'a> Transactions<'a> {
         let list = &mut self.lists[number];
         while list.page.is_empty() && !list.is_last_page {
             let ask = Ask::read(&list.target, Level::Leader)
+                .header("prefer", "authors")
                 .param("sort", Some("-created_at"))
                 .param("limit", Some(&limit.to_string()))
                 .param("to", list.before.as_deref())

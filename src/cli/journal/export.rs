@@ -8,10 +8,11 @@ use quorate_client::ledgers::{Ledger, Sums};
 use quorate_interchange::journal::{DATE, changes};
 
 use super::spool::Spool;
-use super::writer::{Form, Writer};
+use super::writer::{Form, Writer, author_line};
 use crate::cli::Global;
 use crate::cli::import::{Gap, Posted, Selection, Sources, Transactions, each, whole_list};
 use crate::cli::output::{Failure, Result, at, hint, note, print};
+use crate::cli::past::{ClosedDays, ZoneOption};
 use crate::cli::unit::Unit;
 
 /// The first day that ledger accepts.
@@ -35,6 +36,11 @@ pub struct Export {
     form: Form,
     #[command(flatten)]
     selection: Selection,
+    /// Only transactions that the token with this name has posted, without opening balances.
+    #[arg(long, value_name = "NAME")]
+    author: Option<String>,
+    #[command(flatten)]
+    zone: ZoneOption,
 }
 
 impl Export {
@@ -48,6 +54,14 @@ impl Export {
         if !self.form.debits_positive {
             hint(
                 "credits are positive: for books that were not imported, --debits-positive gives the usual signs",
+            );
+        }
+        let mut closes = BTreeMap::new();
+        for &id in scales.keys().filter(|id| selection.has_ledger(id)) {
+            closes.extend(
+                ClosedDays::read(global, id)
+                    .await?
+                    .map(|closed| (id, closed)),
             );
         }
         let mut writer = Writer::new(self.form);
@@ -79,10 +93,15 @@ impl Export {
         let (mut spool, temporary) = (Spool::default(), std::env::temp_dir());
         let mut transactions = Transactions::open(global, &client, &sources).await?;
         while let Some(mut posted) = transactions.next().await? {
-            if posted.is_cancelled {
+            let author = posted.transfers[0].author.take();
+            if posted.is_cancelled || self.author.is_some() && author != self.author {
                 continue;
             }
-            let has_valid_date = posted.settle_date(FIRST_DAY);
+            let closed = posted
+                .transfers
+                .iter()
+                .find_map(|transfer| closes.get(transfer.ledger.as_deref()?).copied());
+            let has_valid_date = posted.settle_date(FIRST_DAY, self.zone.of_dates(closed));
             let date = posted.transfers[0].metadata[DATE].clone();
             let is_newer = posted.index() > index;
             if is_newer || !selection.is_early(&date) {
@@ -97,6 +116,7 @@ impl Export {
                 writer.remark("have a date that is not a day such as 2026-01-31: they get the day of posting, and the tag original-date", &chain[0].id);
             }
             let entry = writer.entry(&chain[0].id, &chain[0].metadata, &changes)?;
+            let entry = author.as_deref().map(author_line).unwrap_or_default() + &entry;
             spool.add(&date, &entry).map_err(at(&temporary))?;
         }
         if let Some(date) = self.opening_date(transactions.gap.as_ref(), &spool)? {
@@ -110,9 +130,11 @@ impl Export {
         }
         print("; Exported from Quorate. Prices and balance assertions are not kept.\n");
         if let Some(gap) = &transactions.gap {
-            let warning = format!(
-                "warning: {gap}. The opening balances include these transfers, whatever their dates are"
-            );
+            let effect = match self.author {
+                None => "The opening balances include these transfers, whatever their dates are",
+                Some(_) => "The journal lacks them",
+            };
+            let warning = format!("warning: {gap}. {effect}");
             print(&format!("; {warning}\n"));
             note(&warning);
         }
@@ -128,6 +150,9 @@ impl Export {
 
     /// Returns the date of the opening balances, if the journal needs them.
     fn opening_date(&self, gap: Option<&Gap>, spool: &Spool) -> Result<Option<String>> {
+        if self.author.is_some() {
+            return Ok(None);
+        }
         if let Some(gap) = gap.filter(|gap| self.selection.is_late(&gap.to)) {
             return Err(Failure::refused(format!(
                 "{gap}, so the balances before --to are unknown: choose a later date, or restore the files (see `quorate period list`)"

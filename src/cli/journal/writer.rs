@@ -249,6 +249,12 @@ impl Writer {
     }
 }
 
+/// Returns the comment that comes before an entry of `author`. A tag would change the content of the
+/// transaction, by which an import recognizes it.
+pub fn author_line(author: &str) -> String {
+    format!("\n; author: {}", line(author))
+}
+
 /// Returns the pairs of `metadata`, first those that `rename` leaves alone, so that no other pair takes their names.
 fn by_priority(metadata: &Metadata, rename: fn(&str) -> String) -> Vec<(&String, &String)> {
     let mut pairs: Vec<_> = metadata.iter().collect();

@@ -79,6 +79,10 @@ fn differences(problem: &Problem, sent: &Value, existing: &Value, unit: Option<&
     let names = Differing::deserialize(&problem.extra)
         .unwrap_or_default()
         .fields;
+    // This name stands for other postings or another force, which only the node can describe.
+    if names.iter().any(|name| name == "linked") {
+        return String::new();
+    }
     let differing = names.iter().filter(|name| !existing[name].is_null());
     let pairs = differing.filter_map(|name| {
         let is_amount = fields::names(fields::AMOUNT).any(|amount| amount == name);

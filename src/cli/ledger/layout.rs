@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 
 use quorate_client::answer::{Created, Existence};
-use quorate_client::api::ledgers::{Account, AccountBody, Ledger, Limits};
+use quorate_client::api::ledgers::{AccountBody, Ledger, Limits};
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_interchange::journal::{DATE, is_day};
-use quorate_machine::decimal;
+use quorate_machine::calendar::parse_time;
+use quorate_machine::zone::Zone;
+use quorate_machine::{decimal, id};
 
 use crate::cli::format::{Column, nonzero, optional, record_lines, seconds};
+use crate::cli::past::ClosedDays;
 use crate::cli::unit::Unit;
 
 /// Columns of `quorate ledger list`.
@@ -26,7 +29,8 @@ pub const LEDGERS: &[Column<Ledger>] = &[
 ];
 
 /// Describes a ledger.
-pub fn ledger(ledger: &Ledger) -> String {
+pub fn ledger(ledger: &Ledger, closed: Option<ClosedDays>) -> String {
+    let is_unfinished = closed.is_some_and(|closed| !closed.is_complete);
     let unit = Unit::of_ledger(ledger);
     record_lines(&[
         ("ledger", ledger.id.clone()),
@@ -35,6 +39,18 @@ pub fn ledger(ledger: &Ledger) -> String {
         ("debits", unit.text(ledger.totals.debits_posted)),
         ("credits", unit.text(ledger.totals.credits_posted)),
         ("created", seconds(&ledger.created_at)),
+        (
+            "closed before",
+            optional(closed.map(|closed| closed.before)),
+        ),
+        (
+            "time zone",
+            optional(closed.map(|closed| closed.zone.name())),
+        ),
+        (
+            "close",
+            optional(is_unfinished.then_some("not complete: repeat `quorate ledger close`")),
+        ),
     ])
 }
 
@@ -49,17 +65,22 @@ pub fn new_ledger(created: &Created<Ledger>) -> String {
 }
 
 /// Columns of `quorate account list`.
-pub const ACCOUNTS: &[Column<Account>] = &[
-    ("ID", |row| row.id.clone()),
-    ("LEDGER", |row| row.ledger.clone()),
-    ("CODE", |row| row.code.to_string()),
-    ("BALANCE", |row| row.balance.display.clone()),
-    ("ASSET", |row| row.balance.asset.clone()),
+pub const ACCOUNTS: &[Column<AccountBody>] = &[
+    ("ID", |row| row.posted.id.clone()),
+    ("LEDGER", |row| row.posted.ledger.clone()),
+    ("CODE", |row| row.posted.code.to_string()),
+    ("BALANCE", |row| row.posted.balance.display.clone()),
+    ("ASSET", |row| row.posted.balance.asset.clone()),
     ("DEBITS", |row| {
-        Unit::of_account(row).number(row.balance.sums.debits_posted)
+        Unit::of_account(&row.posted).number(row.posted.balance.sums.debits_posted)
     }),
     ("CREDITS", |row| {
-        Unit::of_account(row).number(row.balance.sums.credits_posted)
+        Unit::of_account(&row.posted).number(row.posted.balance.sums.credits_posted)
+    }),
+    ("STATUS", |row| {
+        let closed = row.closed.then(|| "closed".to_owned());
+        let frozen = row.frozen.as_ref().map(|sides| format!("frozen ({sides})"));
+        Vec::from_iter(closed.into_iter().chain(frozen)).join(", ")
     }),
 ];
 
@@ -97,6 +118,7 @@ pub fn account(body: &AccountBody) -> String {
         ("code", nonzero(account.code)),
         ("metadata", pairs(&body.metadata)),
         ("closed", optional(body.closed.then_some(true))),
+        ("frozen", optional(body.frozen.as_ref())),
         ("created", seconds(&account.created_at)),
         ("final", optional(body.is_final)),
     ]);
@@ -134,18 +156,29 @@ pub fn new_account(created: &Created<AccountBody>) -> String {
 pub struct ShownTransfer {
     pub body: TransferBody,
     pub unit: Option<Unit>,
+    /// The time zone of its day of posting.
+    pub zone: Zone,
 }
 
 impl ShownTransfer {
-    fn text(&self, minor: u128) -> String {
+    pub fn text(&self, minor: u128) -> String {
         match &self.unit {
             Some(unit) => unit.text(minor),
             None => format!("{minor} minor units"),
         }
     }
 
-    fn kind(&self) -> String {
-        self.body.kind.as_deref().unwrap_or("transfer").to_owned()
+    /// Returns a text such as `capture`, `fee` or `forced split refund`.
+    pub fn kind(&self) -> String {
+        let kind = match (self.body.role.as_deref(), self.body.kind.as_deref()) {
+            (Some(role), Some(kind)) => format!("{role} {kind}"),
+            (role, kind) => role.or(kind).unwrap_or("transfer").to_owned(),
+        };
+        if self.body.forced {
+            format!("forced {kind}")
+        } else {
+            kind
+        }
     }
 
     fn refunded(&self) -> String {
@@ -167,9 +200,18 @@ impl ShownTransfer {
     }
 }
 
+/// Returns the `id` of the earlier transfer. Older nodes send only `of`.
+pub fn of_id(body: &TransferBody) -> String {
+    optional(body.of.as_deref().map(id::named_transfer))
+}
+
+const NAME: Column<ShownTransfer> = ("NAME", |row| optional(row.body.name.as_ref()));
+const AUTHOR: Column<ShownTransfer> = ("AUTHOR", |row| optional(row.body.author.as_ref()));
+
 /// Columns of `quorate transfer list`.
 pub const TRANSFERS: &[Column<ShownTransfer>] = &[
     ("ID", |row| row.body.id.clone()),
+    NAME,
     ("KIND", ShownTransfer::kind),
     ("DEBIT", |row| row.body.debit_account.clone()),
     ("CREDIT", |row| row.body.credit_account.clone()),
@@ -177,39 +219,45 @@ pub const TRANSFERS: &[Column<ShownTransfer>] = &[
     ("REFUNDED", ShownTransfer::refunded),
     ("CODE", |row| row.body.code.to_string()),
     ("CREATED", |row| seconds(&row.body.created_at)),
+    AUTHOR,
 ];
 
 /// The further column of `quorate transfer list --by date`.
 pub const DATE_COLUMN: Column<ShownTransfer> = ("DATE", |row| {
     let given = row.body.metadata.as_ref().and_then(|pairs| pairs.get(DATE));
-    let date = given
+    let of_posting = || optional(parse_time(&row.body.created_at).map(|ns| row.zone.day(ns)));
+    given
         .filter(|text| is_day(text))
-        .unwrap_or(&row.body.created_at);
-    optional(date.split('T').next())
+        .cloned()
+        .unwrap_or_else(of_posting)
 });
 
-/// Columns of the steps of a payment.
+/// Columns of the steps of a payment, and of other lists that can have any status.
 pub const STEPS: &[Column<ShownTransfer>] = &[
     ("ID", |row| row.body.id.clone()),
+    NAME,
     ("KIND", ShownTransfer::kind),
-    ("OF", |row| optional(row.body.of.as_ref())),
+    ("OF", |row| of_id(&row.body)),
     ("DEBIT", |row| row.body.debit_account.clone()),
     ("CREDIT", |row| row.body.credit_account.clone()),
     ("AMOUNT", ShownTransfer::amount),
     ("REFUNDED", ShownTransfer::refunded),
     ("STATUS", |row| row.body.status.to_string()),
     ("CREATED", |row| seconds(&row.body.created_at)),
+    AUTHOR,
 ];
 
-/// Columns of `quorate transfer list --held`.
+/// Columns of `quorate transfer list --status held`.
 pub const HOLDS: &[Column<ShownTransfer>] = &[
     ("ID", |row| row.body.id.clone()),
+    NAME,
     ("DEBIT", |row| row.body.debit_account.clone()),
     ("CREDIT", |row| row.body.credit_account.clone()),
     ("HELD", ShownTransfer::remaining),
     ("OF", ShownTransfer::amount),
     ("EXPIRES", ShownTransfer::expires),
     ("CREATED", |row| seconds(&row.body.created_at)),
+    AUTHOR,
 ];
 
 /// Describes a transfer.
@@ -220,7 +268,11 @@ pub fn transfer(shown: &ShownTransfer) -> String {
         ("status", body.status.to_string()),
         ("refusal", optional(body.refusal.as_ref())),
         ("kind", optional(body.kind.as_ref())),
-        ("of", optional(body.of.as_ref())),
+        ("of", of_id(body)),
+        ("name", optional(body.name.as_ref())),
+        ("role", optional(body.role.as_ref())),
+        ("forced", optional(body.forced.then_some(true))),
+        ("part of", optional(body.part_of.as_ref())),
         ("amount", shown.amount()),
         ("refunded", shown.refunded()),
         ("remaining", shown.remaining()),
@@ -243,7 +295,10 @@ pub fn new_transfer(shown: &ShownTransfer) -> String {
         ("transfer", body.id.clone()),
         ("result", optional(body.result.map(result))),
         ("kind", optional(body.kind.as_ref())),
-        ("of", optional(body.of.as_ref())),
+        ("of", of_id(body)),
+        ("name", optional(body.name.as_ref())),
+        ("role", optional(body.role.as_ref())),
+        ("forced", optional(body.forced.then_some(true))),
         ("amount", shown.amount()),
         ("debit", body.debit_account.clone()),
         ("credit", body.credit_account.clone()),
@@ -272,6 +327,7 @@ pub fn transaction(body: &TransactionBody) -> String {
 /// Columns of the postings of a transaction.
 pub const POSTINGS: &[Column<ShownTransfer>] = &[
     ("ID", |row| row.body.id.clone()),
+    NAME,
     ("KIND", ShownTransfer::kind),
     ("DEBIT", |row| row.body.debit_account.clone()),
     ("CREDIT", |row| row.body.credit_account.clone()),

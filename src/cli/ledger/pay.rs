@@ -4,10 +4,12 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
-use quorate_client::api::transfers::{PostedBody, TransferBody};
+use quorate_client::api::transfers::{PostedBody, TransactionBody, TransferBody};
 use quorate_client::ledgers::path;
 use quorate_client::request::new_key;
-use quorate_client::transactions::{Fee, NewPosting, Remainder, TransactionTerms, postings_of};
+use quorate_client::transactions::{
+    Fee, NewPosting, Remainder, Split, TransactionTerms, postings_of,
+};
 use quorate_client::{Amount, Answer, Ask, Level, Quantity};
 use quorate_machine::decimal;
 use serde::de::DeserializeOwned;
@@ -17,10 +19,10 @@ use super::layout;
 use super::show::{print_transaction, print_transfer};
 use crate::cli::Global;
 use crate::cli::amount::Number;
-use crate::cli::arguments::{check_once, checked_id, checked_transfer, duration};
+use crate::cli::arguments::{check_once, checked_id, checked_reference, duration, named_posting};
 use crate::cli::changes::pair;
 use crate::cli::format::decode;
-use crate::cli::output::{Failure, Result};
+use crate::cli::output::{Exit, Failure, Result};
 use crate::cli::unit::{Unit, UnitCache};
 
 /// The commands that post one payment.
@@ -30,6 +32,7 @@ pub enum Pay {
     #[command(after_help = "Examples:
   quorate transfer send --debit users:alice --credit shops:bob --amount 12.50 --metadata order=77
   quorate transfer send --debit users:alice --credit shops:bob --amount 12.50 --fee 2.9%+0.30 --fee-account fees
+  quorate transfer send --debit users:alice --credit shops:bob --amount 19.99 --split author=50% --split courier=3.00
   quorate transfer send --debit shops:bob --credit bank --amount available --max-amount 500.00
 
 An amount without a decimal point is read as minor units, with a warning. With the same --id, a repetition moves nothing twice.
@@ -38,7 +41,9 @@ Without --id, the command generates one and prints it.")]
         #[command(flatten)]
         between: Between,
         #[command(flatten)]
-        fee: FeeOptions,
+        parts: PartOptions,
+        #[command(flatten)]
+        force: Force,
         #[command(flatten)]
         labels: Labels,
     },
@@ -65,15 +70,17 @@ Without --id, the command generates one and prints it.")]
         #[arg(long)]
         keep: bool,
         #[command(flatten)]
-        fee: FeeOptions,
+        parts: PartOptions,
+        #[command(flatten)]
+        force: Force,
         #[command(flatten)]
         labels: Labels,
     },
     /// Release everything that is still held.
     #[command(after_help = "Example:\n  quorate transfer void order-77")]
     Void {
-        /// Id of the hold, or of a transaction for all of its postings.
-        #[arg(value_parser = checked_transfer)]
+        /// Id of the hold, of a transaction for all of its postings, or of a posting such as cart/books.
+        #[arg(value_parser = checked_reference)]
         of: String,
         #[command(flatten)]
         labels: Labels,
@@ -81,13 +88,18 @@ Without --id, the command generates one and prints it.")]
     /// Give money back, at most as much as was paid.
     #[command(after_help = "Examples:
   quorate transfer refund order-77-paid --amount 15.00
-  quorate transfer refund order-77-paid
+  quorate transfer refund cart-paid/books
+  quorate transfer refund order-77-paid --force --keep-fee
 
-A payment with a fee is a transaction. To refund a part of it, name the posting: order-77-paid/1 is the payment, and
-order-77-paid/2 the fee.")]
+A refund returns the same fraction of the fee and of each split. order-77-paid/fee and cart-paid/books.fee stand for only a fee.")]
     Refund {
         #[command(flatten)]
         part: Part,
+        /// Leave the fee where it is.
+        #[arg(long)]
+        keep_fee: bool,
+        #[command(flatten)]
+        force: Force,
         #[command(flatten)]
         labels: Labels,
     },
@@ -143,8 +155,8 @@ fn wanted(text: &str) -> Result<Wanted, &'static str> {
 /// An earlier transfer, or a part of it.
 #[derive(Debug, Args)]
 pub struct Part {
-    /// Id of the earlier transfer, or of a transaction for all of its postings.
-    #[arg(value_parser = checked_transfer)]
+    /// Id of the earlier transfer, of a transaction for all of its postings, or of a posting such as paid/books.
+    #[arg(value_parser = checked_reference)]
     of: String,
     /// The amount, such as 12.50 [default: all that is left].
     #[arg(long, allow_negative_numbers = true)]
@@ -154,9 +166,23 @@ pub struct Part {
     minor_units: Option<u128>,
 }
 
-/// The fee of a payment.
+/// The option that forces a payment.
 #[derive(Debug, Args)]
-pub struct FeeOptions {
+pub struct Force {
+    /// Ignore limits, freezes and closed accounts, as a chargeback must. It needs the scope ledger:force.
+    #[arg(long)]
+    force: bool,
+}
+
+impl Force {
+    fn of(&self, posting: NewPosting) -> NewPosting {
+        if self.force { posting.force() } else { posting }
+    }
+}
+
+/// The fee and the splits of a payment.
+#[derive(Debug, Args)]
+pub struct PartOptions {
     /// A fee that the payee pays in the same transaction: 0.30, 2.9% or 2.9%+0.30.
     #[arg(long, value_parser = price, requires = "fee_account")]
     fee: Option<Price>,
@@ -166,6 +192,12 @@ pub struct FeeOptions {
     /// The side that gets the minor unit which a share cannot divide [default: payee].
     #[arg(long, value_enum, value_name = "SIDE", requires = "fee")]
     remainder: Option<Side>,
+    /// The code of the fee's posting.
+    #[arg(long, value_name = "CODE", requires = "fee")]
+    fee_code: Option<u32>,
+    /// A part that the payee passes on, such as author=50% or courier=3.00. The option can be repeated.
+    #[arg(long = "split", value_name = "ACCOUNT=PART", value_parser = split)]
+    splits: Vec<(String, Price)>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -195,6 +227,13 @@ fn price(text: &str) -> Result<Price, &'static str> {
     Ok(price)
 }
 
+fn split(text: &str) -> Result<(String, Price), String> {
+    let (account, part) = text
+        .split_once('=')
+        .ok_or("write an account and its part, such as author=50% or courier=3.00")?;
+    Ok((checked_id(account)?, price(part)?))
+}
+
 impl Pay {
     /// Posts the payment, and prints it.
     pub async fn run(self, global: &Global) -> Result {
@@ -206,12 +245,13 @@ impl Pay {
         let (posting, labels) = match self {
             Pay::Send {
                 between,
-                fee,
+                parts,
+                force,
                 labels,
             } => {
                 let quantity = cashier.quantity(&between).await?;
                 let transfer = NewPosting::transfer(&between.debit, &between.credit, quantity);
-                (cashier.with_fee(transfer, fee)?, labels)
+                (cashier.with_parts(force.of(transfer), parts)?, labels)
             }
             Pay::Hold {
                 between,
@@ -228,20 +268,29 @@ impl Pay {
             Pay::Capture {
                 part,
                 keep,
-                fee,
+                parts,
+                force,
                 labels,
             } => {
                 let mut capture = cashier.part(NewPosting::capture(&part.of), part).await?;
                 if keep {
                     capture = capture.keep();
                 }
-                (cashier.with_fee(capture, fee)?, labels)
+                (cashier.with_parts(force.of(capture), parts)?, labels)
             }
             Pay::Void { of, labels } => (NewPosting::void(&of), labels),
-            Pay::Refund { part, labels } => (
-                cashier.part(NewPosting::refund(&part.of), part).await?,
+            Pay::Refund {
+                part,
+                keep_fee,
+                force,
                 labels,
-            ),
+            } => {
+                let mut refund = cashier.part(NewPosting::refund(&part.of), part).await?;
+                if keep_fee {
+                    refund = refund.keep_fee();
+                }
+                (force.of(refund), labels)
+            }
         };
         cashier.post(posting, labels).await
     }
@@ -285,7 +334,18 @@ impl Cashier<'_> {
         Ok(whole.amount(Amount::minor_units(minor)))
     }
 
-    fn with_fee(&mut self, posting: NewPosting, options: FeeOptions) -> Result<NewPosting> {
+    fn with_parts(&mut self, mut posting: NewPosting, options: PartOptions) -> Result<NewPosting> {
+        for (account, price) in options.splits {
+            let mut split = Split::to(&account);
+            if let Some(share) = price.share {
+                split = split.share(&share);
+            }
+            if let Some(number) = price.fixed {
+                split = split.amount(number.to_amount()?);
+                self.numbers.push(("--split", number));
+            }
+            posting = posting.split(split);
+        }
         let (Some(price), Some(account)) = (options.fee, options.fee_account) else {
             return Ok(posting);
         };
@@ -300,11 +360,29 @@ impl Cashier<'_> {
             fee = fee.amount(number.to_amount()?);
             self.numbers.push(("--fee", number));
         }
+        if let Some(code) = options.fee_code {
+            fee = fee.code(code);
+        }
         Ok(posting.fee(fee))
     }
 
-    async fn transfer_unit(&mut self, id: &str) -> Result<Unit> {
-        let earlier: TransferBody = self.read("transfers", id).await?;
+    async fn transfer_unit(&mut self, of: &str) -> Result<Unit> {
+        // The postings of a transaction can be in different ledgers.
+        let earlier: TransferBody = match named_posting(of) {
+            None => self.read("transfers", of).await?,
+            Some((id, name)) => {
+                let transaction: TransactionBody = self.read("transactions", id).await?;
+                let postings = || transaction.postings.iter();
+                let named = postings().find(|posting| posting.name.as_deref() == Some(name));
+                let named = named
+                    .or_else(|| postings().find(|posting| posting.credit_account == name))
+                    .cloned();
+                let why = format!(
+                    "nothing was posted: {id} has no posting with the name or the payee {name}"
+                );
+                named.ok_or_else(|| Failure::new(Exit::NotFound, why))?
+            }
+        };
         self.account_unit(&earlier.debit_account).await
     }
 

@@ -2,12 +2,27 @@
 
 use quorate_client::Answer;
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
+use quorate_machine::zone::Zone;
 
 use super::layout::{self, ShownTransfer};
 use crate::cli::Global;
 use crate::cli::format::{Column, Csv, Format, cells_of, decode, print_body, tabulate};
 use crate::cli::output::print;
 use crate::cli::unit::UnitCache;
+
+/// Prepares a transfer for printing. Only a table needs its unit.
+pub async fn shown(global: &Global, units: &mut UnitCache, body: TransferBody) -> ShownTransfer {
+    let unit = if global.output == Format::Table {
+        units.of(global, &body).await
+    } else {
+        None
+    };
+    ShownTransfer {
+        body,
+        unit,
+        zone: Zone::default(),
+    }
+}
 
 /// Prints a transfer. If the format is a table, `text` describes it.
 pub async fn print_transfer(
@@ -19,8 +34,7 @@ pub async fn print_transfer(
     if global.output == Format::Table
         && let Ok(body) = decode(answer)
     {
-        let unit = units.of(global, &body).await;
-        print(&text(&ShownTransfer { body, unit }));
+        print(&text(&shown(global, units, body).await));
     } else {
         print_body(global.output, answer);
     }
@@ -51,8 +65,7 @@ pub async fn print_below(
 ) {
     let mut rows = Vec::new();
     for body in transfers {
-        let unit = units.of(global, &body).await;
-        rows.push(ShownTransfer { body, unit });
+        rows.push(shown(global, units, body).await);
     }
     let mut columns = columns.to_vec();
     columns.retain(|(_, cell)| rows.iter().any(|row| !cell(row).is_empty()));

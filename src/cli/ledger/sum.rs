@@ -1,24 +1,67 @@
-//! The command `quorate account sum`.
+//! The commands `quorate account sum` and `quorate account turnover`.
 
-use clap::Args;
+use clap::{Args, Subcommand};
+use quorate_client::Ask;
 use quorate_client::accounts::{Group, PrefixSums};
+use quorate_client::books::{CodeSums, Turnover};
+use quorate_client::ledgers::path;
+use serde::de::DeserializeOwned;
 
 use crate::cli::Global;
 use crate::cli::arguments::checked_id;
 use crate::cli::format::{Format, decode, footer, print_body, table};
 use crate::cli::list::print_spreadsheet;
 use crate::cli::output::{Result, note, print};
-use crate::cli::past::Past;
+use crate::cli::past::{By, Past, ZoneOption};
 use crate::cli::unit::Unit;
 
-/// Add up the accounts whose ids share a prefix.
-#[derive(Debug, Args)]
-#[command(after_help = "Examples:
+/// The commands that add up accounts.
+#[derive(Debug, Subcommand)]
+pub enum Sum {
+    /// Add up the accounts whose ids share a prefix.
+    #[command(
+        name = "sum",
+        after_help = "Examples:
   quorate account sum usd sellers:
   quorate account sum usd --depth 2 --at 2026-02-01 --by date
 
+The balance is credits minus debits."
+    )]
+    Balances {
+        #[command(flatten)]
+        tree: Tree,
+        #[command(flatten)]
+        past: Past,
+    },
+    /// Add up the debits and credits of a period, by prefix and by code.
+    #[command(after_help = "Examples:
+  quorate account turnover usd fees: --from 2026-01-01 --to 2026-02-01 --time-zone Pacific/Auckland
+  quorate account turnover usd sellers: --depth 1 --from 2026-01-01 --by date -o spreadsheet
+
 The balance is credits minus debits.")]
-pub struct Sum {
+    Turnover {
+        #[command(flatten)]
+        tree: Tree,
+        /// Time or date of the beginning [default: the beginning of the ledger].
+        #[arg(long, value_name = "TIME")]
+        from: Option<String>,
+        /// Time or date of the end, which is excluded.
+        #[arg(long, value_name = "TIME")]
+        to: Option<String>,
+        /// Compare --from and --to with another time than that of posting.
+        #[arg(long, value_enum)]
+        by: Option<By>,
+        #[command(flatten)]
+        zone: ZoneOption,
+        /// Only transfers with this code.
+        #[arg(long)]
+        code: Option<u32>,
+    },
+}
+
+/// The accounts to add up, and their groups.
+#[derive(Debug, Args)]
+pub struct Tree {
     /// Id of the ledger.
     #[arg(value_parser = checked_id)]
     ledger: String,
@@ -27,42 +70,95 @@ pub struct Sum {
     /// Levels of groups to show. A group is a longer prefix that ends with a colon.
     #[arg(long, default_value_t = 0)]
     depth: u8,
-    #[command(flatten)]
-    past: Past,
+}
+
+impl Tree {
+    fn ask(&self, global: &Global, report: &str) -> Ask {
+        global
+            .read(&path("ledgers", &self.ledger, report))
+            .param("prefix", self.prefix.as_deref())
+            .param("depth", Some(&self.depth.to_string()))
+    }
 }
 
 impl Sum {
     /// Prints the sums as a tree.
     pub async fn run(self, global: &Global) -> Result {
-        let ask = global
-            .read(&format!("/v1/ledgers/{}/sums", self.ledger))
-            .param("prefix", self.prefix.as_deref())
-            .param("depth", Some(&self.depth.to_string()));
-        let ask = self.past.of(ask);
-        if matches!(global.output, Format::Csv | Format::Spreadsheet) {
-            return print_spreadsheet(global, &ask).await.map(drop);
-        }
-        let answer = global.ask(&ask).await?;
-        if global.output == Format::Table {
-            let sums: PrefixSums = decode(&answer)?;
-            let unit = Unit {
-                scale: sums.scale,
-                asset: sums.asset,
-            };
-            let mut rows = Vec::new();
-            add_rows(&sums.total, 0, &unit, &mut rows);
-            let headings = [
-                "PREFIX", "ACCOUNTS", "BALANCE", "ASSET", "DEBITS", "CREDITS",
-            ];
-            print(&table(&headings, &rows));
-            if sums.is_final == Some(false) {
-                note("not final: transfers before this moment can still be missing");
+        match self {
+            Sum::Balances { tree, past } => {
+                let ask = past.of(tree.ask(global, "/sums"));
+                report(global, &ask, |sums| print_tables(sums, &[])).await
             }
-        } else {
-            print_body(global.output, &answer);
+            Sum::Turnover {
+                tree,
+                from,
+                to,
+                by,
+                zone,
+                code,
+            } => {
+                let ask = zone
+                    .of(tree.ask(global, "/turnover"))
+                    .param("from", from.as_deref())
+                    .param("to", to.as_deref())
+                    .param("by", by.map(|By::Date| "date"))
+                    .param("code", code.map(|code| code.to_string()).as_deref());
+                report(global, &ask, |turnover: &Turnover| {
+                    print_tables(&turnover.sums, &turnover.codes)
+                })
+                .await
+            }
         }
-        footer(&answer);
-        Ok(())
+    }
+}
+
+/// Prints the response to `ask`. If the format is a table, `for_people` does that.
+async fn report<T: DeserializeOwned>(global: &Global, ask: &Ask, for_people: fn(&T)) -> Result {
+    if matches!(global.output, Format::Csv | Format::Spreadsheet) {
+        return print_spreadsheet(global, ask).await.map(drop);
+    }
+    let answer = global.ask(ask).await?;
+    if global.output == Format::Table {
+        for_people(&decode(&answer)?);
+    } else {
+        print_body(global.output, &answer);
+    }
+    footer(&answer);
+    Ok(())
+}
+
+fn print_tables(sums: &PrefixSums, codes: &[CodeSums]) {
+    let unit = Unit {
+        scale: sums.scale,
+        asset: sums.asset.clone(),
+    };
+    let mut rows = Vec::new();
+    add_rows(&sums.total, 0, &unit, &mut rows);
+    print(&table(
+        &[
+            "PREFIX", "ACCOUNTS", "BALANCE", "ASSET", "DEBITS", "CREDITS",
+        ],
+        &rows,
+    ));
+    if codes.iter().any(|sums| sums.code != 0) {
+        let row = |sums: &CodeSums| {
+            vec![
+                sums.code.to_string(),
+                sums.display.clone(),
+                unit.asset.clone(),
+                unit.number(sums.debits_posted),
+                unit.number(sums.credits_posted),
+            ]
+        };
+        let rows = Vec::from_iter(codes.iter().map(row));
+        print("\n");
+        print(&table(
+            &["CODE", "BALANCE", "ASSET", "DEBITS", "CREDITS"],
+            &rows,
+        ));
+    }
+    if sums.is_final == Some(false) {
+        note("not final: transfers before this moment can still be missing");
     }
 }
 

@@ -7,12 +7,15 @@ use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
+use super::filters::Filters;
+use super::payments::list_payments;
 use super::show::print_transaction;
 use crate::cli::Global;
 use crate::cli::amount::Number;
-use crate::cli::arguments::{checked_id, content};
+use crate::cli::arguments::{checked_id, content, named_posting};
 use crate::cli::changes::Pairs;
 use crate::cli::format::{decode, footer};
+use crate::cli::list::Length;
 use crate::cli::output::{Failure, Result};
 use crate::cli::unit::UnitCache;
 
@@ -26,8 +29,9 @@ pub enum Transaction {
 
 The file contains the body of the request:
   {"id": "order-77", "postings": [
-    {"debit_account": "users:alice", "credit_account": "shop", "amount": "12.50"},
-    {"debit_account": "shop", "credit_account": "fees", "amount": "0.30"}]}"#)]
+    {"name": "books", "debit_account": "users:alice", "credit_account": "shop", "amount": "12.50",
+     "fee": {"account": "fees", "amount": "0.30"}, "splits": [{"account": "author", "share": "50%"}]},
+    {"name": "delivery", "debit_account": "users:alice", "credit_account": "courier", "amount": "3.00"}]}"#)]
     Post {
         /// `@FILE` for a file with the transaction as JSON, or `-` for standard input.
         #[arg(value_name = "@FILE|-")]
@@ -41,6 +45,18 @@ The file contains the body of the request:
         id: String,
         #[command(flatten)]
         pairs: Pairs,
+    },
+    /// List payments with their fees and splits, also holds, voids and refusals.
+    #[command(after_help = "Examples:
+  quorate transaction list --status held
+  quorate transaction list --kind refund --forced --newest-first
+
+A transaction is listed if one of its postings matches. CSV has a row for each posting.")]
+    List {
+        #[command(flatten)]
+        filters: Box<Filters>,
+        #[command(flatten)]
+        length: Length,
     },
     /// Show a transaction with its postings.
     #[command(
@@ -73,6 +89,10 @@ impl Transaction {
                 let ask = pairs.into_change()?.ask("transactions", &id);
                 print_transaction(global, units, &global.ask(&ask).await?).await;
             }
+            Transaction::List { filters, length } => {
+                let ask = filters.query()?.ask_transactions(global.level());
+                list_payments(global, &ask, length).await?;
+            }
             Transaction::Show { id } => {
                 let answer = global
                     .ask(
@@ -101,11 +121,13 @@ struct SentPosting {
     of: Option<String>,
     amount: Option<Value>,
     max_amount: Option<Value>,
-    fee: Option<SentFee>,
+    name: Option<String>,
+    fee: Option<SentPart>,
+    splits: Option<Vec<SentPart>>,
 }
 
 #[derive(Deserialize)]
-struct SentFee {
+struct SentPart {
     amount: Option<Value>,
 }
 
@@ -118,15 +140,30 @@ impl SentPosting {
             ("max_amount", self.max_amount.as_ref()),
             ("fee.amount", fee),
         ];
-        fields.into_iter().filter_map(|(name, value)| {
-            Some((name, value?.to_string().trim_matches('"').parse().ok()?))
-        })
+        let splits = self
+            .splits
+            .iter()
+            .flatten()
+            .map(|split| ("splits.amount", split.amount.as_ref()));
+        fields
+            .into_iter()
+            .chain(splits)
+            .filter_map(|(name, value)| {
+                Some((name, value?.to_string().trim_matches('"').parse().ok()?))
+            })
     }
 
     /// Positions do not identify a posting in the response, because fees add postings.
     fn has_ledger_of(&self, posted: &TransferBody) -> bool {
         match (&self.of, &posted.of) {
-            (Some(sent), Some(of)) => sent.trim_end_matches("/1") == of.trim_end_matches("/1"),
+            (Some(sent), Some(of)) => match named_posting(sent) {
+                Some((id, name)) => {
+                    let has_name = posted.name.as_deref() == self.name.as_deref().or(Some(name));
+                    let has_payee = posted.debit_account == name || posted.credit_account == name;
+                    of.split('/').next() == Some(id) && (has_name || has_payee)
+                }
+                None => sent.trim_end_matches("/1") == of.trim_end_matches("/1"),
+            },
             _ => self.debit_account.as_ref() == Some(&posted.debit_account),
         }
     }

@@ -5,19 +5,19 @@ use quorate_client::Ask;
 use quorate_client::answer::SearchPage;
 use quorate_client::api::transfers::TransferBody;
 use quorate_client::ledgers::path;
-use quorate_client::transactions::TransferQuery;
+use quorate_machine::zone::Zone;
 
+use super::filters::{Filters, Status};
 use super::layout::{self, ShownTransfer};
 use super::pay::Pay;
-use super::show::{print_below, print_transfer};
+use super::show::{print_below, print_transfer, shown};
 use crate::cli::Global;
-use crate::cli::arguments::{check_once, checked_id, checked_transfer};
-use crate::cli::changes::{Pairs, pair};
+use crate::cli::arguments::checked_transfer;
+use crate::cli::changes::Pairs;
 use crate::cli::format::{Column, Format, WithJson, decode, footer};
 use crate::cli::import::Import;
 use crate::cli::list::{Length, list_with};
 use crate::cli::output::{Result, note};
-use crate::cli::past::By;
 use crate::cli::unit::UnitCache;
 
 /// Post and show transfers.
@@ -37,10 +37,11 @@ pub enum Transfer {
         #[command(flatten)]
         pairs: Pairs,
     },
-    /// List posted transfers by account, ledger or metadata.
+    /// List transfers, by default those that moved money.
     #[command(after_help = "Examples:
   quorate transfer list --account users:alice --newest-first --limit 10
-  quorate transfer list --metadata order=77 --steps
+  quorate transfer list --metadata order=77 --inherit
+  quorate transfer list --prefix users:ann: --author billing
   quorate transfer list --ledger usd --from 2026-01-31 --to 2026-02-01 -o spreadsheet >january-31.csv")]
     List(Search),
     /// List the hold, captures, void, refunds and fees of a payment.
@@ -78,7 +79,14 @@ impl Transfer {
             }
             Transfer::List(search) => search.run(global).await,
             Transfer::Steps { id, length } => {
-                list_transfers(global, &steps(global, &id), layout::STEPS, length).await
+                list_transfers(
+                    global,
+                    &steps(global, &id),
+                    layout::STEPS,
+                    Zone::default(),
+                    length,
+                )
+                .await
             }
             Transfer::Show { id } => {
                 let answer = global
@@ -96,7 +104,7 @@ impl Transfer {
 }
 
 fn steps(global: &Global, id: &str) -> Ask {
-    global.read(&path("transfers", id, "/steps"))
+    global.read(&path("transfers", id, "/steps")).with_details()
 }
 
 /// Prints the first page of the steps of a payment, if it has several. A failure is only noted,
@@ -123,89 +131,69 @@ async fn print_steps(global: &Global, units: &mut UnitCache, id: &str) {
     }
 }
 
-/// The filters of a list of transfers.
+/// A list of transfers needs `--account` or one of these options.
+const SELECTING: [&str; 7] = [
+    "ledger", "metadata", "prefix", "kind", "status", "author", "forced",
+];
+
+/// The options of a list of transfers.
 #[derive(Debug, Args)]
+#[command(mut_arg("account", |account| account.required_unless_present_any(SELECTING)))]
 pub struct Search {
-    /// Only transfers of this account.
-    #[arg(long, value_parser = checked_id, required_unless_present_any = ["ledger", "metadata"])]
-    account: Option<String>,
-    /// Only transfers of this ledger.
-    #[arg(long, value_parser = checked_id)]
-    ledger: Option<String>,
-    /// Only transfers with this metadata. The option can be repeated.
-    #[arg(long, value_name = "NAME=VALUE", value_parser = pair)]
-    metadata: Vec<(String, String)>,
-    /// Only transfers from this time or date on.
-    #[arg(long, value_name = "TIME")]
-    from: Option<String>,
-    /// Only transfers before this time or date.
-    #[arg(long, value_name = "TIME")]
-    to: Option<String>,
-    /// List the newest transfers first.
-    #[arg(long)]
-    newest_first: bool,
-    /// List the open holds instead.
-    #[arg(long, conflicts_with = "newest_first", requires = "account")]
+    #[command(flatten)]
+    filters: Filters,
+    /// Also find holds by their metadata, and the captures, voids, refunds, fees and splits that follow from a match.
+    #[arg(long, requires = "metadata")]
+    inherit: bool,
+    /// The same as --status held.
+    #[arg(long, conflicts_with_all = ["newest_first", "status"], requires = "account")]
     held: bool,
-    /// Also find holds by their metadata, and list all steps of each payment that is found.
-    #[arg(long, requires = "metadata", conflicts_with = "held")]
+    /// Like --inherit, but with all steps of each match, whatever the other filters are.
+    #[arg(long, requires = "metadata", conflicts_with_all = ["held", "inherit"])]
     steps: bool,
-    /// Compare --from and --to with another time than that of posting.
-    #[arg(long, value_enum)]
-    by: Option<By>,
     #[command(flatten)]
     length: Length,
 }
 
 impl Search {
-    fn query(&self) -> TransferQuery {
-        let mut query = TransferQuery::default();
-        if let Some(id) = &self.account {
-            query = query.account(id);
-        }
-        if let Some(id) = &self.ledger {
-            query = query.ledger(id);
-        }
-        for (name, value) in &self.metadata {
-            query = query.metadata(name, value);
-        }
-        if let Some(time) = &self.from {
-            query = query.from(time.as_str());
-        }
-        if let Some(time) = &self.to {
-            query = query.to(time.as_str());
-        }
-        if let Some(By::Date) = self.by {
-            query = query.by_date();
-        }
-        if self.newest_first {
-            query = query.newest_first();
-        }
+    async fn run(self, global: &Global) -> Result {
+        let mut filters = self.filters;
         if self.held {
-            query = query.held();
+            filters.status = Some(Status::Held);
+        }
+        let mut query = filters.query()?;
+        if self.inherit {
+            query = query.inherit();
         }
         if self.steps {
             query = query.steps();
         }
-        query
-    }
-
-    async fn run(self, global: &Global) -> Result {
-        check_once("metadata", self.metadata.iter().map(|(name, _)| name))?;
-        let ask = self.query().ask(global.level());
-        let mut columns = if self.held {
+        let has_steps = self.inherit || self.steps;
+        let is_held = filters.status == Some(Status::Held);
+        let mut columns = if is_held {
             layout::HOLDS.to_vec()
-        } else if self.steps {
+        } else if has_steps || filters.status.is_some() || filters.kind.is_some() {
             layout::STEPS.to_vec()
         } else {
             layout::TRANSFERS.to_vec()
         };
-        columns.extend(self.by.map(|By::Date| layout::DATE_COLUMN));
-        list_transfers(global, &ask, &columns, self.length).await?;
+        let mut zone = Zone::default();
+        if filters.by.is_some() && global.output == Format::Table {
+            columns.push(layout::DATE_COLUMN);
+            zone = filters.zone_of_dates(global).await?;
+        }
+        list_transfers(
+            global,
+            &query.ask(global.level()),
+            &columns,
+            zone,
+            self.length,
+        )
+        .await?;
         let is_for_people = matches!(global.output, Format::Table | Format::Spreadsheet);
-        if is_for_people && !self.metadata.is_empty() && !self.steps && !self.held {
+        if is_for_people && !filters.metadata.is_empty() && !has_steps && !is_held {
             note(
-                "holds are not listed, nor captures and refunds without this metadata: --steps finds them too",
+                "--inherit also finds holds, and their captures and refunds without this metadata",
             );
         }
         Ok(())
@@ -217,20 +205,19 @@ async fn list_transfers(
     global: &Global,
     ask: &Ask,
     columns: &[Column<ShownTransfer>],
+    zone: Zone,
     length: Length,
 ) -> Result {
     let mut units = UnitCache::default();
     let with_unit = async |WithJson { value: body, json }| {
-        let unit = if global.output == Format::Table {
-            units.of(global, &body).await
-        } else {
-            None
+        let value = ShownTransfer {
+            zone,
+            ..shown(global, &mut units, body).await
         };
-        let value = ShownTransfer { body, unit };
         Some(WithJson { value, json })
     };
-    // Without these, a capture or a refund could be posted again as an ordinary transfer.
-    let rare = ["kind", "of"];
+    // Without the first two, a capture or a refund could be posted again as an ordinary transfer.
+    let rare = ["kind", "of", "NAME", "AUTHOR"];
     list_with(
         global,
         ask,

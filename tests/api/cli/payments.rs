@@ -1,14 +1,7 @@
 //! Amounts, fees, credit limits, steps and sums on the command line.
 
-use super::{Ran, file, prepared, quorate};
+use super::{expect, file, prepared};
 use crate::nodes::run;
-
-/// Runs the words of `line`, and checks the exit code.
-async fn expect(url: &str, code: i32, line: &str) -> Ran {
-    let ran = quorate(url, &Vec::from_iter(line.split_whitespace())).await;
-    assert_eq!(ran.code, code, "{line}: {ran:?}");
-    ran
-}
 
 const DEPOSIT: &str = "--debit bank --credit users:alice";
 const PAYOUT: &str = "--debit users:alice --credit bank";
@@ -34,6 +27,13 @@ fn every_command_warns_of_a_whole_number_and_of_no_decimal_one() {
                 format!(r#"transaction post {{"id":"t{id}","postings":[{posting}]}}"#),
                 format!("transfer send {PAYOUT} --amount available --max-amount {amount}"),
                 format!("account set users:alice --credit-limit {amount}"),
+                format!("transfer send {DEPOSIT} --amount 0.12 --split bank={amount}"),
+                format!(
+                    r#"transaction post {{"id":"s{id}","postings":[{{"name":"a","debit_account":"bank","credit_account":"users:alice","amount":"0.12","splits":[{{"account":"bank","amount":"{amount}"}}]}}]}}"#
+                ),
+                format!(
+                    r#"transaction post {{"id":"r{id}","postings":[{{"kind":"refund","of":"s{id}/a","amount":"{amount}"}}]}}"#
+                ),
             ] {
                 let err = expect(&url, 0, &line).await.err;
                 let warns = err.contains("12 was read as minor units: 0.12 USD");
@@ -56,7 +56,7 @@ fn new_fields_do_not_shift_the_columns_of_csv() {
         expect(
             &url,
             0,
-            &format!("transfer send --id t {DEPOSIT} --amount 5.00"),
+            &format!("transfer send --id t {DEPOSIT} --amount 5.00 --force"),
         )
         .await;
         expect(
@@ -70,11 +70,13 @@ fn new_fields_do_not_shift_the_columns_of_csv() {
             out.lines().next().unwrap().to_owned()
         };
         for line in ["transfer show t", "transfer list --account bank"] {
-            assert!(heading(line).await.ends_with(",metadata,seq,status"));
+            let heading = heading(line).await;
+            assert!(heading.ends_with(",metadata,seq,status") && !heading.contains("forced"));
         }
         assert!(heading("transfer show h").await.contains(",remaining,"));
         let before = heading("account list --prefix users:").await;
         expect(&url, 0, "account set users:alice --credit-limit 1.00").await;
+        expect(&url, 0, "account freeze users:alice").await;
         assert_eq!(heading("account list --prefix users:").await, before);
         nodes.end().await;
     });
@@ -105,10 +107,12 @@ fn an_order_with_a_fee_shows_its_steps_and_sums() {
             assert!(out.contains(part), "{line}: {out}");
         }
         let search = expect(&url, 0, "transfer list --metadata order=9").await;
-        assert!(search.err.contains("--steps"), "{search:?}");
+        assert!(search.err.contains("--inherit"), "{search:?}");
         for wrong in [
             "--max-amount 2.00",
             "--fee 1%",
+            "--split bank",
+            "--split bank=60% --split bank=60%",
             "--fee 1%+2% --fee-account bank",
             "-o spreadsheet",
         ] {

@@ -1,0 +1,57 @@
+//! The command `quorate ledger close`.
+
+use clap::Args;
+use quorate_client::books::close_ask;
+use quorate_machine::zone::Zone;
+use serde_json::json;
+
+use crate::cli::Global;
+use crate::cli::arguments::checked_id;
+use crate::cli::format::{optional, record_lines, tell};
+use crate::cli::output::{Failure, Result, hint};
+use crate::cli::past::ZoneOption;
+
+/// Close a ledger up to a day. This cannot be undone.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:
+  quorate ledger close usd --before 2026-02-01 --time-zone Europe/Berlin
+
+No money moves with an earlier date any more. The command waits until the sums of the closed days are stored, which can take longer
+than --timeout. If it is interrupted, repeat it. The first close fixes the time zone. The token needs the scope ledger:freeze.")]
+pub struct Close {
+    /// Id of the ledger.
+    #[arg(value_parser = checked_id)]
+    id: String,
+    /// The first day that stays open. It must have begun.
+    #[arg(long, value_name = "DATE")]
+    before: String,
+    #[command(flatten)]
+    zone: ZoneOption,
+}
+
+impl Close {
+    /// Closes the ledger, and prints its last close.
+    pub async fn run(self, global: &Global) -> Result {
+        let (client, zone) = (global.client()?, self.zone.time_zone.map(Zone::name));
+        global.explain(
+            &client.endpoints()[0],
+            &close_ask(&self.id, &self.before, zone),
+        );
+        hint("closing the days, and storing their sums");
+        let close = match client.close_ledger(&self.id, &self.before, zone).await {
+            Ok(close) => close,
+            // The days are closed, but their sums need a period file.
+            Err(error) if error.code() == Some("history_archived") => {
+                return Err(Failure::of(error, &client).after_a_part());
+            }
+            Err(error) => return Err(Failure::of(error, &client)),
+        };
+        let text = record_lines(&[
+            ("ledger", close.ledger.clone()),
+            ("closed before", optional(close.before.as_ref())),
+            ("time zone", close.time_zone.clone()),
+        ]);
+        tell(global.output, &text, &json!(close.value));
+        Ok(())
+    }
+}
