@@ -14,7 +14,7 @@ const BATCH_POSTINGS: usize = 250;
 
 /// How the postings of a payment belong together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shape {
+pub enum Grouping {
     /// They are a whole transaction, or a single transfer.
     Transaction,
     /// They are linked transfers of a batch.
@@ -27,7 +27,7 @@ pub enum Shape {
 pub struct Payment {
     /// The id of the transaction, or of the first transfer of the chain.
     pub id: String,
-    pub shape: Shape,
+    pub grouping: Grouping,
     /// At least one, the oldest first.
     pub postings: Vec<TransferBody>,
     /// The log index at which they were read.
@@ -36,18 +36,18 @@ pub struct Payment {
 
 /// A period file with transfers of the token that the node cannot reach.
 #[derive(Deserialize)]
-pub struct Gap {
+pub struct MissingFile {
     pub file: String,
     pub from: String,
     pub to: String,
 }
 
-impl Gap {
-    fn of(error: &Error) -> Option<Gap> {
+impl MissingFile {
+    fn of(error: &Error) -> Option<MissingFile> {
         let (Error::Rejection(rejection), Some("history_archived")) = (error, error.code()) else {
             return None;
         };
-        Gap::deserialize(&rejection.problem.extra).ok()
+        MissingFile::deserialize(&rejection.problem.extra).ok()
     }
 }
 
@@ -63,7 +63,7 @@ pub struct Payments<'a> {
     /// The payment that has shown the end of the previous one.
     ahead: Option<Payment>,
     /// The files that were skipped so far.
-    pub gaps: Vec<Gap>,
+    pub gaps: Vec<MissingFile>,
 }
 
 fn list(incident: &Incident, to_ns: u64) -> Ask {
@@ -89,7 +89,7 @@ impl<'a> Payments<'a> {
             .param("limit", Some("1"));
         if ledger.is_some()
             && let Err(error) = client.ask(&probe).await
-            && Gap::of(&error).is_none()
+            && MissingFile::of(&error).is_none()
         {
             return Err(error);
         }
@@ -123,8 +123,8 @@ impl<'a> Payments<'a> {
     async fn next_payment(&mut self) -> Result<Option<Payment>, Error> {
         while let Some(mut older) = self.next_listed().await? {
             let is_linked = |newer: &mut Payment| {
-                older.shape == Shape::Chain
-                    && newer.shape != Shape::PartlyHidden
+                older.grouping == Grouping::Chain
+                    && newer.grouping != Grouping::PartlyHidden
                     && newer.postings[0].created_index == older.postings[0].created_index
                     && newer.postings.len() < POSTINGS_MAX
             };
@@ -148,17 +148,17 @@ impl<'a> Payments<'a> {
                         .iter()
                         .any(|row| self.incident.contains(row)) =>
                 {
-                    let shape = self.shape_of(&listed).await?;
+                    let grouping = self.grouping_of(&listed).await?;
                     return Ok(Some(Payment {
                         id: listed.id,
-                        shape,
+                        grouping,
                         postings: listed.postings,
                         index: listed.index,
                     }));
                 }
                 Ok(Some(_)) => {}
                 Err(error) => {
-                    let gap = Gap::of(&error);
+                    let gap = MissingFile::of(&error);
                     let start = gap.as_ref().and_then(|gap| parse_time(&gap.from));
                     self.to_ns = start.filter(|start| *start < self.to_ns).ok_or(error)?;
                     self.rows = self.client.rows(list(self.incident, self.to_ns));
@@ -169,21 +169,21 @@ impl<'a> Payments<'a> {
         Ok(None)
     }
 
-    async fn shape_of(&self, listed: &TransactionBody) -> Result<Shape, Error> {
+    async fn grouping_of(&self, listed: &TransactionBody) -> Result<Grouping, Error> {
         let TransactionBody { id, postings, .. } = listed;
         let last = &postings[postings.len() - 1];
         if last.id != named_transfer(&posting(id, postings.len())) {
-            return Ok(Shape::PartlyHidden);
+            return Ok(Grouping::PartlyHidden);
         }
         if !last.linked {
-            return Ok(Shape::Transaction);
+            return Ok(Grouping::Transaction);
         }
         // The link leads to a hidden posting, or to another transfer of a batch.
         let ask = Ask::read(path("transactions", id, ""), Level::Leader);
         match self.client.ask(&ask).await {
-            Err(error) if error.code() == Some("transfer_not_found") => Ok(Shape::Chain),
+            Err(error) if error.code() == Some("transfer_not_found") => Ok(Grouping::Chain),
             Err(error) if error.code() != Some("forbidden") => Err(error),
-            _ => Ok(Shape::PartlyHidden),
+            _ => Ok(Grouping::PartlyHidden),
         }
     }
 }

@@ -16,7 +16,7 @@ use quorate_machine::id::{is_posting, posting};
 use serde::Serialize;
 
 use super::incident::{ID_PREFIX, Incident, undone_author};
-use super::payments::{Payment, Shape};
+use super::payments::{Grouping, Payment};
 
 /// The kind of a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -161,7 +161,7 @@ impl<'a> Planner<'a> {
             of: payment.id,
             ..Plan::default()
         };
-        if payment.shape == Shape::PartlyHidden {
+        if payment.grouping == Grouping::PartlyHidden {
             let detail = format!("the token may not read all postings of {}", plan.of);
             plan.obstacles
                 .push((first.clone(), Reason::new("forbidden", detail)));
@@ -180,7 +180,7 @@ impl<'a> Planner<'a> {
             }
         }
         let open = payment.postings.iter().rev().filter(|row| left_of(row) > 0);
-        plan.is_whole = payment.shape == Shape::Transaction
+        plan.is_whole = payment.grouping == Grouping::Transaction
             && payment.postings.iter().all(|row| row.refundable.is_some())
             && open
                 .map(|row| &row.id)

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::incident::Incident;
-use super::payments::Gap;
+use super::payments::MissingFile;
 use super::plan::{Kind, Plan, Reason, left_of};
 use super::post::Outcome;
 use crate::cli::Global;
@@ -159,7 +159,7 @@ impl<'a> Report<'a> {
         Ok(())
     }
 
-    pub fn add_gap(&mut self, Gap { file, from, to }: &Gap) -> Result {
+    pub fn add_gap(&mut self, MissingFile { file, from, to }: &MissingFile) -> Result {
         let detail = format!(
             "the transfers from {from} to {to} need the period file {file}: bring it back, and repeat the command"
         );
