@@ -179,7 +179,7 @@ long_steps() {
   program_step patroni 2 release-tools "Patroni keeps one primary and all rows while leaders are killed" \
     'tests/compat/patroni.sh'
   program_step control-plane 3 release-tools "the control plane of Kubernetes works on Quorate, also after a move from etcd" \
-    'tests/compat/kubernetes.sh checks; tests/compat/kubernetes.sh move'
+    'tests/compat/kubernetes.sh checks; tests/compat/kubernetes.sh move; tests/compat/kubernetes.sh kubeadm'
   program_step bootstrap 2 release-tools "new, changed and replaced hosts over ssh" \
     'tests/install/bootstrap-check.sh'
   # Each of these compiles the product once more, and then runs it.

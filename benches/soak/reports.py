@@ -31,9 +31,6 @@ TARGETS = [
 
 
 class Node(SingleNode):
-    def use_token(self, token: str) -> None:
-        self.headers["Authorization"] = f"Bearer {token}"
-
     def post(self, *transfers: Mapping[str, object]) -> None:
         self.ask("/v1/transfers/batch?timeout=60s", {"transfers": transfers})
 
@@ -57,7 +54,7 @@ class Node(SingleNode):
         self.form()
         tokens = {}
         for name in ["shop", "support"]:
-            tokens[name] = json.loads(self.ask("/v1/tokens", {"name": name, "scopes": ["admin"]}))["token"]
+            tokens[name] = json.loads(self.ask("/v1/tokens", {"name": name, "scopes": ["admin"]}))["secret"]
             self.use_token(tokens[name])
         self.ask("/v1/ledgers", {"id": "usd", "asset": "USD", "scale": 2})
         for account in ["bank", "users:ann", *(f"c:{number}" for number in range(CUSTOMERS)), "gone"]:
@@ -97,7 +94,7 @@ def compare(target: str, small: Node, large: Node) -> bool:
 def main() -> None:
     with tempfile.TemporaryDirectory(prefix="quorate-reports.") as folder:
         small, large = Node(folder, PORT), Node(folder, PORT + 1)
-        with small.running("--require-tokens", "true"), large.running("--require-tokens", "true"):
+        with small.running("--require-tokens"), large.running("--require-tokens"):
             small.fill(FEW)
             large.fill(MANY)
             # The node has closed the idle connection.

@@ -51,8 +51,14 @@ class SingleNode:
         sys.exit(f"FAILED: no answer to {target}")
 
     def form(self) -> None:
-        subprocess.run([BINARY, "init", "--member", f"1={self.peer},http://{self.address}"], env=self.env, check=True, capture_output=True)
+        command = [BINARY, "init", "--member", f"1={self.peer},http://{self.address}"]
+        printed = subprocess.run(command, env=self.env, check=True, capture_output=True, text=True).stdout
+        if token := re.search(r"quorate_[0-9a-f]{64}", printed):
+            self.use_token(token[0])
         self.wait_for("/readyz")
+
+    def use_token(self, token: str) -> None:
+        self.headers["Authorization"] = f"Bearer {token}"
 
     def cpu_seconds(self) -> float:
         user, system = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()[11:13]

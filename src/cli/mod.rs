@@ -120,7 +120,7 @@ enum Command {
     #[command(after_help = "Example:
   quorate dashboard >/var/lib/grafana/dashboards/quorate.json")]
     Dashboard,
-    /// Create and show ledgers.
+    /// Create, show and close ledgers.
     #[command(subcommand)]
     Ledger(ledger::Ledger),
     /// Create accounts and show their balances.

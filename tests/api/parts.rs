@@ -39,7 +39,7 @@ fn names_and_roles_outlast_captures_refunds_and_period_files() {
         market.delete_period_files().await;
         assert_eq!(market.post("paid", &capture).await, paid);
         assert_eq!(
-            market.post("r1", &[refund("paid/bikes", "10.00")]).await,
+            market.post("r1", &[refund("paid/s:bikes", "10.00")]).await,
             ["r1 1000 bikes", "r1/2 100 bikes.fee fee r1"]
         );
         let without_fee = with(refund("paid/bikes", "10.00"), json!({ "keep_fee": true }));
@@ -198,6 +198,41 @@ fn unclear_and_impossible_terms_change_nothing() {
             "transfer_not_found"
         );
         assert_eq!(market.ids("transactions?limit=9").await, ["cart"]);
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn a_reference_neither_guesses_a_fee_nor_reveals_a_payee() {
+    run(async {
+        let mut market = Market::open().await;
+        market
+            .post("p", &[pay("ann", "bob", "100"), pay("bob", "fees", "10")])
+            .await;
+        let without_fee = |of| [with(step("refund", of), json!({ "keep_fee": true }))];
+        assert_eq!(market.send("r", &without_fee("p")).await, "invalid_value");
+        assert_eq!(market.post("r", &without_fee("p/bob")).await, ["r 100"]);
+        // The transaction counts once against the limit, however many steps name its postings.
+        let named = (0..150).map(|number| {
+            with(
+                pay("ann", "bob", "1"),
+                json!({ "name": format!("n{number}") }),
+            )
+        });
+        market.post("many", &Vec::from_iter(named)).await;
+        market
+            .post(
+                "all",
+                &Vec::from_iter((0..150).map(|number| step("refund", &format!("many/n{number}")))),
+            )
+            .await;
+        market.act_as("sellers", &["ledger:write:s:"]).await;
+        for guess in ["p/bob", "p/eve"] {
+            assert_eq!(
+                market.send("x", &[step("refund", guess)]).await,
+                "forbidden"
+            );
+        }
         market.nodes.end().await;
     });
 }

@@ -217,7 +217,7 @@ class Cases:
             above("the body", lambda: bytes(VALUE + 1), "value_bytes_max")
         else:
             above("the body", lambda: b"{}".ljust((8 * MIB if path in LARGE_BODIES else MIB) + 1), "body_bytes_max")
-        parses_nothing = re.search("^GET|^DELETE|/v1/kv/|renew|lease/leases|member/list|status|defragment|health", target)
+        parses_nothing = re.search("^GET|^DELETE|/v1/kv/|renew|lease/leases|status|defragment|health", target)
         if not parses_nothing:
             above("the depth", lambda: b'{"x":' + b"[" * 127 + b"]" * 127 + b"}", "127 levels")
         if not parses_nothing and not is_public:

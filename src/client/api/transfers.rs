@@ -87,6 +87,10 @@ pub struct TransferBody {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::transfer_id, required = false)]
     pub of_id: Option<String>,
+    /// Only for a capture: whether the rest of its hold stays held.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub keep: Option<bool>,
     /// The name of the posting, which its captures and refunds have too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

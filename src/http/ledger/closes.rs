@@ -43,7 +43,7 @@ pub fn routes() -> Routes {
     Routes::default()
         .route(
             "PUT /v1/ledgers/{id}/close",
-            Rules::write(Need::Whole(&[(Scope::Freeze, Access::Write)]), Repeat::ByState),
+            Rules::write(Need::Whole(&[(Scope::Freeze, Access::Write)]), Repeat::ByState).audited(),
             close,
             about(
                 "closeLedger",

@@ -2,7 +2,7 @@
 //! transfers are found.
 
 use quorate_client::api::schema;
-use quorate_machine::{Fault, id, metadata};
+use quorate_machine::{Fault, metadata};
 use quorate_storage::state::{Inheritance, Recorded, Source, TransferRow, View};
 
 use crate::access::Caller;
@@ -138,11 +138,13 @@ impl Narrowing {
                 .zip(authors)
                 .for_each(|(verdict, author)| *verdict &= author == self.author);
         }
-        if self.is_forced {
-            verdicts
-                .iter_mut()
-                .zip(view.notes(rows)?)
-                .for_each(|(verdict, note)| *verdict &= note.label.is_forced);
+        // A fee does not make a capture an ordinary payment.
+        let skips_parts = self.listed == Listed::Transactions && self.kind == Some(ORDINARY);
+        if self.is_forced || skips_parts {
+            for (verdict, note) in verdicts.iter_mut().zip(view.notes(rows)?) {
+                *verdict &= (note.label.is_forced || !self.is_forced)
+                    && (note.part_of.is_none() || !skips_parts);
+            }
         }
         if self.inherits {
             let is_seen = |row: &TransferRow| is_seen(caller, row);
@@ -167,15 +169,11 @@ impl Narrowing {
             (None, Status::Refused) => is_of_transactions && wanted.is_empty(),
             (None, own) => own == Status::Posted || self.recorded() == Recorded::All,
         };
-        // A fee does not make a capture an ordinary payment.
-        let is_incidental = is_of_transactions && kind == ORDINARY && id::is_posting(&row.id);
         let has_prefix = |prefix| {
             row.debit_account.starts_with(prefix) || row.credit_account.starts_with(prefix)
         };
         has_status
-            && self
-                .kind
-                .is_none_or(|wanted| wanted == kind && !is_incidental)
+            && self.kind.is_none_or(|wanted| wanted == kind)
             && self.prefix.as_deref().is_none_or(has_prefix)
     }
 }

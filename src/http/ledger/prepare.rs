@@ -59,7 +59,8 @@ async fn find_earlier<'a>(
     drafts: Vec<Draft<'a>>,
     deadline: Instant,
 ) -> Result<Vec<Draft<'a>>> {
-    let mut found = read_earlier(app, &drafts, deadline).await?.into_iter();
+    let earlier = read_earlier(app, &drafts, deadline).await?;
+    let mut found = earlier.of_steps();
     let mut all: Vec<Draft<'a>> = Vec::with_capacity(drafts.len());
     let mut parts = 0;
     for (place, draft) in drafts.into_iter().enumerate() {

@@ -1,6 +1,7 @@
 //! Looks up the transfers that captures, voids, refunds and changes refer to. A request can name a transfer, a transaction, or a posting
 //! of a transaction.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -27,15 +28,38 @@ pub enum RowDetail {
     ForStep,
 }
 
-/// Reads the earlier transfers that the steps in `drafts` refer to. The result has an element for each step, as in [`read_named`]. The rows
-/// lack their metadata: steps do not need it, and that of a whole batch could take more than 100 MB.
+/// The transfers that the steps of a request refer to.
+pub struct EarlierTransfers {
+    /// The result of [`read_named`]. Many steps can name postings of one transaction, so it has each once.
+    found: Vec<Vec<Referable>>,
+    /// For each step, its place in `found`.
+    places: Vec<usize>,
+}
+
+impl EarlierTransfers {
+    /// Returns for each step the transfer or all postings of the transaction that it refers to.
+    pub fn of_steps(&self) -> impl Iterator<Item = &[Referable]> {
+        self.places.iter().map(|place| &self.found[*place][..])
+    }
+}
+
+/// Reads the earlier transfers that the steps in `drafts` refer to. The rows lack their metadata: steps do
+/// not need it, and that of a whole batch could take more than 100 MB.
 pub async fn read_earlier(
     app: &Shared,
     drafts: &[Draft<'_>],
     deadline: Instant,
-) -> Result<Vec<Vec<Referable>>> {
-    let names = drafts.iter().filter_map(|draft| draft.of.as_deref());
-    let names = names.map(|of| split_name(of).0.to_owned()).collect();
+) -> Result<EarlierTransfers> {
+    let (mut names, mut known, mut places) = (Vec::new(), HashMap::new(), Vec::new());
+    for (id, _) in drafts
+        .iter()
+        .filter_map(|draft| draft.of.as_deref().map(split_name))
+    {
+        places.push(*known.entry(id).or_insert_with(|| {
+            names.push(id.to_owned());
+            names.len() - 1
+        }));
+    }
     let found = read_named(app, names, deadline, RowDetail::ForStep).await?;
     if found.iter().map(Vec::len).sum::<usize>() > READ_MAX {
         let detail =
@@ -44,7 +68,7 @@ pub async fn read_earlier(
             .with("limit", READ_MAX)
             .into());
     }
-    Ok(found)
+    Ok(EarlierTransfers { found, places })
 }
 
 /// Reads the transfers that a write refers to by `names`. The result has an element for each name, which is empty if the transfer does not

@@ -7,7 +7,7 @@ use quorate_client::api::transfers::{ArchivedIn, BalancesAfter, TransferBody};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::id::{named_transfer, posting};
 use quorate_machine::notes::Note;
-use quorate_machine::{Ending, Fault, refusal};
+use quorate_machine::{Ending, Fault, Step, refusal};
 use quorate_storage::state::{TransferRow, View};
 
 use crate::access::{Access, Caller, Scope};
@@ -153,6 +153,10 @@ pub fn transfer_body(row: TransferRow, note: Note) -> TransferBody {
         author: None,
         remaining: left.map(|left| left.amount),
         expires_at: expires.map(|step| rfc3339(step.ends_ns)),
+        keep: match step.map(|step| step.step) {
+            Some(Step::Capture { keep, .. }) => Some(keep),
+            _ => None,
+        },
         name: note.label.name,
         role: note.label.role.map(|role| role.name().into()),
         part_of,

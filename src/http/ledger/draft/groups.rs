@@ -26,7 +26,7 @@ impl<'a> Draft<'a> {
     pub fn expand(
         mut self,
         call: &ClientRequest,
-        found: Vec<Referable>,
+        found: &[Referable],
         pointer: impl Fn() -> String,
         out: &mut Vec<Draft<'a>>,
     ) -> Result<()> {
@@ -37,6 +37,17 @@ impl<'a> Draft<'a> {
         let (id, name) = split_name(&of);
         let is_several = found.len() > 1;
         let mut targets = select(found, name);
+        // A wrong guess and a right one get the same answer, or it would show who has been paid.
+        let is_foreign = |row: &TransferRow| check_writable(call, row).is_err();
+        if name.is_some()
+            && found.iter().any(|found| is_foreign(&found.row))
+            && targets.first().is_none_or(|first| is_foreign(&first.row))
+        {
+            return Err(ApiError::new(
+                Code::Forbidden,
+                format!("the token does not permit writes to both accounts of {of}"),
+            ));
+        }
         if targets.is_empty() {
             let detail = format!(
                 "Transfer {of}, which \"of\" names, does not exist: an earlier request must have posted it"
@@ -54,9 +65,19 @@ impl<'a> Draft<'a> {
         if count == 0 {
             return Err(wrong("keep_fee", format!("{of} is only a fee")));
         }
+        if self.keeps_fee && count > 1 && may_have_unmarked_fee(found) {
+            let detail = format!(
+                "{of} does not mark its fees: refund only the payment, such as {id}/{}",
+                found[0].row.credit_account
+            );
+            return Err(wrong("keep_fee", detail));
+        }
         if count > 1 && (name.is_some() || self.name().is_some() || !self.takes_all()) {
             let shown = payments().take(3).map(|target| match &target.label.name {
                 Some(own) if name.is_none() => format!("{id}/{own}"),
+                None if name.is_none() && targets.len() > count => {
+                    format!("{id}/{}", target.row.credit_account)
+                }
                 _ => posting(id, target.number),
             });
             let shown = Vec::from_iter(shown).join(" or ");
@@ -125,22 +146,39 @@ struct Target {
     is_part: bool,
 }
 
-/// Returns the postings in `found` with this `name` and their parts, or all without a name.
-fn select(found: Vec<Referable>, name: Option<&str>) -> Vec<Target> {
+/// Returns the postings in `found` with this `name` and their parts, or all without a name. If no
+/// posting has the name, it stands for the credit account.
+fn select(found: &[Referable], name: Option<&str>) -> Vec<Target> {
+    let is_name = found
+        .iter()
+        .any(|found| found.note.label.name.as_deref() == name);
     let (mut targets, mut payment) = (Vec::new(), None);
     for (number, Referable { row, note }) in (1..).zip(found) {
         let is_part = payment.is_some() && note.part_of == payment;
-        if is_part || name.is_none() || note.label.name.as_deref() == name {
+        let own = if is_name {
+            note.label.name.as_deref()
+        } else {
+            Some(&*row.credit_account)
+        };
+        if is_part || name.is_none() || own == name {
             payment = if is_part { payment } else { Some(number) };
             targets.push(Target {
-                row,
-                label: note.label,
+                row: row.clone(),
+                label: note.label.clone(),
                 number,
                 is_part,
             });
         }
     }
     targets
+}
+
+/// Returns whether a transaction without terms has a posting with which a payee passes money on.
+fn may_have_unmarked_fee(postings: &[Referable]) -> bool {
+    postings[0].note.request.is_none()
+        && postings
+            .windows(2)
+            .any(|two| two[1].row.debit_account == two[0].row.credit_account)
 }
 
 fn too_many_postings(id: &str) -> ApiError {
