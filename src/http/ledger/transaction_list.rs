@@ -3,6 +3,7 @@
 use quorate_client::api::answer::SearchPage;
 use quorate_client::api::transfers::TransactionBody;
 use quorate_machine::{Fault, Position, id};
+use quorate_storage::state::TransferRow;
 
 use crate::access::{Caller, READ_LEDGER};
 use crate::app::{Shared, blocking};
@@ -56,9 +57,21 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
     let pin = scan.pin();
     let found = found
         .ok_or_else(|| ApiError::absent(Code::AccountNotFound, scan.account(), pin, &permit))?;
+    // Postings are completed together, because they share entries.
+    let mut bodies = Details::ALL
+        .read(scan.view().clone(), found.postings, pin)
+        .await?
+        .into_iter();
+    let transactions = found
+        .transactions
+        .into_iter()
+        .map(|(id, count)| TransactionBody {
+            id,
+            ..transaction_body(bodies.by_ref().take(count).collect(), pin)
+        });
     let next = found.more.map(|after| cursor(pin, after));
     let page = SearchPage {
-        page: asked.range.page_to(pin, found.transactions, next),
+        page: asked.range.page_to(pin, transactions.collect(), next),
         complete_from: scan.complete_from(),
     };
     let answer = Response::json(&page)
@@ -69,7 +82,9 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
 
 #[derive(Default)]
 struct Found {
-    transactions: Vec<TransactionBody>,
+    /// The id of each transaction, and how many of `postings` it has.
+    transactions: Vec<(String, usize)>,
+    postings: Vec<TransferRow>,
     /// The position after which the next page begins.
     more: Option<Position>,
 }
@@ -88,7 +103,11 @@ fn read_page(scan: &mut Scan, limit: usize, caller: &Caller) -> Result<Option<Fo
         let is_short = matches.rows.len() < wanted;
         for row in matches.rows {
             let id = row.id.split('/').next().unwrap_or_default().to_owned();
-            if page.transactions.last().is_some_and(|last| last.id == id) {
+            if page
+                .transactions
+                .last()
+                .is_some_and(|(last, _)| *last == id)
+            {
                 continue;
             }
             let mut rows = if row.linked || id::is_posting(&row.id) {
@@ -99,11 +118,8 @@ fn read_page(scan: &mut Scan, limit: usize, caller: &Caller) -> Result<Option<Fo
             count += rows.len();
             page.more = scan.last_of(rows.iter().map(|row| row.position));
             rows.retain(|row| is_seen(caller, row));
-            let bodies = Details::ALL.bodies(scan.view(), rows, scan.pin())?;
-            page.transactions.push(TransactionBody {
-                id,
-                ..transaction_body(bodies, scan.pin())
-            });
+            page.transactions.push((id, rows.len()));
+            page.postings.append(&mut rows);
             if count >= POSTINGS_MAX {
                 return Ok(Some(page));
             }

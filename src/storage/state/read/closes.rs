@@ -217,7 +217,12 @@ impl Core {
         account: AccountNumber,
         before: Day,
     ) -> Result<Option<Opening>, Fault> {
-        let to = [&opening_key(account, before)[..], &[0]].concat();
+        let to = opening_key(account, before);
+        // An account in use has an opening of each close, and a look-up costs far less than a cursor.
+        let own = self.auxiliary_row(&*self.read()?, &to)?;
+        if let Some(row) = own {
+            return parse_row(&row).map(Some);
+        }
         self.last_row(&opening_key(account, Day::FIRST), &to)
     }
 

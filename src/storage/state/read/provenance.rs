@@ -22,7 +22,7 @@ impl View {
     /// Returns the time and the author of the record at `at`, unless its entry is archived. This
     /// call may wait for the disk.
     pub fn provenance(&self, at: Position) -> Result<Option<Provenance>, Fault> {
-        let Some((time_ns, last)) = self.core.last_record(at.index)? else {
+        let Some((time_ns, last)) = self.core.last_record(at)? else {
             return Ok(None);
         };
         let author = self.core.author_in(last.as_deref(), at)?;
@@ -34,7 +34,7 @@ impl View {
     pub fn authors(&self, positions: &[Position]) -> Result<Vec<Option<String>>, Fault> {
         let mut authors = Vec::with_capacity(positions.len());
         for of_entry in positions.chunk_by(|a, b| a.index == b.index) {
-            let last = match self.core.last_record(of_entry[0].index)? {
+            let last = match self.core.last_record(of_entry[0])? {
                 Some((_, last)) => last,
                 None => self.core.archived_authors(of_entry[0])?,
             };
@@ -63,12 +63,25 @@ impl Core {
         )
     }
 
-    /// Returns the end of the entry at `index`, unless it is archived.
-    fn last_record(&self, index: u64) -> Result<Option<EntryEnd>, Fault> {
+    /// Returns the end of the entry with the record `at`, unless it is archived.
+    fn last_record(&self, at: Position) -> Result<Option<EntryEnd>, Fault> {
+        let index = at.index;
         let recent = self.read()?.overlay.entries.get(&index).cloned();
         if let Some(rows) = recent {
             let last = rows.record(rows.len().saturating_sub(1));
             return Ok(Some((rows.time_ns, last.map(<[u8]>::to_vec))));
+        }
+        let end_of = |chunk: &Chunk<'_>| {
+            (
+                chunk.time_ns,
+                chunk.records().last().map(|(_, bytes)| bytes.to_vec()),
+            )
+        };
+        // Most entries have one chunk, and a look-up costs far less than a cursor.
+        match self.with_chunk(at, |chunk| chunk.last.then(|| end_of(chunk)))? {
+            None => return Ok(None),
+            Some(Some(end)) => return Ok(Some(end)),
+            Some(None) => {}
         }
         let [from, to] = [index, index + 1].map(|index| journal_key(index, 0));
         let mut rows = self
@@ -77,11 +90,7 @@ impl Core {
         // The floor is read last, because it rises before the rows below it are deleted.
         match rows.next()? {
             Some((key, value)) if index > self.floor() => {
-                let chunk = Chunk::read(&self.db, key, value)?;
-                Ok(Some((
-                    chunk.time_ns,
-                    chunk.records().last().map(|(_, bytes)| bytes.to_vec()),
-                )))
+                Ok(Some(end_of(&Chunk::read(&self.db, key, value)?)))
             }
             _ => Ok(None),
         }

@@ -5,23 +5,28 @@
 //! list comes from the source that leads furthest. The lists of classes lack the transfers from
 //! before their cluster version, so the journal stands in for them there.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use quorate_machine::id::AccountNumber;
 use quorate_machine::notes::ByPosition;
 use quorate_machine::position::end_of;
-use quorate_machine::{Fault, Position};
+use quorate_machine::{Fault, Position, Record};
 
 use super::search::{OfLedger, Part, Query, Recorded};
 use super::{At, Order, View, Wanted, list_tables, overlaid};
-use crate::state::archive::rows::after as after_entry;
+use crate::state::archive::rows::{Found, after as after_entry};
 use crate::state::core::Core;
+use crate::state::db::Table;
 use crate::state::db::classes::Class;
+use crate::state::db::journal::{Chunk, chunk_of};
 use crate::state::db::layout::{FIRST, next_position};
 
 /// Maximum number of accounts whose lists are merged. For more, reading the journal costs less.
 const MERGED_MAX: usize = 1000;
+/// Reading the list of an account costs about as much as comparing this many transfers of the journal.
+const TRANSFERS_PER_LIST: usize = 8;
 
 /// A set of transfers that can be read in order.
 #[derive(Clone, Debug)]
@@ -158,6 +163,11 @@ impl Core {
         };
         let with_pair =
             |pair| self.positions_with(pair, stretch.order, stretch.after, stretch.limit);
+        if let Source::Accounts(numbers) = source
+            && let Some(part) = self.of_busy_accounts(numbers, stretch)?
+        {
+            return Ok(part);
+        }
         let has_pair_lists = self.read()?.searchable.is_some();
         match source {
             Source::Pair(_) | Source::Listed(_) if !has_pair_lists => self.in_journal(stretch),
@@ -255,6 +265,67 @@ impl Core {
             .value)
     }
 
+    /// Returns the next transfers of many accounts from the journal, if they fill the part sooner than
+    /// their lists could be merged.
+    fn of_busy_accounts(
+        &self,
+        numbers: &[AccountNumber],
+        stretch: &Stretch<'_>,
+    ) -> Result<Option<Positions>, Fault> {
+        let limit = numbers.len() * TRANSFERS_PER_LIST;
+        if limit < stretch.limit || numbers.len() == 1 {
+            return Ok(None);
+        }
+        let (wanted, mut rows) = (BTreeSet::from_iter(numbers), Vec::new());
+        let next = self.in_journal(&Stretch {
+            limit,
+            ..stretch.clone()
+        })?;
+        for positions in next.rows.chunks(stretch.limit) {
+            self.records(positions, &mut |at, _, found| {
+                let accounts = match found {
+                    Found::Whole(record) => record
+                        .transfer()
+                        .map_or([0; 2], |own| [own.debit, own.credit]),
+                    Found::Archived(past, _) => past.accounts,
+                };
+                rows.extend(
+                    accounts
+                        .iter()
+                        .any(|account| wanted.contains(account))
+                        .then_some(at),
+                );
+                Ok(())
+            })?;
+            if rows.len() >= stretch.limit {
+                rows.truncate(stretch.limit);
+                return Ok(Some(stretch.part(rows)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the next transfers of the entry in `stretch`, whose last transfer is at `last`.
+    fn in_entry(&self, last: Position, stretch: &Stretch<'_>) -> Result<Positions, Fault> {
+        let [from, to] = stretch.bounds();
+        let transfers = |chunk: &Chunk<'_>| {
+            let records = chunk.records().filter(|(at, _)| (from..to).contains(at));
+            records
+                .map(|(at, bytes)| Ok(Record::decode(bytes)?.transfer().and(Some(at))))
+                .collect::<Result<Vec<_>, String>>()
+        };
+        // Most entries have one chunk, and a look-up costs far less than a cursor.
+        let is_in_table = !self.read()?.overlay.entries.contains_key(&last.index);
+        if is_in_table
+            && chunk_of(last.record) == Some(0)
+            && let Some(found) = self.with_chunk(last, transfers)?
+        {
+            let found = found.map_err(|what| self.db.damaged(Table::Journal, what))?;
+            return Ok(stretch.take(found.into_iter().flatten()));
+        }
+        self.in_journal(stretch)
+    }
+
     /// Returns the next positions that are in `found` or in one of the transfer `lists`.
     fn merge(
         &self,
@@ -309,7 +380,7 @@ impl Core {
                 limit: stretch.limit - rows.len(),
                 ..stretch.clone()
             };
-            let part = self.in_journal(&entry)?;
+            let part = self.in_entry(*last, &entry)?;
             rows.extend(part.rows);
             if part.more.is_some() {
                 return Ok(Part { rows, ..part });

@@ -69,13 +69,14 @@ fn check_all(view: &View, authors: &BTreeMap<Position, Option<String>>) {
     check(view, &all, Source::Author("ann".to_owned()), |row| {
         authors[&row.position].as_deref() == Some("ann")
     });
-    let prefix = "account:0";
-    check(
-        view,
-        &all,
-        view.source_of_prefix(prefix).unwrap().unwrap(),
-        |row| row.debit_account.starts_with(prefix) || row.credit_account.starts_with(prefix),
-    );
+    for prefix in ["account:0", "account:"] {
+        check(
+            view,
+            &all,
+            view.source_of_prefix(prefix).unwrap().unwrap(),
+            |row| row.debit_account.starts_with(prefix) || row.credit_account.starts_with(prefix),
+        );
+    }
 
     let accounts = view.core.read().unwrap().account_count();
     let account = |number| {
