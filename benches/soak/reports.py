@@ -11,7 +11,8 @@ from single_node import SingleNode
 
 PORT = int(sys.argv[2])
 FEW, MANY, FEBRUARY, CUSTOMERS, BATCH = 200_000, 2_000_000, 20_000, 1000, 5000
-ROUNDS, ROUND_SECONDS, RATIO_MAX = 5, 0.2, 1.5
+# The speed of a shared machine changes within a second, so the nodes take many short turns.
+ROUNDS, ROUND_SECONDS, RATIO_MAX = 41, 0.025, 1.5
 # Each list has fewer matches than a page, before and after the other transfers, so a scan would read them all.
 RARE = 10
 FILTERS = ["kind=hold", "kind=capture", "kind=void", "kind=refund", "forced=true", "author=support", "prefix=users:", "metadata.customer=ann"]

@@ -1,7 +1,7 @@
 """A node whose CPU time a benchmark measures. The first argument of the benchmark is the program."""
 
+import ctypes
 import json
-import os
 import re
 import subprocess
 import sys
@@ -9,7 +9,6 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from http.client import HTTPConnection
-from pathlib import Path
 
 BINARY = sys.argv[1]
 
@@ -61,5 +60,7 @@ class SingleNode:
         self.headers["Authorization"] = f"Bearer {token}"
 
     def cpu_seconds(self) -> float:
-        user, system = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()[11:13]
-        return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
+        # The times in /proc have steps of 10 ms, which is too coarse for short turns.
+        clock = ctypes.c_int()
+        assert ctypes.CDLL(None).clock_getcpuclockid(self.process.pid, ctypes.byref(clock)) == 0
+        return time.clock_gettime(clock.value)
