@@ -145,9 +145,8 @@ impl Succession {
         self.tried = Some((cause, now()));
     }
 
-    /// Returns the recent report of member `id` if that member can stand for election.
-    fn report_of(&self, id: u64) -> Option<MemberReport> {
-        let age_max = times::report_age_max(&self.context.options);
+    /// Returns the report of member `id` if it is younger than `age_max`, and that member can stand for election.
+    fn report_of(&self, id: u64, age_max: Duration) -> Option<MemberReport> {
         let facts = self.context.health.condition.lock();
         let heard = facts.of_member(id, age_max)?;
         let is_ready = heard.readiness == Readiness::Ready;
@@ -157,8 +156,12 @@ impl Succession {
     /// Returns whether a majority without this node could commit entries. Its members may lack entries of this
     /// leader, which is the reason for the silence.
     fn others_can_elect(&self, seen: &RaftMetrics) -> bool {
+        let options = &self.context.options;
+        // With a long lease, a report counts for longer than a stall takes. One from before the
+        // stall can be that of a member which has stopped since.
+        let age_max = times::report_age_max(options).min(times::stall(options));
         let is_able = |id| {
-            self.report_of(id).is_some_and(|report| {
+            self.report_of(id, age_max).is_some_and(|report| {
                 let causes = overview::causes_of_member(&self.context, id, &report.causes);
                 let is_own = |cause: &Cause| cause.is_stall() || *cause == Cause::DiskFull;
                 !report.is_slow && !causes.iter().any(is_own)
@@ -175,8 +178,9 @@ impl Succession {
             return;
         }
         let own = condition.profile.get().map_or(0, |own| own.priority);
+        let age_max = times::report_age_max(&self.context.options);
         let priority_if_better = |id| {
-            let report = self.report_of(id)?;
+            let report = self.report_of(id, age_max)?;
             let is_healthy = !report.is_slow
                 && !report.is_resting
                 && overview::causes_of_member(&self.context, id, &report.causes).is_empty();

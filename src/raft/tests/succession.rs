@@ -80,7 +80,13 @@ async fn a_leader_whose_large_packets_are_lost_lets_the_others_elect_and_rests()
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_commits_nothing_stays_and_says_so_if_the_others_are_no_majority() {
     let mut cluster = Cluster::formed_with(3, watchful(), Guards::ALL).await;
-    cluster.stop(3).await;
+    // The last report of node 3 says that it is healthy.
+    let condition = cluster.nodes[&1].context.health.condition.clone();
+    eventually("node 3 has reported", || {
+        condition.lock().of_members.contains_key(&3)
+    })
+    .await;
+    cluster.crash(3).await;
     cluster.net.lose_large_packets(1);
     let stuck = tokio::spawn(put(cluster.handle(1), "large", &"x".repeat(4000), soon()));
     for id in [1, 2] {
@@ -88,6 +94,8 @@ async fn a_leader_that_commits_nothing_stays_and_says_so_if_the_others_are_no_ma
     }
     let refused = cluster.handle(1).status().writes_refused.unwrap();
     assert!(refused.starts_with("node 1 cannot commit"), "{refused}");
+    cluster.wait_reports(4).await;
+    assert!(!cluster.nodes[&1].context.health.silence.is_on());
     cluster.net.heal();
     stuck.await.unwrap().unwrap();
     cluster.wait_healthy().await;
