@@ -431,7 +431,9 @@ def test_laboratory(browser):
     row = page.locator("#links tbody tr").first
     row.locator("select").select_option("100")
     expect(page.locator("#banner")).to_contain_text("1–2 delayed by 100 ms")
-    row.locator("input").check()
+    # The box shows the state of the connection, so it is checked only after the response.
+    row.locator("input").click()
+    expect(row.locator("input")).to_be_checked()
     expect(page.locator("#banner")).to_contain_text("1–2 cut")
     assert ask("GET", "/v1/faults")["links"][0]["cut"]
     row.get_by_role("button").click()

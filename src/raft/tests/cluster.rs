@@ -110,6 +110,8 @@ pub(crate) struct Cluster {
     ahead: BTreeMap<u64, Arc<AtomicU64>>,
     /// Free bytes of the disk of each node, as it is told.
     free: BTreeMap<u64, Arc<AtomicU64>>,
+    /// How often each node was wiped.
+    wipes: BTreeMap<u64, u32>,
     root: tempfile::TempDir,
 }
 
@@ -125,6 +127,7 @@ impl Cluster {
             disks: BTreeMap::new(),
             ahead: BTreeMap::new(),
             free: BTreeMap::new(),
+            wipes: BTreeMap::new(),
             root,
         };
         for id in 1..=count {
@@ -170,7 +173,8 @@ impl Cluster {
     }
 
     pub(crate) fn dir(&self, id: u64) -> PathBuf {
-        self.root.path().join(id.to_string())
+        let wipes = self.wipes.get(&id).unwrap_or(&0);
+        self.root.path().join(format!("{id}-{wipes}"))
     }
 
     /// What node `id`, which is down, left of its log.
@@ -288,7 +292,8 @@ impl Cluster {
     /// All that node `id` had, which is down, is gone.
     pub(crate) fn wipe(&mut self, id: u64) {
         self.disks.remove(&id);
-        std::fs::remove_dir_all(self.dir(id)).unwrap();
+        // Tasks of a crashed node may still write to its directory, so the node gets another one.
+        *self.wipes.entry(id).or_default() += 1;
     }
 
     /// Node `id` stops in good order. Its directory is free afterwards, so no handle of the node may be left.
