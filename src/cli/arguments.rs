@@ -89,9 +89,8 @@ pub fn checked_reference(text: &str) -> Result<String, String> {
 
 /// Returns the transaction and the name in a reference such as `paid/books`.
 pub fn named_posting(reference: &str) -> Option<(&str, &str)> {
-    reference.split_once('/').filter(|(transaction, name)| {
-        id::is_valid(transaction) && id::is_valid(name) && name.starts_with(char::is_alphabetic)
-    })
+    let (transaction, name) = id::split_name(reference);
+    id::is_valid(transaction).then_some((transaction, name?))
 }
 
 /// Parses a duration above zero.

@@ -109,8 +109,8 @@ impl Client {
     /// the request, so the call lasts as long as the cluster answers.
     ///
     /// # Errors
-    /// See [`Error`]. After a rejection with the code `history_archived`, the days are closed, but
-    /// their sums are not stored. Any other failure after the days were closed is [`Error::Unknown`].
+    /// See [`Error`]. A rejection with the code `history_archived` names a period file that the close
+    /// needs. The days may be closed all the same, without their sums. Any other failure after the days were closed is [`Error::Unknown`].
     pub async fn close_ledger(
         &self,
         ledger: &str,

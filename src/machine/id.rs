@@ -81,6 +81,15 @@ pub fn named_transfer(name: &str) -> &str {
     name.strip_suffix("/1").unwrap_or(name)
 }
 
+/// Splits a reference such as `o77/books` or `o77/4000` into the transaction and a name or a credit
+/// account. Others stay whole, also one with the number of a posting.
+pub fn split_name(reference: &str) -> (&str, Option<&str>) {
+    match reference.split_once('/') {
+        Some((id, name)) if is_valid(name) && !names_transfer(reference) => (id, Some(name)),
+        _ => (reference, None),
+    }
+}
+
 /// Returns `bytes` as text if they are a valid id for a transfer in the log: see [`is_transfer`].
 #[inline]
 pub fn parse_transfer(bytes: &[u8]) -> Option<&str> {
@@ -182,6 +191,16 @@ mod tests {
         }
         for bad in ["/1", "a/2/1", "o77/0", "a b/1"] {
             assert!(!names_transfer(bad), "{bad}");
+        }
+    }
+
+    #[test]
+    fn any_id_but_the_number_of_a_posting_is_split_off() {
+        for name in ["books", "books.fee", "0", "02", "1001", "4000", "7f3a-11"] {
+            assert_eq!(split_name(&format!("o77/{name}")), ("o77", Some(name)));
+        }
+        for whole in ["o77", "o77/1", "o77/2", "o77/1000", "o77/", "o77/2/a"] {
+            assert_eq!(split_name(whole), (whole, None));
         }
     }
 }

@@ -8,6 +8,7 @@ use crate::market::{Market, pay, with};
 use crate::nodes::run;
 
 const CLOSE: &str = "ledgers/usd/close";
+const CLOSE_EUROS: &str = "ledgers/eur/close";
 const JANUARY: [&str; 5] = [
     "ledgers/usd/trial-balance?by=date&at=2020-02-01",
     "ledgers/usd/sums?by=date&at=2020-01-20&depth=1",
@@ -24,10 +25,24 @@ fn sale(id: &str, date: &str, amount: &str, code: u32) -> Value {
 }
 
 async fn close(market: &Market, body: Value) {
+    close_at(market, CLOSE, body).await;
+}
+
+async fn close_at(market: &Market, path: &str, body: Value) {
     market
         .nodes
-        .wait_for(|| async { market.must("PUT", CLOSE, body.clone()).await["complete"] == true })
+        .wait_for(|| async { market.must("PUT", path, body.clone()).await["complete"] == true })
         .await;
+}
+
+/// Creates the ledger `eur` with the accounts `eve` and `fees:eur`.
+async fn open_euros(market: &Market) {
+    let ledger = json!({ "id": "eur", "asset": "EUR", "scale": 2 });
+    market.must("POST", "ledgers", ledger).await;
+    for id in ["eve", "fees:eur"] {
+        let account = json!({ "id": id, "ledger": "eur" });
+        market.must("POST", "accounts", account).await;
+    }
 }
 
 async fn january(market: &Market) -> Vec<Value> {
@@ -180,11 +195,8 @@ fn a_close_is_complete_only_with_all_its_transfers() {
             .map(|period| period["path"].as_str().unwrap());
         let files = Vec::from_iter(paths.map(|path| (path, std::fs::read(path).unwrap())));
         market.delete_period_files().await;
-        market
-            .nodes
-            .wait_for(|| async { market.ask("PUT", CLOSE, body.clone()).await.status == 410 })
-            .await;
-        assert_eq!(market.get(CLOSE).await["complete"], false);
+        assert_eq!(market.ask("PUT", CLOSE, body.clone()).await.status, 410);
+        assert_eq!(market.get(CLOSE).await["before"], Value::Null);
         assert_eq!(market.ask("GET", JANUARY[0], Value::Null).await.status, 410);
         for (path, bytes) in files {
             std::fs::write(path, bytes).unwrap();
@@ -274,6 +286,134 @@ fn a_time_zone_decides_the_day_of_a_transfer() {
                 400,
                 "{path}"
             );
+        }
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn a_list_has_each_transfer_in_the_time_zone_of_its_ledger() {
+    run(async {
+        let market = Market::open().await;
+        open_euros(&market).await;
+        // These zones are 25 hours apart, so they never have the same day.
+        let mut days = Vec::new();
+        for (id, path, zone, payment) in [
+            (
+                "west",
+                CLOSE_EUROS,
+                "Pacific/Pago_Pago",
+                pay("eve", "fees:eur", "7"),
+            ),
+            ("east", CLOSE, "Pacific/Kiritimati", pay("ann", "fees", "7")),
+        ] {
+            let body = json!({ "before": "2020-02-01", "time_zone": zone });
+            close_at(&market, path, body).await;
+            let payment = with(payment, json!({ "id": id, "metadata": { "order": "7" } }));
+            let posted = market.must("POST", "transfers", payment).await;
+            let time_ns = parse_time(posted["created_at"].as_str().unwrap()).unwrap();
+            days.push((id, Zone::parse(zone).unwrap().day(time_ns)));
+        }
+        let day = days[1].1;
+        for filter in ["prefix=fees", "author=admin", "metadata.order=7"] {
+            for (limit, id) in [("to", "west"), ("from", "east")] {
+                let list = format!("transfers?{filter}&by=date&{limit}={day}");
+                assert_eq!(market.ids(&list).await, [id], "{list}");
+            }
+        }
+        for (id, day) in days {
+            let steps = format!("transfers/{id}/steps");
+            for path in ["transfers?prefix=fees&layout=spreadsheet", steps.as_str()] {
+                let sheet = market
+                    .ask_with(("accept", "text/csv"), "GET", path, "")
+                    .await;
+                let sheet = String::from_utf8_lossy(&sheet.body);
+                assert!(sheet.contains(&format!("{day},{id},")), "{sheet}");
+            }
+        }
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn lists_of_the_open_days_skip_closed_transfers_but_no_hold() {
+    run(async {
+        let mut market = Market::open().await;
+        market
+            .must("POST", "transfers", sale("jan", "2020-01-05", "20", 1))
+            .await;
+        market.archive().await;
+        let hold = with(
+            sale("held", "2020-02-02", "5", 1),
+            json!({ "kind": "hold" }),
+        );
+        for body in [hold, sale("feb", "2020-02-03", "300", 1)] {
+            market.must("POST", "transfers", body).await;
+        }
+        close(&market, json!({ "before": "2020-02-01" })).await;
+        market.delete_period_files().await;
+        // In the second round, the list cannot begin at the close, because another ledger has none.
+        for has_open_ledger in [false, true] {
+            if has_open_ledger {
+                open_euros(&market).await;
+            }
+            for (list, wanted) in [
+                ("transactions?ledger=usd", "held feb"),
+                ("transactions?ledger=usd&sort=-created_at", "feb held"),
+                ("transactions?status=posted", "feb"),
+                ("transfers?prefix=s:", "feb"),
+                ("transfers?prefix=s:&sort=-created_at", "feb"),
+            ] {
+                let list = format!("{list}&by=date&from=2020-02-01");
+                assert_eq!(market.ids(&list).await.join(" "), wanted, "{list}");
+            }
+        }
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn a_close_does_not_begin_without_the_file_of_an_open_transfer() {
+    run(async {
+        let mut market = Market::open().await;
+        open_euros(&market).await;
+        for (id, date) in [("ahead", "2020-02-10"), ("jan", "2020-01-05")] {
+            market
+                .must("POST", "transfers", sale(id, date, "20", 1))
+                .await;
+        }
+        let undated = with(pay("eve", "fees:eur", "7"), json!({ "id": "undated" }));
+        market.must("POST", "transfers", undated).await;
+        close(&market, json!({ "before": "2020-02-01" })).await;
+        market.archive().await;
+        market.delete_period_files().await;
+        let february = json!({ "before": "2020-03-01" });
+        let refused = market.ask("PUT", CLOSE, february.clone()).await;
+        assert_eq!(refused.problem(), (410, "history_archived".to_owned()));
+        assert_eq!(market.get(CLOSE).await["before"], "2020-02-01");
+        // Neither a repetition nor a ledger without metadata needs the file.
+        close(&market, json!({ "before": "2020-02-01" })).await;
+        close_at(&market, CLOSE_EUROS, february).await;
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn a_list_of_accounts_by_date_does_not_add_up_different_ledgers() {
+    run(async {
+        let market = Market::open().await;
+        open_euros(&market).await;
+        let half = (1u128 << 127).to_string();
+        for (payer, payee) in [("ann", "fees"), ("eve", "fees:eur")] {
+            let fields = json!({ "id": payer, "metadata": { "date": "2020-01-05" } });
+            let payment = with(pay(payer, payee, &half), fields);
+            market.must("POST", "transfers", payment).await;
+        }
+        let page = market
+            .get("accounts?prefix=fees&by=date&at=2020-02-01")
+            .await;
+        for place in 0..2 {
+            assert_eq!(page["data"][place]["balance"]["credits_posted"], half);
         }
         market.nodes.end().await;
     });

@@ -351,3 +351,139 @@ fn a_freeze_stops_one_side_and_leaves_the_id_free() {
         market.nodes.end().await;
     });
 }
+
+#[test]
+fn a_step_leaves_out_the_voids_of_a_transaction() {
+    run(async {
+        let market = Market::open().await;
+        market.post("cart", &cart()).await;
+        let settle = [step("capture", "cart/books"), step("void", "cart/bikes")];
+        market.post("settle", &settle).await;
+        assert_eq!(
+            market.post("r1", &[refund("settle", "10.00")]).await,
+            ["r1 1000 books"]
+        );
+        assert_eq!(
+            market.post("r2", &[step("refund", "settle")]).await,
+            ["r2 2000 books"]
+        );
+        for unfit in [step("capture", "settle"), step("refund", "settle/bikes")] {
+            assert_eq!(market.send("x", &[unfit]).await, "wrong_kind");
+        }
+        let hold = |amount| with(pay("ann", "bob", amount), json!({ "kind": "hold" }));
+        market.post("h1", &[hold("100")]).await;
+        market.post("h2", &[step("void", "h1"), hold("200")]).await;
+        market.post("h3", &[step("void", "h2"), hold("300")]).await;
+        assert_eq!(market.post("c", &[step("capture", "h3")]).await, ["c 300"]);
+        market.nodes.end().await;
+    });
+}
+
+/// Returns the description of the error for a transaction with one invalid `posting`.
+async fn complaint(market: &Market, posting: Value) -> String {
+    let body = json!({ "id": "x", "postings": [posting] });
+    let problem = market.ask("POST", "transactions", body).await.json();
+    assert_eq!(problem["code"], "invalid_value");
+    problem["detail"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn a_payee_can_begin_with_a_digit_and_is_advised_only_if_it_is_clear() {
+    run(async {
+        let market = Market::open().await;
+        for id in ["2", "4000"] {
+            let account = json!({ "id": id, "ledger": "usd" });
+            market.must("POST", "accounts", account).await;
+        }
+        let sale = |payee| with(pay("ann", payee, "20.00"), fee("10%"));
+        market
+            .post("p", &["2", "4000", "bob", "bob"].map(sale))
+            .await;
+        let detail = complaint(&market, refund("p", "1.00")).await;
+        assert!(detail.contains("p/1 or p/4000 or p/5"), "{detail}");
+        assert_eq!(
+            market.post("r", &[refund("p/4000", "10.00")]).await,
+            ["r 1000", "r/2 100 fee fee r"]
+        );
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn advice_names_no_hidden_account() {
+    run(async {
+        let mut market = Market::open().await;
+        let postings = [
+            pay("ann", "bob", "100"),
+            pay("bob", "s:books", "10"),
+            pay("s:books", "s:bikes", "1"),
+            pay("s:books", "s:bikes", "2"),
+        ];
+        market.post("p", &postings).await;
+        market.act_as("sellers", &["ledger:write:s:"]).await;
+        let both = with(step("refund", "p/s:bikes"), json!({ "keep_fee": true }));
+        let detail = complaint(&market, both).await;
+        assert!(
+            detail.contains("p/3 or p/4") && !detail.contains("bob"),
+            "{detail}"
+        );
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn a_repetition_must_keep_its_own_terms_but_not_an_inherited_name() {
+    run(async {
+        const DIFFERS: &str = "exists_with_different_fields";
+        let market = Market::open().await;
+        let plain = || pay("ann", "bob", "100");
+        for (id, terms) in [
+            ("forced", json!({ "force": true })),
+            ("named", json!({ "name": "a" })),
+        ] {
+            market.post(id, &[with(plain(), terms)]).await;
+            assert_eq!(market.send(id, &[plain()]).await, DIFFERS);
+        }
+        let splits = json!({ "splits": [{ "account": "fees", "amount": "10" }] });
+        market.post("split", &[with(plain(), splits)]).await;
+        let spelled_out = [plain(), pay("bob", "fees", "10")];
+        assert_eq!(market.send("split", &spelled_out).await, DIFFERS);
+
+        market.post("cart", &cart()).await;
+        market.post("books", &[step("capture", "cart/books")]).await;
+        for (id, result) in [("books", "exists"), ("bikes", "created")] {
+            let capture = step("capture", &format!("cart/{id}"));
+            let batch = json!({ "transfers": [
+                with(plain(), json!({ "id": format!("before-{id}"), "linked": true })),
+                with(capture.clone(), json!({ "id": id })),
+            ] });
+            let answer = market.must("POST", "transfers/batch", batch).await;
+            assert_eq!(answer["results"][1]["result"], result);
+            assert_eq!(market.send(id, &[capture]).await, "exists");
+        }
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn refunds_return_the_whole_of_a_part_that_exceeds_its_payment() {
+    run(async {
+        let market = Market::open().await;
+        market
+            .post("p", &[with(pay("ann", "bob", "100.00"), fee("10%"))])
+            .await;
+        let most = with(refund("p", "99.00"), json!({ "keep_fee": true }));
+        market.post("r1", &[most]).await;
+        assert_eq!(
+            market.post("r2", &[step("refund", "p")]).await,
+            ["r2 100", "r2/2 1000 fee fee r2"]
+        );
+        assert_eq!(
+            market.post("r3", &[refund("r2", "0.40")]).await,
+            ["r3 40", "r3/2 400 fee fee r3"]
+        );
+        market.post("r4", &[refund("r2", "0.60")]).await;
+        assert_eq!(market.balance("fees").await, "10.00");
+        market.nodes.end().await;
+    });
+}

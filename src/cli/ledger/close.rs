@@ -9,7 +9,7 @@ use crate::cli::Global;
 use crate::cli::arguments::checked_id;
 use crate::cli::format::{optional, record_lines, tell};
 use crate::cli::output::{Failure, Result, hint};
-use crate::cli::past::ZoneOption;
+use crate::cli::past::{ClosedDays, ZoneOption};
 
 /// Close a ledger up to a day. This cannot be undone.
 #[derive(Debug, Args)]
@@ -40,9 +40,17 @@ impl Close {
         hint("closing the days, and storing their sums");
         let close = match client.close_ledger(&self.id, &self.before, zone).await {
             Ok(close) => close,
-            // The days are closed, but their sums need a period file.
             Err(error) if error.code() == Some("history_archived") => {
-                return Err(Failure::of(error, &client).after_a_part());
+                // A file that is missed only after the beginning leaves closed days without their sums.
+                let closed = ClosedDays::read(global, &self.id).await;
+                let failure = Failure::of(error, &client);
+                let has_begun =
+                    closed.map_or(true, |days| days.is_some_and(|days| !days.is_complete));
+                return Err(if has_begun {
+                    failure.after_a_part()
+                } else {
+                    failure
+                });
             }
             Err(error) => return Err(Failure::of(error, &client)),
         };

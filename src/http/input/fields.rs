@@ -263,11 +263,11 @@ impl<'v, 'a> Fields<'v, 'a> {
     pub fn optional_transfer(&mut self, name: &str) -> Option<Cow<'a, str>> {
         let schema = || {
             schema::pattern(
-                "^[A-Za-z0-9][A-Za-z0-9:_.@-]{0,127}(/([1-9][0-9]{0,2}|1000|[A-Za-z][A-Za-z0-9:_.@-]{0,127}))?$",
+                "^[A-Za-z0-9][A-Za-z0-9:_.@-]{0,127}(/[A-Za-z0-9][A-Za-z0-9:_.@-]{0,127})?$",
             )
         };
         self.text_if(name, false, A_TRANSFER, schema, |text| {
-            id::names_transfer(split_name(text).0)
+            id::names_transfer(id::split_name(text).0)
         })
     }
 
@@ -601,14 +601,6 @@ impl<'v, 'a> Fields<'v, 'a> {
 /// A name begins with a letter, so it never looks like the number of a posting.
 fn is_name(text: &str) -> bool {
     id::is_valid(text) && text.starts_with(char::is_alphabetic)
-}
-
-/// Splits a reference such as `o77/books` into the transaction and the name. Others stay whole.
-pub fn split_name(reference: &str) -> (&str, Option<&str>) {
-    match reference.split_once('/') {
-        Some((id, name)) if is_name(name) => (id, Some(name)),
-        _ => (reference, None),
-    }
 }
 
 /// Describes the array `name`, whose `count` of elements is not one of `lengths`.

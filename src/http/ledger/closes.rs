@@ -27,6 +27,7 @@ use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::ledger::dates::day_schema;
 use crate::ledger::ledgers::LEDGERS;
+use crate::ledger::past::in_time;
 use crate::listener::Phase;
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -133,6 +134,9 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
             format!("{before} has not begun yet in {}", zone.name()),
         )
     })?;
+    if closes.all.last().is_none_or(|last| last.before < before) {
+        check_files(app, closes.clone(), before, halfway_to(deadline)).await?;
+    }
     let boundary = Boundary {
         before,
         last_entry: first_entry.saturating_sub(1),
@@ -155,8 +159,7 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
     }
 
     // The response must reach the client before its deadline.
-    let patience = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
-    timeout_at(patience.into(), complete_in_task(app, &id))
+    timeout_at(halfway_to(deadline).into(), complete_in_task(app, &id))
         .await
         .unwrap_or(Ok(()))?;
     let body = body(&id, &closes_of(app, &id).await?);
@@ -167,6 +170,25 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
     };
     let index = app.raft.view().index();
     Ok(Response::at(index, body).status(status).index(index))
+}
+
+fn halfway_to(deadline: Instant) -> Instant {
+    deadline - deadline.saturating_duration_since(Instant::now()) / 2
+}
+
+/// Refuses a new close that could not be completed, as far as this is known at the time `until`.
+async fn check_files(app: &Shared, closes: Closes, before: Day, until: Instant) -> Result<()> {
+    let view = app.raft.view();
+    let checked = blocking(move || Ok(view.check_close(&closes, before, &in_time(until)))).await?;
+    match checked {
+        // A ledger that is too large for the check could otherwise never be closed.
+        Err(ApiError::Problem(problem)) if matches!(problem.code, Code::ReadTimeout) => Ok(()),
+        Err(ApiError::Problem(mut problem)) => {
+            problem.detail = format!("the close has not begun: {}", problem.detail);
+            Err(ApiError::Problem(problem))
+        }
+        other => other,
+    }
 }
 
 /// Runs [`complete`] in a task that outlasts the request, unless an earlier task has left an error to

@@ -307,9 +307,9 @@ impl<'a> Draft<'a> {
 
     /// Describes the differences between this transfer and an existing one. They are in `fields`, as bits of `reply::fields`.
     pub fn differences(&self, row: &TransferRow, fields: u16) -> String {
-        if fields == reply::fields::LINKED && self.has_terms() {
+        if fields == reply::fields::LINKED && (self.has_terms() || !(row.linked || self.linked)) {
             return format!(
-                "Transfer {} already exists with other postings, or without the same force",
+                "Transfer {} already exists with other postings, or without the same force or name",
                 row.id
             );
         }

@@ -30,10 +30,12 @@
 //! | [`metadata`] | metadata in requests and responses |
 //! | [`past`] | finds the state at a past moment |
 //! | [`dates`] | the date of a transfer |
+//! | [`calendars`] | the time zone and the closed days of each ledger in a list |
 //! | [`spreadsheet`] | the CSV layout for people |
 
 pub mod account_reads;
 pub mod batch;
+pub mod calendars;
 pub mod changes;
 pub mod closes;
 pub mod dates;

@@ -5,14 +5,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use quorate_machine::id::{POSTINGS_MAX, named_transfer, posting};
+use quorate_machine::id::{POSTINGS_MAX, named_transfer, posting, split_name};
 use quorate_machine::{Fault, refusal};
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{At, TransferRow, View};
 
 use crate::app::{Shared, blocking};
 use crate::core::{Code, Problem, Result};
-use crate::input::fields::split_name;
 use crate::ledger::draft::{Draft, Referable};
 
 /// Maximum number of names, and of postings of one name, that are read without a turn.

@@ -9,7 +9,6 @@ use quorate_client::api::schema;
 use quorate_client::api::transfers::TransferBody;
 use quorate_interchange::record;
 use quorate_machine::day::Day;
-use quorate_machine::zone::Zone;
 use quorate_machine::{Fault, decimal};
 use quorate_storage::state::{TransferRow, View};
 
@@ -147,19 +146,15 @@ impl TransferColumns {
         self.metadata.header(&[&TRANSFER_COLUMNS, details].concat())
     }
 
-    /// Returns the lines for `rows`, with their dates in `zone`.
+    /// Returns the lines for `rows`, which have these `dates`.
     pub fn lines(
         &self,
         view: &View,
-        zone: Zone,
         mut rows: Vec<TransferRow>,
+        dates: Vec<Day>,
     ) -> Result<String, Fault> {
-        let dated = Vec::from_iter(rows.iter_mut().map(|row| {
-            (
-                zone.date_of(&row.metadata, row.time_ns),
-                std::mem::take(&mut row.metadata),
-            )
-        }));
+        let metadata = rows.iter_mut().map(|row| std::mem::take(&mut row.metadata));
+        let dated = Vec::from_iter(dates.into_iter().zip(metadata));
         let bodies = Details::AUTHORS.bodies(view, rows, view.index())?;
         let line = |(body, (date, metadata)): (TransferBody, (Day, String))| {
             let details = self.has_details.then(|| detail_cells(&body));

@@ -6,6 +6,7 @@ use quorate_client::api::schema;
 use quorate_client::api::transfers::StatementLine;
 use quorate_interchange::record;
 use quorate_machine::calendar::{is_date, rfc3339};
+use quorate_machine::day::Day;
 use quorate_machine::{Balance, Fault, Position, decimal};
 use quorate_storage::state::{AccountRow, Order, TransferRow};
 
@@ -228,16 +229,16 @@ fn spreadsheet_layout(
         beginning: columns.header(&SPREADSHEET_COLUMNS) + &columns.row(&cells(opening), ""),
         end: columns.row(&cells(closing), ""),
         lines: Box::new(move |scan, rows| {
-            let line = |mut row: TransferRow| {
+            let dates = scan.dates(&rows)?;
+            let line = |(mut row, date): (TransferRow, Day)| {
                 let metadata = std::mem::take(&mut row.metadata);
-                let date = Some(scan.zone().date_of(&metadata, row.time_ns).to_string());
                 let line = StatementLine {
-                    date,
+                    date: Some(date.to_string()),
                     ..transfer(&account, row)
                 };
                 columns.row(&cells(line), &metadata)
             };
-            Ok(rows.into_iter().map(line).collect())
+            Ok(rows.into_iter().zip(dates).map(line).collect())
         }),
     }
 }

@@ -19,6 +19,7 @@ use quorate_storage::state::{
 use crate::access::Caller;
 use crate::app::blocking;
 use crate::core::{Params, Result};
+use crate::ledger::calendars::Calendars;
 use crate::ledger::narrowing::Narrowing;
 use crate::ledger::transfer_row::{Status, is_seen};
 
@@ -216,7 +217,7 @@ pub struct Scan {
     filter: Filter,
     search: Search,
     days: Option<Days>,
-    zone: Zone,
+    calendars: Calendars,
     /// The posted transfers before this position have closed dates before `days`.
     open_from: Option<Position>,
     narrowing: Narrowing,
@@ -258,7 +259,7 @@ impl Scan {
             filter,
             search,
             days: None,
-            zone: Zone::default(),
+            calendars: Calendars::default(),
             open_from: None,
             narrowing: Narrowing::default(),
             candidates,
@@ -270,35 +271,25 @@ impl Scan {
     }
 
     /// Limits the scan to the transfers whose dates are within `days`. Dates are in `zone`, by default in
-    /// that of the ledger.
-    pub fn within(self, days: Option<Days>, zone: Option<Zone>) -> Result<Scan, Fault> {
-        let ledger = match &self.search.ledger {
-            Some(ledger) => Some(ledger.clone()),
-            None => self
-                .view
-                .account(self.account())?
-                .value
-                .map(|account| account.ledger),
-        };
-        let closes = ledger
-            .map(|ledger| self.view.closes(&ledger))
-            .transpose()?
-            .flatten();
+    /// that of the ledger of each transfer.
+    pub fn within(mut self, days: Option<Days>, zone: Option<Zone>) -> Result<Scan, Fault> {
         let from = days
             .as_ref()
             .and_then(|days| Day::parse(days.from.as_deref()?));
-        let close = closes
-            .iter()
-            .flat_map(|closes| closes.usable(zone))
-            .rfind(|close| Some(close.before) <= from);
-        Ok(Scan {
-            days,
-            open_from: close.and_then(|close| close.open_from),
-            zone: zone
-                .or(closes.map(|closes| closes.zone))
-                .unwrap_or_default(),
-            ..self
-        })
+        self.days = days;
+        self.calendars = Calendars::new(zone, from);
+        if from.is_some() {
+            let ledger = match &self.search.ledger {
+                Some(ledger) => Some(ledger.clone()),
+                None => self
+                    .view
+                    .account(self.account())?
+                    .value
+                    .map(|account| account.ledger),
+            };
+            self.open_from = self.calendars.open_from(&self.view, ledger.as_deref())?;
+        }
+        Ok(self)
     }
 
     /// Adds further conditions.
@@ -313,9 +304,15 @@ impl Scan {
         }
     }
 
-    /// Returns the time zone of the dates.
-    pub fn zone(&self) -> Zone {
-        self.zone
+    /// Returns the date of each of `rows`. It may wait for the disk.
+    pub fn dates(&self, rows: &[TransferRow]) -> Result<Vec<Day>, Fault> {
+        let mut calendars = self.calendars.clone();
+        let mut dates = Vec::with_capacity(rows.len());
+        for row in rows {
+            let zone = calendars.of(&self.view, row.ledger.as_deref())?.zone;
+            dates.push(zone.date_of(&row.metadata, row.time_ns));
+        }
+        Ok(dates)
     }
 
     /// Returns the one of `positions` that comes last in this list.
@@ -443,7 +440,9 @@ impl Scan {
                     {
                         return Ok(Some(found));
                     }
-                    Fate::Keep if !verdict || !self.accepts(&row) => {
+                    Fate::Keep
+                        if !verdict || !self.accepts(&row) || !self.is_within_days(&row)? =>
+                    {
                         self.after = Some(row.position);
                     }
                     Fate::Keep
@@ -486,12 +485,17 @@ impl Scan {
         (row.is_posted() || !matches!(self.candidates, Candidates::Posted))
             && (self.search.ledger.is_none() || self.search.ledger == row.ledger)
             && (self.narrowing.inherits || self.search.has_metadata(row))
-            && self.first_open().is_none_or(|first| first <= row.position)
-            && self
-                .days
-                .as_ref()
-                .is_none_or(|days| days.contain(row, self.zone))
             && is_seen(&self.caller, row)
+    }
+
+    /// Returns whether the date of `row` is one of the list, or may be with its unknown metadata.
+    fn is_within_days(&mut self, row: &TransferRow) -> Result<bool, Fault> {
+        let Some(days) = &self.days else {
+            return Ok(true);
+        };
+        let calendar = self.calendars.of(&self.view, row.ledger.as_deref())?;
+        let is_closed = row.is_posted() && Some(row.position) < calendar.open_from;
+        Ok(!is_closed && days.contain(row, calendar.zone))
     }
 
     /// Returns the position before which a close rules out all transfers of the list.

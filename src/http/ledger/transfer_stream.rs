@@ -97,7 +97,10 @@ impl Layout {
         Layout {
             media: CSV,
             beginning: columns.header(),
-            lines: Box::new(move |scan, rows| columns.lines(scan.view(), scan.zone(), rows)),
+            lines: Box::new(move |scan, rows| {
+                let dates = scan.dates(&rows)?;
+                columns.lines(scan.view(), rows, dates)
+            }),
             end: String::new(),
         }
     }

@@ -9,8 +9,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::holds::{parse_position, position_bytes};
-use crate::Position;
+use super::holds::{Step, parse_position, position_bytes};
+use crate::store::parse_row;
+use crate::{Fault, Position, Store};
 
 /// The role of a *part*: a posting with which the payee passes on some of a payment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +43,23 @@ pub struct Label {
     pub is_forced: bool,
 }
 
+impl Label {
+    /// Returns whether a request without terms cannot stand for a posting with this label and `step`.
+    ///
+    /// It can if the name is inherited, because a step in a chain of transfers drops it. It can also
+    /// stand for a fee, which is a plain posting up to cluster version 4.
+    pub(super) fn needs_terms<S: Store>(&self, store: &mut S, step: Step) -> Result<bool, Fault> {
+        if *self == Label::default() {
+            return Ok(false);
+        }
+        let is_own = match step.of() {
+            Some(earlier) => self.name != Note::read(store, earlier)?.label.name,
+            None => self.role != Some(Role::Fee),
+        };
+        Ok(is_own || self.is_forced)
+    }
+}
+
 /// The note of a posting.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Note {
@@ -51,6 +69,16 @@ pub struct Note {
     pub part_of: Option<usize>,
     /// Only the first posting has this.
     pub request: Option<Request>,
+}
+
+impl Note {
+    /// Returns the note of the transfer at `at`. It is the default if the transfer has none.
+    pub(super) fn read<S: Store>(store: &mut S, at: Position) -> Result<Note, Fault> {
+        match store.row(&ByPosition::Notes.key(at))? {
+            Some(row) => parse_row(&row),
+            None => Ok(Note::default()),
+        }
+    }
 }
 
 /// What the state remembers of the request for a transaction.

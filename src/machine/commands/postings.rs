@@ -9,7 +9,8 @@
 //!   which nothing is left gets the refusal of its first posting.
 //! - The limits of an account apply to the effect of the whole group. A group that does not move an
 //!   account towards a limit is never refused because of it.
-//! - A repetition is compared with the hash of the first request: see [`Request`].
+//! - A repetition is compared with the hash of the first request: see [`Request`]. One without terms
+//!   is refused if the first request had force, a split, or a name that it did not inherit.
 //!
 //! A chain in which no posting has terms is an ordinary chain.
 //!
@@ -30,7 +31,6 @@ use super::transfers::{
 };
 use crate::bytes::{DecodeError, Reader, from_postcard, to_postcard};
 use crate::reply::fields;
-use crate::store::parse_row;
 use crate::{Fault, Position, Record, Rejection, Store, TransferResult};
 
 /// The relation of a posting to those before it.
@@ -254,9 +254,14 @@ fn repeat<S: Store>(
     chain: &[Posting<'_>],
     first: Position,
 ) -> Result<Vec<TransferResult>, Fault> {
-    let note = store.row(&ByPosition::Notes.key(first))?;
-    let note: Option<Note> = note.as_deref().map(parse_row).transpose()?;
-    let request = note.and_then(|note| note.request).unwrap_or_default();
+    let request = Note::read(store, first)?.request;
+    // The first request may have had this step in a chain of transfers, which drops an inherited name.
+    if let (None, [only]) = (&request, chain)
+        && !only.terms.label.needs_terms(store, only.transfer.step)?
+    {
+        return Ok(vec![compare(store, &only.transfer, first)?]);
+    }
+    let request = request.unwrap_or_default();
     let is_same = request.hash == hash(chain);
     let mut results = vec![TransferResult::Skipped; chain.len()];
     let places = (0..chain.len()).filter(|place| request.skipped.binary_search(place).is_err());

@@ -83,6 +83,7 @@ pub mod refusal;
 pub(super) use self::encoding::{decode_batch, encode_batch};
 use super::holds::{self, Plan, Step, StepRecord};
 use super::ledgers::bit;
+use super::notes::Note;
 use super::{Balance, Past, closes, sweeps};
 use crate::bytes::{DecodeError, Reader, fixed};
 use crate::id::{self, AccountNumber, LedgerNumber};
@@ -385,7 +386,7 @@ fn post_chain<S: Store>(
     Ok(())
 }
 
-/// Refusal of a transfer whose id belongs to a chain with other transfers.
+/// Refusal of a transfer whose id belongs to a chain with other transfers or other terms.
 pub(super) const OTHER_CHAIN: Rejection = Rejection::ExistsWithDifferentFields {
     fields: fields::LINKED,
 };
@@ -647,7 +648,7 @@ fn missing(number: AccountNumber) -> Fault {
     Fault::new(format!("account number {number} does not exist"))
 }
 
-/// Returns the result of a transfer whose id is already recorded, at `position`.
+/// Returns the result of a transfer without terms whose id is already recorded, at `position`.
 pub(super) fn compare<S: Store>(
     store: &mut S,
     transfer: &NewTransfer<'_>,
@@ -686,6 +687,11 @@ pub(super) fn compare<S: Store>(
     if fields != 0 {
         let different = Rejection::ExistsWithDifferentFields { fields };
         return Ok(TransferResult::Refused(different));
+    }
+    // Notes exist only from cluster version 5 on, so this changes no earlier rule.
+    let label = Note::read(store, position)?.label;
+    if label.needs_terms(store, past.step)? {
+        return Ok(TransferResult::Refused(OTHER_CHAIN));
     }
     Ok(match past.refusal {
         Some(rejection) => TransferResult::Refused(rejection),

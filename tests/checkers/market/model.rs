@@ -323,12 +323,25 @@ fn relief(drafts: &[Draft], account: &str, side: Side) -> i64 {
 /// Returns how many of the first `refunded` units of a payment of `whole` come from `parts[0]`.
 ///
 /// The units are offered one by one, first to the last part. A part takes a unit whenever it has
-/// earned a whole one.
+/// earned a whole one. A part for which the later ones leave too little just gets its fraction.
 fn returned(parts: &[Posting], refunded: i64, whole: i64) -> i64 {
+    let room = parts[1..].iter().rev().fold(whole, |room, part| {
+        if part.amount <= room {
+            room - part.amount
+        } else {
+            room
+        }
+    });
+    if parts[0].amount > room {
+        return parts[0].amount * refunded.min(whole) / whole;
+    }
     let (mut earned, mut count) = (vec![0; parts.len()], 0);
     for _ in 0..refunded.min(whole) {
         let mut pool = whole;
         for (place, part) in parts.iter().enumerate().rev() {
+            if part.amount > pool {
+                continue;
+            }
             earned[place] += part.amount;
             if earned[place] >= pool {
                 earned[place] -= pool;

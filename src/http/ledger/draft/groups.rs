@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use quorate_machine::id::{POSTINGS_MAX, posting};
+use quorate_machine::id::{POSTINGS_MAX, posting, split_name};
 use quorate_machine::notes::{Label, Note, Role};
 use quorate_machine::postings::{Posting, PostingTerms, Tie};
 use quorate_machine::{Command, Step, TransferResult};
@@ -11,7 +11,6 @@ use quorate_storage::state::TransferRow;
 
 use super::Draft;
 use crate::core::{ApiError, ClientRequest, Code, Place, Result};
-use crate::input::fields::split_name;
 use crate::ledger::transfer_row::check_writable;
 
 /// A transfer that a step can refer to.
@@ -35,7 +34,7 @@ impl<'a> Draft<'a> {
             ApiError::invalid(Place::Pointer(format!("{}/{field}", pointer())), detail)
         };
         let (id, name) = split_name(&of);
-        let is_several = found.len() > 1;
+        let is_selection = found.len() > 1 || name.is_some();
         let mut targets = select(found, name);
         // A wrong guess and a right one get the same answer, or it would show who has been paid.
         let is_foreign = |row: &TransferRow| check_writable(call, row).is_err();
@@ -65,21 +64,17 @@ impl<'a> Draft<'a> {
         if count == 0 {
             return Err(wrong("keep_fee", format!("{of} is only a fee")));
         }
-        if self.keeps_fee && count > 1 && may_have_unmarked_fee(found) {
+        if self.keeps_fee && count > 1 && may_have_unmarked_fee(&found[0].note, &targets) {
             let detail = format!(
-                "{of} does not mark its fees: refund only the payment, such as {id}/{}",
-                found[0].row.credit_account
+                "{of} does not mark its fees: refund only the payment, such as {}",
+                reference_to(id, found, &targets[0])
             );
             return Err(wrong("keep_fee", detail));
         }
         if count > 1 && (name.is_some() || self.name().is_some() || !self.takes_all()) {
-            let shown = payments().take(3).map(|target| match &target.label.name {
-                Some(own) if name.is_none() => format!("{id}/{own}"),
-                None if name.is_none() && targets.len() > count => {
-                    format!("{id}/{}", target.row.credit_account)
-                }
-                _ => posting(id, target.number),
-            });
+            let shown = payments()
+                .take(3)
+                .map(|target| reference_to(id, found, target));
             let shown = Vec::from_iter(shown).join(" or ");
             return Err(wrong(
                 "of",
@@ -94,7 +89,7 @@ impl<'a> Draft<'a> {
         let is_linked = std::mem::replace(&mut self.linked, true);
         let is_refund = matches!(self.step, Step::Refund { .. });
         for (mut step, target) in std::iter::repeat_n(self, targets.len()).zip(targets) {
-            if is_several {
+            if is_selection {
                 step.of = Some(
                     target
                         .label
@@ -147,7 +142,8 @@ struct Target {
 }
 
 /// Returns the postings in `found` with this `name` and their parts, or all without a name. If no
-/// posting has the name, it stands for the credit account.
+/// posting has the name, it stands for the credit account. Voids are left out, because they have
+/// nothing for a step. If there is nothing else, the state machine refuses the step with the reason.
 fn select(found: &[Referable], name: Option<&str>) -> Vec<Target> {
     let is_name = found
         .iter()
@@ -170,13 +166,43 @@ fn select(found: &[Referable], name: Option<&str>) -> Vec<Target> {
             });
         }
     }
+    if targets.iter().any(|target| !is_void(&target.row)) {
+        targets.retain(|target| !is_void(&target.row));
+    }
     targets
 }
 
-/// Returns whether a transaction without terms has a posting with which a payee passes money on.
-fn may_have_unmarked_fee(postings: &[Referable]) -> bool {
-    postings[0].note.request.is_none()
-        && postings
+fn is_void(row: &TransferRow) -> bool {
+    matches!(
+        row.step.as_ref().map(|own| own.step),
+        Some(Step::Void { .. })
+    )
+}
+
+/// Returns a value for `of` that stands for no other payment in `found`. A number
+/// leaves out the parts, so it is the last choice.
+fn reference_to(id: &str, found: &[Referable], payment: &Target) -> String {
+    let has_parts = found
+        .iter()
+        .any(|other| other.note.part_of == Some(payment.number));
+    let payee = has_parts.then_some(payment.row.credit_account.as_str());
+    for own in payment.label.name.as_deref().into_iter().chain(payee) {
+        let reference = format!("{id}/{own}");
+        let name = split_name(&reference).1;
+        let targets = select(found, name);
+        let payments = targets.iter().filter(|target| !target.is_part);
+        if name.is_some() && payments.map(|target| target.number).eq([payment.number]) {
+            return reference;
+        }
+    }
+    posting(id, payment.number)
+}
+
+/// Returns whether a payee passes money on in `targets`, although their transaction has no terms.
+/// `first` is the note of its first posting.
+fn may_have_unmarked_fee(first: &Note, targets: &[Target]) -> bool {
+    first.request.is_none()
+        && targets
             .windows(2)
             .any(|two| two[1].row.debit_account == two[0].row.credit_account)
 }

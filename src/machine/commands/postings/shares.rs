@@ -45,13 +45,20 @@ pub fn divide(paid: u128, parts: impl Iterator<Item = (u128, Share)>) -> Option<
 ///
 /// Each part takes its fraction of what the later parts leave. The amounts and the rest of the payee
 /// therefore never fall as `refunded` grows. A fee is the first part, so it affects no split.
-pub(super) fn returned(mut paid: u128, mut refunded: u128, parts: &[u128]) -> Vec<u128> {
+///
+/// The parts of a refund can exceed it, if earlier refunds have left them out. A part for which the
+/// later ones leave too little takes its fraction of the whole payment instead.
+pub(super) fn returned(paid: u128, refunded: u128, parts: &[u128]) -> Vec<u128> {
+    let (mut paid_left, mut refunded_left) = (paid, refunded);
     let mut amounts = parts.to_vec();
     for amount in amounts.iter_mut().rev() {
-        let part = paid.min(*amount);
-        *amount = fraction(part, refunded, paid);
-        paid = paid.saturating_sub(part);
-        refunded = refunded.saturating_sub(*amount);
+        if let Some(rest) = paid_left.checked_sub(*amount) {
+            *amount = fraction(*amount, refunded_left, paid_left);
+            paid_left = rest;
+            refunded_left = refunded_left.saturating_sub(*amount);
+        } else {
+            *amount = fraction(*amount, refunded, paid);
+        }
     }
     amounts
 }
@@ -112,6 +119,14 @@ mod tests {
             assert_eq!(after.iter().sum::<u128>(), refunded);
             assert_eq!(returned(100, refunded, &parts[1..]), after[1..]);
         }
+        assert_eq!(returned(100, 100, &parts), parts);
+    }
+
+    #[test]
+    fn parts_that_exceed_their_payment_return_in_full() {
+        let parts = [1000, 70, 60];
+        assert_eq!(returned(100, 0, &parts), [0; 3]);
+        assert_eq!(returned(100, 50, &parts), [500, 35, 30]);
         assert_eq!(returned(100, 100, &parts), parts);
     }
 }

@@ -62,6 +62,7 @@ impl BalanceReader {
 
     /// Limits the balances to the transfers in `span`, with their dates as of the log index. A read
     /// fails if it needs a date from a missing period file. [`Span::Before`] excludes a `code`.
+    /// With another span, all accounts must be of one ledger.
     pub fn select(&mut self, span: Span, code: Option<u32>) {
         self.selection = Some(Selection::new(span, code, self.index));
     }
@@ -69,7 +70,7 @@ impl BalanceReader {
     /// Returns the selected sums of all accounts that were read, by the codes of the transfers.
     pub fn into_codes(self) -> BTreeMap<u32, Balance> {
         self.selection
-            .map(|selection| selection.sums.by_code)
+            .and_then(|selection| selection.sums.by_code)
             .unwrap_or_default()
     }
 

@@ -182,6 +182,46 @@ impl View {
             more: listed.into_keys().nth(ACCOUNTS_AT_ONCE - 1),
         })
     }
+
+    /// Fails if a new close of the days before `before` would need a period file that is missing.
+    #[doc(hidden)]
+    pub fn check_close<E: From<Fault>>(
+        &self,
+        closes: &Closes,
+        before: Day,
+        proceed: Proceed<'_, E>,
+    ) -> Result<(), E> {
+        let open_from = closes.all.iter().rev().find_map(|close| close.open_from);
+        let Some(index) = self.last_missing(open_from.map_or(0, |first| first.index))? else {
+            return Ok(());
+        };
+        // The files may have only other ledgers, closed transfers, or transfers without metadata.
+        let trial = Close {
+            before,
+            time_zone: closes.zone.name().to_owned(),
+            index,
+            open_from: None,
+        };
+        let mut after = None::<String>;
+        loop {
+            let part = self.add_up_close(closes, &trial, after.as_deref(), proceed)?;
+            after = part.more;
+            if after.is_none() {
+                return Ok(());
+            }
+            proceed()?;
+        }
+    }
+
+    /// Returns the last log index whose period file is missing, unless it is before `first`.
+    fn last_missing(&self, first: u64) -> Result<Option<u64>, Fault> {
+        for period in self.periods().iter().rev() {
+            if period.last >= first && self.find_period(period)?.is_none() {
+                return Ok(Some(period.last));
+            }
+        }
+        Ok(None)
+    }
 }
 
 impl Core {

@@ -61,20 +61,22 @@ pub(super) struct Selection {
     pub sums: Sums,
 }
 
-#[derive(Default)]
 pub(super) struct Sums {
     /// Only transfers with this code count.
     code: Option<u32>,
     by_account: BTreeMap<AccountNumber, Balance>,
-    pub by_code: BTreeMap<u32, Balance>,
+    /// `None` for [`Span::Before`]. Its accounts can be of several ledgers, whose sum may overflow.
+    pub by_code: Option<BTreeMap<u32, Balance>>,
 }
 
 impl Sums {
     fn add(&mut self, account: AccountNumber, code: u32, amount: Balance) {
         if self.code.is_none_or(|wanted| wanted == code) {
             add(self.by_account.entry(account).or_default(), amount);
-            if self.by_code.len() <= CODES_MAX {
-                add(self.by_code.entry(code).or_default(), amount);
+            if let Some(by_code) = &mut self.by_code
+                && by_code.len() <= CODES_MAX
+            {
+                add(by_code.entry(code).or_default(), amount);
             }
         }
     }
@@ -94,7 +96,8 @@ impl Selection {
             calendars: BTreeMap::new(),
             sums: Sums {
                 code,
-                ..Sums::default()
+                by_account: BTreeMap::new(),
+                by_code: (!matches!(span, Span::Before { .. })).then(BTreeMap::new),
             },
         }
     }

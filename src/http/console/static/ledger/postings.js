@@ -1,8 +1,8 @@
 // What the postings of a payment mean together. None of them stands for the whole: a cart has one
 // for each seller, an exchange one for each currency, and a fee can lack its role.
 
-/** In `of`, a name begins with a letter. */
-const NAME = /^[A-Za-z]/;
+/** In `of`, this is the number of a posting, and never a payee. */
+const NUMBER = /^([1-9]\d{0,2}|1000)$/;
 
 export const distinct = (values) => [...new Set(values)];
 
@@ -64,6 +64,6 @@ export function referenceTo(row, postings) {
   // The payee can take the place of a name. A number would leave out the fee and the splits.
   const payee = row.credit_account;
   const hasOwnPayee = postings.every((other) => other.name !== payee && (other === row || other.credit_account !== payee));
-  if (rows.length > 1 && hasOwnPayee && NAME.test(payee)) return { of: `${id}/${payee}`, rows };
+  if (rows.length > 1 && hasOwnPayee && !NUMBER.test(payee)) return { of: `${id}/${payee}`, rows };
   return { of: postingId(row), rows: [row] };
 }
