@@ -32,6 +32,9 @@ pub enum Format {
 /// Maximum length of a table cell, in characters. The other formats print the whole value.
 const CELL_MAX: usize = 60;
 
+/// The column of CSV that keeps a forced transfer from being posted again as an ordinary one.
+pub const FORCED: &str = "forced";
+
 /// Prints one JSON value in the given format.
 pub fn show(format: Format, value: &Value) {
     print(&text_of(format, value));
@@ -252,7 +255,7 @@ fn csv_cells(value: &Value) -> Cells {
         "spendable",
         "author",
         "frozen",
-        "forced",
+        FORCED,
         "keep",
         "of_id",
         "part_of",
@@ -265,6 +268,10 @@ fn csv_cells(value: &Value) -> Cells {
         // The column must equal an `id`, or a join would find nothing.
         if let Some((_, of)) = cells.iter_mut().find(|(name, _)| name == "of") {
             *of = id::named_transfer(of).to_owned();
+        }
+        // At the end, this column shifts no other one.
+        if value[FORCED] == true {
+            cells.push((FORCED.to_owned(), true.to_string()));
         }
     }
     cells
@@ -409,7 +416,11 @@ impl Csv {
             let found = cells.iter().find(|(known, _)| known == name);
             found.map_or("", |(_, value)| value)
         };
-        header + &csv_line(columns.iter().map(cell))
+        // A forced transfer can be posted while the columns are chosen. Its row is then too long to
+        // be posted again, instead of passing for an ordinary transfer.
+        let names = cells.iter().map(|(name, _)| name);
+        let lost = names.filter(|name| name.as_str() == FORCED && !columns.contains(name));
+        header + &csv_line(columns.iter().chain(lost).map(cell))
     }
 }
 

@@ -75,7 +75,7 @@ impl Undo {
         let mut payments = Payments::open(client, incident, self.ledger.as_deref())
             .await
             .map_err(failed)?;
-        let planner = Planner::new(client, incident);
+        let planner = Planner::new(client, incident, self.ledger.as_deref());
         let poster = Poster {
             global,
             client,

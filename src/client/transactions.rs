@@ -492,11 +492,21 @@ impl TryFrom<TransferBody> for TransferState {
     }
 }
 
+/// The side of an account in a transfer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Side {
+    /// The transfer debits the account.
+    Debit,
+    /// The transfer credits the account.
+    Credit,
+}
+
 /// A search for transfers or transactions. One for transfers needs more than a period or a code.
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct TransferQuery {
     account: Option<String>,
+    side: Option<&'static str>,
     ledger: Option<String>,
     metadata: BTreeMap<String, String>,
     from: Option<Time>,
@@ -518,6 +528,15 @@ impl TransferQuery {
     /// Only transfers that debit or credit this account.
     pub fn account(mut self, id: &str) -> TransferQuery {
         self.account = Some(id.to_owned());
+        self
+    }
+
+    /// Only transfers that have the [account](TransferQuery::account) on this side.
+    pub fn side(mut self, side: Side) -> TransferQuery {
+        self.side = Some(match side {
+            Side::Debit => "debit",
+            Side::Credit => "credit",
+        });
         self
     }
 
@@ -644,6 +663,7 @@ impl TransferQuery {
         };
         ask.with_details()
             .param("account", self.account.as_deref())
+            .param("side", self.side)
             .param("ledger", self.ledger.as_deref())
             .param("from", self.from.as_ref().map(|time| time.0.as_str()))
             .param("to", self.to.as_ref().map(|time| time.0.as_str()))

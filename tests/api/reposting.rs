@@ -108,3 +108,35 @@ fn a_step_after_the_first_page_keeps_its_kind_in_csv() {
         cluster.0.end().await;
     });
 }
+
+#[test]
+fn csv_has_the_column_forced_only_with_a_forced_transfer() {
+    run(async {
+        let cluster = prepared().await;
+        let (nodes, url) = &cluster;
+        let transfer = |number| json!({ "id": format!("t{number}"), "debit_account": "bank", "credit_account": "users:alice", "amount": "1" });
+        let batch = json!({ "transfers": Vec::from_iter((0..1001).map(transfer)) });
+        let posted = nodes.post(1, "/v1/transfers/batch", &batch).await;
+        assert_eq!(posted.status, 200);
+        for options in ["--id plain", "--id seized --force --code 7"] {
+            let line = format!("transfer send {PAY} --metadata case=1 {options}");
+            expect(url, 0, &line).await;
+        }
+        for command in [
+            "transfer list --ledger usd",
+            "transfer list --ledger usd --newest-first",
+            "transfer list --metadata case=1",
+            "transfer list --metadata case=1 --steps",
+            "transfer show seized",
+            "transaction show seized",
+        ] {
+            let text = expect(url, 0, &format!("{command} -o csv")).await.out;
+            assert_refused(&cluster, &text, "text/csv", "the row has forced").await;
+        }
+        // Released command lines refuse a file with this column.
+        let others = expect(url, 0, "transfer list --ledger usd --code 0 -o csv").await;
+        let heading = others.out.lines().next().unwrap();
+        assert!(heading.ends_with(",seq,status,kind,of"), "{heading}");
+        cluster.0.end().await;
+    });
+}

@@ -195,6 +195,21 @@ class Feed(unittest.TestCase):
             steps = copy.sql("select id, metadata->>'note' from quorate_steps where metadata->>'order' = '77'").splitlines()
             self.assertCountEqual(steps, ["order|first", "paid|first", "paid/2|first", "charged|last", "charged/2|last"])
 
+    def test_the_same_postings_inherit_as_in_the_api(self):
+        plain = {"debit_account": "usd:a", "credit_account": "usd:b", "amount": "9"}
+        hold = {**plain, "kind": "hold"}
+        for order in ("78", "79"):
+            ask("POST", "/v1/transfers", id=f"hold{order}", metadata={"order": order}, **hold)
+        mixed = [plain, {"kind": "capture", "of": "hold78"}, plain, plain, hold, plain, {"kind": "capture", "of": "hold79"}, plain]
+        transactions = [{"id": "mixed", "postings": mixed}, {"id": "next", "postings": [plain, plain]}]
+        ask("POST", "/v1/transactions/batch", transactions=transactions)
+        ask("POST", "/v1/transfers", id="unpaid", kind="refund", of="mixed/4")
+        self.assert_continues(copy := new_copy())
+        for order, expected in [("78", ["hold78", "mixed/2", "mixed/3", "mixed/4", "unpaid"]), ("79", ["hold79", "mixed/7", "mixed/8"])]:
+            copied = copy.sql(f"select id from quorate_steps where metadata->>'order' = '{order}' order by log_index, seq").splitlines()
+            listed = [row["id"] for row in ask("GET", f"/v1/transfers?metadata.order={order}&inherit=true")["data"]]
+            self.assertEqual((copied, listed), (expected, expected))
+
     def test_holds_follow_their_steps(self):
         hold = {"kind": "hold", "debit_account": "usd:a", "credit_account": "usd:b", "amount": "100"}
         part, void = {"kind": "capture", "amount": "30"}, {"kind": "void"}

@@ -152,6 +152,18 @@ class OneNode(Books):
         self.wrong(step("refund", paid))
         self.assert_undoes(before, token=self.bad)
 
+    def test_a_refund_of_a_reversal_stays(self):
+        self.wrong(step("refund", self.good(self.pay("bank", "shop", 100)), 60))
+        self.wrong(self.pay("bank", "ann", 7))
+        of_payment, of_refund = (line["reversal"] for line in self.undo())
+        self.good(step("refund", of_payment))
+        meant = self.good(step("refund", of_refund, 40))
+        balances = {"bank": -67, "shop": 60, "ann": 7}
+        self.assert_undoes(balances)
+        self.wrong(step("refund", of_refund, 5))
+        self.wrong(step("refund", meant, 10))
+        self.assert_undoes(balances)
+
     def test_periods_can_be_undone_in_any_order(self):
         for order in (list, reversed):
             paid = self.wrong(self.pay("bank", "shop", 100))
@@ -211,6 +223,19 @@ class OneNode(Books):
         self.good(step("refund", spent))
         self.undo("--ledger", "eur")
         self.assertEqual(self.balances(), {"bank": -3, "shop": 3})
+
+    def test_a_ledger_selects_no_half_of_a_transaction_with_a_refund(self):
+        dollars, euros = self.pay("bank", "ann", 100), self.pay("eur-bank", "eur-ann", 9)
+        mixed = self.wrong(step("refund", self.wrong(dollars), 30), euros)
+        stays = {mixed: "other_ledger", self.wrong(step("refund", f"{mixed}/1", 10), euros): "other_ledger"}
+        before = self.balances()
+        # The ledger selects this payment too, whose reversal covers the refund.
+        exchange = self.wrong(dollars, euros)
+        self.wrong(step("refund", f"{exchange}/1", 30), euros)
+        lines = self.undo("--ledger", "eur", status=INCOMPLETE)
+        self.assertEqual((self.balances(), left(lines)), (before, stays))
+        self.assert_undoes({})
+        self.assertEqual(self.undo("--ledger", "eur"), [])
 
     def test_a_token_for_some_accounts_reverses_no_half(self):
         dollars, euros = self.pay("bank", "ann", 10), self.pay("eur-bank", "eur-ann", 9)

@@ -45,12 +45,19 @@ create or replace view quorate_transfers as
 -- A view of its own, so that other queries do not pay for the recursion. Of two values with one name, the later one counts.
 create or replace view quorate_steps as
   select log_index, seq, event, id, ledger, debit_account, credit_account, amount, code, created_at,
-    case when coalesce("of", part_of) is null then metadata else (
-      with recursive ancestors (depth, earlier, pairs) as (
-        select 0, coalesce(step."of", step.part_of), coalesce(nullif(step.metadata, 'null'), '{}')
+    case when "of" is null and id not like '%/%' then metadata else (
+      with recursive ancestors (depth, log_index, seq, id, pairs) as (
+        select 0, step.log_index, step.seq, step.id, coalesce(nullif(step.metadata, 'null'), '{}')
         union all
-        select depth + 1, coalesce(parent."of", parent.part_of), coalesce(nullif(parent.metadata, 'null'), '{}') || pairs
-        from ancestors, lateral (select * from quorate_postings where id = earlier limit 1) parent
+        select depth + 1, parent.log_index, parent.seq, parent.id, coalesce(nullif(parent.metadata, 'null'), '{}') || pairs
+        from ancestors heir,
+        -- An ordinary posting inherits the same as the last step before it in its transaction. The id has its number.
+        lateral (
+          select "of" from quorate_postings where log_index = heir.log_index and event <> 'transfer'
+            and seq <= heir.seq and seq > heir.seq - coalesce(nullif(split_part(heir.id, '/', 2), '')::int, 1)
+          order by seq desc limit 1
+        ) last_step,
+        lateral (select * from quorate_postings where id = last_step."of" limit 1) parent
       )
       select pairs from ancestors order by depth desc limit 1
     ) end as metadata,

@@ -1,16 +1,13 @@
 //! The options that the lists of transfers and of transactions share.
 
 use clap::{Args, ValueEnum};
-use quorate_client::ledgers::{Account, path};
-use quorate_client::transactions::{TransferKind, TransferQuery, TransferStatus};
+use quorate_client::transactions::{Side, TransferKind, TransferQuery, TransferStatus};
 use quorate_machine::zone::Zone;
 
-use crate::cli::Global;
 use crate::cli::arguments::{check_once, checked_id};
 use crate::cli::changes::pair;
-use crate::cli::format::decode;
 use crate::cli::output::Result;
-use crate::cli::past::{By, ClosedDays, ZoneOption};
+use crate::cli::past::{By, ZoneOption};
 
 /// The filters and the order of a list.
 #[derive(Debug, Args)]
@@ -18,6 +15,9 @@ pub struct Filters {
     /// Only those of this account.
     #[arg(long, value_parser = checked_id)]
     account: Option<String>,
+    /// Only those that debit the account, or only those that credit it.
+    #[arg(long, value_enum, requires = "account")]
+    side: Option<ListedSide>,
     /// Only those of this ledger.
     #[arg(long, value_parser = checked_id)]
     ledger: Option<String>,
@@ -56,6 +56,13 @@ pub struct Filters {
     /// List the newest first.
     #[arg(long)]
     newest_first: bool,
+}
+
+/// The side of an account in a transfer.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum ListedSide {
+    Debit,
+    Credit,
 }
 
 /// The kind of a transfer.
@@ -105,6 +112,12 @@ impl Filters {
         if let Some(id) = &self.account {
             query = query.account(id);
         }
+        if let Some(side) = self.side {
+            query = query.side(match side {
+                ListedSide::Debit => Side::Debit,
+                ListedSide::Credit => Side::Credit,
+            });
+        }
         if let Some(id) = &self.ledger {
             query = query.ledger(id);
         }
@@ -141,17 +154,8 @@ impl Filters {
         Ok(query)
     }
 
-    /// Returns the time zone in which the node dates the transfers of this list.
-    pub async fn zone_of_dates(&self, global: &Global) -> Result<Zone> {
-        let closed = match (&self.ledger, &self.account) {
-            (Some(ledger), _) => ClosedDays::read(global, ledger).await?,
-            (None, Some(id)) => {
-                let ask = global.read(&path("accounts", id, ""));
-                let account: Account = decode(&global.ask(&ask).await?)?;
-                ClosedDays::read(global, &account.ledger).await?
-            }
-            (None, None) => None,
-        };
-        Ok(self.zone.of_dates(closed))
+    /// Returns the time zone of the dates, unless each ledger has its own.
+    pub fn time_zone(&self) -> Option<Zone> {
+        self.zone.time_zone
     }
 }

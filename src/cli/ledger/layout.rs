@@ -10,7 +10,7 @@ use quorate_machine::calendar::parse_time;
 use quorate_machine::zone::Zone;
 use quorate_machine::{decimal, id};
 
-use crate::cli::format::{Column, nonzero, optional, record_lines, seconds};
+use crate::cli::format::{Column, FORCED, nonzero, optional, record_lines, seconds};
 use crate::cli::past::ClosedDays;
 use crate::cli::unit::Unit;
 
@@ -349,6 +349,9 @@ pub const POSTINGS_CSV: &[Column<TransferBody>] = &[
     ("status", |row| row.status.to_string()),
     ("refusal", |row| optional(row.refusal.as_ref())),
 ];
+
+/// A further column of the postings as CSV.
+pub const FORCED_CSV: Column<TransferBody> = (FORCED, |row| row.forced.to_string());
 
 fn result(existence: Existence) -> String {
     match existence {

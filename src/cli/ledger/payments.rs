@@ -7,7 +7,7 @@ use quorate_client::Ask;
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use serde_json::{Value, json};
 
-use super::layout::{POSTINGS_CSV, ShownTransfer, of_id};
+use super::layout::{FORCED_CSV, POSTINGS_CSV, ShownTransfer, of_id};
 use super::show::shown;
 use crate::cli::Global;
 use crate::cli::format::{Column, Format, WithJson, cells_of, optional, seconds};
@@ -72,7 +72,7 @@ const MORE_CSV: &[Column<TransferBody>] = &[
     ("name", |row| optional(row.name.as_ref())),
     ("role", |row| optional(row.role.as_ref())),
     ("part_of", |row| optional(row.part_of.as_ref())),
-    ("forced", |row| row.forced.to_string()),
+    FORCED_CSV,
     ("author", |row| optional(row.author.as_ref())),
     ("code", |row| row.code.to_string()),
     ("created_at", |row| row.created_at.clone()),
@@ -93,12 +93,10 @@ const COLUMNS: &[Column<Payment>] = &[
     ("CREDIT", |row| {
         row.each(|own| own.body.credit_account.clone())
     }),
-    ("AMOUNT", |row| total(row.main(), |own| own.amount)),
+    ("AMOUNT", |row| row.total(|own| own.amount)),
     ("FEES", |row| row.parts("fee")),
     ("SPLITS", |row| row.parts("split")),
-    ("REFUNDED", |row| {
-        total(row.main(), |own| own.refunded.unwrap_or(0))
-    }),
+    ("REFUNDED", |row| row.total(|own| own.refunded.unwrap_or(0))),
     ("STATUS", |row| row.each(|own| own.body.status.to_string())),
     ("CREATED", |row| {
         row.each(|own| seconds(&own.body.created_at))
@@ -128,23 +126,41 @@ impl Payment {
         posting.body.part_of.as_ref().is_some_and(is_listed)
     }
 
-    fn main(&self) -> impl Iterator<Item = &ShownTransfer> {
-        self.postings
-            .iter()
-            .filter(|posting| !self.is_part(posting))
+    /// Returns the postings that give the payment its amount and its state. This function and
+    /// [`moved`] have the rules of `src/http/console/static/ledger/postings.js`.
+    fn principal(&self) -> Vec<&ShownTransfer> {
+        let mut own = Vec::from_iter(self.postings.iter().filter(|row| !self.is_part(row)));
+        // Of a refused transaction, the node keeps only the first posting and the cause.
+        if own.iter().any(|row| row.body.status == "refused") {
+            return Vec::from_iter(own.pop());
+        }
+        // Beside other postings, a void only frees the money for them.
+        let is_void = |row: &ShownTransfer| row.body.kind.as_deref() == Some("void");
+        if own.iter().any(|row| !is_void(row)) {
+            own.retain(|row| !is_void(row));
+        }
+        own
+    }
+
+    /// Returns the total of an `amount` of the principal postings.
+    fn total(&self, amount: fn(&TransferBody) -> u128) -> String {
+        by_ledger(self.principal(), |own| moved(own, amount))
     }
 
     /// Returns the total of the parts with this `role`.
     fn parts(&self, role: &str) -> String {
         let is_wanted =
             |own: &&ShownTransfer| own.body.role.as_deref() == Some(role) && self.is_part(own);
-        total(self.postings.iter().filter(is_wanted), |own| own.amount)
+        by_ledger(self.postings.iter().filter(is_wanted), |own| {
+            let amounts = own.iter().map(|row| row.body.amount);
+            amounts.fold(0, u128::saturating_add)
+        })
     }
 
-    /// Joins the different texts of the main postings.
+    /// Joins the different texts of the principal postings.
     fn each(&self, text: fn(&ShownTransfer) -> String) -> String {
         let mut texts = Vec::new();
-        for text in self.main().map(text) {
+        for text in self.principal().into_iter().map(text) {
             if !text.is_empty() && !texts.contains(&text) {
                 texts.push(text);
             }
@@ -153,17 +169,36 @@ impl Payment {
     }
 }
 
-/// Adds up an `amount` of `postings` for each ledger.
-fn total<'a>(
-    postings: impl Iterator<Item = &'a ShownTransfer>,
-    amount: fn(&TransferBody) -> u128,
+/// Joins the `total` of the `postings` of each ledger, unless it is 0.
+fn by_ledger<'a>(
+    postings: impl IntoIterator<Item = &'a ShownTransfer>,
+    total: impl Fn(&[&ShownTransfer]) -> u128,
 ) -> String {
-    let mut sums = BTreeMap::new();
-    for posting in postings.filter(|posting| amount(&posting.body) > 0) {
-        let (_, sum) = sums
-            .entry(&posting.body.ledger)
-            .or_insert((posting, 0_u128));
-        *sum = sum.saturating_add(amount(&posting.body));
+    let mut ledgers: BTreeMap<_, Vec<&ShownTransfer>> = BTreeMap::new();
+    for row in postings {
+        ledgers.entry(&row.body.ledger).or_default().push(row);
     }
-    Vec::from_iter(sums.values().map(|(first, sum)| first.text(*sum))).join(", ")
+    let texts = ledgers.values().filter_map(|own| {
+        let sum = total(own.as_slice());
+        (sum > 0).then(|| own[0].text(sum))
+    });
+    Vec::from_iter(texts).join(", ")
+}
+
+/// Adds up an `amount` of `postings`. Money that an account passes on counts once, such as a fee
+/// without its role. Money that goes in a circle would not count at all, so the total is at least
+/// the largest posting.
+fn moved(postings: &[&ShownTransfer], amount: fn(&TransferBody) -> u128) -> u128 {
+    let mut gains: BTreeMap<&str, u128> = BTreeMap::new();
+    for row in postings {
+        let gain = gains.entry(&row.body.credit_account).or_default();
+        *gain = gain.saturating_add(amount(&row.body));
+    }
+    for row in postings {
+        let gain = gains.entry(&row.body.debit_account).or_default();
+        *gain = gain.saturating_sub(amount(&row.body));
+    }
+    let gained = gains.into_values().fold(0, u128::saturating_add);
+    let amounts = postings.iter().map(|row| amount(&row.body));
+    amounts.fold(gained, u128::max)
 }

@@ -48,8 +48,12 @@ pub async fn print_transaction(global: &Global, units: &mut UnitCache, answer: &
             print_below(global, units, layout::POSTINGS, transaction.postings).await;
         }
         (Format::Csv, Ok(transaction)) => {
+            let mut columns = layout::POSTINGS_CSV.to_vec();
+            if transaction.postings.iter().any(|posting| posting.forced) {
+                columns.push(layout::FORCED_CSV);
+            }
             let mut csv = Csv::default();
-            let line = |posting| csv.row(&cells_of(layout::POSTINGS_CSV, posting));
+            let line = |posting| csv.row(&cells_of(&columns, posting));
             print(&transaction.postings.iter().map(line).collect::<String>());
         }
         (format, _) => print_body(format, answer),

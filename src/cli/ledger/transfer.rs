@@ -1,10 +1,12 @@
 //! The command `quorate transfer`, and its lists.
 
+use std::collections::btree_map::{BTreeMap, Entry};
+
 use clap::{Args, Subcommand};
-use quorate_client::Ask;
 use quorate_client::answer::SearchPage;
 use quorate_client::api::transfers::TransferBody;
 use quorate_client::ledgers::path;
+use quorate_client::{Ask, Error};
 use quorate_machine::zone::Zone;
 
 use super::filters::{Filters, Status};
@@ -14,10 +16,11 @@ use super::show::{print_below, print_transfer, shown};
 use crate::cli::Global;
 use crate::cli::arguments::checked_transfer;
 use crate::cli::changes::Pairs;
-use crate::cli::format::{Column, Format, WithJson, decode, footer};
+use crate::cli::format::{Column, FORCED, Format, WithJson, decode, footer};
 use crate::cli::import::Import;
 use crate::cli::list::{Length, list_with};
-use crate::cli::output::{Result, note};
+use crate::cli::output::{Failure, Result, note};
+use crate::cli::past::ClosedDays;
 use crate::cli::unit::UnitCache;
 
 /// Post and show transfers.
@@ -79,11 +82,13 @@ impl Transfer {
             }
             Transfer::List(search) => search.run(global).await,
             Transfer::Steps { id, length } => {
+                let ask = steps(global, &id);
                 list_transfers(
                     global,
-                    &steps(global, &id),
+                    &ask,
+                    &ask,
                     layout::STEPS,
-                    Zone::default(),
+                    Some(Zone::default()),
                     length,
                 )
                 .await
@@ -177,19 +182,16 @@ impl Search {
         } else {
             layout::TRANSFERS.to_vec()
         };
-        let mut zone = Zone::default();
+        let mut zone = Some(Zone::default());
         if filters.by.is_some() && global.output == Format::Table {
             columns.push(layout::DATE_COLUMN);
-            zone = filters.zone_of_dates(global).await?;
+            zone = filters.time_zone();
         }
-        list_transfers(
-            global,
-            &query.ask(global.level()),
-            &columns,
-            zone,
-            self.length,
-        )
-        .await?;
+        let ask = query.ask(global.level());
+        // The filters of a list of steps select only its matches.
+        let forced = if self.steps { query } else { query.forced() };
+        let forced = forced.ask(global.level());
+        list_transfers(global, &ask, &forced, &columns, zone, self.length).await?;
         let is_for_people = matches!(global.output, Format::Table | Format::Spreadsheet);
         if is_for_people && !filters.metadata.is_empty() && !has_steps && !is_held {
             note(
@@ -200,16 +202,47 @@ impl Search {
     }
 }
 
-/// Prints the transfers that `ask` requests.
+/// Returns whether the list `ask` has a forced transfer.
+async fn has_forced(global: &Global, ask: &Ask) -> Result<bool> {
+    let client = global.client()?;
+    let mut rows = client.rows::<TransferBody>(ask.clone());
+    loop {
+        match global.patiently(&client, rows.next()).await {
+            Ok(Some(row)) if row.forced => return Ok(true),
+            Ok(Some(_)) => {}
+            // Older nodes refuse the filter. The printed list reports any other refusal.
+            Ok(None) | Err(Error::Rejection(_)) => return Ok(false),
+            Err(error) => return Err(Failure::of(error, &client)),
+        }
+    }
+}
+
+/// Prints the transfers that `ask` requests. The list `forced` has at least the forced ones.
 async fn list_transfers(
     global: &Global,
     ask: &Ask,
+    forced: &Ask,
     columns: &[Column<ShownTransfer>],
-    zone: Zone,
+    zone: Option<Zone>,
     length: Length,
 ) -> Result {
     let mut units = UnitCache::default();
-    let with_unit = async |WithJson { value: body, json }| {
+    let (mut zones, mut failure) = (BTreeMap::new(), None);
+    let with_unit = async |WithJson::<TransferBody> { value: body, json }| {
+        // Without a `zone`, the node dates each transfer by the close of its ledger.
+        let zone = match (zone, &body.ledger) {
+            (None, Some(ledger)) => match zones.entry(ledger.clone()) {
+                Entry::Occupied(known) => *known.get(),
+                Entry::Vacant(new) => match ClosedDays::read(global, ledger).await {
+                    Ok(closed) => *new.insert(closed.map(|days| days.zone).unwrap_or_default()),
+                    Err(error) => {
+                        failure = Some(error);
+                        return None;
+                    }
+                },
+            },
+            (zone, _) => zone.unwrap_or_default(),
+        };
         let value = ShownTransfer {
             zone,
             ..shown(global, &mut units, body).await
@@ -217,7 +250,11 @@ async fn list_transfers(
         Some(WithJson { value, json })
     };
     // Without the first two, a capture or a refund could be posted again as an ordinary transfer.
-    let rare = ["kind", "of", "NAME", "AUTHOR"];
+    let mut rare = vec!["kind", "of", "NAME", "AUTHOR"];
+    // Older command lines refuse a file with this column, so a long list gets it only if needed.
+    if global.output == Format::Csv && has_forced(global, forced).await? {
+        rare.push(FORCED);
+    }
     list_with(
         global,
         ask,
@@ -228,5 +265,5 @@ async fn list_transfers(
         with_unit,
     )
     .await?;
-    Ok(())
+    failure.map_or(Ok(()), Err)
 }

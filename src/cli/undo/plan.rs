@@ -4,12 +4,14 @@
 //! sum of `refundable` over the transfer and every second generation below it. A refund of all that
 //! is left of these therefore makes it zero, whoever has posted the other refunds. A wrong refund
 //! within the tree of a wrong transfer needs no reversal of its own.
+//!
+//! Whoever refunds a reversal wants that money to move. Such a refund begins a tree of its own.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::rc::Rc;
 
-use quorate_client::api::transfers::TransferBody;
+use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_client::ledgers::path;
 use quorate_client::{Ask, Client, Error, Level};
 use quorate_machine::id::{is_posting, posting};
@@ -97,6 +99,8 @@ pub struct Plan {
     pub targets: Vec<TransferBody>,
     /// Set if one step on the whole transaction covers exactly the targets.
     is_whole: bool,
+    /// A posting whose [`Cover`] is unselected, so that the other postings must stay too.
+    waiting: Option<TransferBody>,
     /// The effects that stay even if the reversal is posted.
     pub obstacles: Vec<(TransferBody, Reason)>,
 }
@@ -130,19 +134,33 @@ impl Steps {
     }
 }
 
+/// The other reversal that takes a wrong refund back.
+#[derive(Clone, Copy)]
+enum Cover {
+    /// There is none, so the refund needs its own.
+    Missing,
+    /// It was posted, or this command plans it.
+    Present,
+    /// It is that of a wrong payment which `--ledger` does not select. A reversal of the refund
+    /// alone would pay that wrong payment again.
+    Unselected,
+}
+
 /// Makes plans, and reads the other steps that they depend on.
 pub struct Planner<'a> {
     client: &'a Client,
     incident: &'a Incident,
+    ledger: Option<&'a str>,
     /// Neighbours often share their steps, such as the postings of a transaction.
     last_steps: RefCell<Rc<Steps>>,
 }
 
 impl<'a> Planner<'a> {
-    pub fn new(client: &'a Client, incident: &'a Incident) -> Planner<'a> {
+    pub fn new(client: &'a Client, incident: &'a Incident, ledger: Option<&'a str>) -> Planner<'a> {
         Planner {
             client,
             incident,
+            ledger,
             last_steps: RefCell::default(),
         }
     }
@@ -179,6 +197,15 @@ impl<'a> Planner<'a> {
                 return Ok(plan);
             }
         }
+        if !plan.targets.is_empty()
+            && let Some(refund) = plan.waiting.take()
+        {
+            let detail = "its transaction stays as it is, because it refunds a wrong payment of another ledger: repeat the command without --ledger";
+            plan.obstacles
+                .push((refund, Reason::new("other_ledger", detail)));
+            plan.targets.clear();
+            return Ok(plan);
+        }
         let open = payment.postings.iter().rev().filter(|row| left_of(row) > 0);
         plan.is_whole = payment.grouping == Grouping::Transaction
             && payment.postings.iter().all(|row| row.refundable.is_some())
@@ -194,8 +221,13 @@ impl<'a> Planner<'a> {
     /// Adds to `plan` what the posting `wrong` needs.
     async fn add(&self, wrong: &TransferBody, plan: &mut Plan) -> Result<(), Error> {
         let kind = Kind::of(wrong);
-        if self.is_covered(wrong).await? {
-            return Ok(());
+        match self.cover(wrong).await? {
+            Cover::Missing => {}
+            Cover::Present => return Ok(()),
+            Cover::Unselected => {
+                plan.waiting = Some(wrong.clone());
+                return Ok(());
+            }
         }
         if left_of(wrong) > 0 {
             plan.targets.push(wrong.clone());
@@ -229,11 +261,8 @@ impl<'a> Planner<'a> {
         }
         let mut unvisited = vec![wrong];
         while let Some(transfer) = unvisited.pop() {
-            for again in steps
-                .of(transfer)
-                .iter()
-                .flat_map(|refund| steps.of(refund))
-            {
+            let refunds = self.children(&steps, transfer).into_iter();
+            for again in refunds.flat_map(|refund| self.children(&steps, refund)) {
                 plan.targets
                     .extend((left_of(again) > 0).then(|| again.clone()));
                 unvisited.push(again);
@@ -242,34 +271,78 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
-    /// Returns whether `wrong` is a refund in the tree of a transfer that is wrong too, or that the
-    /// undo of another period or token has reversed since.
-    async fn is_covered(&self, wrong: &TransferBody) -> Result<bool, Error> {
-        let mut refund = wrong.clone();
+    /// Returns the refunds of `transfer` that belong to its tree.
+    fn children<'s>(&self, steps: &'s Steps, transfer: &TransferBody) -> Vec<&'s TransferBody> {
+        let refunds = steps.of(transfer).iter();
+        Vec::from_iter(refunds.filter(|refund| !self.begins_tree(refund, transfer)))
+    }
+
+    /// Returns whether `refund` takes back the reversal `earlier` on purpose.
+    fn begins_tree(&self, refund: &TransferBody, earlier: &TransferBody) -> bool {
+        self.is_reversal(earlier)
+            && undone_author(refund).is_none()
+            && !self.incident.contains(refund)
+    }
+
+    /// Returns whether `transfer` is a reversal that is not wrong itself.
+    fn is_reversal(&self, transfer: &TransferBody) -> bool {
+        undone_author(transfer).is_some() && !self.incident.contains(transfer)
+    }
+
+    /// Finds out whether `wrong` is a refund in the tree of a transfer that is wrong too, or that
+    /// the undo of another period or token has reversed since.
+    async fn cover(&self, wrong: &TransferBody) -> Result<Cover, Error> {
+        let (mut refund, mut cover) = (wrong.clone(), Cover::Missing);
         while Kind::of(&refund) == Kind::Refund
             && let Some(earlier) = self.earlier(&refund).await?
+            && !self.begins_tree(&refund, &earlier)
         {
-            let is_reversal = |other: &TransferBody| {
+            if self.incident.contains(&earlier) {
+                // All transfers of a tree have one ledger.
+                if self.selects(&earlier) {
+                    return Ok(Cover::Present);
+                }
+                // The oldest wrong transfer decides, because only its plan has the whole tree.
+                cover = if self.selects_transaction_of(&earlier).await? {
+                    Cover::Present
+                } else {
+                    Cover::Unselected
+                };
+            }
+            let is_later_reversal = |other: &TransferBody| {
                 other.created_index > wrong.created_index
-                    && undone_author(other).is_some()
+                    && self.is_reversal(other)
                     && left_of(other) > 0
-                    && !self.incident.contains(other)
             };
-            let has_other_refunds = earlier.refunded > Some(refund.amount);
-            if self.incident.contains(&earlier)
-                || has_other_refunds
-                    && self
-                        .steps(&earlier)
-                        .await?
-                        .of(&earlier)
-                        .iter()
-                        .any(is_reversal)
-            {
-                return Ok(true);
+            if earlier.refunded > Some(refund.amount) {
+                let steps = self.steps(&earlier).await?;
+                if steps.of(&earlier).iter().any(is_later_reversal) {
+                    return Ok(Cover::Present);
+                }
             }
             refund = earlier;
         }
-        Ok(false)
+        Ok(cover)
+    }
+
+    /// Returns whether `transfer` meets the option `--ledger`.
+    fn selects(&self, transfer: &TransferBody) -> bool {
+        self.ledger.is_none() || transfer.ledger.as_deref() == self.ledger
+    }
+
+    /// Returns whether a posting of the same transaction is known to meet the option `--ledger`.
+    async fn selects_transaction_of(&self, transfer: &TransferBody) -> Result<bool, Error> {
+        let id = transfer.id.split('/').next().unwrap_or_default();
+        let ask = Ask::read(path("transactions", id, ""), Level::Leader);
+        let answer = match self.client.ask(&ask).await {
+            Ok(answer) => answer,
+            // A chain cannot be read as a whole.
+            Err(error) if error.code() == Some("transfer_not_found") => return Ok(false),
+            Err(error) => return Err(error),
+        };
+        let transaction: TransactionBody =
+            serde_json::from_slice(&answer.body).map_err(|why| Error::Protocol(why.to_string()))?;
+        Ok(transaction.postings.iter().any(|row| self.selects(row)))
     }
 
     /// Reads the transfer that `step` refers to, unless its id is only in a missing period file.

@@ -71,7 +71,7 @@ fn new_fields_do_not_shift_the_columns_of_csv() {
         };
         for line in ["transfer show t", "transfer list --account bank"] {
             let heading = heading(line).await;
-            assert!(heading.ends_with(",metadata,seq,status") && !heading.contains("forced"));
+            assert!(heading.ends_with(",metadata,seq,status,forced"));
         }
         assert!(heading("transfer show h").await.contains(",remaining,"));
         let before = heading("account list --prefix users:").await;

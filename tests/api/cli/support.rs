@@ -73,6 +73,8 @@ fn a_cart_is_split_refunded_by_name_and_charged_back() {
             ("transaction list --newest-first --limit 2", "taken no"),
             ("transfer list --prefix fee --kind refund", "back/2"),
             ("transfer list --status captured", "cart cart/2"),
+            ("transfer list --account fees --side debit", "back/2"),
+            ("transaction list --account fees --side credit", "paid"),
             (
                 "transfer list --metadata order=7 --inherit --account bank --kind refund",
                 "back taken",
@@ -81,6 +83,32 @@ fn a_cart_is_split_refunded_by_name_and_charged_back() {
             let found = ok(&format!("{line} -o jsonl")).await.each("id");
             assert_eq!(found.join(" "), ids, "{line}");
         }
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn the_amount_of_a_payment_has_neither_its_unmarked_fee_nor_a_void() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        let ok = async |line: &str| expect(&url, 0, line).await;
+        ok("account create fees --ledger usd").await;
+        ok("transfer hold --id h --debit bank --credit fees --amount 50.00").await;
+        let pay = |debit: &str, credit: &str, amount: &str| json!({ "debit_account": debit, "credit_account": credit, "amount": amount });
+        let sale = pay("bank", "users:alice", "12.50");
+        let fee = pay("users:alice", "fees", "0.30");
+        let void = json!({ "kind": "void", "of": "h" });
+        let swap = [void, pay("bank", "fees", "7.00")];
+        let circle = [pay("bank", "fees", "3.00"), pay("fees", "bank", "3.00")];
+        for (id, postings) in [("sale", [sale, fee]), ("swap", swap), ("circle", circle)] {
+            let transaction = json!({ "id": id, "postings": postings });
+            ok(&format!("transaction post {transaction}")).await;
+        }
+        ok("transfer refund sale").await;
+        let list = ok("transaction list --kind transfer").await;
+        list.assert_shows("fees 12.50 USD 12.50 USD posted");
+        list.assert_shows("swap transfer bank fees 7.00 USD - posted");
+        list.assert_shows("bank 3.00 USD - posted");
         nodes.end().await;
     });
 }
