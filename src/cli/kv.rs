@@ -14,9 +14,18 @@ use super::list::{Length, list};
 use super::output::{Exit, Failure, Result, print, print_bytes, remark};
 use super::{Global, feed};
 
-/// The key-value store.
+/// Read and write the key-value store.
+#[derive(Debug, Args)]
+pub struct Kv {
+    /// Take and print all keys with \xHH for any byte, and \\ for a backslash. Keys that are not UTF-8 are left out otherwise.
+    #[arg(long, global = true)]
+    escaped: bool,
+    #[command(subcommand)]
+    command: KvCommand,
+}
+
 #[derive(Debug, Subcommand)]
-pub enum Kv {
+enum KvCommand {
     /// Print the value of a key. The formats json and csv include its mod_index.
     #[command(
         after_help = "Examples:\n  quorate kv get greeting\n  quorate kv get greeting -o json"
@@ -175,9 +184,12 @@ const COLUMNS: &[Column<Record>] = &[
 impl Kv {
     /// Runs the command.
     pub async fn run(self, global: &Global) -> Result {
-        match self {
-            Kv::Get { key, past } => get(global, past.of(global.read(&path(&key)?))).await,
-            Kv::Put {
+        let in_form = |ask: Ask| ask.escaping_keys(self.escaped);
+        match self.command {
+            KvCommand::Get { key, past } => {
+                get(global, past.of(in_form(global.read(&path(&key)?)))).await
+            }
+            KvCommand::Put {
                 key,
                 value,
                 when,
@@ -188,62 +200,67 @@ impl Kv {
                     Some(_) => Condition::Absent,
                     None => when.if_match.unwrap_or_default(),
                 };
-                put(global, key, &value, condition, when.once, ttl).await
+                let ask = put_ask(key, &value, condition, when.once)?;
+                put(global, &in_form(ask).param("ttl", ttl.as_deref())).await
             }
-            Kv::Cas {
+            KvCommand::Cas {
                 key,
                 expected,
                 value,
                 once,
-            } => put(global, key, &value, expected, once, None).await,
-            Kv::Delete { key, when } => {
+            } => put(global, &in_form(put_ask(key, &value, expected, once)?)).await,
+            KvCommand::Delete { key, when } => {
                 let delete = Delete {
                     key,
                     condition: when.if_match.unwrap_or_default(),
                     idempotency_key: when.once.key(),
                 };
-                print_body(global.output, &global.ask(&delete.ask()?).await?);
+                print_body(global.output, &global.ask(&in_form(delete.ask()?)).await?);
                 Ok(())
             }
-            Kv::Txn { json, once } => txn(global, &json, once).await,
-            Kv::Log { key, limit } => {
+            KvCommand::Txn { json, once } => txn(global, &in_form(txn_ask(&json, once)?)).await,
+            KvCommand::Log { key, limit } => {
                 let path = history_path(&key)?;
-                let ask = global.read(&path).with_details();
+                let ask = in_form(global.read(&path)).with_details();
                 feed::key_log(global, &ask.param("limit", limit.as_deref())).await
             }
-            Kv::Watch {
+            KvCommand::Watch {
                 prefix,
                 since,
                 exec,
             } => {
-                let events = global
-                    .client()?
-                    .watch(&prefix.unwrap_or_default(), since.as_deref());
+                let mut client = global.client()?;
+                if self.escaped {
+                    client = client.with_escaped_keys();
+                }
+                let events = client.watch(&prefix.unwrap_or_default(), since.as_deref());
                 match exec {
                     Some(command) => feed::exec(global, events, &command).await,
                     None => feed::list(global, events).await,
                 }
             }
-            Kv::List {
+            KvCommand::List {
                 prefix,
                 amount,
                 past,
             } => {
-                let ask = global.read("/v1/kv").param("prefix", prefix.as_deref());
+                let ask = in_form(global.read("/v1/kv")).param("prefix", prefix.as_deref());
                 list(global, &past.of(ask), COLUMNS, amount).await
             }
         }
     }
 }
 
-async fn txn(global: &Global, json: &str, once: Once) -> Result {
+fn txn_ask(json: &str, once: Once) -> Result<Ask> {
     // The text stays as it is, so that the node notices a field that is given twice.
     let body = content(json)?;
     let body: &RawValue = serde_json::from_slice(&body)
         .map_err(|error| Failure::usage(format!("the transaction is not JSON: {error}")))?;
-    let answer = global
-        .ask(&Ask::post("/v1/kv-txn", &body, Repeat::ByKey(once.key())))
-        .await?;
+    Ok(Ask::post("/v1/kv-txn", &body, Repeat::ByKey(once.key())))
+}
+
+async fn txn(global: &Global, ask: &Ask) -> Result {
+    let answer = global.ask(ask).await?;
     show(
         if global.output == Format::Table {
             Format::Json
@@ -281,21 +298,18 @@ async fn get(global: &Global, ask: Ask) -> Result {
     Ok(())
 }
 
-async fn put(
-    global: &Global,
-    key: String,
-    value: &str,
-    condition: Condition,
-    once: Once,
-    ttl: Option<String>,
-) -> Result {
+fn put_ask(key: String, value: &str, condition: Condition, once: Once) -> Result<Ask> {
     let put = Put {
         key,
         value: content(value)?,
         condition,
         idempotency_key: once.key(),
     };
-    let answer = global.ask(&put.ask()?.param("ttl", ttl.as_deref())).await?;
+    Ok(put.ask()?)
+}
+
+async fn put(global: &Global, ask: &Ask) -> Result {
+    let answer = global.ask(ask).await?;
     print_record(global.output, &answer, |stored: &PutBody| {
         record_lines(&[
             ("mod_index", stored.mod_index.to_string()),

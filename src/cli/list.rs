@@ -3,7 +3,7 @@
 use std::io::IsTerminal as _;
 
 use clap::Args;
-use quorate_client::answer::SearchPage;
+use quorate_client::answer::Page;
 use quorate_client::{Answer, Ask};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -45,6 +45,16 @@ impl Length {
             None => u64::MAX,
         }
     }
+}
+
+/// A page of any list, with the fields that say what it lacks.
+#[derive(Deserialize)]
+struct AnyPage<T> {
+    #[serde(flatten)]
+    page: Page<T>,
+    complete_from: Option<String>,
+    #[serde(default)]
+    omitted: u64,
 }
 
 /// Prints the list that `ask` requests. A table has `columns`; the other formats have all fields.
@@ -94,7 +104,7 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
         .iter()
         .partition(|name| columns.iter().any(|(heading, _)| heading == *name));
     let mut shown: Option<Vec<Column<R>>> = None;
-    let (mut separator, mut cursor) = ("{\"data\":[", None);
+    let (mut separator, mut cursor, mut all_omitted) = ("{\"data\":[", None, 0);
     loop {
         let limit = left.min(PAGE_MAX).to_string();
         let asked = ask
@@ -102,12 +112,14 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
             .param("limit", Some(&limit))
             .param("cursor", cursor.as_deref());
         let answer = global.ask(&asked).await?;
-        let SearchPage {
+        let AnyPage {
             page,
             complete_from,
+            omitted,
         } = decode(&answer).map_err(|_| {
             Failure::refused("the answer is not a list: is the node of another version?")
         })?;
+        all_omitted += omitted;
         let mut rows = Vec::new();
         for row in page.data {
             let before = rows.len();
@@ -166,6 +178,11 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
         if let Some(time) = complete_from {
             note(&format!(
                 "older transfers than {time} are missing: only a list of an account finds them by metadata"
+            ));
+        }
+        if all_omitted > 0 {
+            note(&format!(
+                "keys that are not UTF-8 are left out ({all_omitted}): --escaped shows them"
             ));
         }
         footer(&answer);

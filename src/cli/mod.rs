@@ -140,7 +140,6 @@ enum Command {
     Undo(undo::Undo),
     Feed(feed::Feed),
     /// Read and write the key-value store.
-    #[command(subcommand)]
     Kv(kv::Kv),
     Lock(lock::Lock),
     Elect(lock::Elect),

@@ -237,7 +237,7 @@ impl Client {
     /// Without it, the changes begin with the first call of [`Events::next`].
     pub fn watch(&self, prefix: &str, since: Option<&str>) -> Events {
         self.events(
-            Ask::get("/v1/kv-watch").param("prefix", Some(prefix)),
+            self.in_form(Ask::get("/v1/kv-watch").param("prefix", Some(prefix))),
             since,
         )
     }

@@ -16,6 +16,7 @@ use crate::api::kv::{DeleteBody, PutBody};
 use crate::api::revision::RevisionBody;
 
 pub use crate::api::kv::{Record, Tag};
+pub use quorate_machine::escaped::{escape_key, unescape_key};
 
 /// The condition that must hold for a write to be executed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,7 +46,7 @@ impl Condition {
 /// A request to write the value of a key.
 #[derive(Clone, Debug)]
 pub struct Put {
-    /// The key: 1 to 1024 bytes.
+    /// The key: 1 to 4096 bytes.
     pub key: String,
     /// The value: up to 1.5 MiB.
     pub value: Bytes,
@@ -220,13 +221,29 @@ pub fn path(key: &str) -> Result<String, Error> {
 }
 
 impl Client {
+    /// Returns a clone of this client whose keys, prefixes and names of locks are all in the escaped
+    /// form, which [`escape_key`] and [`unescape_key`] convert. Only such a client sees the keys
+    /// that are not UTF-8.
+    #[must_use]
+    pub fn with_escaped_keys(&self) -> Client {
+        Client {
+            escapes_keys: true,
+            ..self.clone()
+        }
+    }
+
+    /// Makes a request with keys use their form of this client.
+    pub(super) fn in_form(&self, ask: Ask) -> Ask {
+        ask.escaping_keys(self.escapes_keys)
+    }
+
     /// Reads the value of a key. Returns `None` if the key does not exist.
     ///
     /// # Errors
     /// See [`Error`].
     pub async fn get(&self, key: &str) -> Result<Option<Read<Value>>, Error> {
         let ask = Ask::read(path(key)?, self.options().level);
-        self.read_value(&ask).await
+        self.read_value(ask).await
     }
 
     /// Reads a key as it was after the log entry at `index`. Returns `None` if it did not exist then.
@@ -235,12 +252,12 @@ impl Client {
     /// See [`Error`].
     pub async fn get_at(&self, key: &str, index: u64) -> Result<Option<Read<Value>>, Error> {
         let ask = Ask::read(path(key)?, self.options().level);
-        self.read_value(&ask.param("at_index", Some(&index.to_string())))
+        self.read_value(ask.param("at_index", Some(&index.to_string())))
             .await
     }
 
-    async fn read_value(&self, ask: &Ask) -> Result<Option<Read<Value>>, Error> {
-        match self.ask(ask).await {
+    async fn read_value(&self, ask: Ask) -> Result<Option<Read<Value>>, Error> {
+        match self.ask(&self.in_form(ask)).await {
             Ok(answer) => {
                 let value = value(&answer).ok_or_else(|| {
                     Error::Protocol("the value has no ETag or Kv-Version".to_owned())
@@ -259,7 +276,7 @@ impl Client {
     /// # Errors
     /// See [`Error`]. If the condition does not hold, the error is a rejection with the code `precondition_failed`.
     pub async fn put(&self, put: &Put) -> Result<Written<Stored>, Error> {
-        self.write(&put.ask()?).await
+        self.write(&self.in_form(put.ask()?)).await
     }
 
     /// Writes the value of a key, which is removed after `ttl` unless it is written again. `ttl` is in whole seconds.
@@ -268,7 +285,8 @@ impl Client {
     /// See [`Client::put`].
     pub async fn put_for(&self, put: &Put, ttl: Duration) -> Result<Written<Stored>, Error> {
         let ttl = duration_text(ttl);
-        self.write(&put.ask()?.param("ttl", Some(&ttl))).await
+        self.write(&self.in_form(put.ask()?).param("ttl", Some(&ttl)))
+            .await
     }
 
     /// Deletes a key.
@@ -276,7 +294,7 @@ impl Client {
     /// # Errors
     /// See [`Error`]. If the key does not exist, the error is a rejection with the code `key_not_found`.
     pub async fn delete(&self, delete: &Delete) -> Result<Written<Deleted>, Error> {
-        self.write(&delete.ask()?).await
+        self.write(&self.in_form(delete.ask()?)).await
     }
 
     /// Lists the keys that start with `prefix`, with their values, in byte order.
@@ -286,7 +304,7 @@ impl Client {
 
     pub(super) fn keys_ask(&self, prefix: &str) -> Ask {
         let prefix = (!prefix.is_empty()).then_some(prefix);
-        Ask::read("/v1/kv", self.options().level).param("prefix", prefix)
+        self.in_form(Ask::read("/v1/kv", self.options().level).param("prefix", prefix))
     }
 
     /// Reads the last `limit` changes of a key.
@@ -295,7 +313,7 @@ impl Client {
     /// See [`Error`].
     pub async fn key_history(&self, key: &str, limit: u32) -> Result<Read<KeyHistory>, Error> {
         let ask = Ask::read(history_path(key)?, self.options().level).with_details();
-        self.read(&ask.param("limit", Some(&limit.to_string())))
+        self.read(&self.in_form(ask).param("limit", Some(&limit.to_string())))
             .await
     }
 

@@ -57,8 +57,12 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn put_with_lease(&self, put: &Put, lease: u64) -> Result<Written<Stored>, Error> {
-        self.write(&put.ask()?.param("lease", Some(&lease.to_string())))
-            .await
+        self.write(
+            &self
+                .in_form(put.ask()?)
+                .param("lease", Some(&lease.to_string())),
+        )
+        .await
     }
 
     /// Reads a lease with its keys. Returns `None` if the lease has ended.
@@ -67,7 +71,7 @@ impl Client {
     /// See [`Error`].
     pub async fn lease(&self, id: u64) -> Result<Option<Read<Lease>>, Error> {
         let ask = Ask::read(format!("/v1/leases/{id}"), self.options().level);
-        self.find(&ask, "lease_not_found").await
+        self.find(&self.in_form(ask), "lease_not_found").await
     }
 
     /// Gives a lease its whole time to live again, counted from the beginning of this call.

@@ -203,6 +203,7 @@ pub struct Client {
     whom: Arc<Balancer>,
     session: Arc<session::Current>,
     options: Options,
+    escapes_keys: bool,
 }
 
 impl Client {
@@ -257,6 +258,7 @@ impl Client {
             pool: Arc::new(Pool::new(connector)),
             session: Arc::default(),
             options,
+            escapes_keys: false,
         })
     }
 

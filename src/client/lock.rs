@@ -12,7 +12,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::answer::{Error, Page, Read};
 use super::events::EventKind;
-use super::kv::{Condition, Put, Record, Tag, path};
+use super::kv::{Condition, Put, Record, Tag, escape_key, path, unescape_key};
 use super::pages::Range;
 use super::request::Ask;
 use super::{Client, Level};
@@ -51,9 +51,13 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn campaign(&self, name: &str, value: Bytes, ttl: Duration) -> Result<Lock, Error> {
+        // The candidate finds its key in the queue by the spelling of the node.
+        let prefix = match unescape_key(name) {
+            Some(name) if self.escapes_keys => format!("{}/", escape_key(&name)),
+            _ => format!("{name}/"),
+        };
         let sent = Instant::now();
         let lease = self.for_lease(ttl).create_lease(ttl).await?.value.id;
-        let prefix = format!("{name}/");
         let put = Put::new(format!("{prefix}{lease:x}"), value).only_if(Condition::Absent);
         let stored = self.for_lease(ttl).put_with_lease(&put, lease).await?;
         let created = stored.value.tag;
@@ -100,7 +104,8 @@ impl Client {
     async fn lacks(&self, key: &str, created: &Tag, time: Duration) -> bool {
         let read = async {
             let ask = Ask::read(path(key)?, Level::Leader).header("accept", "application/json");
-            self.find::<Record>(&ask, "key_not_found").await
+            self.find::<Record>(&self.in_form(ask), "key_not_found")
+                .await
         };
         match timeout(time, read).await {
             Ok(Ok(found)) => found.is_none_or(|record| record.value.create_index != *created),
@@ -113,7 +118,7 @@ impl Client {
         let (mut queue, mut first, mut range) = (Vec::new(), None, Range::default());
         loop {
             let ask = Ask::read("/v1/kv", Level::Leader).param("prefix", Some(prefix));
-            let page: Read<Page<Record>> = self.read(&range.of(ask)).await?;
+            let page: Read<Page<Record>> = self.read(&range.of(self.in_form(ask))).await?;
             let index = *first.get_or_insert(page.index);
             queue.extend(page.value.data);
             range.cursor = page.value.next_cursor;

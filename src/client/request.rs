@@ -156,6 +156,13 @@ impl Ask {
         self.header("prefer", "refunds, authors")
     }
 
+    /// Says that the keys of the request and of its response are in the escaped form, if they are.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn escaping_keys(self, are_escaped: bool) -> Ask {
+        self.param("escaped", are_escaped.then_some("true"))
+    }
+
     /// Adds a query parameter if `value` is present.
     #[must_use]
     pub fn param(mut self, name: &str, value: Option<&str>) -> Ask {

@@ -221,6 +221,7 @@ impl Client {
     /// See [`Error`].
     pub async fn txn(&self, txn: &Txn) -> Result<Written<TxnResult>, Error> {
         let repeat = Repeat::ByKey(txn.idempotency_key.clone());
-        self.write(&Ask::post("/v1/kv-txn", txn, repeat)).await
+        self.write(&self.in_form(Ask::post("/v1/kv-txn", txn, repeat)))
+            .await
     }
 }

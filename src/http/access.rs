@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use quorate_machine::{
     AccountRef, ChangeOf, Command, KeyCommand, KeyRequest, KvDelete, KvPut, NewTransfer, Op,
+    leading_text,
 };
 use serde::{Deserialize, Serialize};
 
@@ -350,6 +351,7 @@ impl Caller {
                 .try_for_each(|one| keys(Access::Read, one.range.start())),
             Op::Skip(_) | Op::Recall(_) => Ok(()),
             Op::Put { key, .. } => keys(Access::Write, key),
+            Op::PutBytes { key, .. } => keys(Access::Write, leading_text(key)),
             Op::Delete { range, .. } => keys(Access::Write, range.start()),
             Op::Get { range, .. } | Op::Select { range, .. } => keys(Access::Read, range.start()),
         })

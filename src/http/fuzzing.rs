@@ -22,6 +22,7 @@ use crate::core::{
 };
 use crate::input::check_content;
 use crate::input::json::read_object;
+use crate::kv::form::KeyForm;
 use crate::kv::keys::{etag, read_condition, write_condition};
 use crate::kv::txn;
 use crate::ledger::ledgers::new_account;
@@ -75,7 +76,11 @@ fn json(bytes: &[u8]) {
         return;
     };
     match endpoint {
-        b'K' => check_txn(read_object(body, txn::read_txn).ok()),
+        b'K' => {
+            for form in [KeyForm::Text, KeyForm::Escaped] {
+                check_txn(read_object(body, |fields| txn::read_txn(fields, form)).ok());
+            }
+        }
         b'E' => check_txn(
             serde_json::from_slice(body)
                 .ok()

@@ -239,7 +239,7 @@ fn result(reply: &Reply) -> Value {
             json!({ "result": "transfers", "transfers": each })
         }
         Reply::Changed => json!({ "result": "changed" }),
-        Reply::Keys { revision, .. } => {
+        Reply::Keys { revision, .. } | Reply::ByteKeys { revision, .. } => {
             json!({ "result": "executed", "revision": revision.to_string() })
         }
         Reply::Replayed(before) => result(&before.reply),

@@ -23,7 +23,7 @@
 mod tests;
 
 use super::bytes::{DecodeError, Reader};
-use super::commands::{Change, ChangeOf, Command};
+use super::commands::{Change, ChangeOf, Command, KeyRequest};
 use super::entry;
 use super::id::{self, FINGERPRINT_LEN};
 use super::record::{Position, Record};
@@ -161,8 +161,8 @@ pub fn fingerprint(route: &str, command: &Command<'_>) -> [u8; FINGERPRINT_LEN] 
         asked = Some(Command::Change(Change { of, metadata }));
     }
     // The leader adds the sender and the effort, and a repeated request may get others.
-    if let Command::KeysFrom(request) = command {
-        asked = Some(Command::Keys(request.command.clone()));
+    if let Command::Keys(command) | Command::KeysFrom(KeyRequest { command, .. }) = command {
+        asked = Some(Command::Keys(command.as_released()));
     }
     entry::encode_command(asked.as_ref().unwrap_or(command), &mut bytes);
     *blake3::hash(&bytes).as_bytes()

@@ -11,7 +11,7 @@
 //! returns one [`Reply`] per command.
 //!
 //! The crate also has the text forms that node, client and command line share: [`decimal`]
-//! amounts, numbers with [`units`], and the [`position`] of a record.
+//! amounts, numbers with [`units`], [`escaped`] keys, and the [`position`] of a record.
 
 #![deny(
     clippy::disallowed_methods,
@@ -28,6 +28,7 @@ pub mod day;
 pub mod decimal;
 pub mod digest;
 pub mod entry;
+pub mod escaped;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub mod id;

@@ -14,12 +14,13 @@ use std::ops::Bound;
 use bytes::Bytes;
 
 use super::apply::{Outcome, apply_in_term};
-use super::commands::{Balance, KeyRange, KvMeta, StepRecord};
+use super::commands::{Balance, KeyRange, KeyRecord, KvMeta, StepRecord};
 use super::digest;
 use super::id::{AccountNumber, LedgerNumber};
 use super::record::{Position, Record};
 use super::store::{
-    self, Account, AuxiliaryRow, Fault, Ledger, OldReply, RowChange, Side, Store, StoredReply,
+    self, Account, AuxiliaryRow, ByteKeyVisitor, Fault, Ledger, OldReply, RowChange, Side, Store,
+    StoredReply,
 };
 use crate::commands::timers::Upcoming;
 use crate::mutants::{self, Mutant};
@@ -35,7 +36,7 @@ pub struct Memory {
     accounts: Vec<AccountRow>,
     account_numbers: BTreeMap<String, AccountNumber>,
     transfers: BTreeMap<String, Position>,
-    kv: BTreeMap<String, (KvMeta, Bytes)>,
+    kv: BTreeMap<Vec<u8>, (KvMeta, Bytes)>,
     /// References to the stored replies, by idempotency key.
     replies: BTreeMap<String, StoredReply>,
     /// Idempotency keys by the position of their reply, the oldest first.
@@ -149,7 +150,10 @@ impl Memory {
         }
         self.digest = chain.finish();
         for record in records.iter_mut().filter(|_| self.drops_old_values) {
-            if let Ok(Record::KvPut(_) | Record::KvWas(_)) = Record::decode(record) {
+            let of_key = Record::decode(record)
+                .ok()
+                .and_then(|record| record.of_key());
+            if let Some(KeyRecord::Put(_) | KeyRecord::Was(_)) = of_key {
                 *record = Vec::new();
             }
         }
@@ -189,9 +193,10 @@ impl Memory {
     /// Returns true if `record` is consistent with the state before it.
     fn fits(&self, record: &Record<'_>) -> bool {
         match record {
-            Record::KvPut(_) | Record::Row(..) => true,
-            Record::KvWas(old) => self.value(old.key) == Some((old.meta, old.value)),
-            Record::KvDeleted { key, .. } => self.kv.contains_key(*key),
+            Record::Row(..) => true,
+            Record::KvPut(_) | Record::KvWas(_) | Record::KvDeleted { .. } | Record::ByteKey(_) => {
+                record.of_key().is_some_and(|record| self.fits_key(record))
+            }
             Record::LedgerCreated(new) => {
                 new.number == self.ledger_count() + 1 && !self.ledger_numbers.contains_key(new.id)
             }
@@ -223,6 +228,17 @@ impl Memory {
         }
     }
 
+    fn fits_key(&self, record: KeyRecord<'_>) -> bool {
+        let present = self.kv.get(record.key());
+        match record {
+            KeyRecord::Put(_) => true,
+            KeyRecord::Was(old) => {
+                present.is_some_and(|(meta, value)| *meta == old.meta && value == old.value)
+            }
+            KeyRecord::Deleted { .. } => present.is_some(),
+        }
+    }
+
     /// Returns the log index of the last finished entry, or 0 if there is none.
     pub fn applied(&self) -> u64 {
         self.applied
@@ -245,7 +261,8 @@ impl Memory {
 
     /// Returns the metadata and the value of a key.
     pub fn value(&self, key: &str) -> Option<(KvMeta, &[u8])> {
-        self.kv.get(key).map(|(meta, value)| (*meta, &value[..]))
+        let (meta, value) = self.kv.get(key.as_bytes())?;
+        Some((*meta, value))
     }
 
     /// Returns the position and the encoded form of every record in the journal, in order. Records of the open entry
@@ -285,7 +302,6 @@ impl Memory {
         }
         match *record {
             Record::StoodStill { .. }
-            | Record::KvWas(_)
             | Record::Row(..)
             | Record::Ended(_)
             | Record::Changed(_)
@@ -295,14 +311,19 @@ impl Memory {
             | Record::LedgerRow(..)
             | Record::Window(_)
             | Record::Cut { .. } => {}
-            Record::KvPut(put) => {
-                let row = (put.meta, Bytes::copy_from_slice(put.value));
-                self.kv.insert(put.key.to_owned(), row);
-            }
-            Record::KvDeleted { key, .. } => {
-                self.kv
-                    .remove(key)
-                    .expect("only a key that exists is deleted");
+            Record::KvPut(_) | Record::KvWas(_) | Record::KvDeleted { .. } | Record::ByteKey(_) => {
+                match record.of_key() {
+                    Some(KeyRecord::Put(put)) => {
+                        let row = (put.meta, Bytes::copy_from_slice(put.value));
+                        self.kv.insert(put.key.to_vec(), row);
+                    }
+                    Some(KeyRecord::Deleted { key, .. }) => {
+                        self.kv
+                            .remove(key)
+                            .expect("only a key that exists is deleted");
+                    }
+                    Some(KeyRecord::Was(_)) | None => {}
+                }
             }
             Record::LedgerCreated(new) => {
                 let ledger = Ledger {
@@ -443,17 +464,29 @@ impl Store for Memory {
     }
 
     fn kv(&mut self, key: &str) -> Result<Option<KvMeta>, Fault> {
-        Ok(self.kv.get(key).map(|(meta, _)| *meta))
+        Ok(self.value(key).map(|(meta, _)| meta))
     }
 
     fn kv_value(&mut self, key: &str, len_max: usize) -> Result<Option<Bytes>, Fault> {
+        self.key_value(key.as_bytes(), len_max)
+    }
+
+    fn kv_range(&mut self, range: &KeyRange, max: usize) -> Result<Vec<(String, KvMeta)>, Fault> {
+        store::text_keys(self, range, max)
+    }
+
+    fn key_value(&mut self, key: &[u8], len_max: usize) -> Result<Option<Bytes>, Fault> {
         let value = self.kv.get(key).map(|(_, value)| value.clone());
         Ok(value.filter(|value| value.len() <= len_max))
     }
 
-    fn kv_range(&mut self, range: &KeyRange, max: usize) -> Result<Vec<(String, KvMeta)>, Fault> {
-        let keys = range.of(&self.kv).take(max);
-        Ok(keys.map(|(key, (meta, _))| (key.clone(), *meta)).collect())
+    fn scan_keys(&mut self, range: &KeyRange, each: &mut ByteKeyVisitor<'_>) -> Result<(), Fault> {
+        for (key, (meta, value)) in range.within(&self.kv) {
+            if !each(key, *meta, value.len()) {
+                break;
+            }
+        }
+        Ok(())
     }
 
     fn find_answer(&mut self, key: &str) -> Result<Option<StoredReply>, Fault> {

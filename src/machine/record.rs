@@ -35,10 +35,10 @@
 mod tests;
 
 use super::authors::AuthorsRecord;
-use super::bytes::{DecodeError, Reader, push, utf8};
+use super::bytes::{DecodeError, Reader, push};
 use super::commands::{
-    AccountRecord, ChangeRecord, CreditLimitRecord, EndedRecord, KvPutRecord, LedgerRecord,
-    ModIndex, StepRecord, TransferRecord, Window, truncation_key,
+    AccountRecord, ChangeRecord, CreditLimitRecord, EndedRecord, KeyRecord, KvPutRecord,
+    LedgerRecord, ModIndex, StepRecord, TransferRecord, Window, truncation_key,
 };
 use super::idempotency::{ForgottenRecord, ReplyRecord};
 use super::store::{self, RowChange, Side};
@@ -100,6 +100,22 @@ pub enum Record<'a> {
     LedgerAuthors(AuthorsRecord<'a>),
     /// The same as [`Record::Row`], as a part of the books.
     LedgerRow(&'a [u8], Option<&'a [u8]>),
+    /// The same as the first three variants, for a key that is not UTF-8. [`Record::of_key`] reads all four.
+    ByteKey(KeyRecord<'a>),
+}
+
+impl<'a> From<KeyRecord<'a>> for Record<'a> {
+    #[inline]
+    fn from(record: KeyRecord<'a>) -> Record<'a> {
+        let Ok(key) = str::from_utf8(record.key()) else {
+            return Record::ByteKey(record);
+        };
+        match record {
+            KeyRecord::Put(put) => Record::KvPut(put.with_key(key)),
+            KeyRecord::Deleted { revision, was, .. } => Record::KvDeleted { key, revision, was },
+            KeyRecord::Was(old) => Record::KvWas(old.with_key(key)),
+        }
+    }
 }
 
 const PUT: u8 = 1;
@@ -136,19 +152,9 @@ impl<'a> Record<'a> {
     pub fn encode(&self, out: &mut Vec<u8>) {
         match self {
             Record::Transfer(transfer) => transfer.encode(push(TRANSFER, out)),
-            Record::KvPut(put) if put.meta.revisions.modified > 1 => {
-                put.encode_revised(push(REVISED_PUT, out))
+            Record::KvPut(_) | Record::KvDeleted { .. } | Record::KvWas(_) | Record::ByteKey(_) => {
+                encode_key(self.of_key().expect("the record is about a key"), out);
             }
-            Record::KvPut(put) => put.encode(push(PUT, out)),
-            Record::KvDeleted {
-                key, revision: 0, ..
-            } => push(DELETED, out).extend_from_slice(key.as_bytes()),
-            Record::KvDeleted { key, revision, was } => {
-                push(REVISED_DELETED, out).extend_from_slice(&revision.to_le_bytes());
-                was.encode(out);
-                out.extend_from_slice(key.as_bytes());
-            }
-            Record::KvWas(old) => old.encode_revised(push(WAS, out)),
             Record::LedgerAuthors(authors) => {
                 push(LEDGER_AUTHORS, out).extend_from_slice(authors.0)
             }
@@ -173,6 +179,26 @@ impl<'a> Record<'a> {
             Record::Window(retention) => retention.encode(push(RETENTION, out)),
             Record::Cut { last } => push(TRUNCATION, out).extend_from_slice(&last.to_le_bytes()),
         }
+    }
+
+    /// Returns the record if it is about a key, whether that is text or not.
+    #[doc(hidden)]
+    #[inline]
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "most records are about no key"
+    )]
+    pub fn of_key(&self) -> Option<KeyRecord<'a>> {
+        Some(match *self {
+            Record::KvPut(put) => KeyRecord::Put(put.with_key(put.key.as_bytes())),
+            Record::KvDeleted { key, revision, was } => {
+                let key = key.as_bytes();
+                KeyRecord::Deleted { key, revision, was }
+            }
+            Record::KvWas(old) => KeyRecord::Was(old.with_key(old.key.as_bytes())),
+            Record::ByteKey(record) => record,
+            _ => return None,
+        })
     }
 
     /// Returns the transfer in the record of a transfer or a step.
@@ -235,6 +261,7 @@ impl<'a> Record<'a> {
             | Record::KvPut(_)
             | Record::KvDeleted { .. }
             | Record::KvWas(_)
+            | Record::ByteKey(_)
             | Record::LedgerCreated(_)
             | Record::AccountCreated(_)
             | Record::Authors(_)
@@ -265,23 +292,23 @@ impl<'a> Record<'a> {
             CHANGED => Record::Changed(ChangeRecord::decode(&mut reader)?),
             CREDIT_LIMIT => Record::CreditLimit(CreditLimitRecord::decode(&mut reader)?),
             AUTHORS => Record::Authors(AuthorsRecord::decode(reader.remainder())?),
-            PUT => Record::KvPut(KvPutRecord::decode(&mut reader)?),
-            DELETED => Record::KvDeleted {
-                key: utf8(reader.remainder(), "key")?,
+            PUT => KeyRecord::Put(KvPutRecord::decode(&mut reader)?).into(),
+            DELETED => Record::from(KeyRecord::Deleted {
+                key: reader.remainder(),
                 revision: 0,
                 was: ModIndex::default(),
-            },
+            }),
             REVISED_PUT => {
                 let put = KvPutRecord::decode_revised(&mut reader)?;
                 check_revision(put.meta.revisions.modified)?;
-                Record::KvPut(put)
+                KeyRecord::Put(put).into()
             }
-            REVISED_DELETED => Record::KvDeleted {
+            REVISED_DELETED => Record::from(KeyRecord::Deleted {
                 revision: check_revision(reader.u64("revision")?)?,
                 was: ModIndex::decode(&mut reader)?,
-                key: utf8(reader.remainder(), "key")?,
-            },
-            WAS => Record::KvWas(KvPutRecord::decode_revised(&mut reader)?),
+                key: reader.remainder(),
+            }),
+            WAS => KeyRecord::Was(KvPutRecord::decode_revised(&mut reader)?).into(),
             ROW_SET => {
                 let len = reader.u16("key length")?;
                 Record::Row(reader.take(len.into(), "key")?, Some(reader.remainder()))
@@ -310,6 +337,25 @@ impl<'a> Record<'a> {
             }
             kind => return Err(format!("unknown record kind {kind}")),
         })
+    }
+}
+
+#[inline]
+fn encode_key(record: KeyRecord<'_>, out: &mut Vec<u8>) {
+    match record {
+        KeyRecord::Put(put) if put.meta.revisions.modified > 1 => {
+            put.encode_revised(push(REVISED_PUT, out));
+        }
+        KeyRecord::Put(put) => put.encode(push(PUT, out)),
+        KeyRecord::Deleted {
+            key, revision: 0, ..
+        } => push(DELETED, out).extend_from_slice(key),
+        KeyRecord::Deleted { key, revision, was } => {
+            push(REVISED_DELETED, out).extend_from_slice(&revision.to_le_bytes());
+            was.encode(out);
+            out.extend_from_slice(key);
+        }
+        KeyRecord::Was(old) => old.encode_revised(push(WAS, out)),
     }
 }
 

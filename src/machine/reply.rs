@@ -3,7 +3,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::commands::{Balance, Done, Ending, KvMeta, ModIndex, TransferRecord, refusal};
+use super::commands::{
+    Balance, Done, Ending, KeyResult, KvMeta, ModIndex, TransferRecord, refusal, text_key,
+};
 use super::day::Day;
 use super::record::Position;
 
@@ -44,6 +46,13 @@ pub enum Reply {
         /// The results of the executed operations, in order.
         results: Vec<Done>,
     },
+    /// The same as [`Reply::Keys`], if one of the keys in the results is not UTF-8.
+    ByteKeys {
+        /// The newest revision after the command.
+        revision: u64,
+        /// The results of the executed operations, in order.
+        results: Vec<KeyResult>,
+    },
     /// The command was executed before with the same idempotency key, and this reply repeats the first one. Such a reply is never
     /// stored, so it is not decoded either. Otherwise, damaged data could contain any number of replies within each other.
     #[serde(skip_deserializing)]
@@ -60,6 +69,34 @@ pub struct Replayed {
 }
 
 impl Reply {
+    /// Returns the reply to a command for keys or leases.
+    pub(crate) fn of_keys(revision: u64, results: Vec<KeyResult>) -> Reply {
+        let is_text = |done: &KeyResult| done.rows().all(|row| str::from_utf8(&row.key).is_ok());
+        if !results.iter().all(is_text) {
+            return Reply::ByteKeys { revision, results };
+        }
+        let results = results
+            .into_iter()
+            .filter_map(|done| done.convert(text_key));
+        let results = results.collect();
+        Reply::Keys { revision, results }
+    }
+
+    /// Takes the results out of the reply to a command for keys or leases, and returns them after
+    /// the revision. Returns `None` for any other reply.
+    #[doc(hidden)]
+    pub fn take_results(&mut self) -> Option<(u64, Vec<KeyResult>)> {
+        if let Reply::ByteKeys { revision, results } = self {
+            return Some((*revision, std::mem::take(results)));
+        }
+        let Reply::Keys { revision, results } = self else {
+            return None;
+        };
+        let results = std::mem::take(results).into_iter();
+        let results = results.filter_map(|done| done.convert(|key| Some(key.into_bytes())));
+        Some((*revision, results.collect()))
+    }
+
     /// Encodes the reply for storage under an idempotency key, in a compact binary form.
     pub fn to_bytes(&self) -> Vec<u8> {
         postcard::to_allocvec(self).expect("a reply is plain data")

@@ -55,3 +55,5 @@ pub const CLOSES: u8 = 5;
 pub const LASTING_DETAILS: u8 = 5;
 /// Transfers can be found by their kind, their refusal, their expiry and their author.
 pub const CLASS_LISTS: u8 = 5;
+/// Keys of any bytes, and of up to [`KEY_LEN_MAX`](crate::KEY_LEN_MAX) of them.
+pub const BYTE_KEYS: u8 = 5;

@@ -245,6 +245,24 @@ pub type RowChange = (Vec<u8>, Option<Vec<u8>>);
 /// Receives a key, its metadata and the length of its value. Returns whether it wants the next key.
 pub type KeyVisitor<'a> = dyn FnMut(&str, KvMeta, usize) -> bool + 'a;
 
+/// The same as [`KeyVisitor`] for keys of any bytes.
+pub type ByteKeyVisitor<'a> = dyn FnMut(&[u8], KvMeta, usize) -> bool + 'a;
+
+/// Does the work of [`Store::kv_range`] for a store that implements [`Store::scan_keys`].
+pub fn text_keys<S: Store>(
+    store: &mut S,
+    range: &KeyRange,
+    max: usize,
+) -> Result<Vec<(String, KvMeta)>, Fault> {
+    let mut found = Vec::new();
+    store.scan_keys(range, &mut |key, meta, _| {
+        found.extend(str::from_utf8(key).map(|key| (key.to_owned(), meta)));
+        found.len() < max
+    })?;
+    found.truncate(max);
+    Ok(found)
+}
+
 /// The state as the state machine sees it while it applies a log entry. It includes the changes of all earlier entries,
 /// and the changes that this entry has made so far.
 ///
@@ -315,10 +333,9 @@ pub trait Store {
     fn kv(&mut self, key: &str) -> Result<Option<KvMeta>, Fault>;
     /// Returns the value of a key, unless the key does not exist or the value has more than `len_max` bytes.
     fn kv_value(&mut self, key: &str, len_max: usize) -> Result<Option<Bytes>, Fault>;
-    /// Returns the first `max` keys in `range` with their metadata, in order.
+    /// Returns the first `max` keys in `range` that are UTF-8 with their metadata, in order.
     fn kv_range(&mut self, range: &KeyRange, max: usize) -> Result<Vec<(String, KvMeta)>, Fault>;
-    /// Calls `each` with the keys in `range` in order, until it returns false. A store on a disk should replace this method by one that
-    /// reads no further.
+    /// Calls `each` with the keys of [`Store::kv_range`], until it returns false.
     fn kv_scan(&mut self, range: &KeyRange, each: &mut KeyVisitor<'_>) -> Result<(), Fault> {
         for (key, meta) in self.kv_range(range, usize::MAX)? {
             let value = self.kv_value(&key, usize::MAX)?.unwrap_or_default();
@@ -327,6 +344,15 @@ pub trait Store {
             }
         }
         Ok(())
+    }
+    /// Does the same as [`Store::kv_value`] for a key of any bytes. A store that takes
+    /// [`Record::ByteKey`] must replace this method and the next one.
+    fn key_value(&mut self, key: &[u8], len_max: usize) -> Result<Option<Bytes>, Fault> {
+        str::from_utf8(key).map_or(Ok(None), |key| self.kv_value(key, len_max))
+    }
+    /// Does the same as [`Store::kv_scan`] for keys of any bytes.
+    fn scan_keys(&mut self, range: &KeyRange, each: &mut ByteKeyVisitor<'_>) -> Result<(), Fault> {
+        self.kv_scan(range, &mut |key, meta, len| each(key.as_bytes(), meta, len))
     }
 
     /// Returns the stored reply for an idempotency key.

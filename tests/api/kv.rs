@@ -149,7 +149,7 @@ fn values_may_be_any_bytes_up_to_their_limit() {
             .await;
         assert_eq!(larger.problem(), (413, "body_too_large".to_owned()));
         assert_eq!(larger.json()["limit"], 3 << 19);
-        let key = "k".repeat(1025);
+        let key = "k".repeat(4097);
         let refused = nodes.put(1, &format!("/v1/kv/{key}"), &[], "").await;
         assert_eq!(refused.problem(), (400, "invalid_value".to_owned()));
         assert_eq!(nodes.put(1, "/v1/kv/%ff", &[], "").await.problem().0, 400);

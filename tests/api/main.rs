@@ -11,6 +11,7 @@ mod authors;
 mod backup;
 mod books;
 mod budget;
+mod byte_keys;
 mod changes;
 mod cli;
 mod client;

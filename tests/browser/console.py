@@ -179,6 +179,33 @@ def test_keys(browser):
     tab.end()
 
 
+def test_escaped_keys(browser):
+    """A key that is not text is shown, changed and deleted in the escaped form."""
+    tab = Tab(browser)
+    page = tab.page
+    put("bytes/\\xff", "text")
+    ask("POST", "/v1/kv-txn?escaped=true", {"success": [{"op": "put", "key": "bytes/\\xff", "value": "byte"}]})
+    tab.open("keys")
+    page.get_by_label("Keys that begin with").fill("bytes/")
+    keys = page.locator("#keys tbody th")
+    expect(keys).to_have_text(["bytes/\\xff"])
+    expect(page.locator("#omitted")).to_be_visible()
+    page.get_by_label("Escaped keys").check()
+    expect(keys).to_have_text(["bytes/\\\\xff", "bytes/\\xff"])
+    keys.last.get_by_role("button").click()
+    expect(page.locator("#editor textarea")).to_have_value("byte")
+    page.locator("#editor textarea").fill("other")
+    page.get_by_role("button", name="Save").click()
+    expect(page.locator("#editor")).to_contain_text("Version 2, 5 bytes")
+    page.get_by_role("button", name="Show history").click()
+    expect(page.locator("#history tbody tr")).to_have_count(2)
+    tab.shoot("escaped-keys")
+    page.get_by_role("button", name="Delete").click()
+    expect(keys).to_have_text(["bytes/\\\\xff"])
+    assert value_of("bytes/\\xff") == "text"
+    tab.end()
+
+
 def test_live_keys(browser):
     """The page follows other clients, shows the history of a key, and keeps its time to live."""
     tab = Tab(browser)

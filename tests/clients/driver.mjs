@@ -32,6 +32,7 @@ async function execute(line) {
   const [target, method, options] = [objects[handle], camel(name), renamed(named, camel)];
   if (options.signal) options.signal = AbortSignal.timeout(options.signal);
   if (method === "connect") return quorate.connect(...args, options);
+  if (method.endsWith("scapeKey")) return quorate[method](...args);
   if (method === "warnings") return warnings.splice(0);
   if (method === "lock") {
     return new Promise((resolve, reject) => {

@@ -58,6 +58,8 @@ async def run(function, *args, **options):
 async def execute(target, method, args, options):
     if method == "connect":
         return (quorate.connect_async if IS_ASYNC else quorate.connect)(*args, **options)
+    if method in ("escape_key", "unescape_key"):
+        return getattr(quorate, method)(*args)
     if method == "warnings":
         records, WARNINGS.buffer = WARNINGS.buffer, []
         return [record.getMessage() for record in records]

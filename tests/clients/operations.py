@@ -161,6 +161,25 @@ class Operations:
         self.assertRegex(self.q.key_history(key)["changes"][0]["time"], r"^\d{4}-.*Z$")
         self.assertGreater(self.q.raise_revision(1), 3)
 
+    def test_keys_of_any_bytes_are_escaped_as_the_node_does(self):
+        q, prefix = self.connect(*CLUSTER.urls, escaped_keys=True), f"{self.name}/"
+        tails = sorted([b"\0", b"\\x41", "é\ufeff😀".encode(), b"\x7f\xc3", b"\xc0\x80\xed\xa0\x80\xf4\x90\x80\x80\xe2\x82", b"\xff"])
+        lease = q.create_lease(3600)["id"]
+        for tail in tails:
+            q.put(prefix + "".join(f"\\x{byte:02X}" for byte in tail), "v", lease=lease)
+        keys = [q.escape_key({"hex": (prefix.encode() + tail).hex()}) for tail in tails]
+        self.assertEqual([q.unescape_key(key) for key in keys], [(prefix.encode() + tail).hex() for tail in tails])
+        self.assertEqual([row["key"] for row in q.entries(prefix)], keys)
+        self.assertEqual(q.get_lease(lease)["keys"], keys)
+        self.assertEqual([row["key"] for row in self.q.entries(prefix)], [prefix + tail for tail in ("\0", "\\x41", "é\ufeff😀")])
+        read = q.key_transaction(success=[new("Operation", op="get", key=keys[-1])])
+        self.assertEqual(fields(read["results"][0]["entries"], "key"), [(prefix + "\\xff",)])
+        q.revoke_lease(lease)
+        self.assertEqual(fields(q.key_history(keys[-1])["changes"], "key"), [(keys[-1],)] * 2)
+        q.lock(prefix + "\\xFF\\x41", ttl=3600).leave()
+        with self.fails("Invalid", "a backslash must"):
+            q.unescape_key("a\\n")
+
     def test_a_transaction_on_keys_takes_one_branch(self):
         key, value = f"{self.name}/k", {"hex": "ff00"}
         branches = {"success": [new("Operation", op="put", key=key, value=value)], "failure": [new("Operation", op="get", prefix=key)]}

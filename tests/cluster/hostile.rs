@@ -148,7 +148,7 @@ fn a_head_that_is_not_http_is_refused_in_plain_words() {
     victim.expect(many.as_bytes(), None, Some((431, "head_too_large")));
     let long = format!("GET / HTTP/1.1\r\na: {}\r\n\r\n", "b".repeat(1 << 20));
     victim.expect(long.as_bytes(), None, Some((431, "head_too_large")));
-    let path = format!("GET /{} HTTP/1.1\r\nhost: x\r\n\r\n", "b".repeat(10_000));
+    let path = format!("GET /{} HTTP/1.1\r\nhost: x\r\n\r\n", "b".repeat(30_000));
     victim.expect(path.as_bytes(), None, Some((414, "uri_too_long")));
     // Another protocol, or a head that never ends: cut off without a word.
     victim.expect(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", None, None);
@@ -408,9 +408,14 @@ fn sizes_of_names_are_held_to_the_byte() {
         let answer = connection.request(method, path, body);
         answer.expect("an answer on the same connection")
     };
-    for (length, named) in around(1024, "1 to 1024 bytes") {
-        let path = format!("/v1/kv/{}", "k".repeat(length));
-        check(&ask("PUT", &path, b"1"), 400, named);
+    // The path of such a key would exceed the limit of this cluster.
+    for (length, named) in around(4 * KIB, "1 to 4096 bytes") {
+        let put = format!(
+            r#"{{"op":"put","key":"{}","value":"1"}}"#,
+            "k".repeat(length)
+        );
+        let body = format!(r#"{{"success":[{put}]}}"#);
+        check(&ask("POST", "/v1/kv-txn", body.as_bytes()), 400, named);
     }
     for (length, named) in around(128, "/id") {
         let body = transfer(&"i".repeat(length)).to_string();

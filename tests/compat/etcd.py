@@ -5,6 +5,7 @@ Status and body must be equal, with all revisions. The exceptions:
 - Lists of leases and of a lease's keys are sorted. etcd promises no order for them.
 - A watch may put several revisions into one message. It must not split a revision.
 - If a body cannot be read, only status and code count. The text comes from the JSON library of Go.
+- A put in a transaction can lack both the key whose value it keeps, and its lease. etcd then names the key, and Quorate the lease.
 - Quorate follows etcd 3.5. Where 3.4 answers otherwise, its answer is changed to that of 3.5.
 """
 
@@ -17,7 +18,9 @@ import sys
 
 # After this time, a request counts as hanging.
 SECONDS = 120
-RANDOM_COMMANDS = 900
+RANDOM_COMMANDS = 1200
+# So many hundreds of these commands use `KEYS`. Each further one draws its own keys.
+TEXT_TURNS = 4
 REPLACED = {"cluster_id", "member_id", "raft_term", "leader", "raftIndex", "raftTerm", "raftAppliedIndex", "dbSize", "dbSizeInUse",
             "name", "peerURLs", "clientURLs", "etcdserver", "etcdcluster"}
 # Stands for the lease id that each store has generated.
@@ -26,6 +29,8 @@ EVERYTHING = {"key": b"\0", "range_end": b"\0"}
 # etcd sorts with an unstable algorithm. Up to six keys, it leaves equal ones in the order of their keys.
 KEYS = [key.encode() for key in ("a", "a/1", "a/é", "b", "b c", "日本")]
 ENDS = [b"a0", b"b", b"c", b"\xff"]
+# Keys and bounds at both ends of all keys, and of those with a prefix.
+EDGES = [b"\0", b"\0\0", b"\0\xff", b"a", b"a\0", b"a\xfe", b"a\xff", b"a\xff\0", b"a\xff\xff", b"b", b"\xff", b"\xff\0", b"\xff\xff", b"\xff" * 4096]
 SORT_TARGETS = ["KEY", "VERSION", "CREATE", "MOD", "VALUE"]
 SORT_ORDERS = ["NONE", "ASCEND", "DESCEND"]
 RESULTS = ["EQUAL", "GREATER", "LESS", "NOT_EQUAL"]
@@ -138,8 +143,17 @@ def level():
             store.ask("/v3/kv/deleterange", EVERYTHING)
 
 
+def can_lack_key_and_lease(txn):
+    operations = txn.get("success", []) + txn.get("failure", [])
+    has_both = any({"ignore_value", "lease"} <= operation.get("request_put", {}).keys() for operation in operations)
+    return has_both or any(can_lack_key_and_lease(operation.get("request_txn", {})) for operation in operations)
+
+
 def same(path, body, only=None):
     answers = [store.ask(path, body) for store in STORES]
+    errors = [answer.get("message") for answer in answers]
+    if errors == ["etcdserver: key not found", "etcdserver: requested lease not found"] and can_lack_key_and_lease(body):
+        return
     if answers[0].get("status") == 412:
         answers[0]["status"] = 400
     if only:
@@ -230,8 +244,27 @@ def keys():
     kv("deleterange", key=b"b c", range_end=b"\0")
     for revision in range(-1, ETCD.revision() + 2):
         kv("range", **EVERYTHING, revision=revision)
-    kv("put", key=b"k" * 1024, value=b"v" * 2**20)
-    kv("deleterange", key=b"k" * 1024, prev_kv=True)
+    kv("put", key=b"k" * 4096, value=b"v" * 2**20)
+    kv("deleterange", key=b"k" * 4096, prev_kv=True)
+
+
+def edges():
+    start = ETCD.revision() + 1
+    kv("deleterange", **EVERYTHING)
+    lease("grant", ID=8, TTL=600)
+    for key in EDGES * 2:
+        kv("put", key=key, value=b"v", lease=8, prev_kv=True)
+    full = ETCD.revision()
+    for key, end in itertools.product(EDGES, [b"", *EDGES, b"\xff" * 5000]):
+        kv("range", key=key, range_end=end, keys_only=True)
+    lease("timetolive", ID=8, keys=True)
+    kv("deleterange", key=b"a\xfe", range_end=b"a\xff\0", prev_kv=True)
+    kv("deleterange", key=b"\xff\0", range_end=b"\xff\xff", prev_kv=True)
+    kv("txn", compare=[{"key": b"\xff", "range_end": b"\0", "version": 2}] * 128, success=[get(b"\xff\xff", range_end=b"\0", count_only=True)] * 128)
+    lease("revoke", ID=8)
+    for key in EDGES:
+        kv("range", key=key, range_end=b"\0", revision=full, limit=2)
+    check_watches([Watch(key=b"a", range_end=end, start_revision=start, prev_kv=True) for end in (b"\0", b"a\xff", b"b", b"\xff", b"\xff\xff")])
 
 
 def forms():
@@ -327,8 +360,10 @@ def errors():
     )):
         kv("txn", **{branch: operations})
     # etcd accepts these, so only Quorate gets them.
-    for body in {"key": b"\xff"}, {"key": b"k" * 1025}, {"key": b"a", "value": b"v" * (3 * 2**19 + 1)}:
+    for body in {"key": b"k" * 4097}, {"key": b"a", "value": b"v" * (3 * 2**19 + 1)}:
         judge("/v3/kv/put", body, 3, QUORATE.ask("/v3/kv/put", body).get("code"))
+    endless = {"success": [nested(compare=[EVERYTHING] * 64)] * 7}
+    judge("/v3/kv/txn", endless, 3, QUORATE.ask("/v3/kv/txn", endless).get("code"))
     # etcd overlooks these duplicates, and changes the key twice in one revision.
     for operations in [delete(b"a", range_end=b"\0"), put(b"b")], [nested(success=[put(b"a")]), nested(success=[delete(b"a")])]:
         judge("/v3/kv/txn", operations, 3, QUORATE.ask("/v3/kv/txn", {"success": operations}).get("code"))
@@ -366,6 +401,15 @@ class Dice(random.Random):
     """Makes random requests. Their revisions lie near `now`, so that compares and bounds go both ways."""
 
     now = 1
+    keys, ends = KEYS, ENDS
+
+    def draw_keys(self):
+        """Chooses as many keys as `KEYS` has, from all bytes. The bounds are near them."""
+        def key():
+            return bytes(self.choice([0, 0xFF, ord("a"), self.randrange(256)]) for _ in range(self.randint(1, 3)))
+
+        self.keys = [b"a", *(key() for _ in KEYS[1:])]
+        self.ends = [end + tail for end in self.keys for tail in (b"", b"\0", b"\xff") if end + tail != b"\0"]
 
     def some(self, chance, **options):
         return {name: value for name, value in options.items() if self.random() < chance}
@@ -379,8 +423,8 @@ class Dice(random.Random):
     def lease(self):
         return self.randint(11, 13)
 
-    def place(self, chance, ends=(b"\0", *ENDS)):
-        return {"key": self.choice(KEYS), **self.some(chance, range_end=self.choice(ends))}
+    def place(self, chance, endless=(b"\0", b"\0")):
+        return {"key": self.choice(self.keys), **self.some(chance, range_end=self.choice([*endless, *self.ends]))}
 
     def range(self):
         return {**self.place(0.8), **self.some(0.1, count_only=True, serializable=True, **{bound: self.revision() for bound in BOUNDS}),
@@ -388,7 +432,7 @@ class Dice(random.Random):
                             sort_target=self.choice(SORT_TARGETS), sort_order=self.choice(SORT_ORDERS))}
 
     def put(self):
-        return {"key": self.choice(KEYS), **self.some(0.5, prev_kv=True), **(self.some(0.1, ignore_value=True) or {"value": self.value()}),
+        return {"key": self.choice(self.keys), **self.some(0.5, prev_kv=True), **(self.some(0.1, ignore_value=True) or {"value": self.value()}),
                 **(self.some(0.1, ignore_lease=True) or self.some(0.2, lease=self.lease()))}
 
     def deleterange(self):
@@ -402,7 +446,7 @@ class Dice(random.Random):
     def branch(self, depth):
         """Avoids the two duplicates that etcd overlooks (see `errors`): it has one nested transaction at most, and no delete without end."""
         makers = [lambda: {"request_put": self.put()}, lambda: {"request_range": self.range()}] * 2
-        makers.append(lambda: delete(**self.place(0.3, ENDS), **self.some(0.5, prev_kv=True)))
+        makers.append(lambda: delete(**self.place(0.3, ()), **self.some(0.5, prev_kv=True)))
         operations = [self.choice(makers)() for _ in range(self.randint(0, 3))]
         if depth < 2 and self.random() < 0.3:
             operations.insert(self.randint(0, len(operations)), nested(**self.txn(depth + 1)))
@@ -414,7 +458,10 @@ class Dice(random.Random):
 
 def at_random():
     dice = Dice(int(sys.argv[1]))
-    for _ in range(RANDOM_COMMANDS // 100):
+    for turn in range(RANDOM_COMMANDS // 100):
+        if turn >= TEXT_TURNS:
+            kv("deleterange", **EVERYTHING)
+            dice.draw_keys()
         start = ETCD.revision() + 1
         live = Watch(**EVERYTHING, prev_kv=True)
         for _ in range(100):
@@ -428,7 +475,7 @@ def at_random():
         kv("compaction", revision=dice.revision())
 
 
-for part in members, keys, forms, leases, expiry, transactions, errors, watches, compaction, at_random:
+for part in members, keys, edges, forms, leases, expiry, transactions, errors, watches, compaction, at_random:
     part()
 print(f"{counts['answers']} answers compared, {counts['differences']} differ (SEED={sys.argv[1]})")
 sys.exit(counts["differences"] > 0)

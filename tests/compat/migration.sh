@@ -135,6 +135,9 @@ quietly old put empty ''
 put_bytes old large 1200000
 long=$(grant old 600)
 quietly old put leased/long value --lease "$long"
+# Only a transaction of etcdctl can have a key with a zero.
+{ echo && printf 'put "%s" value\n' '\x00' '\x00\xff' 'bytes/\xc3' '\xff' '\xff\x00' '\xff\xff' && printf '\n\n'; } | quietly old txn
+quietly old put $'\xff\xfe'"$(printf '%04094d' 0)" value --lease "$long"
 keyless=$(grant old 700)
 
 say "a snapshot of etcd is recognized"
@@ -147,11 +150,9 @@ say "refusals write nothing"
 echo wrong >password
 expect 8 'authentication failed' "${IMPORT[@]}"
 echo secret >password
-quietly old put $'wrong/\xff' value
-quietly old put "wrong/$(printf '%01100d' 0)" value
+quietly old put "wrong/$(printf '%04100d' 0)" value
 put_bytes old wrong/large 1700000
-expect 5 'is not UTF-8' "${IMPORT[@]}"
-said 'has more than 1024 bytes'
+expect 5 'has more than 4096 bytes' "${IMPORT[@]}"
 said '"wrong/large" with a value of 1700000 bytes'
 quietly old del --prefix wrong/
 foreign=$(grant ours 600)
@@ -256,4 +257,5 @@ start_new new
 stop_writing
 expect 0 'both sides have the same' switch
 check_copy ours new
+grep --quiet --fixed-strings '"\xff\x00"' target.txt || die "the keys that are not UTF-8 have not returned"
 say "all hold"

@@ -207,7 +207,7 @@ class Cases:
             return
         method, path = re.sub(r"\{\w+\}", "9", target).split()
         if method in ("GET", "DELETE"):
-            above("the target", lambda: f"{path}?".ljust(8 * KIB + 1, "x"), "uri_bytes_max")
+            above("the target", lambda: f"{path}?".ljust(28 * KIB + 1, "x"), "uri_bytes_max")
         elif is_public:
             above("the body", lambda: b"{}".ljust(4 * KIB + 1), "4096")
         elif path.startswith("/v3/"):
@@ -338,8 +338,8 @@ class Cases:
             return {"success": [{"op": "put", "key": f"put/{number}", "value": "v" * length} for number in range(count)]}
 
         add("GET /v1/kv/{key}", "largest value", lambda: Http("GET", f"/v1/kv/{data.pair.decode()}0", None, {"Accept": "application/json"}))
-        add("PUT /v1/kv/{key}", "largest value", lambda: Http("PUT", "/v1/kv/" + "k" * KIB, bytes(VALUE)))
-        above("PUT /v1/kv/{key}", "the key", lambda: "/v1/kv/" + "k" * (KIB + 1), "1024")
+        add("PUT /v1/kv/{key}", "largest value", lambda: Http("PUT", "/v1/kv/" + "k" * 4 * KIB, bytes(VALUE)))
+        above("PUT /v1/kv/{key}", "the key", lambda: "/v1/kv/" + "k" * (4 * KIB + 1), "4096")
         add("DELETE /v1/kv/{key}", "largest value", lambda: f"/v1/kv/{data.leader()[0].decode()}/1", (200, 404))
         add("GET /v1/kv-watch", "previous values", lambda: f"/v1/kv-watch?prev=true&since={int(data.deletion()['index']) - 1}")
         target = "POST /v1/kv-txn"

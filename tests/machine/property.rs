@@ -375,7 +375,9 @@ impl Seen {
                 }
                 Reply::KvDeleted { .. } => self.count("deleted"),
                 Reply::Ledger { .. } | Reply::Account { .. } => {}
-                Reply::Changed | Reply::Keys { .. } => self.count("changed"),
+                Reply::Changed | Reply::Keys { .. } | Reply::ByteKeys { .. } => {
+                    self.count("changed")
+                }
                 Reply::Replayed(_) => self.count("replayed"),
             }
         }
@@ -570,7 +572,11 @@ fn without_positions(reply: &Reply) -> String {
         Reply::Rejected(Rejection::IdempotencyKeyReused { .. }) => "reused".to_owned(),
         Reply::Replayed(before) => format!("replayed {}", without_positions(&before.reply)),
         Reply::Changed => "changed".to_owned(),
-        Reply::Rejected(_) | Reply::Ledger { .. } | Reply::Account { .. } | Reply::Keys { .. } => {
+        Reply::Rejected(_)
+        | Reply::Ledger { .. }
+        | Reply::Account { .. }
+        | Reply::Keys { .. }
+        | Reply::ByteKeys { .. } => {
             format!("{reply:?}")
         }
     }

@@ -333,7 +333,7 @@ fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
                 ),
             );
         }
-        Reply::Keys { .. } => line(out, format_args!("{name}: {reply:?}")),
+        Reply::Keys { .. } | Reply::ByteKeys { .. } => line(out, format_args!("{name}: {reply:?}")),
         Reply::Changed => line(out, format_args!("{name}: changed")),
         Reply::KvDeleted { was } => line(out, format_args!("{name}: deleted, was {was}")),
         Reply::Replayed(before) => {
@@ -461,6 +461,7 @@ fn show_record(record: &Record<'_>) -> String {
         Record::Window(_)
         | Record::Cut { .. }
         | Record::KvWas(_)
+        | Record::ByteKey(_)
         | Record::Row(..)
         | Record::LedgerRow(..)
         | Record::LedgerAuthors(_)

@@ -50,8 +50,6 @@ pub async fn check_target(
 fn key_problem(key: &[u8]) -> Option<String> {
     if key.len() > KEY_LEN_MAX {
         Some(format!("has more than {KEY_LEN_MAX} bytes"))
-    } else if str::from_utf8(key).is_err() {
-        Some("is not UTF-8".to_owned())
     } else if key == ACCESS_KEY.as_bytes() {
         Some("is reserved".to_owned())
     } else if key == MARKER_KEY {

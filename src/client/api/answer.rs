@@ -119,6 +119,45 @@ impl<T: ToSchema> ToSchema for SearchPage<T> {
     }
 }
 
+/// One page of a list of keys.
+#[derive(Clone, Debug, Serialize)]
+#[doc(hidden)]
+pub struct KeyPage<T> {
+    #[serde(flatten)]
+    pub page: Page<T>,
+    /// Number of keys that the page leaves out, because they are not UTF-8.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub omitted: u64,
+}
+
+fn is_zero(number: &u64) -> bool {
+    *number == 0
+}
+
+impl<T: ToSchema> PartialSchema for KeyPage<T> {
+    fn schema() -> RefOr<Schema> {
+        let mut schema = Page::<T>::schema();
+        if let RefOr::T(Schema::Object(page)) = &mut schema {
+            let mut count = schema::small();
+            let about =
+                "The number of keys that this page leaves out, because they need `escaped=true`.";
+            count.description = Some(about.to_owned());
+            page.properties.insert("omitted".to_owned(), count.into());
+        }
+        schema
+    }
+}
+
+impl<T: ToSchema> ToSchema for KeyPage<T> {
+    fn name() -> Cow<'static, str> {
+        Page::<T>::name()
+    }
+
+    fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
+        Page::<T>::schemas(schemas);
+    }
+}
+
 /// A JSON body with the additional field `index`: the log index of the state that the body shows.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[doc(hidden)]

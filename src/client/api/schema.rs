@@ -44,11 +44,11 @@ pub fn id_prefix() -> Object {
 }
 
 /// Returns the schema of a key in the key-value store. The store limits the length of a key in bytes, but a schema can limit only
-/// the number of characters. The schema therefore accepts some keys that are too long.
+/// the number of characters, of which an escaped byte has four. The schema therefore accepts some keys that are too long.
 pub fn key() -> Object {
     object(Type::String)
         .min_length(Some(1))
-        .max_length(Some(KEY_LEN_MAX))
+        .max_length(Some(4 * KEY_LEN_MAX))
         .build()
 }
 

@@ -46,7 +46,7 @@ pub struct Limits {
 impl Default for Limits {
     fn default() -> Limits {
         Limits {
-            uri_bytes_max: 8 << 10,
+            uri_bytes_max: 28 << 10,
             body_bytes_max: 1 << 20,
             batch_body_bytes_max: 8 << 20,
             value_bytes_max: LARGE_VALUE_LEN_MAX,

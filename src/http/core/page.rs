@@ -61,19 +61,31 @@ fn next_link(uri: &Uri, cursor: &str) -> HeaderValue {
 
 /// The part of a list that a client requests.
 #[derive(Debug)]
-pub struct Range {
+pub struct Range<P = String> {
     /// Maximum number of rows in the page.
     pub limit: usize,
     /// Position where the previous page ended. `None` for the first page.
-    pub after: Option<String>,
+    pub after: Option<P>,
     list: u64,
 }
 
-impl Range {
-    /// Reads the parameters `limit` and `cursor` of a request for the list `name` with the given `filters`.
-    pub fn read(params: &mut Params<'_>, name: &str, filters: &[&str]) -> Range {
+impl<P: AsRef<[u8]>> Range<P> {
+    /// Creates a page of all `rows`. The next page begins after the position `next`. If `next` is `None`, this is the last page.
+    pub fn page_to<T>(&self, index: u64, rows: Vec<T>, next: Option<P>) -> Page<T> {
+        Page {
+            data: rows,
+            has_more: next.is_some(),
+            next_cursor: next.map(|end| encode(self.list, end.as_ref())),
+            index,
+        }
+    }
+}
+
+impl Range<Vec<u8>> {
+    /// Does the same as [`Range::read`] for a list whose positions are any bytes.
+    pub fn read_bytes(params: &mut Params<'_>, name: &str, filters: &[&str]) -> Range<Vec<u8>> {
         let wanted = format!("a number from 1 to {LIMIT_MAX}");
-        let list = fingerprint([name].iter().chain(filters));
+        let list = fingerprint([name].iter().chain(filters).map(|text| text.as_bytes()));
         Range {
             limit: params
                 .digits("limit", 1..=LIMIT_MAX, &wanted)
@@ -81,6 +93,21 @@ impl Range {
             after: cursor(params, list),
             list,
         }
+    }
+}
+
+impl Range {
+    /// Reads the parameters `limit` and `cursor` of a request for the list `name` with the given `filters`.
+    pub fn read(params: &mut Params<'_>, name: &str, filters: &[&str]) -> Range {
+        let Range { limit, after, list } = Range::read_bytes(params, name, filters);
+        let after = after
+            .map(String::from_utf8)
+            .transpose()
+            .unwrap_or_else(|_| {
+                Range::bad_cursor(params);
+                None
+            });
+        Range { limit, after, list }
     }
 
     /// Creates a page of `rows`. The caller must try to read one row more than [`Range::limit`], because this extra row shows
@@ -98,16 +125,6 @@ impl Range {
         self.page_to(index, rows.into_iter().map(show).collect(), next)
     }
 
-    /// Creates a page of all `rows`. The next page begins after the position `next`. If `next` is `None`, this is the last page.
-    pub fn page_to<T>(&self, index: u64, rows: Vec<T>, next: Option<String>) -> Page<T> {
-        Page {
-            data: rows,
-            has_more: next.is_some(),
-            next_cursor: next.map(|end| encode(self.list, &end)),
-            index,
-        }
-    }
-
     /// Records an error for a cursor that belongs to this list but does not contain a valid position.
     pub fn bad_cursor(params: &mut Params<'_>) {
         let place = Place::parameter("cursor");
@@ -117,7 +134,7 @@ impl Range {
     }
 }
 
-fn cursor(params: &mut Params<'_>, list: u64) -> Option<String> {
+fn cursor(params: &mut Params<'_>, list: u64) -> Option<Vec<u8>> {
     let text = params.get("cursor")?;
     match decode(list, &text) {
         Ok(after) => Some(after),
@@ -133,38 +150,37 @@ fn cursor(params: &mut Params<'_>, list: u64) -> Option<String> {
 /// The checksum covers the hash and the position.
 const VERSION: u8 = 1;
 
-fn encode(list: u64, end: &str) -> String {
+fn encode(list: u64, end: &[u8]) -> String {
     let list_text = list.to_string();
     let mut bytes = vec![VERSION];
     bytes.extend_from_slice(&list.to_le_bytes());
-    bytes.extend_from_slice(&fingerprint([list_text.as_str(), end].iter()).to_le_bytes()[..4]);
-    bytes.extend_from_slice(end.as_bytes());
+    bytes.extend_from_slice(&fingerprint([list_text.as_bytes(), end]).to_le_bytes()[..4]);
+    bytes.extend_from_slice(end);
     hex::encode(bytes)
 }
 
-fn decode(list: u64, text: &str) -> Result<String, &'static str> {
+fn decode(list: u64, text: &str) -> Result<Vec<u8>, &'static str> {
     const DAMAGED: &str = "the cursor is not valid";
     let bytes = hex::decode(text).map_err(|_| DAMAGED)?;
     let (head, end) = bytes.split_at_checked(13).ok_or(DAMAGED)?;
     if head[0] != VERSION {
         return Err(DAMAGED);
     }
-    let end = String::from_utf8(end.to_vec()).map_err(|_| DAMAGED)?;
     if head[1..9] != list.to_le_bytes() {
         return Err("this cursor belongs to another list or other filters");
     }
-    match encode(list, &end) == text {
-        true => Ok(end),
+    match encode(list, end) == text {
+        true => Ok(end.to_vec()),
         false => Err(DAMAGED),
     }
 }
 
 /// Returns the FNV-1a hash of `texts`. The hash detects accidental errors, but does not protect against forged cursors.
-fn fingerprint<'a>(texts: impl Iterator<Item = &'a &'a str>) -> u64 {
+fn fingerprint<'a>(texts: impl IntoIterator<Item = &'a [u8]>) -> u64 {
     let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-    texts.fold(0xcbf2_9ce4_8422_2325, |hash, text| {
+    texts.into_iter().fold(0xcbf2_9ce4_8422_2325, |hash, text| {
         // A byte that never occurs in UTF-8 follows each text. The texts "ab","c" and "a","bc" therefore have different hashes.
-        text.bytes().chain([0xff]).fold(hash, step)
+        text.iter().copied().chain([0xff]).fold(hash, step)
     })
 }
 

@@ -164,11 +164,12 @@ impl ReadMethod for HashKvRequest {
         let hash = blocking(move || {
             // With 0, the answer for a store without keys would lack the field.
             let mut hash = 1;
-            let scanned = view.kv_scan(&KeyRange::prefix(""), When::Revision(at), &mut |row| {
-                let bytes = postcard::to_allocvec(&row).expect("a key is plain data");
-                hash = crc32c::crc32c_append(hash, &bytes);
-                true
-            })?;
+            let scanned =
+                view.scan_keys(&KeyRange::prefix(""), When::Revision(at), &mut |row| {
+                    let bytes = postcard::to_allocvec(&row).expect("a key is plain data");
+                    hash = crc32c::crc32c_append(hash, &bytes);
+                    true
+                })?;
             Ok(scanned.map(|_| hash))
         });
         Ok(HashKvResponse {

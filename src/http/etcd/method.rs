@@ -1,7 +1,7 @@
 //! What the methods have in common. Each is a trait implementation on the type of its request.
 
 use quorate_etcd::{KeyValue, Message, ResponseHeader};
-use quorate_machine::{Counter, Done, KeyCommand, KeyRange, KvRow, Rejection, Reply};
+use quorate_machine::{Counter, KeyCommand, KeyRange, KeyResult, KeyRow, Rejection, Reply};
 use quorate_raft::{ReadLevel, ReadTerms};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -88,11 +88,14 @@ impl<T> Applied<T> {
     }
 }
 
+/// The `range_end` of a range without an end.
+pub const NO_END: &[u8] = &[0];
+
 /// Returns the keys that the fields `key` and `range_end` name.
 pub fn key_range(key: &[u8], range_end: &[u8]) -> KeyRange {
     let to = match range_end {
         [] => return KeyRange::key(key),
-        [0] => KeyRange::prefix("").to,
+        NO_END => KeyRange::END.to_vec(),
         end => end.to_vec(),
     };
     KeyRange {
@@ -119,7 +122,7 @@ pub fn unsigned(number: i64) -> u64 {
     u64::try_from(number).unwrap_or(0)
 }
 
-pub fn key_value(row: KvRow) -> KeyValue {
+pub fn key_value(row: KeyRow) -> KeyValue {
     KeyValue {
         key: row.key.into(),
         create_revision: row.revisions.created.cast_signed(),
@@ -169,11 +172,15 @@ pub async fn execute(
     app: &Shared,
     call: &ClientRequest,
     command: KeyCommand,
-) -> Result<(u64, Result<(u64, Vec<Done>), Rejection>)> {
-    let written = key_commands::execute(app, call, &Terms::plain(deadline(call)), command).await?;
-    match written.reply {
-        Reply::Keys { revision, results } => Ok((written.index, Ok((revision, results)))),
-        Reply::Rejected(rejection) => Ok((written.index, Err(rejection))),
-        _ => Err(ApiError::lost("key")),
+) -> Result<(u64, Result<(u64, Vec<KeyResult>), Rejection>)> {
+    let mut written =
+        key_commands::execute(app, call, &Terms::plain(deadline(call)), command).await?;
+    if let Reply::Rejected(rejection) = written.reply {
+        return Ok((written.index, Err(rejection)));
     }
+    let results = written.reply.take_results();
+    Ok((
+        written.index,
+        Ok(results.ok_or_else(|| ApiError::lost("key"))?),
+    ))
 }

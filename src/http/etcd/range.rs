@@ -13,7 +13,7 @@ use quorate_client::api::schema::size;
 use quorate_etcd::range_request::{self, SortTarget};
 use quorate_etcd::{KeyValue, RangeRequest, RangeResponse};
 use quorate_machine::{
-    KeyRange, KvRow, Rejection, Selection, SortBy, SortOrder, TXN_BYTES_MAX, TXN_KEYS_MAX,
+    KeyRange, KeyRow, Rejection, Selection, SortBy, SortOrder, TXN_BYTES_MAX, TXN_KEYS_MAX,
 };
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{View, When};
@@ -102,8 +102,8 @@ impl ReadMethod for RangeRequest {
     }
 }
 
-fn row_bytes(row: &KvRow) -> usize {
-    size_of::<KvRow>() + row.key.len() + row.value.len()
+fn row_bytes(row: &KeyRow) -> usize {
+    size_of::<KeyRow>() + row.key.len() + row.value.len()
 }
 
 /// Returns the memory for rows of this size together with their encoding, which JSON makes longer.
@@ -150,7 +150,7 @@ impl RangeQuery {
     }
 
     /// Returns what the answer may need of the next key, if `kept` keys before it were kept.
-    pub fn keep(&self, kept: usize, mut row: KvRow) -> Option<KvRow> {
+    pub fn keep(&self, kept: usize, mut row: KeyRow) -> Option<KeyRow> {
         if !self.selection.admits(kept, row.revisions) {
             return None;
         }
@@ -161,12 +161,12 @@ impl RangeQuery {
     }
 
     /// Returns whether a later key can be kept, after `kept` keys of which `last` is the last one.
-    fn wants_more(&self, kept: usize, last: &KvRow) -> bool {
+    fn wants_more(&self, kept: usize, last: &KeyRow) -> bool {
         self.selection.admits(kept, last.revisions)
     }
 
     /// Returns the response with the kept `rows`, without a header. The range has `count` keys.
-    pub fn message(&self, mut rows: Vec<KvRow>, count: u64) -> RangeResponse {
+    pub fn message(&self, mut rows: Vec<KeyRow>, count: u64) -> RangeResponse {
         let more = self.selection.finish(&mut rows);
         if !self.has_values {
             for row in &mut rows {
@@ -186,7 +186,7 @@ impl RangeQuery {
         if self.when != When::Now {
             return Ok(None);
         }
-        let Some(key) = self.keys.only() else {
+        let Some(key) = self.keys.single() else {
             let (app, range) = (app.clone(), self.clone());
             return blocking(move || Ok(range.scan_light(&app))).await?;
         };
@@ -203,7 +203,7 @@ impl RangeQuery {
 
     fn scan_light(&self, app: &Shared) -> Result<Option<RangeResponse>> {
         let (mut rows, mut seen, mut bytes, mut is_light) = (Vec::new(), 0, 0, true);
-        let each = &mut |row: KvRow| {
+        let each = &mut |row: KeyRow| {
             seen += 1;
             bytes += row.key.len() + row.value.len();
             is_light = seen <= LIGHT_KEYS_MAX && bytes <= SMALL_BYTES_MAX;
@@ -308,10 +308,10 @@ impl RangeQuery {
         } else {
             SORTED_BYTES_MAX
         };
-        let scanned = view.kv_scan(&self.keys, self.when, &mut |row| {
+        let scanned = view.scan_keys(&self.keys, self.when, &mut |row| {
             count += 1;
             if let Some(row) = self.keep(rows.len(), row) {
-                held += cost(row.key.as_bytes(), &row.value);
+                held += cost(&row.key, &row.value);
                 rows.push(row);
             }
             count <= left.keys && held <= held_max
@@ -370,7 +370,7 @@ impl Pages {
         let (mut page, mut bytes, mut len) = (Vec::new(), 0, 0);
         let scanned = self
             .view
-            .kv_scan(&self.rest.keys, self.rest.when, &mut |row| {
+            .scan_keys(&self.rest.keys, self.rest.when, &mut |row| {
                 if let Some(row) = self.rest.keep(0, row) {
                     bytes += row_bytes(&row);
                     let row = key_value(row);

@@ -9,16 +9,16 @@ use quorate_etcd::{
     TxnResponse,
 };
 use quorate_machine::{
-    Attach, Compare, Done, KeyCommand, LARGE_VALUE_LEN_MAX, OPS_MAX, Op, Rejection, Relation,
-    Target, since, value_len_max,
+    Attach, Compare, Done, KeyCommand, KeyResult, LARGE_VALUE_LEN_MAX, OPS_MAX, Op, Rejection,
+    Relation, Target, since, value_len_max,
 };
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{View, When};
 
 use super::error::{TOO_LARGE, invalid, refusal};
 use super::method::{
-    Applied, EtcdMethod, TXN, WRITE, WriteMethod, catch_up, execute, header, key_range, key_value,
-    known, required, unsigned,
+    Applied, EtcdMethod, NO_END, TXN, WRITE, WriteMethod, catch_up, execute, header, key_range,
+    key_value, known, required, unsigned,
 };
 use super::range::{Allowance, RangeQuery};
 use crate::access::{Access, Scope};
@@ -28,6 +28,10 @@ use crate::kv::txn::is_large;
 
 /// Maximum length of an encoded write, in bytes. It has room for a transaction around the longest value.
 const WRITE_LEN_MAX: usize = LARGE_VALUE_LEN_MAX + (4 << 10);
+
+/// Maximum number of ranges without an end in a transaction, each of which takes a long bound. Only
+/// a nested transaction can have more.
+const ENDLESS_RANGES_MAX: usize = 3 * OPS_MAX;
 
 /// A request that can be part of a transaction.
 #[derive(Debug)]
@@ -43,24 +47,20 @@ enum Request {
 
 impl Request {
     fn put(put: &PutRequest) -> Result<Request> {
-        let key = String::from_utf8(required(&put.key)?.to_vec());
-        let key = key.map_err(|_| invalid("Quorate stores only keys in UTF-8"))?;
+        let key = required(&put.key)?.to_vec();
         if put.ignore_value && !put.value.is_empty() {
             return Err(invalid("value is provided"));
         }
         if put.ignore_lease && put.lease != 0 {
             return Err(invalid("lease is provided"));
         }
-        Ok(Request::Change(Op::Put {
-            key,
-            value: (!put.ignore_value).then(|| put.value.clone()),
-            lease: if put.ignore_lease {
-                Attach::Keep
-            } else {
-                Attach::To(put.lease.cast_unsigned())
-            },
-            previous: put.prev_kv,
-        }))
+        let value = (!put.ignore_value).then(|| put.value.clone());
+        let lease = if put.ignore_lease {
+            Attach::Keep
+        } else {
+            Attach::To(put.lease.cast_unsigned())
+        };
+        Ok(Request::Change(Op::put(key, value, lease, put.prev_kv)))
     }
 
     fn delete(delete: &DeleteRangeRequest) -> Result<Request> {
@@ -72,7 +72,6 @@ impl Request {
 
     /// Reads a transaction whose lists can have `max` items. The transactions within it can have as many as its longest list leaves.
     fn txn(txn: &TxnRequest, max: usize) -> Result<Request> {
-        let too_many = || invalid("too many operations in txn request");
         let longest = txn
             .compare
             .len()
@@ -247,7 +246,7 @@ impl Request {
         let (cluster_version, mut past) = (app.raft.cluster_version(), Vec::new());
         let ops = self.ops(cluster_version, &mut past);
         let value_len_max = value_len_max(cluster_version);
-        let is_too_long = |op: &Op| matches!(op, Op::Put { value: Some(value), .. } if value.len() > value_len_max);
+        let is_too_long = |op: &Op| matches!(op.written(), Some((_, Some(value), _)) if value.len() > value_len_max);
         if len > WRITE_LEN_MAX || ops.iter().any(is_too_long) {
             return Err(invalid(TOO_LARGE));
         }
@@ -286,13 +285,35 @@ impl Request {
     }
 }
 
-fn is_change(done: &Done) -> bool {
+fn too_many() -> ApiError {
+    invalid("too many operations in txn request")
+}
+
+/// Counts the ranges without an end in all conditions and branches.
+fn endless_ranges(txn: &TxnRequest) -> usize {
+    let of_op = |op: &RequestOp| match &op.request {
+        Some(Asked::RequestRange(range)) => usize::from(range.range_end == NO_END),
+        Some(Asked::RequestDeleteRange(delete)) => usize::from(delete.range_end == NO_END),
+        Some(Asked::RequestTxn(txn)) => endless_ranges(txn),
+        Some(Asked::RequestPut(_)) | None => 0,
+    };
+    let conditions = txn.compare.iter().filter(|one| one.range_end == NO_END);
+    conditions.count()
+        + txn
+            .success
+            .iter()
+            .chain(&txn.failure)
+            .map(of_op)
+            .sum::<usize>()
+}
+
+fn is_change(done: &KeyResult) -> bool {
     matches!(done, Done::Put(..) | Done::Deleted(1.., _))
 }
 
 /// The results of a transaction, while its response is made of them.
 struct Results {
-    rest: std::vec::IntoIter<Done>,
+    rest: std::vec::IntoIter<KeyResult>,
     /// The revision after the results that were taken.
     revision: u64,
     /// The revision after the transaction.
@@ -302,7 +323,7 @@ struct Results {
 }
 
 impl Results {
-    fn next(&mut self) -> Option<Done> {
+    fn next(&mut self) -> Option<KeyResult> {
         let done = self.rest.next()?;
         if is_change(&done) {
             self.revision = self.last_revision;
@@ -399,6 +420,9 @@ impl WriteMethod for TxnRequest {
             Response::ResponseTxn(own) => Some(TxnResponse { header, ..own }),
             _ => None,
         };
+        if endless_ranges(self) > ENDLESS_RANGES_MAX {
+            return Err(too_many());
+        }
         let request = Request::txn(self, OPS_MAX)?;
         request.execute(app, call, self.encoded_len(), finish).await
     }

@@ -8,9 +8,9 @@ use quorate_etcd::event::EventType;
 use quorate_etcd::watch_create_request::FilterType;
 use quorate_etcd::{KeyValue, Message, WatchCreateRequest, WatchResponse};
 use quorate_machine::position::end_of;
-use quorate_machine::{Fault, KEY_LEN_MAX, KeyRange, KvRow};
+use quorate_machine::{Fault, KEY_LEN_MAX, KeyRange, KeyRow};
 use quorate_raft::ReadLevel;
-use quorate_storage::state::{At, KeyChange, View, When};
+use quorate_storage::state::{At, ByteKeyChange, View, When};
 use tokio::sync::watch::Receiver;
 
 use super::error::error;
@@ -200,7 +200,7 @@ struct Start {
     /// The oldest revision at which a watch can begin.
     compacted: u64,
     /// The writes of the revision, if they have left the journal.
-    puts: Vec<KvRow>,
+    puts: Vec<KeyRow>,
 }
 
 impl Start {
@@ -214,7 +214,7 @@ impl Start {
         if !is_complete && start == compacted && !only_wrote {
             compacted += 1;
         } else if !is_complete && start == compacted && start > 1 {
-            let scanned = view.kv_scan(keys, When::Revision(start), &mut |row| {
+            let scanned = view.scan_keys(keys, When::Revision(start), &mut |row| {
                 puts.extend(Some(row).filter(|row| row.revisions.modified == start));
                 true
             })?;
@@ -390,7 +390,7 @@ fn share_revision(one: &Event, other: &Event) -> bool {
     one.at.index == other.at.index && revision(one) == revision(other)
 }
 
-fn event_of(change: &KeyChange, previous: Option<KvRow>) -> quorate_etcd::Event {
+fn event_of(change: &ByteKeyChange, previous: Option<KeyRow>) -> quorate_etcd::Event {
     let (kind, kv) = match &change.new {
         Some(row) => (EventType::Put, key_value(row.clone())),
         None => {

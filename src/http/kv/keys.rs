@@ -8,27 +8,28 @@
 use std::sync::LazyLock;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
-use quorate_client::api::answer::{Indexed, Page};
+use quorate_client::api::answer::{Indexed, KeyPage};
 use quorate_client::api::kv::{DeleteBody, PutBody, Record};
 use quorate_client::api::schema;
 use quorate_machine::{
-    ACCESS_KEY, Attach, Command, Compare, Done, Expect, KEY_LEN_MAX, KeyCommand, KeyRange,
-    KvDelete, KvPut, LARGE_VALUE_LEN_MAX, ModIndex, Op, Rejection, Relation, Reply, Target,
+    Attach, Command, Compare, Done, Expect, KeyCommand, KeyRange, KeyRow, KvDelete, KvPut,
+    LARGE_VALUE_LEN_MAX, ModIndex, Op, Rejection, Relation, Reply, Target, leading_text,
 };
 use quorate_raft::Written;
-use quorate_storage::state::{At, KvPage, When};
+use quorate_storage::state::At;
 use utoipa::openapi::Object;
 
 use crate::access::{Access, READ_KEYS, Scope, WRITE_KEYS};
-use crate::app::{Shared, blocking};
-use crate::core::budget::SMALL_BYTES_MAX;
+use crate::app::Shared;
 use crate::core::{
-    ApiError, BYTES, BodyLimit, ClientRequest, Code, JSON, Limits, Params, Permitted, Place,
-    Problem, Problems, READ_PARAMS, Range, ReadTerms, Repeat, Response, Result, Rules,
-    choose_media, list_params, mod_index_value,
+    ApiError, BYTES, BodyLimit, ClientRequest, Code, JSON, Limits, Params, Place, Problem,
+    Problems, READ_PARAMS, Range, Repeat, Response, Result, Rules, choose_media, list_params,
+    mod_index_value,
 };
 use crate::idempotency::{Terms, WRITE_PARAMS, write};
+use crate::kv::form::{ESCAPED, KeyForm};
 use crate::kv::key_commands::execute;
+use crate::kv::pages::PageQuery;
 use crate::kv::txn::{LEASE, TTL, lease_schema, parse_lease, parse_ttl, results, ttl_schema};
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -36,98 +37,48 @@ use crate::routes::Routes;
 const KV: &str = "/v1/kv/";
 /// Media types of the answer to a read of one key.
 const MADE: &[&str] = &[BYTES, JSON];
-/// The parameters of a read of one key, and those of a write.
-static GET_PARAMS: LazyLock<Vec<&str>> = LazyLock::new(|| [&["at_index"], READ_PARAMS].concat());
+/// The parameters of a read of one key, and those of its writes.
+static GET_PARAMS: LazyLock<Vec<&str>> =
+    LazyLock::new(|| [&["at_index", ESCAPED], READ_PARAMS].concat());
 static PUT_PARAMS: LazyLock<Vec<&str>> =
-    LazyLock::new(|| [WRITE_PARAMS, &["lease", "ttl"]].concat());
+    LazyLock::new(|| [WRITE_PARAMS, &["lease", "ttl", ESCAPED]].concat());
+static DELETE_PARAMS: LazyLock<Vec<&str>> = LazyLock::new(|| [WRITE_PARAMS, &[ESCAPED]].concat());
 const VERSION: HeaderName = HeaderName::from_static("kv-version");
 const CREATE_INDEX: HeaderName = HeaderName::from_static("kv-create-index");
 
-pub fn key(call: &ClientRequest) -> Result<std::borrow::Cow<'_, str>> {
-    key_after(call, KV)
-}
-
-/// Returns the key that follows `prefix` in the path.
-pub fn key_after<'c>(call: &'c ClientRequest, prefix: &str) -> Result<std::borrow::Cow<'c, str>> {
-    let key = call.path_tail(prefix)?;
-    let detail = match (1..=KEY_LEN_MAX).contains(&key.len()) {
-        true if key == ACCESS_KEY => "the cluster uses this key itself".to_owned(),
-        true => return Ok(key),
-        false => format!(
-            "a key must have 1 to {KEY_LEN_MAX} bytes, but this one has {}",
-            key.len()
-        ),
-    };
-    Err(ApiError::invalid(Place::parameter("key"), detail))
-}
-
-/// Reads a page of at most `limit` keys, from the present state or from the one after the entry at `at_index`.
-async fn read_page(
-    app: &Shared,
-    call: &ClientRequest,
-    terms: ReadTerms,
-    range: KeyRange,
-    at_index: Option<u64>,
-    limit: usize,
-) -> Result<(Permitted, At<KvPage>)> {
-    let permit = app.permit(terms.after(at_index.unwrap_or(0))).await?;
-    if at_index.is_none() {
-        // A short list, such as the queue of a lock, must not wait behind long ones.
-        let (view, range) = (app.raft.view(), range.clone());
-        let bytes_max = SMALL_BYTES_MAX.min(app.limits.page_bytes_max);
-        if let Ok(page) =
-            blocking(move || view.kv_list(&range, When::Now, limit, bytes_max)).await?
-            && (!page.value.more || page.value.rows.len() == limit)
-        {
-            return Ok((permit, page));
-        }
-    }
-    app.take_turn(call).await?;
-    let (view, bytes_max) = (app.raft.view(), app.limits.page_bytes_max);
-    let when = at_index.map_or(When::Now, When::Index);
-    let found = blocking(
-        move || match view.kv_list(&range, when, limit, bytes_max)? {
-            Ok(page) => Ok(Ok(page)),
-            Err(_) => Ok(Err(view.counter()?.value)),
-        },
-    );
-    match (found.await?, at_index) {
-        (Ok(page), None) => Ok((permit, page)),
-        (Ok(page), Some(index)) => Ok((permit.of_earlier_state(), At { index, ..page })),
-        (Err(None), _) => {
-            let detail = "the past of keys is known only after the upgrade is finished: see `quorate status`";
-            Err(ApiError::new(Code::UpgradePending, detail))
-        }
-        (Err(Some(counter)), _) => {
-            let oldest = counter.oldest_index;
-            let detail = match at_index < Some(oldest) {
-                true => format!("the keys are known only from log index {oldest} on"),
-                false => "a value that was replaced since then has left the journal".to_owned(),
-            };
-            let problem = Problem::new(Code::HistoryCompacted, detail);
-            Err(problem.with("oldest_index", oldest.to_string()).into())
-        }
-    }
-}
-
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
-    let key = key(call)?;
     let mut params = call.params(&GET_PARAMS);
+    let form = KeyForm::read(&mut params);
+    let key = form.key_after(call, KV)?;
     let (terms, at_index) = (call.read_terms(&mut params), params.index("at_index"));
     params.problems.finish()?;
-    call.check_access(Scope::Keys, Access::Read, &key)?;
+    call.check_access(Scope::Keys, Access::Read, leading_text(&key))?;
     let (permit, found) = match at_index {
-        None => (app.permit(terms).await?, app.raft.view().kv(&key)?),
+        None => (app.permit(terms).await?, app.raft.view().key(&key)?),
         Some(_) => {
-            let read = read_page(app, call, terms, KeyRange::key(&*key), at_index, 1);
-            let (permit, At { index, mut value }) = Box::pin(read).await?;
+            let query = PageQuery {
+                keys: KeyRange::key(&key),
+                form,
+                at_index,
+                limit: 1,
+            };
+            let (permit, At { index, mut value }) = Box::pin(query.read(app, call, terms)).await?;
             let value = value.rows.pop();
             (permit, At { index, value })
         }
     };
-    let row = found
+    let Some(row) = found
         .value
-        .ok_or_else(|| ApiError::absent(Code::KeyNotFound, &key, found.index, &permit))?;
+        .and_then(|row| row.convert(|key| form.text(key)))
+    else {
+        let key = call.path_tail(KV)?;
+        return Err(ApiError::absent(
+            Code::KeyNotFound,
+            &key,
+            found.index,
+            &permit,
+        ));
+    };
     let is_json = choose_media(&call.headers, MADE)? == JSON;
     let tag = etag(row.modified, is_json);
     let (version, created) = (row.version, mod_index_value("", row.created, ""));
@@ -151,49 +102,56 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
 }
 
 async fn list(app: &Shared, call: &ClientRequest) -> Result {
-    let mut params = call.params(&list_params(&["prefix", "at_index"]));
-    let terms = call.read_terms(&mut params);
-    let prefix = params.get("prefix").unwrap_or_default().into_owned();
-    let (range, at_index) = (
-        Range::read(&mut params, "kv", &[&prefix]),
-        params.index("at_index"),
-    );
+    let mut params = call.params(&list_params(&["prefix", "at_index", ESCAPED]));
+    let (terms, form) = (call.read_terms(&mut params), KeyForm::read(&mut params));
+    let (prefix, spelled) = (form.prefix(&mut params), params.get("prefix"));
+    let range = Range::read_bytes(&mut params, "kv", &[&spelled.unwrap_or_default()]);
+    let at_index = params.index("at_index");
     params.problems.finish()?;
-    call.check_access(Scope::Keys, Access::Read, &prefix)?;
-    let keys = KeyRange::prefix(&prefix).after(range.after.as_deref());
-    let (permit, found) = read_page(app, call, terms, keys, at_index, range.limit).await?;
+    call.check_access(Scope::Keys, Access::Read, leading_text(&prefix))?;
+    let keys = KeyRange::starting_with(&prefix);
+    let query = PageQuery {
+        keys: match &range.after {
+            Some(last) => keys.beyond(last),
+            None => keys,
+        },
+        form,
+        at_index,
+        limit: range.limit,
+    };
+    let (permit, At { index, value }) = query.read(app, call, terms).await?;
     // `has_more` describes the same state as the rows. Keys that were written later do not count.
-    let (rows, has_more) = (found.value.rows, found.value.more);
-    let next = rows.last().filter(|_| has_more).map(|row| row.key.clone());
-    let rows = rows.into_iter().map(Record::from).collect();
-    let page = range.page_to(found.index, rows, next);
-    Ok(Response::page(call, &page).read(found.index, &permit))
+    let records = value.rows.into_iter().filter_map(|row| form.record(row));
+    let body = KeyPage {
+        page: range.page_to(index, records.collect(), value.continues_after),
+        omitted: value.omitted,
+    };
+    let answer = Response::json(&body).link_next(call, &body.page);
+    Ok(answer.read(index, &permit))
 }
 
 async fn put(app: &Shared, call: &ClientRequest) -> Result {
-    let key = key(call)?;
     let mut params = call.params(&PUT_PARAMS);
+    let key = KeyForm::read(&mut params).key_after(call, KV)?;
     let lease = read_lease(&mut params);
     let (expect, terms) = write_condition(call, params, "PUT /v1/kv/{key}")?;
-    let put = KvPut {
-        key: &key,
-        value: &call.body,
-        expect,
+    let written = if let (Ok(key), None) = (str::from_utf8(&key), lease) {
+        let value = &call.body;
+        write_plain(app, call, &terms, || {
+            Command::KvPut(KvPut { key, value, expect })
+        })
+        .await
+    } else {
+        let lease = lease.unwrap_or(Attach::To(0));
+        let put = Op::put(key.to_vec(), Some(call.body.clone()), lease, false);
+        Box::pin(execute(app, call, &terms, only_if(&key, expect, vec![put]))).await
     };
-    let written = match lease {
-        None => write_plain(app, call, &terms, || Command::KvPut(put)).await,
-        Some(lease) => Box::pin(put_leased(app, call, &terms, put, lease)).await,
-    };
-    let written = written.map_err(|error| error.check(|| check_url(call)))?;
+    let mut written = written.map_err(|error| error.check(|| check_url(call)))?;
     let (created, modified, version) = match &written.reply {
         Reply::KvPut(meta) => (meta.created, meta.modified, meta.version),
-        _ => match results(&written)?.1 {
+        _ => match &results(&mut written)?.1[..] {
             [_, Done::Put(row, _)] => (row.created, row.modified, row.version),
-            [_, Done::Got(rows)] => {
-                let current = rows.first().map(|row| row.modified);
-                let problem = Problem::from(Rejection::PreconditionFailed { current });
-                return Err(problem.written(&written).into());
-            }
+            [_, Done::Got(rows)] => return Err(precondition_failed(rows, &written)),
             _ => return Err(ApiError::lost("key")),
         },
     };
@@ -251,63 +209,84 @@ fn read_lease(params: &mut Params<'_>) -> Option<Attach> {
     lease
 }
 
-/// Writes a key with a lease. This is a transaction, which reads the key instead if the condition does not hold.
-async fn put_leased(
-    app: &Shared,
-    call: &ClientRequest,
-    terms: &Terms<'_>,
-    put: KvPut<'_>,
-    lease: Attach,
-) -> Result<Written> {
-    let range = KeyRange::key(put.key);
-    let condition = match put.expect {
+/// Returns a transaction that executes `success` if `key` meets the condition, and else reads the
+/// key. A key with a lease needs one, and so does a key that is not UTF-8.
+fn only_if(key: &[u8], expect: Expect, success: Vec<Op>) -> KeyCommand {
+    let condition = match expect {
         Expect::Any => None,
         Expect::Absent => Some((Relation::Equal, Target::Version(0))),
         Expect::Present => Some((Relation::Greater, Target::Version(0))),
         Expect::At(at) => Some((Relation::Equal, Target::Index(at))),
     };
     let condition = condition.map(|(relation, target)| Compare {
-        range: range.clone(),
+        range: KeyRange::key(key),
         relation,
         target,
     });
-    let success = Op::Put {
-        key: put.key.to_owned(),
-        value: Some(call.body.clone()),
-        lease,
-        previous: false,
-    };
-    let failure = Op::Get {
-        range,
-        values: false,
-    };
-    let ops = Op::branch(Vec::from_iter(condition), vec![success], vec![failure]);
-    execute(app, call, terms, KeyCommand::Txn(ops)).await
+    KeyCommand::Txn(Op::branch(
+        Vec::from_iter(condition),
+        success,
+        vec![version_of(key)],
+    ))
 }
 
-async fn delete(app: &Shared, call: &ClientRequest) -> Result {
-    let key = key(call)?;
-    let (expect, terms) = write_condition(call, call.params(WRITE_PARAMS), "DELETE /v1/kv/{key}")?;
-    let command = || Command::KvDelete(KvDelete { key: &key, expect });
-    let pending = write_plain(app, call, &terms, command);
-    let written = pending
-        .await
-        .map_err(|error| error.check(|| check_url(call)))?;
-    match written.reply {
-        Reply::KvDeleted { was } => {
-            let body = DeleteBody {
-                deleted: 1,
-                was: was.into(),
-                index: written.index,
-            };
-            Ok(Response::json(&body).written(&written))
-        }
-        _ => Err(ApiError::refused(&written)),
+fn version_of(key: &[u8]) -> Op {
+    Op::Get {
+        range: KeyRange::key(key),
+        values: false,
     }
 }
 
+/// Returns the refusal of a transaction of [`only_if`] that has read these `rows`.
+fn precondition_failed(rows: &[KeyRow], written: &Written) -> ApiError {
+    let current = rows.first().map(|row| row.modified);
+    let problem = Problem::from(Rejection::PreconditionFailed { current });
+    problem.written(written).into()
+}
+
+async fn delete(app: &Shared, call: &ClientRequest) -> Result {
+    let mut params = call.params(&DELETE_PARAMS);
+    let key = KeyForm::read(&mut params).key_after(call, KV)?;
+    let (expect, terms) = write_condition(call, params, "DELETE /v1/kv/{key}")?;
+    let written = if let Ok(key) = str::from_utf8(&key) {
+        write_plain(app, call, &terms, || {
+            Command::KvDelete(KvDelete { key, expect })
+        })
+        .await
+    } else {
+        let removal = Op::Delete {
+            range: KeyRange::key(&key),
+            previous: false,
+        };
+        let txn = only_if(&key, expect, vec![version_of(&key), removal]);
+        Box::pin(execute(app, call, &terms, txn)).await
+    };
+    let mut written = written.map_err(|error| error.check(|| check_url(call)))?;
+    let was = match written.reply {
+        Reply::KvDeleted { was } => was,
+        _ => match &results(&mut written)?.1[..] {
+            [_, Done::Got(rows), Done::Deleted(..)] => {
+                let absent = || Problem::from(Rejection::KeyNotFound).written(&written);
+                rows.first().ok_or_else(absent)?.modified
+            }
+            [_, Done::Got(rows)] => return Err(precondition_failed(rows, &written)),
+            _ => return Err(ApiError::lost("key")),
+        },
+    };
+    let body = DeleteBody {
+        deleted: 1,
+        was: was.into(),
+        index: written.index,
+    };
+    Ok(Response::json(&body).written(&written))
+}
+
 fn check_url(call: &ClientRequest) -> String {
-    format!("{}?consistency=leader", call.uri.path())
+    let form = match KeyForm::read(&mut call.params(&[ESCAPED])) {
+        KeyForm::Text => "",
+        KeyForm::Escaped => "&escaped=true",
+    };
+    format!("{}?consistency=leader{form}", call.uri.path())
 }
 
 pub fn routes(limits: &Limits) -> Routes {
@@ -327,7 +306,8 @@ pub fn routes(limits: &Limits) -> Routes {
                 .pages()
                 .query("at_index", past, schema::integer(0, usize::MAX))
                 .query("prefix", "Only keys that start with this prefix.", schema::text())
-                .answers::<Page<Record>>(200, "A page of keys."),
+                .has_keys()
+                .answers::<KeyPage<Record>>(200, "A page of keys."),
         )
         .route(
             "GET /v1/kv/{*key}",
@@ -390,8 +370,10 @@ pub fn routes(limits: &Limits) -> Routes {
 
 /// Describes an endpoint for a single key.
 fn of_key(id: &'static str, summary: &'static str, description: &'static str) -> Operation {
-    let about = "The key: 1 to 1024 bytes of UTF-8, percent-encoded. Slashes need no encoding.";
-    Operation::new(id, "kv", summary, description).path("key", about, schema::key())
+    let about = "The key: 1 to 4096 bytes, percent-encoded. Slashes need no encoding.";
+    Operation::new(id, "kv", summary, description)
+        .path("key", about, schema::key())
+        .has_keys()
 }
 
 /// Adds the parameters and headers that all endpoints for conditional writes share.

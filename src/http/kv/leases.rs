@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use quorate_machine::{Attach, Fault, KeyCommand, Lease, Op, OtherLeases, Owner, Sender};
+use quorate_machine::{Attach, Fault, KeyCommand, Lease, OtherLeases, Owner, Sender, leading_text};
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{At, LeaseRow, View};
 
@@ -52,7 +52,7 @@ pub async fn find_lease(
     call: &ClientRequest,
     id: u64,
     keys: Keys,
-) -> Result<At<Option<LeaseRow>>> {
+) -> Result<At<Option<LeaseRow<Vec<u8>>>>> {
     if keys == Keys::Listed {
         app.take_turn(call).await?;
     }
@@ -64,7 +64,7 @@ pub async fn find_lease(
         }
         let (mut listed, mut bytes, mut is_in_scope) = (Vec::new(), 0, true);
         let At { index, value } = view.scan_lease(id, &mut |key| {
-            is_in_scope = may_read(key);
+            is_in_scope = may_read(leading_text(key));
             if keys == Keys::Listed {
                 bytes += KEY_BYTES + key.len();
                 listed.push(key.to_owned());
@@ -120,7 +120,9 @@ pub async fn sender(
             let (mut has_keys, mut is_in_scope) = (false, true);
             let found = view.scan_lease(id, &mut |key| {
                 has_keys = true;
-                is_in_scope = caller.check_start(Scope::Keys, Access::Write, key).is_ok();
+                is_in_scope = caller
+                    .check_start(Scope::Keys, Access::Write, leading_text(key))
+                    .is_ok();
                 is_in_scope
             })?;
             if found.value.is_none() {
@@ -148,11 +150,8 @@ fn named_leases(command: &KeyCommand) -> BTreeSet<u64> {
     if let KeyCommand::Renew(id) | KeyCommand::Revoke(id) = command {
         return BTreeSet::from([*id]);
     }
-    let attached = command.ops().iter().filter_map(|op| match op {
-        Op::Put {
-            lease: Attach::To(id @ 1..),
-            ..
-        } => Some(*id),
+    let attached = command.ops().iter().filter_map(|op| match op.written() {
+        Some((.., Attach::To(id @ 1..))) => Some(id),
         _ => None,
     });
     attached.collect()

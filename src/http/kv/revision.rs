@@ -55,8 +55,8 @@ fn read(fields: &mut Fields<'_, '_>) -> u64 {
 async fn raise(app: &Shared, call: &ClientRequest) -> Result {
     let deadline = call.body_deadline()?;
     let command = Command::Keys(KeyCommand::RaiseRevision(read_object(&call.body, read)?));
-    let written = app.raft.write(&command, deadline).await?;
-    let (revision, _) = results(&written)?;
+    let mut written = app.raft.write(&command, deadline).await?;
+    let (revision, _) = results(&mut written)?;
     Ok(Response::json(&RevisionBody {
         revision,
         index: written.index,

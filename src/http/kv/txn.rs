@@ -1,18 +1,20 @@
 //! The endpoints for transactions of keys, and for leases.
 
+use std::borrow::Cow;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use axum::http::StatusCode;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
 use quorate_client::api::answer::Indexed;
-use quorate_client::api::kv::{LeaseBody, OpResult, Record, TxnBody};
+use quorate_client::api::kv::{LeaseBody, OpResult, TxnBody};
 use quorate_client::api::schema;
 use quorate_machine::id::is_digits;
 use quorate_machine::units::parse_duration;
 use quorate_machine::{
-    Attach, Compare, Done, KEY_LEN_MAX, KeyCommand, KeyRange, ModIndex, OPS_MAX, Op, Relation,
-    Reply, TTL_MAX, Target,
+    Attach, Compare, Done, KEY_LEN_MAX, KeyCommand, KeyRange, KeyResult, ModIndex, OPS_MAX, Op,
+    Relation, TTL_MAX, Target,
 };
 use quorate_raft::Written;
 use serde_json::json;
@@ -22,11 +24,12 @@ use crate::access::{READ_KEYS, WRITE_KEYS};
 use crate::app::Shared;
 use crate::core::budget::SMALL_BYTES_MAX;
 use crate::core::{
-    ApiError, BodyLimit, ClientRequest, Code, Place, Repeat, Response, Result, Rules,
+    ApiError, BodyLimit, ClientRequest, Code, Place, READ_PARAMS, Repeat, Response, Result, Rules,
 };
-use crate::idempotency::Terms;
+use crate::idempotency::{Terms, WRITE_PARAMS};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
+use crate::kv::form::{ESCAPED, ESCAPES, KeyForm};
 use crate::kv::key_commands::execute;
 use crate::kv::leases::{Keys, find_lease};
 use crate::openapi::Operation;
@@ -66,7 +69,8 @@ pub fn routes() -> Routes {
                 "Executes `success` if all conditions hold, and `failure` otherwise. Each operation sees the changes before it.",
             )
             .writes()
-            .takes(describe(read_txn), example)
+            .has_keys()
+            .takes(describe(|fields| read_txn(fields, KeyForm::Text)), example)
             .answers::<TxnBody>(200, "The results of the executed operations."),
         )
         .route(
@@ -84,6 +88,7 @@ pub fn routes() -> Routes {
             show,
             of_lease("getLease", "Get a lease", "The client must be able to read all its keys.")
                 .reads()
+                .has_keys()
                 .answers::<Indexed<LeaseBody>>(200, "The lease with its keys."),
         )
         .route(
@@ -126,77 +131,100 @@ pub fn parse_lease(text: &str) -> Option<u64> {
     text.parse().ok().filter(|id| *id > 0 && is_digits(text))
 }
 
-/// Returns the revision and the results of an executed command, or its refusal.
-pub fn results(written: &Written) -> Result<(u64, &[Done])> {
-    match &written.reply {
-        Reply::Keys { revision, results } => Ok((*revision, results)),
-        _ => Err(ApiError::refused(written)),
-    }
+/// Takes the revision and the results out of an executed command, or returns its refusal.
+pub fn results(written: &mut Written) -> Result<(u64, Vec<KeyResult>)> {
+    let results = written.reply.take_results();
+    results.ok_or_else(|| ApiError::refused(written))
 }
 
 async fn txn(app: &Shared, call: &ClientRequest) -> Result {
     call.expect_json()?;
-    let terms = call.terms("POST /v1/kv-txn")?;
-    let ops = read_object(&call.body, read_txn)?;
-    let written = execute(app, call, &terms, KeyCommand::Txn(ops)).await?;
-    let answer = async { txn_answer(&written) };
-    app.budget
-        .run_if(is_large(results(&written)?.1), answer)
-        .await
+    let mut params = call.params(&[WRITE_PARAMS, &[ESCAPED]].concat());
+    let terms = call.terms_with("POST /v1/kv-txn", &mut params);
+    let form = KeyForm::read(&mut params);
+    params.problems.finish()?;
+    let ops = read_object(&call.body, |fields| read_txn(fields, form))?;
+    let mut written = execute(app, call, &terms, KeyCommand::Txn(ops)).await?;
+    let (revision, done) = results(&mut written)?;
+    let needs_turn = is_large(&done);
+    let answer = async {
+        let body = TxnBody {
+            succeeded: done.first() == Some(&Done::If(true)),
+            results: Vec::from_iter(done.into_iter().filter_map(|done| op_result(done, form))),
+            revision,
+            index: written.index,
+        };
+        Ok(Response::json(&body).written(&written))
+    };
+    app.budget.run_if(needs_turn, answer).await
 }
 
 /// Returns whether the answer with these results needs a turn.
-pub fn is_large(results: &[Done]) -> bool {
-    let rows = results.iter().flat_map(|done| match done {
-        Done::Got(rows) | Done::Deleted(_, rows) | Done::Selected { rows, .. } => rows.as_slice(),
-        Done::Put(_, Some(previous)) => std::slice::from_ref(&**previous),
-        _ => &[],
-    });
+pub fn is_large(results: &[KeyResult]) -> bool {
+    let rows = results.iter().flat_map(Done::rows);
     let sizes = rows.map(|row| size_of_val(row) + row.key.len() + row.value.len());
     sizes.sum::<usize>() > SMALL_BYTES_MAX
 }
 
-fn txn_answer(written: &Written) -> Result {
-    let (revision, done) = results(written)?;
-    let results = done.iter().cloned().filter_map(|done| match done {
+fn op_result(done: KeyResult, form: KeyForm) -> Option<OpResult> {
+    match done {
         Done::Put(row, _) => Some(OpResult::ModIndex(row.modified.to_string())),
         Done::Deleted(count, _) => Some(OpResult::Deleted(count)),
-        Done::Got(rows) => Some(OpResult::Keys(rows.into_iter().map(Record::from).collect())),
+        Done::Got(rows) => {
+            let records = rows.into_iter().filter_map(|row| form.record(row));
+            Some(OpResult::Keys(records.collect()))
+        }
         Done::If(_) | Done::Lease { .. } | Done::Selected { .. } | Done::KeysLeft => None,
-    });
-    let body = TxnBody {
-        succeeded: done.first() == Some(&Done::If(true)),
-        results: results.collect(),
-        revision,
-        index: written.index,
-    };
-    Ok(Response::json(&body).written(written))
+    }
 }
 
-pub fn read_txn(fields: &mut Fields<'_, '_>) -> Vec<Op> {
+pub fn read_txn(fields: &mut Fields<'_, '_>, form: KeyForm) -> Vec<Op> {
     let lengths = Some(&(0..=OPS_MAX));
     let conditions = fields
         .about("The conditions. Each has a key and one more field.")
-        .objects("compare", false, lengths, read_condition);
+        .objects("compare", false, lengths, |fields| {
+            read_condition(fields, form)
+        });
     let success = fields
         .about("The operations if all conditions hold.")
-        .objects("success", false, lengths, read_op);
-    let failure = fields
-        .about("The operations otherwise.")
-        .objects("failure", false, lengths, read_op);
+        .objects("success", false, lengths, |fields| read_op(fields, form));
+    let failure =
+        fields
+            .about("The operations otherwise.")
+            .objects("failure", false, lengths, |fields| read_op(fields, form));
     let [success, failure] = [success, failure].map(|ops| ops.into_iter().flatten().collect());
     Op::branch(conditions.into_iter().flatten().collect(), success, failure)
 }
 
-fn read_key(fields: &mut Fields<'_, '_>) -> Option<String> {
-    let parse = |key: &str| {
-        (1..=KEY_LEN_MAX)
-            .contains(&key.len())
-            .then(|| key.to_owned())
+/// Reads the field `name` with a key or a prefix, whose length must be among `lengths`.
+fn read_bytes(
+    fields: &mut Fields<'_, '_>,
+    name: &str,
+    schema: fn() -> Object,
+    wanted: &str,
+    form: KeyForm,
+    lengths: RangeInclusive<usize>,
+) -> Option<Vec<u8>> {
+    let wanted = match form {
+        KeyForm::Text => Cow::Borrowed(wanted),
+        KeyForm::Escaped => format!("{wanted}, in which {ESCAPES}").into(),
     };
-    fields
-        .about("The key.")
-        .parsed("key", schema::key, "1 to 1024 bytes", parse)
+    fields.parsed(name, schema, &wanted, |text| {
+        let bytes = form.bytes(text.into())?;
+        lengths.contains(&bytes.len()).then(|| bytes.into_owned())
+    })
+}
+
+fn read_key(fields: &mut Fields<'_, '_>, form: KeyForm) -> Option<Vec<u8>> {
+    let fields = fields.about("The key.");
+    read_bytes(
+        fields,
+        "key",
+        schema::key,
+        "1 to 4096 bytes",
+        form,
+        1..=KEY_LEN_MAX,
+    )
 }
 
 fn read_value(fields: &mut Fields<'_, '_>, about: &'static str) -> Option<Bytes> {
@@ -221,8 +249,8 @@ fn read_value(fields: &mut Fields<'_, '_>, about: &'static str) -> Option<Bytes>
     Some(decoded.into())
 }
 
-fn read_condition(fields: &mut Fields<'_, '_>) -> Option<Compare> {
-    let key = read_key(fields);
+fn read_condition(fields: &mut Fields<'_, '_>, form: KeyForm) -> Option<Compare> {
+    let key = read_key(fields, form);
     let exists = fields
         .about("Whether the key must exist.")
         .optional_flag("exists");
@@ -259,7 +287,7 @@ fn read_condition(fields: &mut Fields<'_, '_>) -> Option<Compare> {
     })
 }
 
-fn read_op(fields: &mut Fields<'_, '_>) -> Option<Op> {
+fn read_op(fields: &mut Fields<'_, '_>, form: KeyForm) -> Option<Op> {
     const NAMES: &[&str] = &["put", "delete", "get"];
     let name = fields.about("The operation.").text(
         "op",
@@ -267,12 +295,16 @@ fn read_op(fields: &mut Fields<'_, '_>) -> Option<Op> {
         || schema::one_of(NAMES),
         |name| NAMES.contains(&name),
     );
-    let key = read_key(fields);
-    let prefix = fields
-        .about("Instead of `key`: get or delete all keys that start with this prefix.")
-        .parsed("prefix", schema::text, "a string", |prefix| {
-            Some(KeyRange::prefix(prefix))
-        });
+    let key = read_key(fields, form);
+    fields.about("Instead of `key`: get or delete all keys that start with this prefix.");
+    let prefix = read_bytes(
+        fields,
+        "prefix",
+        schema::text,
+        "a string",
+        form,
+        0..=usize::MAX,
+    );
     let value = read_value(fields, "The value to put.");
     let lease =
         fields
@@ -293,15 +325,10 @@ fn read_op(fields: &mut Fields<'_, '_>) -> Option<Op> {
     let range = match (&*name, key, prefix, value, lease) {
         ("put", Some(key), None, value @ Some(_), lease) => {
             let lease = lease.unwrap_or(Attach::To(0));
-            return Some(Op::Put {
-                key,
-                value,
-                lease,
-                previous,
-            });
+            return Some(Op::put(key, value, lease, previous));
         }
         ("delete" | "get", Some(key), None, None, None) => KeyRange::key(key),
-        ("delete" | "get", None, Some(range), None, None) => range,
+        ("delete" | "get", None, Some(prefix), None, None) => KeyRange::starting_with(&prefix),
         ("", ..) => return None,
         _ => {
             let detail =
@@ -337,7 +364,10 @@ fn lease_id(call: &ClientRequest) -> Result<u64> {
 
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = lease_id(call)?;
-    let permit = app.permit(call.only_read_terms()?).await?;
+    let mut params = call.params(&[&[ESCAPED], READ_PARAMS].concat());
+    let (terms, form) = (call.read_terms(&mut params), KeyForm::read(&mut params));
+    params.problems.finish()?;
+    let permit = app.permit(terms).await?;
     let found = find_lease(app, call, id, Keys::Listed).await?;
     let absent = || ApiError::absent(Code::LeaseNotFound, &id.to_string(), found.index, &permit);
     let row = found.value.ok_or_else(absent)?;
@@ -345,7 +375,9 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         id,
         ttl: format!("{}s", row.ttl),
         left: Some(format!("{}s", row.left)),
-        keys: Some(row.keys),
+        keys: Some(Vec::from_iter(
+            row.keys.into_iter().filter_map(|key| form.text(key)),
+        )),
     };
     Ok(Response::at(found.index, lease).read(found.index, &permit))
 }
@@ -375,8 +407,8 @@ async fn change(
     terms: &Terms<'_>,
     command: KeyCommand,
 ) -> Result {
-    let written = execute(app, call, terms, command).await?;
-    let (_, &[Done::Lease { id, ttl }]) = results(&written)? else {
+    let mut written = execute(app, call, terms, command).await?;
+    let [Done::Lease { id, ttl }] = results(&mut written)?.1[..] else {
         return Err(ApiError::lost("lease"));
     };
     let lease = LeaseBody {

@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use quorate_client::api::ledgers::Ledger;
 use quorate_machine::{Fault, KeyRange, Position};
-use quorate_storage::state::{AccountRow, At, KeyChange, StateChange, View};
+use quorate_storage::state::{AccountRow, At, ByteKeyChange, StateChange, View};
 use serde::Serialize;
 use serde_json::value::to_raw_value;
 
@@ -20,12 +20,16 @@ pub async fn of_keys(view: View, after: u64, keys: Option<KeyRange>) -> Result<B
         let applied = view.index();
         let found = match &keys {
             Some(keys) => view.key_changes_in(keys, after)?,
-            None => view.key_changes(after)?,
+            None => view.all_key_changes(after)?,
         };
         Ok(match found {
-            Some(found) => Ok(Batch {
+            Some(At { index, value }) => Ok(Batch {
+                after,
+                last: index,
+                has_more: index < applied,
+                events: Vec::from_iter(value.into_iter().map(|(at, change)| key_event(at, change))),
                 keys,
-                ..batch(&view, after, applied, found)?
+                subjects: None,
             }),
             None => Err(view.history()?.floor),
         })
@@ -90,7 +94,8 @@ fn batch(
             ))
         };
         events.push(match change {
-            StateChange::Key(change) => key_event(at, change),
+            // The changes of the ledger have no keys.
+            StateChange::Key(_) => continue,
             StateChange::Ledger(row) => {
                 ledger_event(at, "ledger", row.id.clone(), &Ledger::from(row))
             }
@@ -115,7 +120,7 @@ fn batch(
 }
 
 /// Returns the event for the change of a key.
-pub fn key_event(at: Position, change: KeyChange) -> Event {
+pub fn key_event(at: Position, change: ByteKeyChange) -> Event {
     Event {
         at,
         name: if change.new.is_some() {
@@ -123,7 +128,7 @@ pub fn key_event(at: Position, change: KeyChange) -> Event {
         } else {
             "delete"
         },
-        subject: change.key.clone(),
+        subject: String::new(),
         data: OnceLock::new(),
         change: Some(Box::new(change)),
         author: None,

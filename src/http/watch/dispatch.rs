@@ -22,8 +22,8 @@ pub struct Dispatcher {
 #[derive(Debug, Default)]
 struct Registry {
     next_id: u64,
-    /// The watches by the length and the text of the prefix that all their keys have.
-    groups: BTreeMap<usize, HashMap<String, Group>>,
+    /// The watches by the length and the bytes of the prefix that all their keys have.
+    groups: BTreeMap<usize, HashMap<Vec<u8>, Group>>,
     /// The task that reads new entries. It runs only while there are watches.
     reader: Option<AbortOnDropHandle<()>>,
 }
@@ -61,7 +61,7 @@ pub enum Ahead {
 #[derive(Debug)]
 pub struct Registration {
     dispatcher: Arc<Dispatcher>,
-    prefix: String,
+    prefix: Vec<u8>,
     id: u64,
     wake: Arc<Notify>,
 }
@@ -82,7 +82,11 @@ impl Dispatcher {
             registry.reader = Some(AbortOnDropHandle::new(tokio::spawn(reader)));
         }
         registry.next_id += 1;
-        let (id, prefix, wake) = (registry.next_id, keys.start().to_owned(), Arc::default());
+        let (id, prefix, wake) = (
+            registry.next_id,
+            keys.shared_prefix().to_vec(),
+            Arc::default(),
+        );
         let slot = Slot {
             keys: keys.clone(),
             unread: 0..self.dispatched(),
@@ -113,16 +117,15 @@ impl Dispatcher {
     }
 
     /// Wakes the watches of the keys that the next entries, up to `last`, have `changed`.
-    pub fn dispatch(&self, last: u64, mut changed: Vec<&str>) {
+    pub fn dispatch(&self, last: u64, mut changed: Vec<&[u8]>) {
         changed.sort_unstable();
         self.advance(last, |registry, entries| {
             for (&len, groups) in &mut registry.groups {
                 for keys in changed.chunk_by(|a, b| a.get(..len) == b.get(..len)) {
                     let group = keys[0].get(..len).and_then(|prefix| groups.get_mut(prefix));
                     for slot in group.into_iter().flat_map(Group::values_mut) {
-                        let first =
-                            keys.partition_point(|key| key.as_bytes() < &slot.keys.from[..]);
-                        if keys.get(first).is_some_and(|key| slot.keys.contains(key)) {
+                        let first = keys.partition_point(|key| *key < &slot.keys.from[..]);
+                        if keys.get(first).is_some_and(|key| slot.keys.includes(key)) {
                             slot.mark(entries);
                         }
                     }
@@ -202,9 +205,18 @@ mod tests {
 
     #[tokio::test]
     async fn a_write_wakes_exactly_the_watches_of_its_key() {
-        let keys = ["a", "a/", "a/1", "a/2", "a0", "b", "\u{e4}", "\u{e5}x"];
-        let odd = [&b""[..], b"a\0", b"\xc3", b"\xff"];
-        let bounds = Vec::from_iter(keys.map(str::as_bytes).into_iter().chain(odd));
+        let keys: [&[u8]; 9] = [
+            b"a",
+            b"a/",
+            b"a/1",
+            b"a/2",
+            b"a0",
+            b"b",
+            b"\xc3\xa4",
+            b"a\xff",
+            b"\xff\xff",
+        ];
+        let bounds = [&keys[..], &[b"", b"a\0", b"\xc3", b"\xff", KeyRange::END]].concat();
         let (dispatcher, mut watches) = (Arc::<Dispatcher>::default(), Vec::new());
         for from in &bounds {
             for to in &bounds {
@@ -217,7 +229,7 @@ mod tests {
         for (index, changed) in (1..).zip(pairs) {
             dispatcher.dispatch(index, changed.to_vec());
             for (watch, range) in &watches {
-                let is_wanted = changed.iter().any(|key| range.contains(key));
+                let is_wanted = changed.iter().any(|key| range.includes(key));
                 let is_woken = watch.woken().now_or_never().is_some();
                 assert_eq!(is_woken, is_wanted, "{range:?} {changed:?}");
                 assert_eq!(
@@ -235,10 +247,10 @@ mod tests {
         let dispatcher = Arc::<Dispatcher>::default();
         let watch = dispatcher.register(&KeyRange::key("a"), 10, pending());
         assert_eq!(watch.ahead(4), Ahead::Changes(4));
-        dispatcher.dispatch(20, vec!["b"]);
+        dispatcher.dispatch(20, vec![b"b"]);
         assert_eq!(watch.ahead(10), Ahead::Nothing(20));
         for (last, key) in [(30, "b"), (40, "a"), (50, "a"), (60, "b")] {
-            dispatcher.dispatch(last, vec![key]);
+            dispatcher.dispatch(last, vec![key.as_bytes()]);
         }
         assert_eq!(watch.ahead(20), Ahead::Changes(30));
         assert_eq!(watch.ahead(50), Ahead::Nothing(60));

@@ -14,13 +14,12 @@ use axum::http::{HeaderName, HeaderValue};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use quorate_client::api::events::{EventBody, EventPage, KeyLog, KeyState, WithPrevious};
-use quorate_client::api::kv::Record;
 use quorate_client::api::schema;
 use quorate_machine::calendar::{parse_time, rfc3339};
 use quorate_machine::position::{end_of, parse_event_id};
-use quorate_machine::{KeyRange, KvRow, Position};
+use quorate_machine::{KeyRange, KeyRow, Position, leading_text};
 use quorate_raft::ReadLevel;
-use quorate_storage::state::KeyChange;
+use quorate_storage::state::ByteKeyChange;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 
@@ -31,7 +30,7 @@ use crate::core::{
     ApiError, ClientRequest, Code, JSON, Params, Place, READ_PARAMS, Response, Result, Rules,
     choose_media,
 };
-use crate::kv::keys;
+use crate::kv::form::{ESCAPED, KeyForm};
 use crate::listener::{Endless, Phase};
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -66,7 +65,8 @@ pub fn routes() -> Routes {
                     "prev",
                     "Adds `prev`, the record before the change, if the node still has it.",
                     schema::flag(),
-                ),
+                )
+                .has_keys(),
         )
         .route(
             "GET /v1/kv-history/{*key}",
@@ -80,6 +80,7 @@ pub fn routes() -> Routes {
             )
             .reads()
             .path("key", "The key, percent-encoded.", schema::key())
+            .has_keys()
             .query(
                 "limit",
                 "The maximum number of changes. The default is 100.",
@@ -130,22 +131,31 @@ fn about(id: &'static str, tag: &'static str, summary: &'static str, events: &st
 }
 
 async fn watch(app: &Shared, call: &ClientRequest) -> Result {
-    let params = call.params(&[&["since", "prefix", "prev"], READ_PARAMS].concat());
-    let prefix = params.get("prefix").unwrap_or_default().into_owned();
-    call.check_access(Scope::Keys, Access::Read, &prefix)?;
-    follow(app, call, params, Topic::Keys(KeyRange::prefix(&prefix))).await
+    let mut params = call.params(&[&["since", "prefix", "prev", ESCAPED], READ_PARAMS].concat());
+    let form = KeyForm::read(&mut params);
+    let prefix = form.prefix(&mut params);
+    call.check_access(Scope::Keys, Access::Read, leading_text(&prefix))?;
+    let topic = Topic::Keys(KeyRange::starting_with(&prefix));
+    follow(app, call, params, topic, Wishes { author: None, form }).await
 }
 
 async fn feed(app: &Shared, call: &ClientRequest) -> Result {
     let mut params = call.params(&[&["since", "ledger", "author"], READ_PARAMS].concat());
     let ledger = params.id("ledger").map(Into::into);
-    follow(
-        app,
-        call,
-        params,
-        Topic::Ledger(app.ledger_changes.register(ledger)),
-    )
-    .await
+    let wishes = Wishes {
+        author: params.get("author").map(Into::into),
+        form: KeyForm::Text,
+    };
+    let topic = Topic::Ledger(app.ledger_changes.register(ledger));
+    follow(app, call, params, topic, wishes).await
+}
+
+/// Which events of its topic a client gets, and in which form.
+#[derive(Clone)]
+struct Wishes {
+    /// Only events about the transfers of this author are wanted.
+    author: Option<Arc<str>>,
+    form: KeyForm,
 }
 
 /// The place where a client begins.
@@ -184,9 +194,9 @@ async fn follow(
     call: &ClientRequest,
     mut params: Params<'_>,
     topic: Topic,
+    wishes: Wishes,
 ) -> Result {
     let terms = call.read_terms(&mut params).here();
-    let author: Option<Arc<str>> = params.get("author").map(Into::into);
     let since = read_since(call, &mut params, &topic);
     let wants_previous = params.choice(
         "prev",
@@ -232,7 +242,7 @@ async fn follow(
         .take(
             batch,
             AsJson {
-                author: author.clone(),
+                wishes: wishes.clone(),
                 message: |events, last| (events, last),
             },
         )
@@ -251,11 +261,11 @@ async fn follow(
         .take(Holder::of(&call.caller))
         .map_err(ApiError::Problem)?;
     let rest = stream::unfold(
-        (subscriber, author, lot),
-        |(mut subscriber, author, lot)| async move {
+        (subscriber, wishes, lot),
+        |(mut subscriber, wishes, lot)| async move {
             Some((
-                next_piece(&mut subscriber, author.as_ref()).await.ok()?,
-                (subscriber, author, lot),
+                next_piece(&mut subscriber, &wishes).await.ok()?,
+                (subscriber, wishes, lot),
             ))
         },
     );
@@ -281,8 +291,7 @@ pub fn endless(
 
 /// Events as JSON.
 struct AsJson<T> {
-    /// Only events about the transfers of this author are wanted.
-    author: Option<Arc<str>>,
+    wishes: Wishes,
     /// Makes a message of the events and the log index that they complete.
     message: fn(Vec<EventBody>, u64) -> T,
 }
@@ -291,7 +300,9 @@ impl<T: Send + 'static> Form for AsJson<T> {
     type Message = T;
 
     fn wants(&self, event: &Event) -> bool {
-        self.author.is_none() || self.author.as_deref() == event.author.as_deref()
+        let Wishes { author, form } = &self.wishes;
+        (author.is_none() || author.as_deref() == event.author.as_deref())
+            && event.key().is_none_or(|key| form.shows(key))
     }
 
     fn ends_between(&self, size: Size, last: &Event, next: &Event) -> bool {
@@ -301,18 +312,18 @@ impl<T: Send + 'static> Form for AsJson<T> {
 
     fn render(&self, portion: Portion<'_>) -> T {
         let changes = portion.changes.into_iter();
-        let bodies = changes.map(|(event, previous)| event_body(event, previous));
+        let bodies = changes.map(|(event, previous)| event_body(event, previous, self.wishes.form));
         (self.message)(bodies.collect(), portion.end.index)
     }
 }
 
 /// Waits for the next piece of a stream.
-async fn next_piece(subscriber: &mut Subscriber, author: Option<&Arc<str>>) -> Result<Bytes> {
+async fn next_piece(subscriber: &mut Subscriber, wishes: &Wishes) -> Result<Bytes> {
     let due = Instant::now() + PROGRESS;
     while Instant::now() < due {
         if subscriber.skip_to_changes() {
             let form = AsJson {
-                author: author.cloned(),
+                wishes: wishes.clone(),
                 message: |events, last| (!events.is_empty()).then(|| event_text(&events, last)),
             };
             let batch = subscriber.read().await?;
@@ -344,10 +355,13 @@ fn event_text(events: &[EventBody], index: u64) -> Bytes {
     text.into()
 }
 
-fn event_body(event: &Event, previous: Option<KvRow>) -> EventBody {
+fn event_body(event: &Event, previous: Option<KeyRow>, form: KeyForm) -> EventBody {
     let data = match (&event.change, previous) {
-        (Some(change), None) => event.data.get_or_init(|| key_data(change, None)).clone(),
-        (Some(change), previous) => key_data(change, previous),
+        (Some(change), None) if form == KeyForm::Text => event
+            .data
+            .get_or_init(|| key_data(change, None, form))
+            .clone(),
+        (Some(change), previous) => key_data(change, previous, form),
         (None, _) => event.data.get().cloned().unwrap_or_default(),
     };
     EventBody {
@@ -359,15 +373,16 @@ fn event_body(event: &Event, previous: Option<KvRow>) -> EventBody {
     }
 }
 
-/// Returns the object of the event for a change of a key.
-fn key_data(change: &KeyChange, previous: Option<KvRow>) -> Box<RawValue> {
+/// Returns the object of the event for a change of a key that `form` shows.
+fn key_data(change: &ByteKeyChange, previous: Option<KeyRow>, form: KeyForm) -> Box<RawValue> {
     let state = match &change.new {
-        Some(row) => KeyState::Written(row.clone().into()),
-        None => KeyState::Removed {
-            key: change.key.clone(),
-        },
+        Some(row) => form.record(row.clone()).map(KeyState::Written),
+        None => form
+            .text(change.key.clone())
+            .map(|key| KeyState::Removed { key }),
     };
-    let data = match previous.map(Record::from) {
+    let state = state.expect("the form shows the key");
+    let data = match previous.and_then(|row| form.record(row)) {
         None => to_raw_value(&state),
         // The fields of such an event are sorted by name, as those of a JSON value are.
         Some(prev) => to_raw_value(&json!(WithPrevious { state, prev })),
@@ -376,22 +391,23 @@ fn key_data(change: &KeyChange, previous: Option<KvRow>) -> Box<RawValue> {
 }
 
 async fn log(app: &Shared, call: &ClientRequest) -> Result {
-    let key = keys::key_after(call, "/v1/kv-history/")?.into_owned();
-    let mut params = call.params(&[&["limit"], READ_PARAMS].concat());
+    let mut params = call.params(&[&["limit", ESCAPED], READ_PARAMS].concat());
+    let form = KeyForm::read(&mut params);
+    let key = form.key_after(call, "/v1/kv-history/")?.into_owned();
     let terms = call.read_terms(&mut params);
     let limit = params.digits("limit", 1..=LOG_MAX, "a number from 1 to 1000");
     params.problems.finish()?;
-    call.check_access(Scope::Keys, Access::Read, &key)?;
+    call.check_access(Scope::Keys, Access::Read, leading_text(&key))?;
     let permit = app.permit(terms).await?;
     app.take_turn(call).await?;
     let (view, bytes_max) = (app.raft.view(), app.limits.page_bytes_max);
     let wants_authors = call.prefers("authors");
     let (log, index) = blocking(move || {
-        let found = view.kv_log(&key, limit.unwrap_or(LOG_MAX / 10), bytes_max)?;
+        let found = view.key_log(&key, limit.unwrap_or(LOG_MAX / 10), bytes_max)?;
         let (changes, since) = found.value;
         let mut events = Vec::with_capacity(changes.len());
         for (at, change) in changes {
-            let mut event = event_body(&key_event(at, change), None);
+            let mut event = event_body(&key_event(at, change), None, form);
             if wants_authors && let Some(provenance) = view.provenance(at)? {
                 event.time = Some(rfc3339(provenance.time_ns));
                 event.author = provenance.author;

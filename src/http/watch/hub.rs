@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use quorate_machine::{KeyRange, Position};
-use quorate_storage::state::KeyChange;
+use quorate_storage::state::ByteKeyChange;
 use serde_json::value::RawValue;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
@@ -30,17 +30,22 @@ pub struct Event {
     pub at: Position,
     /// Kind of the change, such as `put`.
     pub name: &'static str,
-    /// The key, or the id of the ledger.
+    /// The id of the ledger. It is empty for a key.
     pub subject: String,
-    /// The object of the event. For a key, the first client that wants JSON makes it.
+    /// The object of the event. For a key, the first client that wants it as text makes it.
     pub data: OnceLock<Box<RawValue>>,
     /// The change of a key.
-    pub change: Option<Box<KeyChange>>,
+    pub change: Option<Box<ByteKeyChange>>,
     /// The author of the transfer that the event is about.
     pub author: Option<String>,
 }
 
 impl Event {
+    /// Returns the key that has changed, if the event is about one.
+    pub fn key(&self) -> Option<&[u8]> {
+        self.change.as_ref().map(|change| &change.key[..])
+    }
+
     /// Returns the approximate size of the event in a response, in bytes.
     pub fn bytes(&self) -> usize {
         /// Room for the numbers and the names of the fields.
@@ -82,7 +87,7 @@ impl Batch {
             size_of::<Event>()
                 + event.subject.len()
                 + event.bytes()
-                + event.change.as_deref().map_or(0, KeyChange::bytes)
+                + event.change.as_deref().map_or(0, ByteKeyChange::bytes)
         };
         self.events.iter().map(size).sum()
     }

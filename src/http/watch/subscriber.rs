@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_machine::position::end_of;
-use quorate_machine::{Fault, KeyRange, KvRow, Position};
+use quorate_machine::{Fault, KeyRange, KeyRow, Position};
 use quorate_raft::{ReadLevel, ReadTerms};
-use quorate_storage::state::{KeyChange, View};
+use quorate_storage::state::{ByteKeyChange, View};
 use tokio::time::{sleep_until, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -60,7 +60,7 @@ pub struct Size {
 /// The events for one message.
 pub struct Portion<'b> {
     /// Each comes with the previous state of its key, if the client wants that and this node has it.
-    pub changes: Vec<(&'b Event, Option<KvRow>)>,
+    pub changes: Vec<(&'b Event, Option<KeyRow>)>,
     /// The first event of the next portion, if it is in the same batch.
     pub next: Option<&'b Event>,
     /// With this portion, the client has all changes up to here.
@@ -173,7 +173,7 @@ impl Subscriber {
         let is_wanted = |place: &usize| {
             let event = &batch.events[*place];
             let is_of_topic = match &self.topic {
-                Topic::Keys(range) => range.contains(&event.subject),
+                Topic::Keys(range) => event.key().is_some_and(|key| range.includes(key)),
                 Topic::Ledger(id) => id.as_deref().is_none_or(|id| id == event.subject),
             };
             is_of_topic && event.at > self.at && form.wants(event)
@@ -200,8 +200,9 @@ impl Subscriber {
         let mut bytes = 0;
         events.all(|event| {
             let with_previous = event.change.as_deref().filter(|_| self.wants_previous);
-            bytes += event.bytes() + with_previous.map_or(0, KeyChange::bytes);
-            bytes <= SMALL_BYTES_MAX && with_previous.is_none_or(KeyChange::has_previous_in_memory)
+            bytes += event.bytes() + with_previous.map_or(0, ByteKeyChange::bytes);
+            bytes <= SMALL_BYTES_MAX
+                && with_previous.is_none_or(ByteKeyChange::has_previous_in_memory)
         })
     }
 }
@@ -230,13 +231,13 @@ fn portion<'b>(
         }
         let previous = match (past, &event.change) {
             (Some(view), Some(change)) if portion.size.previous < PREVIOUS_BYTES_MAX => {
-                view.previous(change, 0)?.unwrap_or_default()
+                view.previous_row(change, 0)?.unwrap_or_default()
             }
             _ => None,
         };
         if let Some(row) = &previous {
             portion.size.previous += row.value.len();
-            portion.size.total += size_of::<KvRow>() + row.key.len() + row.value.len();
+            portion.size.total += size_of::<KeyRow>() + row.key.len() + row.value.len();
         }
         portion.size.total += event.bytes();
         portion.changes.push((event, previous));
@@ -264,7 +265,7 @@ async fn dispatch(app: Shared) {
         let read = |_| batches::of_keys(app.raft.view(), after, None);
         match app.key_changes.after(after, None, read).await {
             Ok(batch) => {
-                let changed = batch.events.iter().map(|event| event.subject.as_str());
+                let changed = batch.events.iter().filter_map(Event::key);
                 app.key_watches.dispatch(batch.last, changed.collect());
             }
             // Each watch then meets the error in a read of its own, and reports it.

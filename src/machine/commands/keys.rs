@@ -8,9 +8,6 @@
 //! the reply is [`Rejection::PreconditionFailed`]. If the delete has no condition, or requires that the key does not
 //! exist, the reply is [`Rejection::KeyNotFound`].
 
-use std::collections::BTreeMap;
-use std::ops::Bound;
-
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -22,7 +19,9 @@ use crate::position::{self, Position};
 use crate::{Fault, Rejection, Reply, Store, since};
 
 /// Maximum length of a key in the key-value store, in bytes.
-pub const KEY_LEN_MAX: usize = 1024;
+pub const KEY_LEN_MAX: usize = 4096;
+/// The same before cluster version 5.
+const SHORT_KEY_LEN_MAX: usize = 1024;
 /// Maximum length of a value in the key-value store, in bytes (1 MiB), before cluster version 4.
 pub const VALUE_LEN_MAX: usize = 1 << 20;
 /// The same from cluster version 4 on (1.5 MiB). It is the default limit of a request to etcd.
@@ -41,7 +40,13 @@ pub fn value_len_max(cluster_version: u8) -> usize {
     }
 }
 
-/// Creates or replaces the value of a key.
+/// Returns true if `key` is too long for the cluster versions before 5.
+#[inline]
+pub(super) fn is_long_key(key: &str) -> bool {
+    key.len() > SHORT_KEY_LEN_MAX
+}
+
+/// Creates or replaces the value of a key. A key that is not UTF-8 needs a [transaction](super::Op::put).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KvPut<'a> {
     /// The key: UTF-8 text of 1 to [`KEY_LEN_MAX`] bytes.
@@ -151,9 +156,9 @@ impl KvMeta {
 
 /// A key with its value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KvRow {
+pub struct KvRow<K = String> {
     /// The key.
-    pub key: String,
+    pub key: K,
     /// Value of the key.
     pub value: Bytes,
     /// Modification index of the write that created the key.
@@ -166,12 +171,24 @@ pub struct KvRow {
     pub revisions: Revisions,
 }
 
+/// A key of any bytes with its value.
+pub type KeyRow = KvRow<Vec<u8>>;
+
 impl KvRow {
     /// Joins the parts of a key.
     #[inline]
     pub fn new(key: &str, meta: KvMeta, value: Bytes) -> KvRow {
+        KvRow::of(key.to_owned(), meta, value)
+    }
+}
+
+impl<K> KvRow<K> {
+    /// Does the same as [`KvRow::new`] for a key of any type.
+    #[doc(hidden)]
+    #[inline]
+    pub fn of(key: K, meta: KvMeta, value: Bytes) -> KvRow<K> {
         KvRow {
-            key: key.to_owned(),
+            key,
             value,
             created: meta.created,
             modified: meta.modified,
@@ -179,95 +196,68 @@ impl KvRow {
             revisions: meta.revisions,
         }
     }
-}
 
-/// The keys from one bound (inclusive) to another (exclusive), in byte order. The bounds need not be UTF-8.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KeyRange {
-    /// The lower bound.
-    pub from: Vec<u8>,
-    /// The upper bound.
-    pub to: Vec<u8>,
-}
-
-impl KeyRange {
-    /// Returns the range with only this key.
-    pub fn key(key: impl AsRef<[u8]>) -> KeyRange {
-        KeyRange::until(key.as_ref(), 0)
-    }
-
-    /// Returns the range of the keys that start with `prefix`.
-    pub fn prefix(prefix: &str) -> KeyRange {
-        // No text in UTF-8 contains this byte.
-        KeyRange::until(prefix.as_bytes(), u8::MAX)
-    }
-
-    fn until(from: &[u8], last: u8) -> KeyRange {
-        KeyRange {
-            from: from.to_vec(),
-            to: [from, &[last]].concat(),
-        }
-    }
-
-    /// Leaves out the keys up to `key`, if there is one.
-    #[must_use]
-    pub fn after(self, key: Option<&str>) -> KeyRange {
-        let next = key.map(|key| KeyRange::key(key).to).unwrap_or_default();
-        let from = self.from.max(next);
-        KeyRange { from, ..self }
-    }
-
-    /// Returns true if `key` is in the range.
+    /// Returns the row with its key in another type, if `convert` has a result for the key.
+    #[doc(hidden)]
     #[inline]
-    pub fn contains(&self, key: &str) -> bool {
-        (&self.from[..]..&self.to[..]).contains(&key.as_bytes())
-    }
-
-    /// Returns the key, if the range has room for only one.
-    pub fn only(&self) -> Option<&str> {
-        let key = self.to.strip_suffix(&[0]).filter(|key| *key == self.from)?;
-        std::str::from_utf8(key).ok()
-    }
-
-    /// Returns the longest text that all keys in the range start with.
-    pub fn start(&self) -> &str {
-        let pairs = self.from.iter().zip(&self.to);
-        let common = pairs.take_while(|(from, to)| from == to).count();
-        // A range such as `app/` to `app0` ends right after a longer prefix.
-        let is_longer = match (&self.from[common..], &self.to[common..]) {
-            ([from, ..], [to]) => from.checked_add(1) == Some(*to),
-            _ => false,
-        };
-        text_before(&self.from[..common.saturating_add(is_longer.into())])
-    }
-
-    /// Returns the entries of `map` that are in the range.
-    pub fn of<'m, V>(
-        &self,
-        map: &'m BTreeMap<String, V>,
-    ) -> impl Iterator<Item = (&'m String, &'m V)> {
-        map.range::<str, _>((Bound::Included(text_before(&self.from)), Bound::Unbounded))
-            .skip_while(|(key, _)| key.as_bytes() < &self.from[..])
-            .take_while(|(key, _)| key.as_bytes() < &self.to[..])
+    pub fn convert<T>(self, convert: impl FnOnce(K) -> Option<T>) -> Option<KvRow<T>> {
+        Some(KvRow {
+            key: convert(self.key)?,
+            value: self.value,
+            created: self.created,
+            modified: self.modified,
+            version: self.version,
+            revisions: self.revisions,
+        })
     }
 }
 
-/// Returns the beginning of `bytes` that is UTF-8.
-fn text_before(bytes: &[u8]) -> &str {
-    bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid())
+/// Returns `key` as text, if it is UTF-8.
+#[inline]
+pub fn text_key(key: Vec<u8>) -> Option<String> {
+    String::from_utf8(key).ok()
 }
 
 /// Record of a key that was written, or the copy of an old value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct KvPutRecord<'a> {
+pub struct KvPutRecord<'a, K = &'a str> {
     /// The key.
-    pub key: &'a str,
+    pub key: K,
     /// New value of the key.
     pub value: &'a [u8],
     /// New metadata of the key.
     pub meta: KvMeta,
     /// Modification index of the write that this one replaces. It is zero for a new key, and before revisions begin.
     pub was: ModIndex,
+}
+
+/// A record about a key of any bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyRecord<'a> {
+    /// The key was written.
+    Put(KvPutRecord<'a, &'a [u8]>),
+    /// The key was removed.
+    Deleted {
+        /// The key.
+        key: &'a [u8],
+        /// Revision of the removal, or 0 if revisions have not begun.
+        revision: u64,
+        /// Modification index of the removed value. It is zero if revisions have not begun.
+        was: ModIndex,
+    },
+    /// The next change of the key replaces this value.
+    Was(KvPutRecord<'a, &'a [u8]>),
+}
+
+impl<'a> KeyRecord<'a> {
+    /// Returns the key.
+    #[inline]
+    pub fn key(&self) -> &'a [u8] {
+        match *self {
+            KeyRecord::Put(put) | KeyRecord::Was(put) => put.key,
+            KeyRecord::Deleted { key, .. } => key,
+        }
+    }
 }
 
 impl<'a> KvPut<'a> {
@@ -312,7 +302,7 @@ impl<'a> KvPut<'a> {
             store,
             Cause::Plain,
             revision,
-            self.key,
+            self.key.as_bytes(),
             old,
             Some((meta, self.value)),
         )?;
@@ -346,7 +336,8 @@ impl<'a> KvDelete<'a> {
             return Ok(Reply::Rejected(Rejection::Deferred));
         }
         let revision = revise(store, reviser, self.key)?;
-        reviser.change(store, Cause::Plain, revision, self.key, old, None)?;
+        let key = self.key.as_bytes();
+        reviser.change(store, Cause::Plain, revision, key, old, None)?;
         Ok(Reply::KvDeleted { was })
     }
 }
@@ -397,7 +388,7 @@ fn encode_key(key: &str, expect: Expect, out: &mut Vec<u8>) {
     };
     out.push(kind);
     at.encode(out);
-    out.extend_from_slice(&key_len(key));
+    out.extend_from_slice(&key_len(key.as_bytes()));
     out.extend_from_slice(key.as_bytes());
 }
 
@@ -426,8 +417,8 @@ fn decode_key<'a>(reader: &mut Reader<'a>) -> Result<(&'a str, Expect), DecodeEr
 }
 
 #[inline]
-fn key_len(key: &str) -> [u8; 2] {
-    let len = u16::try_from(key.len()).expect("a key is at most 1 KiB");
+fn key_len(key: &[u8]) -> [u8; 2] {
+    let len = u16::try_from(key.len()).expect("a key is at most 4 KiB");
     len.to_le_bytes()
 }
 
@@ -466,18 +457,31 @@ impl ModIndex {
     }
 }
 
-impl<'a> KvPutRecord<'a> {
+impl<'a, K> KvPutRecord<'a, K> {
+    /// Returns the same record with its key in another type.
+    #[inline]
+    pub(crate) fn with_key<T>(self, key: T) -> KvPutRecord<'a, T> {
+        KvPutRecord {
+            key,
+            value: self.value,
+            meta: self.meta,
+            was: self.was,
+        }
+    }
+}
+
+impl<'a> KvPutRecord<'a, &'a [u8]> {
     #[inline]
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&key_len(self.key));
         self.meta.created.encode(out);
         self.meta.modified.encode(out);
         out.extend_from_slice(&self.meta.version.to_le_bytes());
-        out.extend_from_slice(self.key.as_bytes());
+        out.extend_from_slice(self.key);
         out.extend_from_slice(self.value);
     }
 
-    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<KvPutRecord<'a>, DecodeError> {
+    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<Self, DecodeError> {
         let key_len = reader.u16("key length")?;
         let meta = KvMeta {
             created: ModIndex::decode(reader)?,
@@ -486,7 +490,7 @@ impl<'a> KvPutRecord<'a> {
             revisions: Revisions::default(),
         };
         Ok(KvPutRecord {
-            key: reader.text(key_len.into(), "key")?,
+            key: reader.take(key_len.into(), "key")?,
             value: reader.remainder(),
             meta,
             was: ModIndex::default(),
@@ -508,7 +512,7 @@ impl<'a> KvPutRecord<'a> {
         self.encode(out);
     }
 
-    pub(crate) fn decode_revised(reader: &mut Reader<'a>) -> Result<KvPutRecord<'a>, DecodeError> {
+    pub(crate) fn decode_revised(reader: &mut Reader<'a>) -> Result<Self, DecodeError> {
         let revisions = Revisions {
             created: reader.u64("first revision")?,
             modified: reader.u64("revision")?,

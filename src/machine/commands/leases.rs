@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::copies::Cause;
 use super::revisions::{RECORDS_MAX, Reviser};
 use super::timers::{self, Clock, GAP_MAX_NS, Timer};
-use super::{Done, KeyRange, LEASES_MAX, ModIndex, Owner, Sender, work};
+use super::{Done, KeyRange, KeyResult, LEASES_MAX, ModIndex, Owner, Sender, work};
 use crate::mutants::{self, Mutant};
 use crate::{Fault, Rejection, Store, since};
 
@@ -56,7 +56,8 @@ pub fn lease_key(id: u64) -> Vec<u8> {
 /// Returns the range of the auxiliary rows with the keys of the lease `id`. Each of these rows has
 /// its key after the first bound.
 pub fn lease_keys(id: u64) -> [Vec<u8>; 2] {
-    [b"", &[u8::MAX][..]].map(|end| [&b"k"[..], &id.to_be_bytes(), end].concat())
+    let KeyRange { from, to } = KeyRange::starting_with(&[&b"k"[..], &id.to_be_bytes()].concat());
+    [from, to]
 }
 
 impl Lease {
@@ -167,7 +168,7 @@ pub(super) fn grant<S: Store>(
     id: u64,
     ttl: u64,
     purpose: Purpose,
-) -> Result<Result<Done, Rejection>, Fault> {
+) -> Result<Result<KeyResult, Rejection>, Fault> {
     if store.row(&lease_key(id))?.is_some() {
         return Ok(Err(Rejection::LeaseExists));
     }
@@ -200,7 +201,7 @@ pub(super) fn renew<S: Store>(
     time_ns: u64,
     id: u64,
     sender: Option<&Sender>,
-) -> Result<Result<Done, Rejection>, Fault> {
+) -> Result<Result<KeyResult, Rejection>, Fault> {
     let Some(mut lease) = Lease::find(store, id, sender)? else {
         return Ok(Err(Rejection::LeaseNotFound));
     };
@@ -215,7 +216,7 @@ pub(super) fn revoke<S: Store>(
     reviser: &mut Reviser,
     id: u64,
     sender: Option<&Sender>,
-) -> Result<Result<Vec<Done>, Rejection>, Fault> {
+) -> Result<Result<Vec<KeyResult>, Rejection>, Fault> {
     let Some(lease) = Lease::find(store, id, sender)? else {
         return Ok(Err(Rejection::LeaseNotFound));
     };
@@ -270,9 +271,9 @@ fn end<S: Store>(
     let (mut keys, mut work_done) = (Vec::new(), 0usize);
     for (row, _) in rows.iter().take(max) {
         let wrong = || Fault::damage(format!("lease {id} names a key that does not exist"));
-        let key = std::str::from_utf8(&row[from.len()..]).map_err(|_| wrong())?;
+        let key = &row[from.len()..];
         let mut old = None;
-        store.kv_scan(&KeyRange::key(key), &mut |_, meta, value_len| {
+        store.scan_keys(&KeyRange::key(key), &mut |_, meta, value_len| {
             old = Some(meta);
             work_done = work_done.saturating_add(work::of_key(key, value_len));
             false
@@ -316,10 +317,10 @@ fn end<S: Store>(
 /// Moves `key` from one lease to another. 0 stands for none.
 pub(super) fn move_key<S: Store>(
     store: &mut S,
-    key: &str,
+    key: &[u8],
     [old, new]: [u64; 2],
 ) -> Result<(), Fault> {
-    let row = |id| [&lease_keys(id)[0], key.as_bytes()].concat();
+    let row = |id| [&lease_keys(id)[0], key].concat();
     if old != 0 {
         store.set_row((row(old), None))?;
         if Lease::find(store, old, None)?.is_some_and(|lease| lease.is_own) {

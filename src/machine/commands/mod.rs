@@ -42,6 +42,7 @@ mod copies;
 mod credit;
 mod freezes;
 mod holds;
+mod key_range;
 mod keys;
 mod leases;
 mod ledgers;
@@ -64,6 +65,7 @@ pub use copies::{COPIED_LEN_MAX, COPY_BUDGET};
 pub use credit::CreditLimitRecord;
 pub use freezes::{Freeze, FreezeCommand};
 pub use holds::*;
+pub use key_range::{KeyRange, leading_text};
 pub use keys::*;
 pub use leases::*;
 pub use ledgers::*;
@@ -312,13 +314,18 @@ impl<'a> Command<'a> {
     pub fn level(&self) -> u8 {
         match self {
             Command::Keyed(once) => once.command.level(),
-            Command::KeysFrom(_) => since::KEYS_FROM,
+            Command::KeysFrom(request) => request.command.level().max(since::KEYS_FROM),
             Command::SkipRevisions { .. } => since::SKIP_REVISIONS,
             Command::Backups(_) => since::BACKUP_POLICY,
             Command::Postings(_) => since::POSTING_TERMS,
             Command::Freeze(_) => since::FREEZES,
             Command::Close(_) => since::CLOSES,
             Command::Keys(command) => command.level(),
+            Command::KvPut(KvPut { key, .. }) | Command::KvDelete(KvDelete { key, .. })
+                if is_long_key(key) =>
+            {
+                since::BYTE_KEYS
+            }
             Command::KvPut(put) if put.value.len() > VALUE_LEN_MAX => since::LARGE_VALUES,
             Command::Transfers(batch) if batch.iter().any(NewTransfer::is_step_or_posting) => {
                 if batch.iter().any(|transfer| transfer.step.is_sweep()) {

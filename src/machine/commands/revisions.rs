@@ -19,9 +19,9 @@ use serde::{Deserialize, Serialize};
 use super::copies::{Cause, Copies};
 use super::owners::LeaseCounts;
 use super::work::Work;
-use super::{KvMeta, KvPutRecord, ModIndex, cluster_version, leases};
+use super::{KeyRecord, KvMeta, KvPutRecord, ModIndex, cluster_version, leases};
 use crate::mutants::{self, Mutant};
-use crate::{AuxiliaryRow, Fault, Record, Rejection, Store};
+use crate::{AuxiliaryRow, Fault, Rejection, Store};
 
 /// Key of the auxiliary row with the [`Counter`].
 pub const COUNTER_KEY: &[u8] = b"r";
@@ -296,7 +296,7 @@ impl Reviser {
         store: &mut S,
         cause: Cause,
         revision: Option<u64>,
-        key: &str,
+        key: &[u8],
         old: Option<KvMeta>,
         new: Option<(KvMeta, &[u8])>,
     ) -> Result<(), Fault> {
@@ -316,19 +316,20 @@ impl Reviser {
             counter.note_removal(revision);
         }
         let was = old.map_or_else(ModIndex::default, |meta| meta.modified);
-        store.append(&match new {
-            Some((meta, value)) => Record::KvPut(KvPutRecord {
+        let record = match new {
+            Some((meta, value)) => KeyRecord::Put(KvPutRecord {
                 key,
                 value,
                 meta,
                 was,
             }),
-            None => Record::KvDeleted {
+            None => KeyRecord::Deleted {
                 key,
                 revision: revision.unwrap_or(0),
                 was,
             },
-        })?;
+        };
+        store.append(&record.into())?;
         Ok(())
     }
 
@@ -338,7 +339,7 @@ impl Reviser {
         &mut self,
         store: &mut S,
         cause: Cause,
-        key: &str,
+        key: &[u8],
         meta: KvMeta,
     ) -> Result<(), Fault> {
         let mark = self.counter(store)?.map_or(0, |counter| counter.mark);
@@ -347,15 +348,16 @@ impl Reviser {
         }
         let version = self.cluster_version(store)?;
         if let Some(len_max) = self.copies.len_max(version, cause)
-            && let Some(value) = store.kv_value(key, len_max)?
+            && let Some(value) = store.key_value(key, len_max)?
         {
             self.copies.add(version, cause, value.len());
-            store.append(&Record::KvWas(KvPutRecord {
+            let copy = KeyRecord::Was(KvPutRecord {
                 key,
                 value: &value,
                 meta,
                 was: ModIndex::default(),
-            }))?;
+            });
+            store.append(&copy.into())?;
         }
         Ok(())
     }

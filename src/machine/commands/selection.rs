@@ -72,7 +72,7 @@ impl Selection {
     }
 
     /// Sorts the candidates, and removes those beyond the limit. Returns whether there were any.
-    pub fn finish(&self, rows: &mut Vec<KvRow>) -> bool {
+    pub fn finish<K: Ord>(&self, rows: &mut Vec<KvRow<K>>) -> bool {
         rows.sort_by(|a, b| match self.order {
             SortOrder::Unspecified | SortOrder::Ascending => self.compare(a, b),
             SortOrder::Descending => self.compare(b, a),
@@ -84,7 +84,7 @@ impl Selection {
         more
     }
 
-    fn compare(&self, a: &KvRow, b: &KvRow) -> Ordering {
+    fn compare<K: Ord>(&self, a: &KvRow<K>, b: &KvRow<K>) -> Ordering {
         match self.by {
             SortBy::Key => a.key.cmp(&b.key),
             SortBy::Version => a.version.cmp(&b.version),

@@ -21,7 +21,7 @@ use super::revisions::Reviser;
 use super::work::Allowance;
 use super::{
     ACCESS_KEY, Effort, KEY_LEN_MAX, KeyRange, KvRow, LARGE_VALUE_LEN_MAX, ModIndex, Selection,
-    Sender, VALUE_LEN_MAX, revision_of_time,
+    Sender, VALUE_LEN_MAX, is_long_key, revision_of_time,
 };
 use crate::bytes::{DecodeError, Reader};
 use crate::{Fault, Rejection, Reply, Store, since};
@@ -109,6 +109,17 @@ pub enum Op {
         /// Return their values, too.
         values: bool,
     },
+    /// The same as [`Op::Put`] for a key that is not UTF-8. [`Op::put`] chooses between the two.
+    PutBytes {
+        /// The key.
+        key: Vec<u8>,
+        /// The new value. Without it, the key must exist and keeps its value.
+        value: Option<Bytes>,
+        /// The new lease.
+        lease: Attach,
+        /// Return the key as it was.
+        previous: bool,
+    },
 }
 
 /// The lease that a write gives its key.
@@ -165,15 +176,15 @@ pub enum Target {
 
 /// The result of an executed operation, or of a command for a lease.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Done {
+pub enum Done<K = String> {
     /// Whether the conditions hold.
     If(bool),
     /// The key without its value, and the key as it was, if that was asked for.
-    Put(Box<KvRow>, Option<Box<KvRow>>),
+    Put(Box<KvRow<K>>, Option<Box<KvRow<K>>>),
     /// The number of removed keys, and these keys if they were asked for.
-    Deleted(u64, Vec<KvRow>),
+    Deleted(u64, Vec<KvRow<K>>),
     /// The keys that were read.
-    Got(Vec<KvRow>),
+    Got(Vec<KvRow<K>>),
     /// The lease.
     Lease {
         /// Its id.
@@ -186,7 +197,7 @@ pub enum Done {
         /// Number of all keys in the range.
         count: usize,
         /// The selected keys.
-        rows: Vec<KvRow>,
+        rows: Vec<KvRow<K>>,
         /// Set if the limit has left keys out.
         more: bool,
     },
@@ -194,7 +205,82 @@ pub enum Done {
     KeysLeft,
 }
 
+/// A result whose keys can be any bytes.
+pub type KeyResult = Done<Vec<u8>>;
+
+impl<K> Done<K> {
+    /// Returns the rows of the result.
+    #[doc(hidden)]
+    pub fn rows(&self) -> impl Iterator<Item = &KvRow<K>> {
+        let (rows, previous) = match self {
+            Done::Put(row, previous) => (std::slice::from_ref(&**row), previous.as_deref()),
+            Done::Deleted(_, rows) | Done::Got(rows) | Done::Selected { rows, .. } => {
+                (&rows[..], None)
+            }
+            Done::If(_) | Done::Lease { .. } | Done::KeysLeft => (&[][..], None),
+        };
+        rows.iter().chain(previous)
+    }
+
+    /// Returns the result with its keys in another type, if `convert` has a result for each of them.
+    pub(crate) fn convert<T>(self, convert: fn(K) -> Option<T>) -> Option<Done<T>> {
+        let one = |row: KvRow<K>| row.convert(convert);
+        let all = |rows: Vec<KvRow<K>>| rows.into_iter().map(one).collect::<Option<_>>();
+        Some(match self {
+            Done::If(holds) => Done::If(holds),
+            Done::Put(row, None) => Done::Put(one(*row)?.into(), None),
+            Done::Put(row, Some(old)) => Done::Put(one(*row)?.into(), Some(one(*old)?.into())),
+            Done::Deleted(count, rows) => Done::Deleted(count, all(rows)?),
+            Done::Got(rows) => Done::Got(all(rows)?),
+            Done::Lease { id, ttl } => Done::Lease { id, ttl },
+            Done::Selected { count, rows, more } => {
+                let rows = all(rows)?;
+                Done::Selected { count, rows, more }
+            }
+            Done::KeysLeft => Done::KeysLeft,
+        })
+    }
+}
+
 impl Op {
+    /// Returns the operation that writes a key of any bytes. The arguments are the fields of [`Op::Put`].
+    pub fn put(key: Vec<u8>, value: Option<Bytes>, lease: Attach, previous: bool) -> Op {
+        match String::from_utf8(key) {
+            Ok(key) => Op::Put {
+                key,
+                value,
+                lease,
+                previous,
+            },
+            Err(error) => Op::PutBytes {
+                key: error.into_bytes(),
+                value,
+                lease,
+                previous,
+            },
+        }
+    }
+
+    /// Returns the key, the value and the lease of a write.
+    #[doc(hidden)]
+    #[inline]
+    pub fn written(&self) -> Option<(&[u8], Option<&Bytes>, Attach)> {
+        match self {
+            Op::Put {
+                key, value, lease, ..
+            } => Some((key.as_bytes(), value.as_ref(), *lease)),
+            Op::PutBytes {
+                key, value, lease, ..
+            } => Some((key, value.as_ref(), *lease)),
+            Op::If(..)
+            | Op::Skip(_)
+            | Op::Delete { .. }
+            | Op::Get { .. }
+            | Op::Recall(_)
+            | Op::Select { .. } => None,
+        }
+    }
+
     /// Returns the operations that execute `success` if all `conditions` hold, and `failure` otherwise.
     pub fn branch(conditions: Vec<Compare>, success: Vec<Op>, failure: Vec<Op>) -> Vec<Op> {
         let len = |ops: &[Op]| u32::try_from(ops.len()).unwrap_or(u32::MAX);
@@ -209,16 +295,15 @@ impl Op {
     pub fn collide(ops: &[&Op]) -> bool {
         let (mut written, mut removed) = (Vec::new(), Vec::new());
         for op in ops {
-            match op {
-                Op::Put { key, .. } => written.push(key.as_str()),
-                Op::Delete { range, .. } => removed.push(range),
-                Op::If(..) | Op::Skip(_) | Op::Get { .. } | Op::Recall(_) | Op::Select { .. } => {}
+            if let Op::Delete { range, .. } = op {
+                removed.push(range);
             }
+            written.extend(op.written().map(|(key, ..)| key));
         }
         written.sort_unstable();
         let has_written = |range: &KeyRange| {
-            let first = written.partition_point(|key| key.as_bytes() < &range.from[..]);
-            written.get(first).is_some_and(|key| range.contains(key))
+            let first = written.partition_point(|key| *key < &range.from[..]);
+            written.get(first).is_some_and(|key| range.includes(key))
         };
         written.windows(2).any(|pair| pair[0] == pair[1]) || removed.into_iter().any(has_written)
     }
@@ -226,17 +311,20 @@ impl Op {
     /// Does the same as [`Op::collide`] for two operations, without sorting.
     #[doc(hidden)]
     pub fn collides_with(&self, other: &Op) -> bool {
-        match (self, other) {
-            (Op::Put { key, .. }, Op::Put { key: other, .. }) => key == other,
-            (Op::Put { key, .. }, Op::Delete { range, .. })
-            | (Op::Delete { range, .. }, Op::Put { key, .. }) => range.contains(key),
-            _ => false,
-        }
+        let changes = |op: &Op, key: &[u8]| {
+            op.written().is_some_and(|(own, ..)| own == key)
+                || matches!(op, Op::Delete { range, .. } if range.includes(key))
+        };
+        let written = self.written().map(|(key, ..)| (other, key));
+        let written = written.or_else(|| other.written().map(|(key, ..)| (self, key)));
+        written.is_some_and(|(op, key)| changes(op, key))
     }
 
     /// Returns the cluster version that this operation needs.
     fn level(&self) -> u8 {
         match self {
+            Op::PutBytes { .. } => since::BYTE_KEYS,
+            Op::Put { key, .. } if is_long_key(key) => since::BYTE_KEYS,
             Op::Select { .. } => since::SELECT,
             Op::Put {
                 value: Some(value), ..
@@ -251,26 +339,23 @@ impl Op {
     }
 
     fn check(&self) -> Result<(), String> {
-        let Op::Put {
-            key, value, lease, ..
-        } = self
-        else {
+        let Some((key, value, lease)) = self.written() else {
             return Ok(());
         };
         if !(1..=KEY_LEN_MAX).contains(&key.len()) {
             return Err(format!("a key must have 1 to {KEY_LEN_MAX} bytes"));
         }
-        if key == ACCESS_KEY {
+        if matches!(self, Op::PutBytes { .. }) && str::from_utf8(key).is_ok() {
+            return Err("a key in UTF-8 has another encoding".to_owned());
+        }
+        if key == ACCESS_KEY.as_bytes() {
             return Err("the cluster uses this key itself".to_owned());
         }
-        if value
-            .as_ref()
-            .is_some_and(|value| value.len() > LARGE_VALUE_LEN_MAX)
-        {
+        if value.is_some_and(|value| value.len() > LARGE_VALUE_LEN_MAX) {
             return Err(format!("a value has at most {LARGE_VALUE_LEN_MAX} bytes"));
         }
         match lease {
-            Attach::Own(ttl) => check_ttl(*ttl),
+            Attach::Own(ttl) => check_ttl(ttl),
             Attach::To(_) | Attach::Keep => Ok(()),
         }
     }
@@ -349,6 +434,19 @@ impl KeyCommand {
         }
     }
 
+    /// Returns the command as the releases have hashed it for an idempotency key.
+    pub(crate) fn as_released(&self) -> KeyCommand {
+        let mut command = self.clone();
+        if let KeyCommand::Txn(ops) = &mut command {
+            for op in ops {
+                if let Op::Get { range, .. } | Op::Delete { range, .. } = op {
+                    range.bound_as_released();
+                }
+            }
+        }
+        command
+    }
+
     /// Returns the cluster version that this command needs.
     pub(super) fn level(&self) -> u8 {
         if let KeyCommand::RaiseRevision(_) = self {
@@ -361,7 +459,7 @@ impl KeyCommand {
     /// Returns true if the command can create keys or leases.
     pub(super) fn adds(&self) -> bool {
         matches!(self, KeyCommand::Grant { .. })
-            || self.ops().iter().any(|op| matches!(op, Op::Put { .. }))
+            || self.ops().iter().any(|op| op.written().is_some())
     }
 
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
@@ -386,7 +484,7 @@ impl KeyCommand {
     ) -> Result<Reply, Fault> {
         let time_ns = reviser.time_ns;
         let counter = reviser.begin(store)?;
-        let one = |done: Result<Done, Rejection>| done.map(|done| vec![done]);
+        let one = |done: Result<KeyResult, Rejection>| done.map(|done| vec![done]);
         let results = match *self {
             KeyCommand::Txn(ref ops) => {
                 let counter = *counter;
@@ -430,6 +528,6 @@ impl KeyCommand {
             }
         };
         let revision = reviser.begin(store)?.revision;
-        Ok(results.map_or_else(Reply::Rejected, |results| Reply::Keys { revision, results }))
+        Ok(results.map_or_else(Reply::Rejected, |results| Reply::of_keys(revision, results)))
     }
 }

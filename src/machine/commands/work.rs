@@ -24,7 +24,7 @@ pub(super) const LOOKUP: usize = 1 << 10;
 
 /// Returns the work of visiting a stored key. The database reads the value together with the key, and a key is copied several times.
 #[inline]
-pub(super) fn of_key(key: &str, value_len: usize) -> usize {
+pub(super) fn of_key(key: &[u8], value_len: usize) -> usize {
     let of_name = key.len().saturating_mul(4);
     LOOKUP.saturating_add(of_name).saturating_add(value_len)
 }

@@ -232,8 +232,8 @@ fn texts_that_break_their_grammar_are_refused() {
             b"\x02\0\0\0\0\0\0\0\0\0\0\0\0\0\x01\0\xff",
         ),
         (
-            "key has 1025 bytes",
-            b"\x02\0\0\0\0\0\0\0\0\0\0\0\0\0\x01\x04k",
+            "key has 4097 bytes",
+            b"\x02\0\0\0\0\0\0\0\0\0\0\0\0\0\x01\x10k",
         ),
         ("after the end", b"\x02\0\0\0\0\0\0\0\0\0\0\0\0\0\x01\0kk"),
         ("scale 39", b"\x03\x27\x01\x01aA"),

@@ -146,3 +146,19 @@ fn a_stored_reply_contains_no_other_reply() {
         assert!(Reply::from_bytes(&nested.to_bytes()).is_err());
     }
 }
+
+#[test]
+fn a_transaction_with_a_prefix_has_the_fingerprint_of_the_releases() {
+    use crate::{KeyCommand, KeyRange, Op};
+
+    let of = |range| {
+        let previous = false;
+        let txn = KeyCommand::Txn(vec![Op::Delete { range, previous }]);
+        fingerprint("POST /v1/kv-txn", &Command::Keys(txn))
+    };
+    for prefix in ["", "a/"] {
+        let from = prefix.as_bytes().to_vec();
+        let to = [&from[..], &[0xff]].concat();
+        assert_eq!(of(KeyRange::prefix(prefix)), of(KeyRange { from, to }));
+    }
+}

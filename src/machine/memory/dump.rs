@@ -53,6 +53,7 @@ impl Memory {
             )?;
         }
         for (key, (meta, value)) in &self.kv {
+            let key = crate::escaped::escape_key(key);
             writeln!(
                 out,
                 "key {key:?} created {} modified {} version {} value {}",

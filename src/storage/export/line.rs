@@ -7,8 +7,8 @@ use quorate_machine::entry::Entry;
 use quorate_machine::postings::{Posting, PostingTerms};
 use quorate_machine::reply::Existence;
 use quorate_machine::{
-    AccountRef, COPY_BUDGET, ChangeOf, Command, Expect, Fault, Freeze, Memory, NO_MAXIMUM, Past,
-    Record, Rejection, Reply, Step, Store, TransferResult,
+    AccountRef, COPY_BUDGET, ChangeOf, Command, Expect, Fault, Freeze, KeyRecord, KvPutRecord,
+    Memory, NO_MAXIMUM, Past, Record, Rejection, Reply, Step, Store, TransferResult,
 };
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -174,8 +174,9 @@ pub(crate) fn pair(
     let mut copied = 0;
     for record in records {
         let (f, object) = match record {
-            Record::KvWas(old) => {
-                copied += old.value.len();
+            Record::KvWas(KvPutRecord { value, .. })
+            | Record::ByteKey(KeyRecord::Was(KvPutRecord { value, .. })) => {
+                copied += value.len();
                 continue;
             }
             Record::Answered(stored) => {

@@ -168,12 +168,12 @@ impl Core {
 
     /// Puts `cell` into the cache. A reader has found it in the tables while `written` was the last entry in them. Does nothing if the
     /// tables have changed since then, if the lock is not free, or if the value is too large for the cache.
-    pub fn cache(&self, key: &str, cell: &KvCell, row: &[u8], written: Option<LogId>) {
+    pub fn cache(&self, key: &[u8], cell: &KvCell, row: &[u8], written: Option<LogId>) {
         if cell.value.len() <= VALUE_BYTES_MAX
             && let Some(mut live) = self.try_write()
             && *self.written.lock() == written
         {
-            let hash = live.seed.row(key.as_bytes(), row);
+            let hash = live.seed.row(key, row);
             let held = Held::new(cell.clone(), hash);
             live.keys.set(key, held);
         }

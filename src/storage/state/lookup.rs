@@ -275,13 +275,8 @@ impl AccountFixed {
 
 impl KvCell {
     /// Decodes `value`, the row of `key` in `db`.
-    pub fn read(db: &Db, key: &str, value: &[u8]) -> Result<KvCell, Fault> {
-        db.intact(Table::Kv, format_args!("of {key:?}"), KvCell::decode(value))
-    }
-
-    /// Decodes the key and the value of a row in `db`.
-    pub fn read_row(db: &Db, key: &[u8], value: &[u8]) -> Result<(String, KvCell), Fault> {
-        let key = std::str::from_utf8(key).map_err(|error| db.damaged(Table::Kv, error))?;
-        Ok((key.to_owned(), KvCell::read(db, key, value)?))
+    pub fn read(db: &Db, key: &[u8], value: &[u8]) -> Result<KvCell, Fault> {
+        let what = format_args!("of \"{}\"", key.escape_ascii());
+        db.intact(Table::Kv, what, KvCell::decode(value))
     }
 }

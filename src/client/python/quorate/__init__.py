@@ -9,6 +9,7 @@ from ._amounts import Amount, Available, Fee, MinorUnits, Split
 from ._blocking import Client
 from ._call import Caller, Error, File, Level, Refused, Unavailable, Unknown
 from ._client import AsyncClient
+from ._escaped import escape_key, unescape_key
 from ._filters import AccountFilter, Moment, Period, TransactionFilter, TransferFilter, TurnoverFilter
 from ._io import AsyncIo, BlockingIo
 from ._key_transactions import Comparison, KeyTransaction, Operation, OperationResult
@@ -20,7 +21,7 @@ from ._records import (
 from ._times import Duration, Time, Zone
 
 __all__ = [
-    "connect", "connect_async", "Client", "AsyncClient", "Level", "Lock",
+    "connect", "connect_async", "Client", "AsyncClient", "Level", "Lock", "escape_key", "unescape_key",
     "Error", "Refused", "Unavailable", "Unknown", "LockLost",
     "Amount", "Available", "Fee", "MinorUnits", "Split", "Duration", "Time", "Zone",
     "AccountFilter", "Moment", "Period", "TransactionFilter", "TransferFilter", "TurnoverFilter", "Page", "Response",
@@ -32,20 +33,21 @@ __all__ = [
 
 def connect(
     endpoints: str | Sequence[str], *, token: str | None = None, token_file: File | None = None, ca: File | None = None,
-    timeout: float | timedelta = 10, consistency: Level = "leader", session: str | None = None,
+    timeout: float | timedelta = 10, consistency: Level = "leader", session: str | None = None, escaped_keys: bool = False,
 ) -> Client:
     """Creates a client, which threads can share. It connects at the first request.
 
     `endpoints` are the URLs of the nodes, as a list or separated by commas. `ca` is the file with their certificate authority.
     `timeout` is the time in seconds for all attempts of one request. `consistency` is the level of reads.
-    `session` continues the session of another client.
+    `session` continues the session of another client. With `escaped_keys`, all keys and prefixes are in the form of `escape_key`,
+    and lists have the keys that are not UTF-8 too.
     """
-    return Client(AsyncClient(Caller(BlockingIo, endpoints, token, token_file, ca, timeout, consistency, session)))
+    return Client(AsyncClient(Caller(BlockingIo, endpoints, token, token_file, ca, timeout, consistency, session, escaped_keys)))
 
 
 def connect_async(
     endpoints: str | Sequence[str], *, token: str | None = None, token_file: File | None = None, ca: File | None = None,
-    timeout: float | timedelta = 10, consistency: Level = "leader", session: str | None = None,
+    timeout: float | timedelta = 10, consistency: Level = "leader", session: str | None = None, escaped_keys: bool = False,
 ) -> AsyncClient:
     """Creates a client for one event loop of asyncio at a time. The arguments are those of `connect`."""
-    return AsyncClient(Caller(AsyncIo, endpoints, token, token_file, ca, timeout, consistency, session))
+    return AsyncClient(Caller(AsyncIo, endpoints, token, token_file, ca, timeout, consistency, session, escaped_keys))

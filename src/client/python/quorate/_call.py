@@ -29,6 +29,8 @@ SILENCE_MAX = 12
 PAGE_ROWS_MAX = 1000
 # httpx passes on some errors of TLS unchanged.
 BROKEN = (httpx.RequestError, ssl.SSLError)
+# The requests that have keys, or whose responses have.
+WITH_KEYS = re.compile(r"\w+ /v1/kv(/|$|-txn|-watch|-history)|GET /v1/leases/")
 SESSION = re.compile(r"(v1\.[0-9a-f]{8}\.[0-9]+)\.([0-9]+)")
 
 
@@ -129,7 +131,7 @@ class Caller:
 
     def __init__(
         self, io: Callable[[ssl.SSLContext], Io], endpoints: str | Sequence[str], token: str | None, token_file: File | None,
-        ca: File | None, timeout: float | timedelta, level: Level, session: str | None,
+        ca: File | None, timeout: float | timedelta, level: Level, session: str | None, escapes_keys: bool,
     ) -> None:
         urls = re.findall(r"[^,\s]+", endpoints) if isinstance(endpoints, str) else list(endpoints)
         # The message does not show the endpoints, because they may contain a password.
@@ -156,6 +158,7 @@ class Caller:
         self._timeout = timeout
         self._guard = threading.Lock()
         self.level = level
+        self.escapes_keys = escapes_keys
         self.session = session
         # Loading the authorities of the machine takes longer than many requests. A context without them trusts nobody.
         needs_authorities = ca is not None or any(url.startswith("https:") for url in urls)
@@ -201,6 +204,8 @@ class Caller:
                 raise ValueError(f"{name} must consist of visible ASCII characters, not {value!r}")
         is_read, is_stream = method == "GET", headers.get("accept") == "text/event-stream"
         query = {"consistency": self.level, **query} if is_read and not is_raw else query
+        if self.escapes_keys and not is_raw and WITH_KEYS.match(f"{method} {path}"):
+            query = {**query, "escaped": "true"}
         parameters = urlencode(present(query))
         target = f"{path}?{parameters}" if parameters else path
         sent = {"accept": "application/json", **self._headers, **headers}

@@ -9,6 +9,7 @@ from contextlib import asynccontextmanager
 from typing import AsyncIterator
 
 from ._call import Caller, Error, Refused, Source, keyed, segment
+from ._escaped import escape_key, unescape_key
 from ._times import Duration, to_duration, to_seconds
 
 LEADER = {"consistency": "leader"}
@@ -133,6 +134,9 @@ class Lock:
 @asynccontextmanager
 async def locked(caller: Caller, name: str, ttl: Duration) -> AsyncIterator[Lock]:
     segment(name)
+    if caller.escapes_keys:
+        # The contender finds its key in the queue by the spelling of the node.
+        name = escape_key(unescape_key(name))
     sent = time.monotonic()
     granted = await caller.call("POST", "/v1/leases", body={"ttl": to_duration(ttl)}, headers=keyed())
     lock = Lock(caller, name, granted.data["id"], to_seconds(ttl), sent)

@@ -22,6 +22,8 @@ export interface Options {
   consistency?: Level;
   /** The session of another client, which this one continues. */
   session?: string;
+  /** All keys and prefixes are in the form of `escapeKey`, and lists have the keys that are not UTF-8 too. */
+  escapedKeys?: boolean;
 }
 
 /** A call has failed. The subclass tells whether it may have changed something. */
@@ -93,6 +95,8 @@ interface Ask {
 /** A node sends an event at least every five seconds. */
 const SILENCE_MAX = 12_000;
 const PAGE_ROWS_MAX = 1000;
+/** The requests that have keys, or whose responses have. */
+const WITH_KEYS = /^(\w+ \/v1\/kv(\/|$|-txn|-watch|-history)|GET \/v1\/leases\/)/;
 const SESSION = /^(v1\.[0-9a-f]{8}\.\d+)\.(\d+)$/;
 
 function describe(problem: Json): string {
@@ -193,6 +197,7 @@ class Limit extends AbortController {
 /** The nodes of one cluster, and the session with them. */
 export class Caller {
   readonly level: Level;
+  readonly escapesKeys: boolean;
   session: string | undefined;
   readonly #transport: Transport;
   readonly #urls: string[];
@@ -201,7 +206,7 @@ export class Caller {
   #node = 0;
 
   constructor(transport: Transport, endpoints: string | readonly string[], options: Omit<Options, "tokenFile" | "ca">) {
-    const { token, timeout = 10, consistency = "leader", session, ...rest } = options;
+    const { token, timeout = 10, consistency = "leader", session, escapedKeys = false, ...rest } = options;
     only(rest);
     const urls = (typeof endpoints === "string" ? endpoints.match(/[^,\s]+/g) : endpoints) ?? [];
     // The message does not show the endpoints, because they may contain a password.
@@ -221,6 +226,7 @@ export class Caller {
     this.#urls = urls.map((url) => url.replace(/\/$/, ""));
     this.#timeout = timeout * 1000;
     this.level = consistency;
+    this.escapesKeys = escapedKeys;
     this.session = session;
   }
 
@@ -277,7 +283,8 @@ export class Caller {
       if (!visible.test(value)) throw new TypeError(`${name} must consist of visible ASCII characters, not ${JSON.stringify(value)}`);
     }
     const isRead = method === "GET";
-    const pairs = Object.entries({ consistency: isRead && !isRaw ? this.level : undefined, ...query }).filter(([, value]) => value !== undefined);
+    const escaped = (this.escapesKeys && !isRaw && WITH_KEYS.test(`${method} ${path}`)) || undefined;
+    const pairs = Object.entries({ consistency: isRead && !isRaw ? this.level : undefined, escaped, ...query }).filter(([, value]) => value !== undefined);
     const parameters = new URLSearchParams(pairs.map(([name, value]) => [name, String(value)])).toString();
     const target = parameters ? `${path}?${parameters}` : path;
     const sent: Record<string, string> = { accept: "application/json", ...this.#headers, ...headers };

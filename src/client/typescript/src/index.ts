@@ -6,6 +6,7 @@ import { Client } from "./client.js";
 export { type Amount, type Available, type Fee, type MinorUnits, type Split, available, minorUnits } from "./amounts.js";
 export { type Level, type Options, QuorateError, Refused, Unavailable, Unknown } from "./call.js";
 export type { Client } from "./client.js";
+export { escapeKey, unescapeKey } from "./escaped.js";
 export type { AccountFilter, Moment, Period, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
 export type { Comparison, KeyTransaction, Operation, OperationResult } from "./key-transactions.js";
 export { type Lock, LockLost } from "./lock.js";

@@ -1,6 +1,7 @@
 // Locks. Each contender writes a key with a lease, and the oldest key holds the lock.
 
 import { type Caller, QuorateError, Refused, keyed, segment, sleep } from "./call.js";
+import { escapeKey, unescapeKey } from "./escaped.js";
 import { toDuration } from "./times.js";
 
 /** Milliseconds for which a read of the key can delay a release. */
@@ -25,6 +26,8 @@ export interface Lock {
 
 export async function locked<T>(caller: Caller, name: string, ttl: number, signal: AbortSignal | undefined, work: (lock: Lock) => T | Promise<T>): Promise<T> {
   segment(name);
+  // The contender finds its key in the queue by the spelling of the node.
+  if (caller.escapesKeys) name = escapeKey(unescapeKey(name));
   // The time counts from the sending, because the answer may have been delayed.
   let until = performance.now() + ttl * 1000;
   const lease: string = (await caller.call("POST", "/v1/leases", { body: { ttl: toDuration(ttl) }, headers: keyed() })).id;

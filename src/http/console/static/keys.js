@@ -2,7 +2,7 @@
 
 import { html, useEffect, useState } from './vendor/preact.js';
 import { ask, json, keyPath } from './api.js';
-import { Act, Action, Dialog, Empty, Field, Pending, Problem, Refresh, Request, query, useData, useList } from './parts.js';
+import { Act, Action, Check, Dialog, Empty, Field, Pending, Problem, Refresh, Request, query, useData, useList } from './parts.js';
 import { here } from './watch.js';
 
 const LIMIT = 50;
@@ -15,6 +15,9 @@ const POLL_MS = 1000;
 const CHANGES = 10;
 
 const preview = (record) => record.encoding === 'utf8' ? record.value.slice(0, PREVIEW) : html`<i>not text</i>`;
+
+/** Returns a path with those of the parameters that have a value. */
+const withQuery = (path, values) => `${path}?${query(values)}`.replace(/\?$/, '');
 
 /** Lets a long key break after its separators, and not inside a word. */
 const breakable = (key) => key.split(/(?<=[/:._])/).map((part) => html`${part}<wbr />`);
@@ -32,13 +35,13 @@ const Changes = ({ id, events }) => html`<div class="scroll"><table id=${id}>
  * Returns the newest changes of the keys with this prefix since `list` was read. Calls `changed` after each of them, unless a new list would
  * take away further pages that the user has loaded.
  */
-function useChanges(prefix, list, isPaged, changed) {
+function useChanges({ prefix, escaped }, list, isPaged, changed) {
   const [events, setEvents] = useState([]);
-  useEffect(() => setEvents([]), [prefix]);
+  useEffect(() => setEvents([]), [prefix, escaped]);
   useEffect(() => {
     let [since, timer, isCurrent] = [list?.index, 0, true];
     const poll = async () => {
-      const page = await json(here(), 'GET', `/v1/kv-watch?${query({ prefix, since })}`).catch((failure) => failure);
+      const page = await json(here(), 'GET', `/v1/kv-watch?${query({ prefix, since, escaped })}`).catch((failure) => failure);
       if (!isCurrent) return;
       if (page.code === 'history_compacted' || (page.events?.length && !isPaged)) changed();
       const newest = page.events?.slice(-CHANGES).reverse() ?? [];
@@ -53,14 +56,14 @@ function useChanges(prefix, list, isPaged, changed) {
       isCurrent = false;
       clearTimeout(timer);
     };
-  }, [prefix, list, isPaged]);
+  }, [prefix, escaped, list, isPaged]);
   return events;
 }
 
 /** Shows the last changes of a key on request, because the node must read its whole journal. */
-function History({ name }) {
+function History({ path }) {
   const [log, setLog] = useState(null);
-  const load = async () => setLog(await json(here(), 'GET', keyPath(name).replace('/kv/', '/kv-history/')));
+  const load = async () => setLog(await json(here(), 'GET', path.replace('/kv/', '/kv-history/')));
   return html`<${Act} act=${load}>Show history<//>
     ${log && html`<${Changes} id="history" events=${log.events} /><p class="quiet">All changes after log index ${log.since}</p>`}`;
 }
@@ -69,24 +72,25 @@ function History({ name }) {
 const withLineEnd = (text, end) => text.replace(/\r\n|\r|\n/g, end);
 
 /** Shows a value and replaces it, unless another client has changed it in the meantime. */
-function Editor({ name, turn, done }) {
+function Editor({ name, escaped, turn, done }) {
+  const target = (values) => withQuery(keyPath(name), { escaped, ...values });
   const { data, failure } = useData(async () => {
-    const { headers, text, bytes } = await ask(here(), 'GET', keyPath(name));
+    const { headers, text, bytes } = await ask(here(), 'GET', target());
     // A text field forgets the line ends, so a value can be edited only if all of them are the same.
     const end = text.includes('\r\n') ? '\r\n' : '\n';
     const isText = new TextEncoder().encode(text).length === bytes.length && !text.includes('\uFFFD') && withLineEnd(text, end) === text;
-    const { lease: id } = await json(here(), 'GET', keyPath(name), undefined, { headers: { Accept: 'application/json' } });
+    const { lease: id } = await json(here(), 'GET', target(), undefined, { headers: { Accept: 'application/json' } });
     const lease = id && await json(here(), 'GET', `/v1/leases/${id}`).catch(() => ({ id }));
     return { lease, tag: headers.get('etag'), version: headers.get('kv-version'), text, end, isText, length: bytes.length };
   }, [turn]);
   if (!data) return html`<${Pending} of=${{ failure }} />`;
   const condition = { 'If-Match': data.tag };
   const save = async ({ value }) => {
-    await ask(here(), 'PUT', keyPath(name) + (data.lease ? `?lease=${data.lease.id}` : ''), { headers: condition, body: withLineEnd(value, data.end) });
+    await ask(here(), 'PUT', target({ lease: data.lease?.id }), { headers: condition, body: withLineEnd(value, data.end) });
     done(name);
   };
   const remove = async () => {
-    await ask(here(), 'DELETE', keyPath(name), { headers: condition });
+    await ask(here(), 'DELETE', target(), { headers: condition });
     done('');
   };
   const removal = html`<${Act} act=${remove}>Delete<//>`;
@@ -95,27 +99,38 @@ function Editor({ name, turn, done }) {
     ${data.isText ? html`<${Action} label="Save" send=${save} key=${data.tag}>
       <label class="wide">Value<textarea name="value" rows="6" spellcheck=${false} defaultValue=${data.text}></textarea></label>
       ${removal}<//>` : html`<p>The value is not text with uniform line ends, so it cannot be edited here.</p>${removal}`}
-    <${Request} url=${here()} path=${keyPath(name)} />
-    <${History} name=${name} key=${data.tag} />
+    <${Request} url=${here()} path=${target()} />
+    <${History} path=${target()} key=${data.tag} />
   </section>`;
 }
 
 export function Keys() {
   const [prefix, setPrefix] = useState('');
   const [name, setName] = useState('');
-  const load = (cursor) => json(here(), 'GET', `/v1/kv?${new URLSearchParams({ prefix, limit: LIMIT, ...(cursor && { cursor }) })}`);
+  const [escaped, setEscaped] = useState(false);
+  const [hasOmitted, setHasOmitted] = useState(false);
+  const load = async (cursor) => {
+    const page = await json(here(), 'GET', `/v1/kv?${query({ prefix, limit: LIMIT, cursor, escaped })}`);
+    setHasOmitted((had) => Boolean(page.omitted || (cursor && had)));
+    return page;
+  };
+  const changeForm = (isEscaped) => {
+    // The same text can stand for another key in the other form.
+    setName('');
+    setEscaped(isEscaped);
+  };
   const [turn, setTurn] = useState(0);
   // The editor does not follow the changes, because a new value would replace the input of the user.
   const [seen, setSeen] = useState(0);
-  const { rows, first, source, failure, more } = useList(load, [prefix, turn, seen]);
-  const events = useChanges(prefix, first, rows !== first?.data, () => setSeen((seen) => seen + 1));
+  const { rows, first, source, failure, more } = useList(load, [prefix, escaped, turn, seen]);
+  const events = useChanges({ prefix, escaped }, first, rows !== first?.data, () => setSeen((seen) => seen + 1));
   const refresh = () => setTurn((turn) => turn + 1);
   const done = (key) => {
     setName(key);
     refresh();
   };
   const create = async ({ key, value, ttl }) => {
-    await ask(here(), 'PUT', keyPath(key) + (ttl && `?${query({ ttl })}`), { headers: { 'If-None-Match': '*' }, body: withLineEnd(value, '\n') });
+    await ask(here(), 'PUT', withQuery(keyPath(key), { ttl, escaped }), { headers: { 'If-None-Match': '*' }, body: withLineEnd(value, '\n') });
     done(key);
   };
   return html`<div class="title"><h1>Keys</h1><${Refresh} source=${source} refresh=${refresh} />
@@ -125,7 +140,9 @@ export function Keys() {
       <label class="wide">Value<textarea name="value" rows="3" spellcheck=${false}></textarea></label>
     <//></div></div>
     <section class="card"><div class="bar">
-      <${Field} label="Keys that begin with" value=${prefix} onInput=${(event) => setPrefix(event.target.value)} /></div>
+      <${Field} label="Keys that begin with" value=${prefix} onInput=${(event) => setPrefix(event.target.value)} />
+      <${Check} label=${'Escaped keys: \\xff is a byte, \\\\ a backslash'} set=${changeForm} /></div>
+    ${hasOmitted && !escaped && html`<p id="omitted">Keys that are not text are left out. "Escaped keys" shows them.</p>`}
     <${Pending} of=${{ source, failure }} />
     ${failure?.code === 'forbidden' && html`<p>If the token permits only keys that begin with a certain text, enter that text above.</p>`}
     <div class="scroll"><table id="keys" class="flow">
@@ -136,7 +153,7 @@ export function Keys() {
         <td class="number" data-label="version ">${row.version}</td><td data-label="expires ">${row.lease && 'with its lease'}</td>
       </tr>`)}</tbody>
     </table></div>
-    ${rows?.length === 0 && html`<${Empty} title=${prefix ? 'No key matches' : 'No keys yet'}>Create one with "New key".<//>`}${more}</section>
-    ${name && html`<${Editor} name=${name} turn=${turn} done=${done} key=${name} />`}
+    ${rows?.length === 0 && !hasOmitted && html`<${Empty} title=${prefix ? 'No key matches' : 'No keys yet'}>Create one with "New key".<//>`}${more}</section>
+    ${name && html`<${Editor} name=${name} escaped=${escaped} turn=${turn} done=${done} key=${name} />`}
     ${events.length > 0 && html`<section class="card"><h2>Live changes</h2><${Changes} id="changes" events=${events} /></section>`}`;
 }

@@ -1,18 +1,20 @@
 use super::*;
 use axum::http::Method;
+use quorate_machine::KEY_LEN_MAX;
 
 use crate::core::request::tests::call;
 
 #[test]
 fn a_key_is_a_decoded_path_of_bounded_length() {
     let of = |path: &str| {
-        key(&call(Method::GET, path, &[], ""))
+        KeyForm::Text
+            .key_after(&call(Method::GET, path, &[], ""), KV)
             .map(std::borrow::Cow::into_owned)
             .ok()
     };
     assert_eq!(
         of("/v1/kv/a/b%2Fc%20%C3%A9//"),
-        Some("a/b/c \u{e9}//".to_owned())
+        Some("a/b/c \u{e9}//".into())
     );
     assert_eq!(of(&format!("/v1/kv/{}", "k".repeat(KEY_LEN_MAX + 1))), None);
     assert_eq!(of("/v1/kv/%ff"), None);

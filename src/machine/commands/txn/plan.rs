@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::{Attach, Compare, Done, Op, Relation, TXN_BYTES_MAX, TXN_KEYS_MAX, Target};
+use super::{Attach, Compare, Done, KeyResult, Op, Relation, TXN_BYTES_MAX, TXN_KEYS_MAX, Target};
 use crate::commands::copies::Cause;
 use crate::commands::leases::{self, Lease, Purpose};
 use crate::commands::revisions::{Counter, RECORDS_MAX, Reviser};
 use crate::commands::work::{self, Allowance};
 use crate::commands::{
-    ACCESS_KEY, Effort, KeyRange, KvMeta, KvRow, ModIndex, Selection, Sender, SortBy,
+    ACCESS_KEY, Effort, KeyRange, KeyRow, KvMeta, ModIndex, Selection, Sender, SortBy,
 };
 use crate::{Fault, Rejection, Store};
 
@@ -46,9 +46,9 @@ pub(super) struct TxnPlan<'s, S> {
     sender: Option<&'s Sender>,
     pub(super) allowance: Allowance,
     /// The new state of each changed key.
-    changed: BTreeMap<String, Option<(KvMeta, Bytes)>>,
+    changed: BTreeMap<Vec<u8>, Option<(KvMeta, Bytes)>>,
     /// The changed keys in the order of the operations, with their old metadata.
-    order: Vec<(String, Option<KvMeta>)>,
+    order: Vec<(Vec<u8>, Option<KvMeta>)>,
     /// Id and time to live of each new lease.
     granted: Vec<(u64, u64)>,
     keys_left: usize,
@@ -89,7 +89,7 @@ impl<'s, S: Store> TxnPlan<'s, S> {
         }
     }
 
-    pub(super) fn make(&mut self, ops: &[Op]) -> Result<Vec<Done>, Stop> {
+    pub(super) fn make(&mut self, ops: &[Op]) -> Result<Vec<KeyResult>, Stop> {
         // The conditions come first, because they must not see the changes.
         let (mut path, mut skipped, mut recalled) = (Vec::new(), 0u32, Ok(()));
         for op in ops {
@@ -105,9 +105,11 @@ impl<'s, S: Store> TxnPlan<'s, S> {
                     skipped = if holds { 0 } else { *count };
                     path.push((op, holds));
                 }
-                Op::Put { .. } | Op::Delete { .. } | Op::Get { .. } | Op::Select { .. } => {
-                    path.push((op, true))
-                }
+                Op::Put { .. }
+                | Op::PutBytes { .. }
+                | Op::Delete { .. }
+                | Op::Get { .. }
+                | Op::Select { .. } => path.push((op, true)),
             }
         }
         if Op::collide(&Vec::from_iter(path.iter().map(|(op, _)| *op))) {
@@ -116,6 +118,12 @@ impl<'s, S: Store> TxnPlan<'s, S> {
         let each = path.into_iter().map(|(op, holds)| match op {
             Op::If(..) | Op::Skip(_) | Op::Recall(_) => Ok(Done::If(holds)),
             Op::Put {
+                key,
+                value,
+                lease,
+                previous,
+            } => self.put(key.as_bytes(), value.clone(), *lease, *previous),
+            Op::PutBytes {
                 key,
                 value,
                 lease,
@@ -138,12 +146,12 @@ impl<'s, S: Store> TxnPlan<'s, S> {
     }
 
     /// Returns the first `max` keys of a range, as they were before the transaction.
-    fn stored(&mut self, range: &KeyRange, max: usize) -> Result<Vec<(String, KvMeta)>, Stop> {
+    fn stored(&mut self, range: &KeyRange, max: usize) -> Result<Vec<(Vec<u8>, KvMeta)>, Stop> {
         self.allowance.spend(work::LOOKUP)?;
         let (mut keys, mut paid) = (Vec::new(), Ok(()));
-        self.store.kv_scan(range, &mut |key, meta, value_len| {
+        self.store.scan_keys(range, &mut |key, meta, value_len| {
             paid = self.allowance.spend(work::of_key(key, value_len));
-            if key != ACCESS_KEY {
+            if key != ACCESS_KEY.as_bytes() {
                 keys.push((key.to_owned(), meta));
             }
             paid.is_ok() && keys.len() < max
@@ -153,11 +161,11 @@ impl<'s, S: Store> TxnPlan<'s, S> {
     }
 
     /// Returns the keys of a range, with the changes so far.
-    fn keys(&mut self, range: &KeyRange) -> Result<BTreeMap<String, KvMeta>, Stop> {
+    fn keys(&mut self, range: &KeyRange) -> Result<BTreeMap<Vec<u8>, KvMeta>, Stop> {
         // One more key shows that there are too many.
         let mut keys = BTreeMap::from_iter(self.stored(range, self.keys_left.saturating_add(1))?);
         spend(&mut self.keys_left, keys.len())?;
-        for (key, new) in range.of(&self.changed) {
+        for (key, new) in range.within(&self.changed) {
             self.allowance.spend(work::of_key(key, 0))?;
             match new {
                 Some((meta, _)) => keys.insert(key.clone(), *meta),
@@ -168,22 +176,26 @@ impl<'s, S: Store> TxnPlan<'s, S> {
     }
 
     /// Returns the value of an existing key, with the changes so far.
-    fn value(&mut self, key: &str) -> Result<Bytes, Stop> {
+    fn value(&mut self, key: &[u8]) -> Result<Bytes, Stop> {
         let value = match self.changed.get(key) {
             Some(Some((_, value))) => value.clone(),
-            _ => self.store.kv_value(key, usize::MAX)?.unwrap_or_default(),
+            _ => self.store.key_value(key, usize::MAX)?.unwrap_or_default(),
         };
         self.allowance.spend(value.len())?;
         Ok(value)
     }
 
     /// Returns a key for the reply.
-    fn row(&mut self, key: &str, meta: KvMeta, has_value: bool) -> Result<KvRow, Stop> {
-        Ok(KvRow::new(key, meta, self.returned(key, has_value)?))
+    fn row(&mut self, key: &[u8], meta: KvMeta, has_value: bool) -> Result<KeyRow, Stop> {
+        Ok(KeyRow::of(
+            key.to_vec(),
+            meta,
+            self.returned(key, has_value)?,
+        ))
     }
 
     /// Counts `key` as part of the reply. Returns its value there.
-    fn returned(&mut self, key: &str, has_value: bool) -> Result<Bytes, Stop> {
+    fn returned(&mut self, key: &[u8], has_value: bool) -> Result<Bytes, Stop> {
         let value = if has_value {
             self.value(key)?
         } else {
@@ -200,7 +212,7 @@ impl<'s, S: Store> TxnPlan<'s, S> {
         range: &KeyRange,
         selection: &Selection,
         has_values: bool,
-    ) -> Result<Done, Stop> {
+    ) -> Result<KeyResult, Stop> {
         let keys = self.keys(range)?;
         let (count, mut rows) = (keys.len(), Vec::new());
         for (key, meta) in keys {
@@ -210,7 +222,7 @@ impl<'s, S: Store> TxnPlan<'s, S> {
                 } else {
                     Bytes::new()
                 };
-                rows.push(KvRow::new(&key, meta, value));
+                rows.push(KeyRow::of(key, meta, value));
             }
         }
         let more = selection.finish(&mut rows);
@@ -258,11 +270,11 @@ impl<'s, S: Store> TxnPlan<'s, S> {
 
     fn put(
         &mut self,
-        key: &str,
+        key: &[u8],
         value: Option<Bytes>,
         lease: Attach,
         previous: bool,
-    ) -> Result<Done, Stop> {
+    ) -> Result<KeyResult, Stop> {
         let old = self
             .stored(&KeyRange::key(key), 1)?
             .pop()
@@ -302,12 +314,12 @@ impl<'s, S: Store> TxnPlan<'s, S> {
         self.changed.insert(key.to_owned(), Some((meta, value)));
         self.order.push((key.to_owned(), old));
         Ok(Done::Put(
-            KvRow::new(key, meta, Bytes::new()).into(),
+            KeyRow::of(key.to_vec(), meta, Bytes::new()).into(),
             previous.map(Box::new),
         ))
     }
 
-    fn delete(&mut self, range: &KeyRange, previous: bool) -> Result<Done, Stop> {
+    fn delete(&mut self, range: &KeyRange, previous: bool) -> Result<KeyResult, Stop> {
         let keys = self.keys(range)?;
         let (count, mut rows) = (keys.len() as u64, Vec::new());
         for (key, meta) in keys {

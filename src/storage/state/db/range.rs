@@ -15,7 +15,7 @@ impl Caching {
     /// Returns the choice for a read of the past of `range`. Unless it reads a single key, it can
     /// be one of many pages of a long scan.
     pub fn for_past_of(range: &KeyRange) -> Caching {
-        if range.only().is_some() {
+        if range.single().is_some() {
             Caching::Fill
         } else {
             Caching::Bypass

@@ -199,7 +199,7 @@ impl Held {
     }
 
     /// Returns the approximate memory that this row of `key` takes, in bytes.
-    pub fn size(key: &str, held: &Held) -> usize {
+    pub fn size(key: &[u8], held: &Held) -> usize {
         key.len() + held.value.as_ref().map_or(0, Bytes::len) + ROW_BYTES
     }
 }

@@ -12,9 +12,9 @@ use quorate_machine::row_write::{RowBefore, RowKey, RowValue, RowWrite};
 use quorate_machine::store::Side;
 use quorate_machine::timers::Upcoming;
 use quorate_machine::{
-    ACCESS_KEY, Account, Balance, COUNTER_KEY, Counter, Fault, ForgottenRecord, KvPutRecord,
-    Ledger, ModIndex, OldReply, Position, Record, ReplyRecord, StoredReply, TransferRecord,
-    metadata, parse_hold_key, since, store,
+    ACCESS_KEY, Account, Balance, COUNTER_KEY, Counter, Fault, ForgottenRecord, KeyRecord,
+    KvPutRecord, Ledger, ModIndex, OldReply, Position, Record, ReplyRecord, StoredReply,
+    TransferRecord, metadata, parse_hold_key, since, store,
 };
 
 use super::accounts::{ACCOUNTS_MAX, AccountState, Accounts, slot};
@@ -66,9 +66,9 @@ pub struct Overlay {
     pub entries: BTreeMap<u64, Arc<EntryRows>>,
     /// Changed keys of the key-value store. The value is `None` for a removed key.
     /// Scans can share this map and the next one, which are then copied on write.
-    pub kv: Arc<BTreeMap<String, Option<KvCell>>>,
+    pub kv: Arc<BTreeMap<Vec<u8>, Option<KvCell>>>,
     /// New anchors of each key, the oldest first.
-    pub anchors: Arc<BTreeMap<String, Vec<Anchor>>>,
+    pub anchors: Arc<BTreeMap<Vec<u8>, Vec<Anchor>>>,
     /// Numbers of the new accounts, by account id.
     pub accounts: BTreeMap<String, u64>,
     /// Immutable fields of the new accounts, by account number.
@@ -155,7 +155,7 @@ pub struct Live {
     /// Times before which no timer is due.
     pub upcoming: Upcoming,
     /// Rows of the key-value store, as they are in the tables.
-    pub keys: BoundedCache<Held>,
+    pub keys: BoundedCache<Held, [u8]>,
     /// Auxiliary rows, as they are in the tables.
     pub stored_rows: StoredRows,
     /// Counter of revisions, as it is in the tables.
@@ -249,26 +249,8 @@ impl Live {
                 };
                 self.derive_ledger(new.number, fixed, reach);
             }
-            &Record::KvPut(KvPutRecord {
-                key, value, meta, ..
-            }) if reach.rows => {
-                let cell = KvCell {
-                    meta,
-                    value: Bytes::copy_from_slice(value),
-                };
-                if key == ACCESS_KEY {
-                    self.access = Some(meta.modified);
-                }
-                self.overlay.bytes += key.len() + value.len();
-                Arc::make_mut(&mut self.overlay.kv).insert(key.to_owned(), Some(cell));
-                self.derive_anchor(record, at);
-            }
-            &Record::KvDeleted { key, .. } if reach.rows => {
-                if key == ACCESS_KEY {
-                    self.access = None;
-                }
-                self.overlay.bytes += key.len();
-                Arc::make_mut(&mut self.overlay.kv).insert(key.to_owned(), None);
+            Record::KvPut(_) | Record::KvDeleted { .. } | Record::ByteKey(_) if reach.rows => {
+                self.derive_key(record);
                 self.derive_anchor(record, at);
             }
             Record::Answered(reply) if reach.rows => self.add_reply(reply, at),
@@ -293,6 +275,25 @@ impl Live {
             }
         }
         Ok(())
+    }
+
+    #[inline]
+    fn derive_key(&mut self, record: &Record<'_>) {
+        let (key, cell) = match record.of_key() {
+            Some(KeyRecord::Put(KvPutRecord {
+                key, value, meta, ..
+            })) => {
+                let value = Bytes::copy_from_slice(value);
+                (key, Some(KvCell { meta, value }))
+            }
+            Some(KeyRecord::Deleted { key, .. }) => (key, None),
+            Some(KeyRecord::Was(_)) | None => return,
+        };
+        if key == ACCESS_KEY.as_bytes() {
+            self.access = cell.as_ref().map(|cell| cell.meta.modified);
+        }
+        self.overlay.bytes += key.len() + cell.as_ref().map_or(0, |cell| cell.value.len());
+        Arc::make_mut(&mut self.overlay.kv).insert(key.to_vec(), cell);
     }
 
     #[inline]
@@ -678,7 +679,7 @@ impl Live {
         let mut buffer = Vec::new();
         for (key, cell) in overlay.kv.iter() {
             let row = cell.as_ref().map(|cell| cell.encode(&mut buffer));
-            each(Table::Kv, key.as_bytes(), row);
+            each(Table::Kv, key, row);
         }
         for (key, reply) in &overlay.replies.by_key {
             let row = reply.as_ref().map(reply_row);

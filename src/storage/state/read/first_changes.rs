@@ -19,7 +19,7 @@ const FIRST_TURN_COST: usize = 256 << 10;
 /// A scan that advances in turns.
 pub struct FirstChanges {
     /// One anchor for each key that has changed up to the entry at `reached`.
-    pub anchors: BTreeMap<String, Vec<Anchor>>,
+    pub anchors: BTreeMap<Vec<u8>, Vec<Anchor>>,
     reached: u64,
     /// Changes up to this revision are part of the past state.
     revision: Option<u64>,
@@ -56,7 +56,7 @@ impl FirstChanges {
         let (entries, budget) = ([self.reached, keys.index], cost - self.paid);
         let reached = core.follow_keys(entries, budget, &mut |at, record| {
             if let Some(ChangeSummary { key, revision, .. }) = ChangeSummary::of(record)
-                && keys.range.contains(key)
+                && keys.range.includes(key)
                 && self.revision.is_none_or(|last| revision > last)
                 && !self.anchors.contains_key(key)
             {

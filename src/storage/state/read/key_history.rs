@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_machine::{
-    Counter, Fault, KeyRange, KvRow, Position, Rejection, parse_revision, revision_key,
+    Counter, Fault, KeyRange, KeyRow, Position, Rejection, parse_revision, revision_key,
 };
 
-use super::changes::{PART_BYTES, StateChange, StateChanges};
+use super::changes::PART_BYTES;
 use super::key_snapshot::{KeySnapshot, STEP_COST, Visited, VisitedKey};
 use super::links::{
-    ChangeDecoder, KeyChange, LinkReader, PastError, PlacedChange, Recalled, recalled,
+    ByteKeyChange, ChangeDecoder, KeyChange, LinkReader, PastError, PlacedChange, Recalled,
+    recalled,
 };
 use super::{At, View};
 use crate::state::archive::rows;
@@ -27,19 +28,22 @@ const PROBED_BYTES: usize = 16 << 10;
 const TURN_BYTES_MAX: usize = 8 << 20;
 
 /// Changes of a key, the newest first, and the log index after which they are complete.
-pub type KeyLog = (Vec<(Position, KeyChange)>, u64);
+pub type KeyLog<K = String> = (Vec<(Position, KeyChange<K>)>, u64);
+
+/// The changes of keys in consecutive entries. The log index is that of the last of these entries.
+pub type KeyChanges = At<Vec<PlacedChange>>;
 
 /// The earliest of the changes that were added in any order: whole entries of at most
 /// [`PART_BYTES`] together, or a single larger one.
 struct EarliestChanges {
-    changes: BTreeMap<Position, KeyChange>,
+    changes: BTreeMap<Position, ByteKeyChange>,
     bytes: usize,
     /// Log index up to which no change was dropped.
     last: u64,
 }
 
 impl EarliestChanges {
-    fn add(&mut self, at: Position, change: KeyChange) {
+    fn add(&mut self, at: Position, change: ByteKeyChange) {
         if at.index > self.last {
             return;
         }
@@ -52,7 +56,10 @@ impl EarliestChanges {
         {
             self.last = last.index - 1;
             let dropped = self.changes.split_off(&rows::after(self.last));
-            self.bytes -= dropped.values().map(KeyChange::memory_bytes).sum::<usize>();
+            self.bytes -= dropped
+                .values()
+                .map(ByteKeyChange::memory_bytes)
+                .sum::<usize>();
         }
     }
 
@@ -89,7 +96,7 @@ impl EarliestChanges {
     }
 }
 
-/// The newest changes of a key that fit the limits of [`View::kv_log`], the newest first.
+/// The newest changes of a key that fit the limits of [`View::key_log`], the newest first.
 struct NewestChanges {
     changes: VecDeque<PlacedChange>,
     bytes: usize,
@@ -100,7 +107,7 @@ struct NewestChanges {
 }
 
 impl NewestChanges {
-    fn insert(&mut self, place: usize, at: Position, change: KeyChange) {
+    fn insert(&mut self, place: usize, at: Position, change: ByteKeyChange) {
         self.bytes += change.bytes();
         self.changes.insert(place, (at, change));
         while (self.changes.len() > self.limit
@@ -115,7 +122,8 @@ impl NewestChanges {
 
 impl View {
     /// Returns the key as it was before `change`. Writes before the log index `oldest` count as gone.
-    pub fn previous(&self, change: &KeyChange, oldest: u64) -> Recalled<Option<KvRow>> {
+    #[doc(hidden)]
+    pub fn previous_row(&self, change: &ByteKeyChange, oldest: u64) -> Recalled<Option<KeyRow>> {
         let (Some(was), None) = (change.was, &change.copy) else {
             return Ok(Ok(change.copy.clone()));
         };
@@ -147,7 +155,13 @@ impl View {
 
     /// Returns the last changes of `key` that the journal has, the newest first. They are at most `limit`, and have at most `bytes_max`
     /// bytes.
-    pub fn kv_log(&self, key: &str, limit: usize, bytes_max: usize) -> Result<At<KeyLog>, Fault> {
+    #[doc(hidden)]
+    pub fn key_log(
+        &self,
+        key: &[u8],
+        limit: usize,
+        bytes_max: usize,
+    ) -> Result<At<KeyLog<Vec<u8>>>, Fault> {
         loop {
             // Otherwise, the floor has risen meanwhile.
             if let Ok(log) = recalled(self.read_log(key, limit, bytes_max))? {
@@ -156,7 +170,12 @@ impl View {
         }
     }
 
-    fn read_log(&self, key: &str, limit: usize, bytes_max: usize) -> Result<At<KeyLog>, PastError> {
+    fn read_log(
+        &self,
+        key: &[u8],
+        limit: usize,
+        bytes_max: usize,
+    ) -> Result<At<KeyLog<Vec<u8>>>, PastError> {
         let (core, range) = (&*self.core, KeyRange::key(key));
         let keys = KeySnapshot::new(core, &*core.read()?, &range);
         // The floor is read last, because it rises before the anchors below it are deleted.
@@ -202,20 +221,21 @@ impl View {
 
     /// Returns the next changes of keys after the entry at `index`, or `None` if this node has
     /// archived the next entry. This call may wait for the disk.
-    pub fn key_changes(&self, index: u64) -> Result<Option<StateChanges>, Fault> {
+    #[doc(hidden)]
+    pub fn all_key_changes(&self, index: u64) -> Result<Option<KeyChanges>, Fault> {
         let mut value = Vec::new();
-        let each = |at, change| value.push((at, StateChange::Key(change)));
+        let each = |at, change| value.push((at, change));
         let last = self.scan_changes(&KeyRange::prefix(""), [index, u64::MAX], PART_BYTES, each);
         Ok(recalled(last)?.ok().map(|index| At { index, value }))
     }
 
-    /// Does the same as [`View::key_changes`] for the keys in `range`.
+    /// Does the same as [`View::all_key_changes`] for the keys in `range`.
     #[doc(hidden)]
     pub fn key_changes_in(
         &self,
         range: &KeyRange,
         after: u64,
-    ) -> Result<Option<StateChanges>, Fault> {
+    ) -> Result<Option<KeyChanges>, Fault> {
         Ok(recalled(self.catch_up(range, after))?.ok())
     }
 
@@ -225,7 +245,7 @@ impl View {
     ///
     /// After [`TURN_BYTES_MAX`], the call returns what the scan has found. The scan has done about
     /// half of the work, so repeated calls stay linear in the length of the journal.
-    fn catch_up(&self, range: &KeyRange, after: u64) -> Result<StateChanges, PastError> {
+    fn catch_up(&self, range: &KeyRange, after: u64) -> Result<KeyChanges, PastError> {
         let At {
             index: last,
             value: anchored_after,
@@ -247,7 +267,7 @@ impl View {
                     budget.min(PART_BYTES),
                     |at, change| {
                         bytes += change.memory_bytes();
-                        value.push((at, StateChange::Key(change)));
+                        value.push((at, change));
                     },
                 )?;
                 if index >= last || index < anchored_after || bytes >= PART_BYTES {
@@ -255,8 +275,7 @@ impl View {
                 }
             }
             if let Some(found) = self.linked_changes(range, index, budget)? {
-                let changes = found.changes.into_iter();
-                value.extend(changes.map(|(at, change)| (at, StateChange::Key(change))));
+                value.extend(found.changes);
                 return Ok(At {
                     index: found.last,
                     value,
@@ -308,7 +327,7 @@ impl View {
         range: &KeyRange,
         entries: [u64; 2],
         bytes_max: usize,
-        mut each: impl FnMut(Position, KeyChange),
+        mut each: impl FnMut(Position, ByteKeyChange),
     ) -> Result<u64, PastError> {
         let mut decoder = ChangeDecoder::default();
         self.core

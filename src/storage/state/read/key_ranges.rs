@@ -4,7 +4,7 @@
 //! For a key that has changed since then, it follows the links back from the first later anchor, or
 //! else from the present row. If that becomes expensive, [`FirstChanges`] finds closer anchors.
 
-use quorate_machine::{Fault, KeyRange, KvRow, Rejection};
+use quorate_machine::{Fault, KeyRange, KeyRow, Rejection};
 
 use super::first_changes::FirstChanges;
 use super::key_snapshot::{KeySnapshot, STEP_COST, Visited, VisitedKey};
@@ -30,15 +30,6 @@ pub enum When {
     Index(u64),
     /// The one after this revision.
     Revision(u64),
-}
-
-/// One page of a list of keys, in byte order.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct KvPage {
-    /// The keys with their values.
-    pub rows: Vec<KvRow>,
-    /// Set if more keys follow after this page.
-    pub more: bool,
 }
 
 /// The result of a scan that also counts the keys.
@@ -68,11 +59,11 @@ impl ReadPoint {
         index <= self.after || self.revision.is_some_and(|last| revision <= last)
     }
 
-    fn includes_write(&self, row: &KvRow) -> bool {
+    fn includes_write(&self, row: &KeyRow) -> bool {
         self.includes(row.modified.index, row.revisions.modified)
     }
 
-    fn includes_creation(&self, row: &KvRow) -> bool {
+    fn includes_creation(&self, row: &KeyRow) -> bool {
         self.includes(row.created.index, row.revisions.created)
     }
 
@@ -99,7 +90,7 @@ impl ReadPoint {
         &self,
         key: &mut VisitedKey<'_, '_>,
         links: &mut LinkReader<'_>,
-    ) -> Result<Option<KvRow>, PastError> {
+    ) -> Result<Option<KeyRow>, PastError> {
         if let Some(row) = key.present
             && self.includes(row.meta.modified.index, row.meta.revisions.modified)
         {
@@ -204,7 +195,7 @@ impl<'a> RangeRead<'a> {
         self.core
             .follow_keys(entries, usize::MAX, &mut |at, record| {
                 if let Some(ChangeSummary { key, revision, .. }) = ChangeSummary::of(record)
-                    && self.keys.range.contains(key)
+                    && self.keys.range.includes(key)
                     && !self.point.includes(at.index, revision)
                 {
                     self.keys.add_first_anchor(key, Anchor { at, revision });
@@ -229,7 +220,7 @@ impl<'a> RangeRead<'a> {
         keys.scan(range, Visited::WithPast, caching, |key| {
             if first.advance(self.core, keys, links.cost)? {
                 rest = Some(KeyRange {
-                    from: key.key.bytes().collect(),
+                    from: key.key.to_vec(),
                     to: range.to.clone(),
                 });
                 return Ok(false);
@@ -251,10 +242,10 @@ impl<'a> RangeRead<'a> {
     fn count(
         &self,
         steps_max: u64,
-        each: &mut dyn FnMut(KvRow) -> bool,
+        each: &mut dyn FnMut(KeyRow) -> bool,
     ) -> Result<Option<u64>, PastError> {
         // The rows for which `each` has returned true. The next page begins after the last one.
-        let (mut accepted, mut last_accepted) = (0, String::new());
+        let (mut accepted, mut last_accepted) = (0, Vec::new());
         let (mut count, mut steps, mut is_page_full) = (0, 0, false);
         self.visit(|key, links| {
             if is_page_full {
@@ -282,7 +273,7 @@ impl<'a> RangeRead<'a> {
         if is_page_full {
             let range = self.keys.range;
             self.remember(range, count);
-            self.remember(&range.clone().after(Some(&last_accepted)), count - accepted);
+            self.remember(&range.clone().beyond(&last_accepted), count - accepted);
         }
         Ok(Some(count))
     }
@@ -324,7 +315,7 @@ impl<'a> RangeRead<'a> {
         let reached = self.core.follow_keys(entries, budget, &mut |_, record| {
             if let Some(change) = ChangeSummary::of(record)
                 && (known.revision + 1..=revision).contains(&change.revision)
-                && range.contains(change.key)
+                && range.includes(change.key)
             {
                 created += u64::from(change.version == Some(1));
                 removed += u64::from(change.version.is_none());
@@ -336,33 +327,13 @@ impl<'a> RangeRead<'a> {
 }
 
 impl View {
-    /// Returns the first page of the keys in `range`. A page contains at most `limit` keys, and at most `bytes_max` bytes of keys and
-    /// values. A single key that is larger than `bytes_max` gets a page of its own.
-    pub fn kv_list(
-        &self,
-        range: &KeyRange,
-        when: When,
-        limit: usize,
-        bytes_max: usize,
-    ) -> Recalled<At<KvPage>> {
-        let (mut page, mut bytes) = (KvPage::default(), 0);
-        let scanned = self.kv_scan(range, when, &mut |row| {
-            bytes += row.key.len() + row.value.len();
-            page.more = page.rows.len() >= limit || (bytes > bytes_max && !page.rows.is_empty());
-            if !page.more {
-                page.rows.push(row);
-            }
-            !page.more
-        })?;
-        Ok(scanned.map(|At { index, .. }| At { index, value: page }))
-    }
-
     /// Calls `each` with the keys in `range` in byte order, until it returns false. Returns the present log index and revision.
-    pub fn kv_scan(
+    #[doc(hidden)]
+    pub fn scan_keys(
         &self,
         range: &KeyRange,
         when: When,
-        each: &mut dyn FnMut(KvRow) -> bool,
+        each: &mut dyn FnMut(KeyRow) -> bool,
     ) -> Recalled<At<Option<u64>>> {
         self.read_range(range, when, |read| {
             read.visit(|key, links| Ok(read.point.row(key, links)?.is_none_or(&mut *each)))?;
@@ -370,7 +341,7 @@ impl View {
         })
     }
 
-    /// Does the same as [`View::kv_scan`], and counts all keys of the range. After `each` has
+    /// Does the same as [`View::scan_keys`], and counts all keys of the range. After `each` has
     /// returned false, it steps over at most `steps_max` keys.
     ///
     /// Except for [`When::Index`], the node remembers the count of the range, and that of its part
@@ -382,7 +353,7 @@ impl View {
         range: &KeyRange,
         when: When,
         steps_max: u64,
-        each: &mut dyn FnMut(KvRow) -> bool,
+        each: &mut dyn FnMut(KeyRow) -> bool,
     ) -> Recalled<At<CountedKeys>> {
         self.read_range(range, when, |read| {
             Ok(CountedKeys {

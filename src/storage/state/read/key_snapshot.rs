@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_machine::{ACCESS_KEY, Fault, KeyRange, KvMeta, KvRow, Position};
+use quorate_machine::{ACCESS_KEY, Fault, KeyRange, KeyRow, KvMeta, Position};
 use rocksdb::Snapshot;
 
 use super::links::PastError;
@@ -30,8 +30,8 @@ pub struct PresentRow<'a> {
 }
 
 impl PresentRow<'_> {
-    pub fn to_row(self, key: &str) -> KvRow {
-        KvRow::new(key, self.meta, Bytes::copy_from_slice(self.value))
+    pub fn to_row(self, key: &[u8]) -> KeyRow {
+        KeyRow::of(key.to_vec(), self.meta, Bytes::copy_from_slice(self.value))
     }
 }
 
@@ -43,12 +43,12 @@ pub enum Visited<'a> {
     /// Also those that were removed.
     WithPast,
     /// Those that exist or have one of these anchors. The scan reads no other anchors.
-    With(&'a BTreeMap<String, Vec<Anchor>>),
+    With(&'a BTreeMap<Vec<u8>, Vec<Anchor>>),
 }
 
 /// A key that a scan has reached.
 pub struct VisitedKey<'a, 'db> {
-    pub key: &'a str,
+    pub key: &'a [u8],
     pub present: Option<PresentRow<'a>>,
     recent: &'a [Anchor],
     stored: Option<&'a mut AnchorCursor<'db>>,
@@ -82,7 +82,7 @@ impl<'db> VisitedKey<'_, 'db> {
 struct AnchorCursor<'db> {
     db: &'db Db,
     rows: Cursor<'db>,
-    current: Option<(String, Anchor)>,
+    current: Option<(Vec<u8>, Anchor)>,
     steps: usize,
 }
 
@@ -97,13 +97,13 @@ impl AnchorCursor<'_> {
         Ok(())
     }
 
-    fn current_of(&self, key: &str) -> Option<Anchor> {
+    fn current_of(&self, key: &[u8]) -> Option<Anchor> {
         let (other, anchor) = self.current.as_ref()?;
         (other == key).then_some(*anchor)
     }
 
     /// Skips the anchors of `key` before `from`, and returns its next one.
-    fn advance(&mut self, key: &str, from: Position) -> Result<Option<Anchor>, Fault> {
+    fn advance(&mut self, key: &[u8], from: Position) -> Result<Option<Anchor>, Fault> {
         let is_early = |anchor: Anchor| anchor.at < from;
         // One step is usually enough, and is much cheaper than a seek.
         if self.current_of(key).is_some_and(is_early) {
@@ -125,18 +125,18 @@ pub struct KeySnapshot<'a> {
     /// See [`Live::anchored_after`].
     pub anchored_after: u64,
     tables: Snapshot<'a>,
-    cells: Arc<BTreeMap<String, Option<KvCell>>>,
-    anchors: Arc<BTreeMap<String, Vec<Anchor>>>,
+    cells: Arc<BTreeMap<Vec<u8>, Option<KvCell>>>,
+    anchors: Arc<BTreeMap<Vec<u8>, Vec<Anchor>>>,
 }
 
 /// Returns a map with at least the keys that `map` has in `range`. A few keys are copied, because
 /// the next write must copy the whole map if a reader still shares it.
-fn share<V: Clone>(map: &Arc<BTreeMap<String, V>>, range: &KeyRange) -> Arc<BTreeMap<String, V>> {
-    if range.of(map).nth(COPIED_KEYS_MAX).is_some() {
+fn share<V: Clone>(map: &Arc<BTreeMap<Vec<u8>, V>>, range: &KeyRange) -> Arc<BTreeMap<Vec<u8>, V>> {
+    if range.within(map).nth(COPIED_KEYS_MAX).is_some() {
         return Arc::clone(map);
     }
     let copies = range
-        .of(map)
+        .within(map)
         .map(|(key, value)| (key.clone(), value.clone()));
     Arc::new(copies.collect())
 }
@@ -156,7 +156,7 @@ impl<'a> KeySnapshot<'a> {
     }
 
     /// Makes a change an anchor of this snapshot, unless it has an earlier one of `key` in memory.
-    pub fn add_first_anchor(&mut self, key: &str, anchor: Anchor) {
+    pub fn add_first_anchor(&mut self, key: &[u8], anchor: Anchor) {
         let anchors = Arc::make_mut(&mut self.anchors)
             .entry(key.to_owned())
             .or_default();
@@ -166,13 +166,13 @@ impl<'a> KeySnapshot<'a> {
     }
 
     /// Returns the last anchor of `key` before the position `end`.
-    pub fn anchor_before(&self, key: &str, end: Position) -> Result<Option<Anchor>, Fault> {
+    pub fn anchor_before(&self, key: &[u8], end: Position) -> Result<Option<Anchor>, Fault> {
         let mut recent = self.anchors.get(key).into_iter().flatten();
         if let Some(anchor) = recent.rfind(|anchor| anchor.at < end) {
             return Ok(Some(*anchor));
         }
         let db = &self.core.db;
-        let (from, to) = (anchors::bound(key.as_bytes()), anchors::row_key(key, end));
+        let (from, to) = (anchors::bound(key), anchors::row_key(key, end));
         let mut rows = db.rows(
             Table::Meta,
             Range::from(&from).to(&to).reversed(),
@@ -220,33 +220,33 @@ impl<'a> KeySnapshot<'a> {
             Visited::WithPast => (&*self.anchors, Some(self.stored_anchors(range, caching)?)),
             Visited::With(anchors) => (anchors, None),
         };
-        let mut recent = range.of(recent).peekable();
-        let mut cells = range.of(&self.cells).peekable();
+        let mut recent = range.within(recent).peekable();
+        let mut cells = range.within(&self.cells).peekable();
         let mut rows = self.rows(Table::Kv, [&range.from, &range.to], caching);
         let mut row = rows.next()?;
-        let (mut key, mut steps, mut bytes) = (String::new(), 0, 0);
+        let (mut key, mut steps, mut bytes) = (Vec::new(), 0, 0);
         loop {
             let heads = [
                 row.map(|(key, _)| key),
-                cells.peek().map(|(key, _)| key.as_bytes()),
-                recent.peek().map(|(key, _)| key.as_bytes()),
+                cells.peek().map(|(key, _)| &key[..]),
+                recent.peek().map(|(key, _)| &key[..]),
                 stored
                     .as_ref()
                     .and_then(|cursor| cursor.current.as_ref())
-                    .map(|(key, _)| key.as_bytes()),
+                    .map(|(key, _)| &key[..]),
             ];
             let Some(first) = heads.into_iter().flatten().min() else {
                 break;
             };
-            let first = std::str::from_utf8(first).map_err(|error| db.damaged(Table::Kv, error))?;
             first.clone_into(&mut key);
             steps += 1;
 
-            let in_table = row.filter(|(other, _)| *other == key.as_bytes());
+            let in_table = row.filter(|(other, _)| *other == key);
             let present = match (cells.next_if(|(other, _)| **other == key), in_table) {
                 (Some((_, cell)), _) => cell.as_ref().map(|cell| (cell.meta, &cell.value[..])),
                 (None, Some((_, value))) => {
-                    Some(db.intact(Table::Kv, format_args!("of {key:?}"), KvCell::split(value))?)
+                    let what = format_args!("of \"{}\"", key.escape_ascii());
+                    Some(db.intact(Table::Kv, what, KvCell::split(value))?)
                 }
                 (None, None) => None,
             };
@@ -257,7 +257,7 @@ impl<'a> KeySnapshot<'a> {
                 recent: anchors.map_or(&[], |(_, anchors)| anchors),
                 stored: stored.as_mut(),
             };
-            if key != ACCESS_KEY && !each(&mut reached)? {
+            if key != ACCESS_KEY.as_bytes() && !each(&mut reached)? {
                 break;
             }
 

@@ -4,7 +4,7 @@ use std::ops::{Bound, Deref};
 use std::time::Duration;
 
 use quorate_machine::{
-    ACCESS_KEY, BackupPolicy, Counter, Fault, KvRow, LEASE_COUNT_ROWS, Lease, ModIndex, lease_key,
+    ACCESS_KEY, BackupPolicy, Counter, Fault, KeyRow, LEASE_COUNT_ROWS, Lease, ModIndex, lease_key,
     lease_keys, timers,
 };
 
@@ -16,28 +16,29 @@ use crate::state::memory::live::Live;
 
 /// A lease with its keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LeaseRow {
+pub struct LeaseRow<K = String> {
     /// Time to live, in seconds.
     pub ttl: u64,
     /// Whole seconds that were left of it at the last entry.
     pub left: u64,
     /// Its keys.
-    pub keys: Vec<String>,
+    pub keys: Vec<K>,
 }
 
 impl View {
     /// Returns the value and the metadata of a key.
-    pub fn kv(&self, key: &str) -> Result<At<Option<KvRow>>, Fault> {
+    #[doc(hidden)]
+    pub fn key(&self, key: &[u8]) -> Result<At<Option<KeyRow>>, Fault> {
         self.kv_in(self.core.read()?, key)
     }
 
     /// Returns a key that clients can see, and the revision of the same state. The revision is 1 if
     /// revisions have not begun.
     #[doc(hidden)]
-    pub fn kv_with_revision(&self, key: &str) -> Result<(Option<KvRow>, u64), Fault> {
+    pub fn kv_with_revision(&self, key: &[u8]) -> Result<(Option<KeyRow>, u64), Fault> {
         let live = self.core.read()?;
         let revision = live.counter()?.map_or(1, |counter| counter.revision);
-        if key == ACCESS_KEY {
+        if key == ACCESS_KEY.as_bytes() {
             return Ok((None, revision));
         }
         Ok((self.kv_in(live, key)?.value, revision))
@@ -48,10 +49,10 @@ impl View {
     fn kv_in(
         &self,
         live: impl Deref<Target = Live>,
-        key: &str,
-    ) -> Result<At<Option<KvRow>>, Fault> {
+        key: &[u8],
+    ) -> Result<At<Option<KeyRow>>, Fault> {
         let db = &self.core.db;
-        let row = |cell: KvCell| KvRow::new(key, cell.meta, cell.value);
+        let row = |cell: KvCell| KeyRow::of(key.to_vec(), cell.meta, cell.value);
         let cached = || live.keys.peek(key).and_then(Held::cell).map(Some);
         if let Some(cell) = live.overlay.kv.get(key).cloned().or_else(cached) {
             return Ok(live.at(cell.map(row)));
@@ -60,7 +61,7 @@ impl View {
         // therefore contains nothing newer either.
         let (index, written, snapshot) = (live.index, *self.core.written.lock(), db.snapshot());
         drop(live);
-        let Some(value) = db.get_at(&snapshot, Table::Kv, key.as_bytes())? else {
+        let Some(value) = db.get_at(&snapshot, Table::Kv, key)? else {
             return Ok(At { index, value: None });
         };
         let cell = KvCell::read(db, key, &value)?;
@@ -123,24 +124,13 @@ impl View {
         Ok(live.at(Lease::of(self.core.auxiliary_row(&live, &lease_key(id))?)?))
     }
 
-    /// Returns the lease `id` with its keys, unless it has ended.
-    pub fn lease(&self, id: u64) -> Result<At<Option<LeaseRow>>, Fault> {
-        let mut keys = Vec::new();
-        let At { index, value } = self.scan_lease(id, &mut |key| {
-            keys.push(key.to_owned());
-            true
-        })?;
-        let value = value.map(|lease| LeaseRow { keys, ..lease });
-        Ok(At { index, value })
-    }
-
     /// Returns the lease `id`, unless it has ended. Instead of returning its keys, calls `each` with them until it returns false.
     #[doc(hidden)]
     pub fn scan_lease(
         &self,
         id: u64,
-        each: &mut dyn FnMut(&str) -> bool,
-    ) -> Result<At<Option<LeaseRow>>, Fault> {
+        each: &mut dyn FnMut(&[u8]) -> bool,
+    ) -> Result<At<Option<LeaseRow<Vec<u8>>>>, Fault> {
         let core = &self.core;
         let time_ns = core.applied.lock().time_ns;
         let live = core.read()?;
@@ -158,9 +148,7 @@ impl View {
             keys: Vec::new(),
         }));
         let [from, to] = lease_keys(id);
-        self.scan_auxiliary_rows(live, [&from, &to], |row, _| {
-            Ok(each(&String::from_utf8_lossy(&row[from.len()..])))
-        })?;
+        self.scan_auxiliary_rows(live, [&from, &to], |row, _| Ok(each(&row[from.len()..])))?;
         Ok(found)
     }
 

@@ -5,7 +5,8 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use quorate_machine::{
-    ACCESS_KEY, Fault, KeyRange, KvPutRecord, KvRow, ModIndex, Position, Record, Rejection,
+    ACCESS_KEY, Fault, KeyRange, KeyRecord, KeyRow, KvPutRecord, KvRow, ModIndex, Position, Record,
+    Rejection,
 };
 
 use crate::state::core::Core;
@@ -20,26 +21,32 @@ const LOOKUP_COST: usize = 1 << 10;
 
 /// A change of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct KeyChange {
+pub struct KeyChange<K = String> {
     /// The key.
-    pub key: String,
+    pub key: K,
     /// Revision of the change. It is at most 1 if revisions had not begun.
     pub revision: u64,
     /// The key after the change, unless it was removed.
-    pub new: Option<KvRow>,
+    pub new: Option<KvRow<K>>,
     /// The write that the change has replaced, if there is one.
     pub(super) was: Option<ModIndex>,
     /// The key before the change, if the journal has a copy.
-    pub(super) copy: Option<KvRow>,
+    pub(super) copy: Option<KvRow<K>>,
 }
 
-impl KeyChange {
+/// A change of a key of any bytes.
+pub type ByteKeyChange = KeyChange<Vec<u8>>;
+
+impl<K: AsRef<[u8]>> KeyChange<K> {
     /// Returns the size of the values, in bytes.
     pub fn bytes(&self) -> usize {
         let rows = self.new.iter().chain(&self.copy);
-        rows.map(|row| row.key.len() + row.value.len()).sum()
+        rows.map(|row| row.key.as_ref().len() + row.value.len())
+            .sum()
     }
+}
 
+impl ByteKeyChange {
     /// Returns true if [`View::previous`](super::View::previous) needs no read for this change.
     #[doc(hidden)]
     pub fn has_previous_in_memory(&self) -> bool {
@@ -48,7 +55,7 @@ impl KeyChange {
 
     /// Returns the approximate memory that the change takes, in bytes.
     pub(super) fn memory_bytes(&self) -> usize {
-        size_of::<KeyChange>() + self.key.len() + self.bytes()
+        size_of::<ByteKeyChange>() + self.key.len() + self.bytes()
     }
 }
 
@@ -82,33 +89,35 @@ pub fn recalled<T>(result: Result<T, PastError>) -> Recalled<T> {
 #[derive(Debug, Default)]
 pub struct ChangeDecoder {
     /// The copy of an old value, which belongs to the next record.
-    copy: Option<KvRow>,
+    copy: Option<KeyRow>,
 }
 
 impl ChangeDecoder {
     /// Returns the change in the next record, if it changes a key in `range`.
-    pub fn decode(&mut self, range: &KeyRange, record: &Record<'_>) -> Option<KeyChange> {
-        let is_wanted = |key: &str| range.contains(key) && key != ACCESS_KEY;
-        let row = |put: &KvPutRecord<'_>| {
-            KvRow::new(put.key, put.meta, Bytes::copy_from_slice(put.value))
+    pub fn decode(&mut self, range: &KeyRange, record: &Record<'_>) -> Option<ByteKeyChange> {
+        let is_wanted = |key: &[u8]| range.includes(key) && key != ACCESS_KEY.as_bytes();
+        let row = |put: KvPutRecord<'_, &[u8]>| {
+            KeyRow::of(
+                put.key.to_vec(),
+                put.meta,
+                Bytes::copy_from_slice(put.value),
+            )
         };
+        let record = record.of_key().filter(|record| is_wanted(record.key()))?;
         let (key, revision, new, was) = match record {
-            Record::KvWas(old) if is_wanted(old.key) => {
+            KeyRecord::Was(old) => {
                 self.copy = Some(row(old));
                 return None;
             }
-            Record::KvPut(put) if is_wanted(put.key) => (
+            KeyRecord::Put(put) => (
                 put.key,
                 put.meta.revisions.modified,
                 Some(row(put)),
                 put.was,
             ),
-            &Record::KvDeleted { key, revision, was } if is_wanted(key) => {
-                (key, revision, None, was)
-            }
-            _ => return None,
+            KeyRecord::Deleted { key, revision, was } => (key, revision, None, was),
         };
-        Some(KeyChange {
+        Some(ByteKeyChange {
             key: key.to_owned(),
             revision,
             new,
@@ -119,7 +128,7 @@ impl ChangeDecoder {
 }
 
 /// A change with the position of its record.
-pub type PlacedChange = (Position, KeyChange);
+pub type PlacedChange = (Position, ByteKeyChange);
 
 /// The changes that one chunk of the journal makes in a range.
 #[derive(Debug, Default)]
@@ -155,7 +164,7 @@ impl<'a> LinkReader<'a> {
     }
 
     /// Returns the change of `key` whose record is at `at`.
-    pub fn change_at(&mut self, key: &str, at: Position) -> Result<PlacedChange, PastError> {
+    pub fn change_at(&mut self, key: &[u8], at: Position) -> Result<PlacedChange, PastError> {
         let number = chunk_of(at.record).unwrap_or(u16::MAX);
         let chunk = self.chunk(at.index, number)?;
         let found = chunk
@@ -167,7 +176,7 @@ impl<'a> LinkReader<'a> {
     }
 
     /// Returns the write that gave `key` the modification index `modified`.
-    pub fn write(&mut self, key: &str, modified: ModIndex) -> Result<PlacedChange, PastError> {
+    pub fn write(&mut self, key: &[u8], modified: ModIndex) -> Result<PlacedChange, PastError> {
         let is_wanted = |(_, change): &&PlacedChange| {
             change
                 .new
@@ -199,15 +208,16 @@ impl<'a> LinkReader<'a> {
     /// Returns the write that `change` has replaced, if it is in an entry after `after`.
     pub fn replaced(
         &mut self,
-        change: &KeyChange,
+        change: &ByteKeyChange,
         after: u64,
     ) -> Result<Option<PlacedChange>, PastError> {
         let was = change.was.filter(|was| was.index > after);
         was.map(|was| self.write(&change.key, was)).transpose()
     }
 
-    fn missing(&self, key: &str, index: u64) -> Fault {
-        let what = format_args!("entry {index} lacks a change of {key:?}");
+    fn missing(&self, key: &[u8], index: u64) -> Fault {
+        let key = key.escape_ascii();
+        let what = format_args!("entry {index} lacks a change of \"{key}\"");
         self.core.db.damaged(Table::Journal, what)
     }
 

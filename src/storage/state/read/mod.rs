@@ -22,6 +22,7 @@
 //! | `key_ranges.rs` | scans and counts of keys, now and in the past |
 //! | `key_history.rs` | the changes of a key or a range |
 //! | `key_snapshot.rs`, `links.rs` | the sources of these two: rows with anchors, and linked changes |
+//! | `text_keys.rs` | the released reads of keys, which know only text |
 //! | `changes.rs` | changes in the order of the log, for watches and the feed |
 //! | `first_changes.rs` | the first change of each key after a past state |
 //! | `retention.rs` | retention limits, periods, and the next truncation |
@@ -44,6 +45,7 @@ pub mod selection;
 pub mod sources;
 pub mod standing;
 pub mod steps;
+pub mod text_keys;
 pub mod transfers;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -15,7 +15,11 @@ type Told = (Option<bool>, Option<bool>, Option<&'static str>);
 fn told(reply: &Reply, keyed: bool) -> Vec<Told> {
     match reply {
         Reply::Rejected(rejection) => vec![(Some(false), Some(false), Some(rejection.code()))],
-        Reply::KvPut(_) | Reply::KvDeleted { .. } | Reply::Keys { .. } | Reply::Changed => {
+        Reply::KvPut(_)
+        | Reply::KvDeleted { .. }
+        | Reply::Keys { .. }
+        | Reply::ByteKeys { .. }
+        | Reply::Changed => {
             vec![(Some(true), Some(false), None)]
         }
         Reply::Ledger { existence, .. } | Reply::Account { existence, .. } => {

@@ -84,8 +84,8 @@ impl Measured {
     /// Returns the cost of a catch-up, and checks its changes against a scan of the journal.
     fn watch_cost(&self, range: &KeyRange, after: u64) -> u64 {
         let view = self.state.view();
-        let mut wanted = all_changes(&view, after, |after| view.key_changes(after).unwrap());
-        wanted.retain(|(_, change)| range.contains(&change.key));
+        let mut wanted = all_changes(&view, after, |after| view.all_key_changes(after).unwrap());
+        wanted.retain(|(_, change)| range.includes(&change.key));
         self.cost(|view| {
             let found = all_changes(view, after, |after| {
                 let part = view.key_changes_in(range, after).unwrap()?;
@@ -169,7 +169,7 @@ fn next_page(view: &View, range: &mut KeyRange, when: When, steps_max: u64) -> O
         keys.push(row.key);
         keys.len() <= 50
     });
-    *range = range.clone().after(Some(&keys[49]));
+    *range = range.clone().beyond(&keys[49]);
     counted.unwrap().unwrap().value.count
 }
 

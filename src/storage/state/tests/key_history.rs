@@ -1,7 +1,9 @@
 //! Reads through anchors, links and remembered counts, against a replay of all records.
 
 use quorate_machine::testing::{delete, put};
-use quorate_machine::{ACCESS_KEY, Command, KeyCommand, KeyRange, Memory, Op, Position, entry};
+use quorate_machine::{
+    ACCESS_KEY, Command, KeyCommand, KeyRange, Memory, Op, Position, entry, text_key,
+};
 
 use super::archiving::{archive_all, small};
 use super::keys::{apply, replayed};
@@ -10,7 +12,7 @@ use super::{Tuning, commands, open, unsynced_dir};
 use crate::state::db::anchors::{self, Anchored};
 use crate::state::db::layout::as_index;
 use crate::state::db::meta;
-use crate::state::{KeyChange, State, StateChange, StateChanges, View, When};
+use crate::state::{ByteKeyChange, KeyChanges, State, View, When};
 
 /// The first key is written most often. Some keys begin with others.
 const KEYS: [&str; 8] = [
@@ -59,16 +61,13 @@ fn command(random: &mut Workload) -> Command<'static> {
 pub(super) fn all_changes(
     view: &View,
     mut after: u64,
-    next: impl Fn(u64) -> Option<StateChanges>,
-) -> Vec<(Position, KeyChange)> {
+    next: impl Fn(u64) -> Option<KeyChanges>,
+) -> Vec<(Position, ByteKeyChange)> {
     let mut all = Vec::new();
     while after < view.index() {
         let part = next(after).unwrap();
         assert!(part.index > after);
         for (at, change) in part.value {
-            let StateChange::Key(change) = change else {
-                panic!("{change:?}")
-            };
             assert!(after < at.index && at.index <= part.index);
             all.push((at, change));
         }
@@ -83,7 +82,7 @@ fn check_pages(view: &View, memory: &Memory, mut range: KeyRange, when: When) {
         wanted.retain(|row| range.contains(&row.key) && row.key != ACCESS_KEY);
         let mut rows = Vec::new();
         let counted = view.kv_scan_counted(&range, when, u64::MAX, &mut |row| {
-            rows.push(row);
+            rows.extend(row.convert(text_key));
             rows.len() <= 2
         });
         let count = counted.unwrap().unwrap().value.count;
@@ -109,26 +108,29 @@ fn check_past(view: &View, memory: &Memory, random: &mut Workload) {
         check_pages(view, memory, range(random), When::Index(index));
     }
     for key in KEYS {
-        let wanted = (view.kv(key).unwrap().value, counter.revision);
-        assert_eq!(view.kv_with_revision(key).unwrap(), wanted);
+        let wanted = (view.key(key.as_bytes()).unwrap().value, counter.revision);
+        assert_eq!(view.kv_with_revision(key.as_bytes()).unwrap(), wanted);
     }
-    assert_eq!(view.kv_with_revision(ACCESS_KEY).unwrap().0, None);
+    assert_eq!(
+        view.kv_with_revision(ACCESS_KEY.as_bytes()).unwrap().0,
+        None
+    );
 }
 
 fn check_changes(view: &View, random: &mut Workload) {
     let floor = view.history().unwrap().floor;
-    let all = all_changes(view, floor, |after| view.key_changes(after).unwrap());
+    let all = all_changes(view, floor, |after| view.all_key_changes(after).unwrap());
     for _ in 0..8 {
         let (range, after) = (range(random), floor + random.below(view.index() - floor));
         let mut wanted = all.clone();
-        wanted.retain(|(at, change)| at.index > after && range.contains(&change.key));
+        wanted.retain(|(at, change)| at.index > after && range.includes(&change.key));
         let found = all_changes(view, after, |after| {
             view.key_changes_in(&range, after).unwrap()
         });
         assert_eq!(found, wanted, "{range:?} after {after}");
         assert!(floor == 0 || view.key_changes_in(&range, floor - 1).unwrap().is_none());
     }
-    for key in KEYS {
+    for key in KEYS.map(str::as_bytes) {
         let changes = all.iter().rev().filter(|(_, change)| change.key == key);
         let mut wanted: Vec<_> = changes.cloned().collect();
         for pair in wanted
@@ -137,7 +139,7 @@ fn check_changes(view: &View, random: &mut Workload) {
             .take(5)
         {
             assert_eq!(
-                view.previous(&pair[0].1, 0).unwrap(),
+                view.previous_row(&pair[0].1, 0).unwrap(),
                 Ok(pair[1].1.new.clone())
             );
         }
@@ -145,7 +147,7 @@ fn check_changes(view: &View, random: &mut Workload) {
         let since = wanted.get(limit).map_or(floor, |(at, _)| at.index);
         wanted.truncate(limit);
         assert_eq!(
-            view.kv_log(key, limit, usize::MAX).unwrap().value,
+            view.key_log(key, limit, usize::MAX).unwrap().value,
             (wanted, since)
         );
     }

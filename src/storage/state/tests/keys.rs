@@ -13,7 +13,7 @@ use super::archiving::{archive_all, open_part, small};
 use super::workload::Workload;
 use super::{Tuning, commands, open, unsynced_dir};
 use crate::state::memory::live::HELD_ROWS_MAX;
-use crate::state::{State, StateOptions, When};
+use crate::state::{State, StateChange, StateOptions, When};
 use crate::{Kind, LogEntry, LogId};
 
 const KEYS: [&str; 6] = ["a", "a/1", "a/2", "a/\u{e9}", "b", "c"];
@@ -290,4 +290,29 @@ fn read_replaced_values(cluster_version: u8, large: &Result<Vec<u8>, Rejection>)
         assert_eq!(&old("large").map(|rows| rows[0].value.to_vec()), large);
         archive_all(&state).unwrap();
     }
+}
+
+#[test]
+fn the_released_reads_leave_out_the_keys_that_are_not_text() {
+    let (dir, mut memory) = (unsynced_dir(), Memory::new());
+    let state = open(&dir.path().join("state"), small(false), None);
+    apply(&state, &mut memory, entry::switch(entry::CLUSTER_VERSION));
+    let grant = Command::Keys(KeyCommand::Grant { id: 1, ttl: 600 });
+    let put = |key: &[u8]| Op::put(key.to_vec(), Some("v".into()), Attach::To(1), false);
+    let txn = KeyCommand::Txn(vec![put(b"a\xff"), put(b"b"), put(b"\xff")]);
+    apply(
+        &state,
+        &mut memory,
+        entry::assemble(&[grant, Command::Keys(txn)], 0),
+    );
+    let view = state.view();
+    let page = view.kv_list(&KeyRange::prefix(""), When::Now, 9, usize::MAX);
+    let rows = page.unwrap().unwrap().value.rows;
+    assert!(rows.iter().map(|row| &row.key).eq(["b"]));
+    assert_eq!(view.lease(1).unwrap().value.unwrap().keys, ["b"]);
+    let changes = view.key_changes(0).unwrap().unwrap().value;
+    assert!(matches!(&changes[..], [(_, StateChange::Key(only))] if only.key == "b"));
+    let log = view.kv_log("b", 9, usize::MAX).unwrap().value.0;
+    assert_eq!(log[0].1.new.as_ref(), rows.first());
+    assert_eq!(view.previous(&log[0].1, 0).unwrap(), Ok(None));
 }

@@ -194,7 +194,7 @@ fn a_reader_that_was_overtaken_by_a_write_caches_no_old_row() {
     let row = core.db.get(Table::Kv, b"k").unwrap().unwrap().to_vec();
     let (cell, written) = (KvCell::decode(&row).unwrap(), *core.written.lock());
     put(2, b"new");
-    core.cache("k", &cell, &row, written);
+    core.cache(b"k", &cell, &row, written);
     let found = state.view().kv("k").unwrap().value.unwrap();
     assert_eq!(&found.value[..], b"new");
 }

@@ -104,8 +104,8 @@ fn dump_ledger(core: &Core, out: &mut String) -> Result<(), Fault> {
 fn dump_keys(core: &Core, out: &mut String) -> Result<(), Fault> {
     let mut rows = core.db.all(Table::Kv);
     while let Some((key, value)) = rows.next()? {
-        let (key, cell) = KvCell::read_row(&core.db, key, value)?;
-        let meta = cell.meta;
+        let cell = KvCell::read(&core.db, key, value)?;
+        let (key, meta) = (quorate_machine::escaped::escape_key(key), cell.meta);
         line(
             out,
             format_args!(

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use quorate_machine::{Fault, Record, Reply, Store};
+use quorate_machine::{Fault, KeyRange, KeyRecord, KvMeta, Record, Reply, Store};
 
 use super::journal_reader::Journaled;
 use crate::state::db::journal::EntryRows;
@@ -121,12 +121,23 @@ fn fits(store: &mut impl Store, record: &Record<'_>) -> Result<bool, Fault> {
                 && store.ledger(new.ledger).is_some()
                 && store.find_account(new.id)?.is_none()
         }
-        Record::KvWas(old) => store.kv(old.key)? == Some(old.meta),
-        Record::KvDeleted { key, .. } => store.kv(key)?.is_some(),
         Record::Answered(new) => store.find_answer(new.key)?.is_none(),
         Record::AnswerForgotten(old) => store
             .find_answer(old.key)?
             .is_some_and(|reply| reply.at == old.at),
-        _ => true,
+        _ => match record.of_key() {
+            Some(KeyRecord::Was(old)) => key_meta(store, old.key)? == Some(old.meta),
+            Some(KeyRecord::Deleted { key, .. }) => key_meta(store, key)?.is_some(),
+            Some(KeyRecord::Put(_)) | None => true,
+        },
     })
+}
+
+fn key_meta(store: &mut impl Store, key: &[u8]) -> Result<Option<KvMeta>, Fault> {
+    let mut found = None;
+    store.scan_keys(&KeyRange::key(key), &mut |_, meta, _| {
+        found = Some(meta);
+        false
+    })?;
+    Ok(found)
 }

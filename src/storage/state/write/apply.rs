@@ -18,11 +18,12 @@ use bytes::Bytes;
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::row_write::{RowBefore, RowKey, RowValue, RowWrite};
-use quorate_machine::store::KeyVisitor;
+use quorate_machine::store::{ByteKeyVisitor, text_keys};
 use quorate_machine::timers::Upcoming;
 use quorate_machine::{
-    Account, AccountRef, AuxiliaryRow, COUNTER_KEY, Fault, KeyRange, KvMeta, Ledger, NewTransfer,
-    OldReply, Outcome, Past, Position, Record, Reply, Store, StoredReply, left_key, timers,
+    Account, AccountRef, AuxiliaryRow, COUNTER_KEY, Fault, KeyRange, KeyRecord, KvMeta, Ledger,
+    NewTransfer, OldReply, Outcome, Past, Position, Record, Reply, Store, StoredReply, left_key,
+    timers,
 };
 
 use super::index_flush::Flusher;
@@ -500,24 +501,36 @@ impl<'a> Applier<'a> {
 
     /// Returns a `part` of the row of `key`, as it is in the tables. Returns `None` if the tables do not contain the key. Most callers
     /// need no copy of the value, which would cost an allocation.
-    fn held<T>(&mut self, key: &str, part: impl Fn(&Held) -> T) -> Result<Option<T>, Fault> {
+    fn held<T>(&mut self, key: &[u8], part: impl Fn(&Held) -> T) -> Result<Option<T>, Fault> {
         if let Some(found) = self.live.keys.read(key, &part) {
             return Ok(Some(found));
         }
-        let Some(row) = self.core.db.get(Table::Kv, key.as_bytes())? else {
+        let Some(row) = self.core.db.get(Table::Kv, key)? else {
             return Ok(None);
         };
         let cell = KvCell::read(&self.core.db, key, &row)?;
-        let held = Held::new(cell, self.live.seed.row(key.as_bytes(), &row));
+        let held = Held::new(cell, self.live.seed.row(key, &row));
         let found = part(&held);
         self.live.keys.set(key, held);
         Ok(Some(found))
     }
 
+    /// Prepares the change of a key in `record`.
+    fn before_change(&mut self, record: &Record<'_>) -> Result<(), Fault> {
+        match record.of_key() {
+            // The first version of a key does not replace a row.
+            Some(KeyRecord::Put(put)) if put.meta.version > 1 => self.replace(put.key)?,
+            Some(KeyRecord::Put(put)) => self.scanner.note_created(put.key),
+            Some(KeyRecord::Deleted { key, .. }) => self.replace(key)?,
+            Some(KeyRecord::Was(_)) | None => {}
+        }
+        Ok(())
+    }
+
     /// Removes the old row of `key` from the table checksum before the key changes. If the overlay already contains a change of
     /// the key, does nothing, because that change has already removed the old row. This function finds the hash of the old row in
     /// the cache, because every command that changes a key has just looked it up.
-    fn replace(&mut self, key: &str) -> Result<(), Fault> {
+    fn replace(&mut self, key: &[u8]) -> Result<(), Fault> {
         if self.live.overlay.kv.contains_key(key) {
             return Ok(());
         }
@@ -618,13 +631,17 @@ impl Store for Applier<'_> {
     }
 
     fn kv(&mut self, key: &str) -> Result<Option<KvMeta>, Fault> {
-        if let Some(cell) = self.live.overlay.kv.get(key) {
+        if let Some(cell) = self.live.overlay.kv.get(key.as_bytes()) {
             return Ok(cell.as_ref().map(|cell| cell.meta));
         }
-        self.held(key, |held| held.meta)
+        self.held(key.as_bytes(), |held| held.meta)
     }
 
     fn kv_value(&mut self, key: &str, len_max: usize) -> Result<Option<Bytes>, Fault> {
+        self.key_value(key.as_bytes(), len_max)
+    }
+
+    fn key_value(&mut self, key: &[u8], len_max: usize) -> Result<Option<Bytes>, Fault> {
         if let Some(cell) = self.live.overlay.kv.get(key) {
             let value = cell.as_ref().map(|cell| cell.value.clone());
             return Ok(value.filter(|value| value.len() <= len_max));
@@ -638,23 +655,17 @@ impl Store for Applier<'_> {
         if let Some(cell) = held.cell() {
             return Ok(Some(cell.value));
         }
-        let row = self.core.db.get(Table::Kv, key.as_bytes())?;
+        let row = self.core.db.get(Table::Kv, key)?;
         let row = row.as_deref().unwrap_or_default();
         Ok(Some(KvCell::read(&self.core.db, key, row)?.value))
     }
 
     fn kv_range(&mut self, range: &KeyRange, max: usize) -> Result<Vec<(String, KvMeta)>, Fault> {
-        let mut found = Vec::new();
-        self.kv_scan(range, &mut |key, meta, _| {
-            found.push((key.to_owned(), meta));
-            found.len() < max
-        })?;
-        found.truncate(max);
-        Ok(found)
+        text_keys(self, range, max)
     }
 
-    fn kv_scan(&mut self, range: &KeyRange, each: &mut KeyVisitor<'_>) -> Result<(), Fault> {
-        let Some(key) = range.only() else {
+    fn scan_keys(&mut self, range: &KeyRange, each: &mut ByteKeyVisitor<'_>) -> Result<(), Fault> {
+        let Some(key) = range.single() else {
             let (db, newer) = (&self.core.db, &self.live.overlay.kv);
             return wait_for_disk(|| self.scanner.scan(db, newer, range, each));
         };
@@ -713,10 +724,9 @@ impl Store for Applier<'_> {
         let at = self.rows.push(record);
         match record {
             Record::Transfer(transfer) => self.refused += u64::from(transfer.refusal != 0),
-            // The first version of a key does not replace a row.
-            Record::KvPut(put) if put.meta.version > 1 => self.replace(put.key)?,
-            Record::KvPut(put) => self.scanner.note_created(put.key),
-            Record::KvDeleted { key, .. } => self.replace(key)?,
+            Record::KvPut(_) | Record::KvDeleted { .. } | Record::ByteKey(_) => {
+                self.before_change(record)?;
+            }
             _ => {
                 self.refused += u64::from(record.transfer().is_some_and(|new| new.refusal != 0));
                 for write in record.row_writes(at) {

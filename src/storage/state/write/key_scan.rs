@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::time::{Duration, Instant};
 
-use quorate_machine::store::KeyVisitor;
+use quorate_machine::store::ByteKeyVisitor;
 use quorate_machine::{Fault, KeyRange};
 
 use crate::state::db::layout::KvCell;
@@ -18,7 +18,7 @@ use crate::state::db::{Db, Range, Table};
 const SLOW: Duration = Duration::from_micros(if cfg!(test) { 0 } else { 50 });
 
 /// Keys that differ from their rows in the table. A removed key has no cell.
-type Newer = BTreeMap<String, Option<KvCell>>;
+type Newer = BTreeMap<Vec<u8>, Option<KvCell>>;
 
 /// Scans the keys for one entry.
 #[derive(Debug, Default)]
@@ -34,7 +34,7 @@ impl KeyScanner {
         db: &Db,
         newer: &Newer,
         range: &KeyRange,
-        each: &mut KeyVisitor<'_>,
+        each: &mut ByteKeyVisitor<'_>,
     ) -> Result<(), Fault> {
         let mut from = range.from.clone();
         while from < range.to {
@@ -53,13 +53,10 @@ impl KeyScanner {
 
     /// Takes into account that `key` exists from now on.
     #[inline]
-    pub fn note_created(&mut self, key: &str) {
-        if let Some(gap) = self
-            .next_gap(key.as_bytes())
-            .filter(|gap| gap.contains(key))
-        {
+    pub fn note_created(&mut self, key: &[u8]) {
+        if let Some(gap) = self.next_gap(key).filter(|gap| gap.includes(key)) {
             self.gaps.remove(&gap.to);
-            self.add_gap(&gap.from, key.as_bytes());
+            self.add_gap(&gap.from, key);
             self.add_gap(&KeyRange::key(key).to, &gap.to);
         }
     }
@@ -90,15 +87,15 @@ impl KeyScanner {
         db: &Db,
         newer: &Newer,
         range: &KeyRange,
-        each: &mut KeyVisitor<'_>,
+        each: &mut ByteKeyVisitor<'_>,
     ) -> Result<bool, Fault> {
         let (mut empty_from, mut since) = (range.from.clone(), Instant::now());
         let wants_more = merge(db, newer, range, &mut |key, meta, value_len| {
             let now = Instant::now();
             if now - since >= SLOW {
-                self.add_gap(&empty_from, key.as_bytes());
+                self.add_gap(&empty_from, key);
             }
-            (empty_from, since) = ([key.as_bytes(), &[0]].concat(), now);
+            (empty_from, since) = ([key, &[0]].concat(), now);
             each(key, meta, value_len)
         })?;
         if wants_more && since.elapsed() >= SLOW {
@@ -113,24 +110,24 @@ fn merge(
     db: &Db,
     newer: &Newer,
     range: &KeyRange,
-    each: &mut KeyVisitor<'_>,
+    each: &mut ByteKeyVisitor<'_>,
 ) -> Result<bool, Fault> {
-    let mut visit = |key: &str, cell: Option<&KvCell>| {
+    let mut visit = |key: &[u8], cell: Option<&KvCell>| {
         cell.is_none_or(|cell| each(key, cell.meta, cell.value.len()))
     };
-    let mut changed = range.of(newer).peekable();
+    let mut changed = range.within(newer).peekable();
     let mut rows = db.rows(Table::Kv, Range::from(&range.from).to(&range.to), None);
     while let Some((key, value)) = rows.next()? {
         let mut is_replaced = false;
-        while let Some((other, cell)) = changed.next_if(|(other, _)| other.as_bytes() <= key) {
-            is_replaced = other.as_bytes() == key;
+        while let Some((other, cell)) = changed.next_if(|(other, _)| &other[..] <= key) {
+            is_replaced = other == key;
             if !visit(other, cell.as_ref()) {
                 return Ok(false);
             }
         }
         if !is_replaced {
-            let (key, cell) = KvCell::read_row(db, key, value)?;
-            if !visit(&key, Some(&cell)) {
+            let cell = KvCell::read(db, key, value)?;
+            if !visit(key, Some(&cell)) {
                 return Ok(false);
             }
         }

@@ -69,9 +69,9 @@ fn writes_to_one_key_do_not_evict_others() {
 fn rows_are_bounded_by_their_bytes() {
     let mut keys = BoundedCache::new(Seed::random(), 200 * ROW_BYTES, Held::size);
     for number in 0..1000 {
-        keys.set(&format!("key-{number}"), held(number, b""));
+        keys.set(format!("key-{number}").as_bytes(), held(number, b""));
     }
-    assert_eq!(keys.peek("key-999"), Some(&held(999, b"")));
+    assert_eq!(keys.peek(b"key-999"), Some(&held(999, b"")));
     assert!(keys.young.entries.len() <= 100 && keys.old.entries.len() <= 100);
 }
 
