@@ -180,6 +180,10 @@ long_steps() {
     'tests/compat/patroni.sh'
   program_step control-plane 3 release-tools "the control plane of Kubernetes works on Quorate, also after a move from etcd" \
     'tests/compat/kubernetes.sh checks; tests/compat/kubernetes.sh move; tests/compat/kubernetes.sh kubeadm'
+  program_step many-objects all release-tools "two API servers of Kubernetes with 50,000 objects, a killed leader and a restart" \
+    'tests/compat/kubernetes.sh scale quorate'
+  program_step etcd-checks 2 '' "the checks of etcdctl reach their end without an error" \
+    'tests/compat/etcd-checks.sh'
   program_step bootstrap 2 release-tools "new, changed and replaced hosts over ssh" \
     'tests/install/bootstrap-check.sh'
   # Each of these compiles the product once more, and then runs it.

@@ -14,6 +14,11 @@
 #   tests/compat/kubernetes.sh move                a cluster moves from etcd to Quorate and back (2 min)
 #   tests/compat/kubernetes.sh kubeadm             the phases of `kubeadm init` that need no kubelet, with
 #                                                  Quorate as an external etcd (1 min)
+#   tests/compat/kubernetes.sh scale quorate|etcd [OBJECTS]
+#                                                  two API servers with encryption at rest create the
+#                                                  objects (default 50000), see each other's writes
+#                                                  through a killed leader, and restart. Prints the
+#                                                  CPU time and the memory of the store (5 min)
 #
 #   KUBE_BIN     the folder with kubeadm and the three programs, of version 1.34 (default: micromamba
 #                installs them from conda-forge)
@@ -27,6 +32,7 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 case ${1:-} in
   checks | control | lists | soak | move | kubeadm) ;;
+  scale) [[ ${2:-} == @(quorate|etcd) ]] || die "scale needs the store, quorate or etcd; see --help" ;;
   help | --help | -h) usage && exit ;;
   *) die "a command is missing; see --help" ;;
 esac
@@ -39,13 +45,13 @@ need iproute2
 for program in kubeadm kube-{apiserver,controller-manager,scheduler}; do
   [[ -x $KUBE_BIN/$program ]] || die "KUBE_BIN=$KUBE_BIN has no $program"
 done
-if [[ $1 == @(control|lists|move) ]]; then
+if [[ $1 == @(control|lists|move) || "$1 ${2:-}" == "scale etcd" ]]; then
   [[ -n ${ETCD:-} ]] || need etcd-server
   has "${ETCD:=etcd}" || die "ETCD=$ETCD is not a program"
   ETCD=$(realpath "$(command -v "$ETCD")")
 fi
 [[ $1 != move ]] || need etcd-client
-[[ $1 == control ]] || build_binary
+[[ $1 == control || "$1 ${2:-}" == "scale etcd" ]] || build_binary
 
 QUORATE_BIN=$(realpath --canonicalize-missing "$(binary)")
 KUBE_BIN=$(realpath "$KUBE_BIN")

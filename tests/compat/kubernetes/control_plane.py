@@ -11,12 +11,12 @@ from processes import Process, wait_until
 
 
 class ControlPlane:
-    """The API server starts at once. The controllers start on request."""
+    """The API server starts at once. The controllers start on request. Planes on the same store need different numbers."""
 
-    def __init__(self, store, server_flags=(), controller_flags=()):
-        self.store = store
-        self.api = Api(store.port + 43, token := secrets.token_hex())
-        tokens = Path(f"{store.name}-tokens.csv")
+    def __init__(self, store, server_flags=(), controller_flags=(), number=1, environment=None):
+        self.store, self.name, self.environment = store, f"{store.name}-plane-{number}", environment
+        self.api = Api(store.port + 42 + number, token := secrets.token_hex())
+        tokens = Path(f"{self.name}-tokens.csv")
         tokens.write_text(f"{token},tester,tester,system:masters\n")
         self.server = self.process(
             "kube-apiserver",
@@ -47,7 +47,8 @@ class ControlPlane:
         self.start_server()
 
     def process(self, program, *flags):
-        return Process(f"{self.store.name}-{program}", Path(os.environ["KUBE_BIN"], program), "--bind-address=127.0.0.1", *flags)
+        path = Path(os.environ["KUBE_BIN"], program)
+        return Process(f"{self.name}-{program}", path, "--bind-address=127.0.0.1", *flags, environment=self.environment)
 
     def write_kubeconfig(self, token):
         cluster = {"server": f"https://127.0.0.1:{self.api.port}", "certificate-authority": "pki/ca.crt"}
@@ -57,7 +58,7 @@ class ControlPlane:
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
             "current-context": "test",
         }
-        path = Path(f"{self.store.name}.kubeconfig")
+        path = Path(f"{self.name}.kubeconfig")
         path.write_text(json.dumps(config))
         return path
 

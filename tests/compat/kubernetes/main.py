@@ -12,6 +12,7 @@ from kubeadm import run_phases
 from move import move_and_return
 from processes import Process
 from report import Report
+from scale import GROUP, Scale
 from soak import Soak
 from stores import Etcd, Quorate
 
@@ -31,6 +32,12 @@ def choose(arguments):
             if not minutes.isdecimal() or int(minutes) < 3:
                 sys.exit(f"{minutes}: a number of minutes from 3 up is wanted")
             return lambda report: Soak(int(minutes)).run(report)
+        case ["scale", store]:
+            return choose(["scale", store, "50000"])
+        case ["scale", "quorate" | "etcd" as store, objects]:
+            if not objects.isdecimal() or int(objects) < GROUP:
+                sys.exit(f"{objects}: a number of objects from {GROUP} up is wanted")
+            return lambda report: Scale(Quorate() if store == "quorate" else Etcd(), int(objects)).run(report)
         case ["kubeadm"]:
             return run_phases
         case ["move"]:

@@ -2,6 +2,7 @@
 
 import http.client
 import os
+import re
 import subprocess
 import time
 from pathlib import Path
@@ -41,14 +42,15 @@ class Process:
 
     started = set()
 
-    def __init__(self, name, *command):
+    def __init__(self, name, *command, environment=None):
         self.name, self.command, self.log = name, command, Path(f"{name}.log")
+        self.environment = ENVIRONMENT | (environment or {})
         self.child = None
 
     def start(self):
         if self not in Process.started:
             with self.log.open("ab") as log:
-                self.child = subprocess.Popen(self.command, env=ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                self.child = subprocess.Popen(self.command, env=self.environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
             Process.started.add(self)
 
     def kill(self):
@@ -64,6 +66,15 @@ class Process:
         """Returns the resident bytes without mapped files, which the system can drop at any time."""
         _, resident, mapped, *_ = map(int, Path(f"/proc/{self.child.pid}/statm").read_text().split())
         return (resident - mapped) * os.sysconf("SC_PAGE_SIZE")
+
+    def peak_memory(self):
+        """Returns the most resident bytes since the last start, with mapped files."""
+        return int(re.search(r"VmHWM:\s*(\d+) kB", Path(f"/proc/{self.child.pid}/status").read_text())[1]) * 1024
+
+    def cpu_seconds(self):
+        """Returns the time of all threads since the last start, in the program and in the kernel."""
+        user, system = Path(f"/proc/{self.child.pid}/stat").read_text().rpartition(")")[2].split()[11:13]
+        return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
 
     @classmethod
     def require_no_crash(cls):
