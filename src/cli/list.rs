@@ -104,7 +104,7 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
         .iter()
         .partition(|name| columns.iter().any(|(heading, _)| heading == *name));
     let mut shown: Option<Vec<Column<R>>> = None;
-    let (mut separator, mut cursor, mut all_omitted) = ("{\"data\":[", None, 0);
+    let (mut separator, mut cursor, mut all_omitted) = ("{\"data\":[", None, 0_u64);
     loop {
         let limit = left.min(PAGE_MAX).to_string();
         let asked = ask
@@ -169,7 +169,11 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
         if global.output == Format::Json {
             // An empty list has no row before its end.
             let begin = if separator == "," { "" } else { separator };
-            let rest = without_rows(&answer)?.to_string();
+            let mut rest = without_rows(&answer)?;
+            if all_omitted > 0 {
+                rest["omitted"] = all_omitted.into();
+            }
+            let rest = rest.to_string();
             print(&format!("{begin}],{}\n", rest.trim_start_matches('{')));
         }
         if cursor.is_some() {

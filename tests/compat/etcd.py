@@ -359,6 +359,8 @@ def errors():
         [put(b"a"), put(b"b", lease=404)], [put(b"a"), put(b"none", b"", ignore_value=True)], [put(b"a"), get(b"a", revision=10**6)],
     )):
         kv("txn", **{branch: operations})
+    largest = {"key": b"k" * 4096, "value": b"v" * (3 * 2**19)}
+    judge("/v3/kv/txn", "the largest put", None, QUORATE.ask("/v3/kv/txn", {"failure": [put(**largest), get(largest["key"])]}).get("code"))
     # etcd accepts these, so only Quorate gets them.
     for body in {"key": b"k" * 4097}, {"key": b"a", "value": b"v" * (3 * 2**19 + 1)}:
         judge("/v3/kv/put", body, 3, QUORATE.ask("/v3/kv/put", body).get("code"))

@@ -9,8 +9,8 @@ use quorate_etcd::{
     TxnResponse,
 };
 use quorate_machine::{
-    Attach, Compare, Done, KeyCommand, KeyResult, LARGE_VALUE_LEN_MAX, OPS_MAX, Op, Rejection,
-    Relation, Target, since, value_len_max,
+    Attach, Compare, Done, KEY_LEN_MAX, KeyCommand, KeyResult, LARGE_VALUE_LEN_MAX, OPS_MAX, Op,
+    Rejection, Relation, Target, since, value_len_max,
 };
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{View, When};
@@ -26,8 +26,8 @@ use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Code, Result};
 use crate::kv::txn::is_large;
 
-/// Maximum length of an encoded write, in bytes. It has room for a transaction around the longest value.
-const WRITE_LEN_MAX: usize = LARGE_VALUE_LEN_MAX + (4 << 10);
+/// Maximum length of an encoded write, in bytes. It has room for a transaction around the longest key and value.
+const WRITE_LEN_MAX: usize = LARGE_VALUE_LEN_MAX + 4 * KEY_LEN_MAX + (4 << 10);
 
 /// Maximum number of ranges without an end in a transaction, each of which takes a long bound. Only
 /// a nested transaction can have more.
