@@ -26,7 +26,7 @@ trap clean_up EXIT
 ctl() {
   local listeners
   listeners=$(seq --format '127.0.0.1:%.0f' --separator , $((QUORATE_ETCD_PORT + 1)) $((QUORATE_ETCD_PORT + 3)))
-  etcdctl --endpoints "$listeners" --command-timeout "${PATIENCE}s" "$@"
+  etcdctl --endpoints "$listeners" "$@"
 }
 
 # check NAME VERDICT: runs a check, whose output must have the VERDICT. Its exit code also depends on the speed.
