@@ -8,7 +8,9 @@
 set -euo pipefail
 # shellcheck source=tests/lib/testbed.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
-help_if_asked "$@"
+case ${1:-} in
+  help | --help | -h) usage && exit ;;
+esac
 
 export WRONG_TRANSFERS=${QUORATE_UNDO_TRANSFERS:-1000}
 prepare_nodes 300
