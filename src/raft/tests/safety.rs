@@ -79,18 +79,23 @@ async fn a_leader_that_receives_no_answers_lets_the_others_elect_another_one() {
 
 /// Times long enough that a restart fits into a lease.
 fn long_lease() -> Options {
+    lease_of(Duration::from_secs(5))
+}
+
+fn lease_of(lease: Duration) -> Options {
     Options {
-        election_min: Duration::from_millis(2500),
-        election_max: Duration::from_millis(5000),
-        quorum_loss_probe: Duration::from_millis(10_000),
+        election_min: lease / 2,
+        election_max: lease,
+        quorum_loss_probe: lease * 2,
         ..fast()
     }
 }
 
 /// Node 1 leads with node 3's acknowledgements; node 2 has heard nothing for longer than the lease. Then node 3 loses node
 /// 1 too, restarts with a much shorter lease, and node 2 stands for election.
-async fn restart_a_voter_inside_the_lease(guards: Guards) -> Cluster {
-    let mut cluster = Cluster::formed_with(3, long_lease(), guards).await;
+async fn restart_a_voter_inside_the_lease(options: Options, guards: Guards) -> Cluster {
+    let gate = times::vote_gate(&options);
+    let mut cluster = Cluster::formed_with(3, options, guards).await;
     cluster.nodes[&2].raft().runtime_config().elect(false);
     cluster.net.partition(1, 2);
     let lease = cluster.options.election_max;
@@ -108,7 +113,7 @@ async fn restart_a_voter_inside_the_lease(guards: Guards) -> Cluster {
     cluster.options = fast();
     cluster.start(3).await;
     let is_open = cluster.nodes[&3].context.gate.check().is_ok();
-    let is_due = restarted.elapsed() >= times::vote_gate(&long_lease());
+    let is_due = restarted.elapsed() >= gate;
     assert!(!is_open || is_due || !guards.vote_gate);
     cluster.nodes[&2]
         .raft()
@@ -121,7 +126,7 @@ async fn restart_a_voter_inside_the_lease(guards: Guards) -> Cluster {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restarted_voter_keeps_the_promise_it_forgot() {
-    let cluster = restart_a_voter_inside_the_lease(Guards::ALL).await;
+    let cluster = restart_a_voter_inside_the_lease(long_lease(), Guards::ALL).await;
     let old = cluster.handle(1).clone();
     // For as long as the old leader serves lease reads, nobody else leads.
     loop {
@@ -151,9 +156,10 @@ async fn without_the_vote_gate_a_lease_read_is_stale() {
         vote_gate: false,
         ..Guards::ALL
     };
-    // On a machine so busy that the lease is over by then, again.
-    for _ in 0..5 {
-        let cluster = restart_a_voter_inside_the_lease(guards).await;
+    // A busy machine can need the whole lease for the restart and the election, so each attempt has a longer one.
+    for seconds in [5, 10, 20, 30, 40] {
+        let options = lease_of(Duration::from_secs(seconds));
+        let cluster = restart_a_voter_inside_the_lease(options, guards).await;
         cluster.new_leader().await;
         put_by_any(&cluster.handles()[1..], "new", "1").await;
         let deadline = Instant::now() + Duration::from_millis(100);
