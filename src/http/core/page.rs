@@ -169,10 +169,10 @@ fn decode(list: u64, text: &str) -> Result<Vec<u8>, &'static str> {
     if head[1..9] != list.to_le_bytes() {
         return Err("this cursor belongs to another list or other filters");
     }
-    match encode(list, end) == text {
-        true => Ok(end.to_vec()),
-        false => Err(DAMAGED),
+    if encode(list, end) != text {
+        return Err(DAMAGED);
     }
+    Ok(end.to_vec())
 }
 
 /// Returns the FNV-1a hash of `texts`. The hash detects accidental errors, but does not protect against forged cursors.
