@@ -130,7 +130,7 @@ impl Payment {
     /// [`moved`] have the rules of `src/http/console/static/ledger/postings.js`.
     fn principal(&self) -> Vec<&ShownTransfer> {
         let mut own = Vec::from_iter(self.postings.iter().filter(|row| !self.is_part(row)));
-        // Of a refused transaction, the node keeps only the first posting and the cause.
+        // The node keeps only the first posting and the cause of a refused transaction.
         if own.iter().any(|row| row.body.status == "refused") {
             return Vec::from_iter(own.pop());
         }

@@ -5,7 +5,7 @@
 //! is left of these therefore makes it zero, whoever has posted the other refunds. A wrong refund
 //! within the tree of a wrong transfer needs no reversal of its own.
 //!
-//! Whoever refunds a reversal wants that money to move. Such a refund begins a tree of its own.
+//! A refund of a reversal moves the money on purpose, so it begins a tree of its own.
 
 use std::cell::RefCell;
 use std::collections::HashMap;

@@ -1,4 +1,4 @@
-//! What the closes of their ledgers mean for the dates of the transfers in a list.
+//! Applies the closes of each ledger to the dates of the transfers in a list.
 
 use std::collections::BTreeMap;
 

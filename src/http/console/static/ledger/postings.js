@@ -23,7 +23,7 @@ export const mergedMetadata = (rows) => Object.assign({}, ...rows.map((row) => r
 export function principal(rows) {
   const ids = new Set(rows.map((row) => row.id));
   const own = rows.filter((row) => !ids.has(row.part_of));
-  // Of a refused transaction, the node keeps only the first posting and the cause.
+  // The node keeps only the first posting and the cause of a refused transaction.
   if (own.some((row) => row.status === 'refused')) return own.slice(-1);
   // Beside other postings, a void only frees the money for them.
   const others = own.filter((row) => row.kind !== 'void');
