@@ -194,14 +194,8 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     params.problems.finish()?;
     let permit = app.permit(terms).await?;
     let (view, wanted) = (app.raft.view(), without_quotes(&key).to_owned());
-    let found = blocking(move || {
-        let found = view.answer(&wanted)?;
-        match found.value {
-            Some(_) => Ok(found),
-            None => view.answer(&format!("\"{wanted}\"")),
-        }
-    })
-    .await?;
+    let quoted = format!("\"{wanted}\"");
+    let found = blocking(move || view.first_answer(&[&wanted, &quoted])).await?;
     let stored = found.value.ok_or_else(|| {
         ApiError::absent(Code::IdempotencyKeyNotFound, &key, found.index, &permit)
     })?;

@@ -748,25 +748,38 @@ fn list_tables(core: &Core, wanted: Wanted<'_>) -> Result<Listed, Fault> {
 impl View {
     /// Returns the stored reply for an idempotency key.
     pub fn answer(&self, key: &str) -> Result<At<Option<ReplyRow>>, Fault> {
+        self.first_answer(&[key])
+    }
+
+    /// Returns the stored reply for the first of `keys` that has one. All keys are looked up as of the same log index.
+    #[doc(hidden)]
+    pub fn first_answer(&self, keys: &[&str]) -> Result<At<Option<ReplyRow>>, Fault> {
         let core = &self.core;
-        let (index, found) = {
+        let (index, in_overlay, snapshot) = {
             let live = core.read()?;
-            match live.overlay.replies.by_key.get(key) {
-                Some(stored) => (live.index, Ok(*stored)),
-                // While the lock is held, the tables contain nothing newer than `live.index`.
-                None => (live.index, Err(core.db.snapshot())),
-            }
+            let replies = &live.overlay.replies.by_key;
+            let in_overlay = Vec::from_iter(keys.iter().map(|key| replies.get(*key).copied()));
+            // While the lock is held, the tables contain nothing newer than `live.index`.
+            (live.index, in_overlay, core.db.snapshot())
         };
-        let found = match found {
-            Ok(found) => found,
-            Err(snapshot) => {
-                let row = core
-                    .db
-                    .get_at(&snapshot, Table::KeyedCommand, &reply_key(key))?;
-                row.map(|row| core.parse_reply(key, &row)).transpose()?
-            }
+        let in_tables = |key: &str| {
+            let row = core
+                .db
+                .get_at(&snapshot, Table::KeyedCommand, &reply_key(key))?;
+            row.map(|row| core.parse_reply(key, &row)).transpose()
         };
-        let Some(stored) = found else {
+        let mut found = None;
+        for (key, recent) in keys.iter().zip(in_overlay) {
+            let stored = match recent {
+                Some(stored) => stored,
+                None => in_tables(key)?,
+            };
+            if let Some(stored) = stored {
+                found = Some((key, stored));
+                break;
+            }
+        }
+        let Some((key, stored)) = found else {
             return Ok(At { index, value: None });
         };
         let (at, damaged) = (stored.at, |what: String| {
@@ -779,7 +792,7 @@ impl View {
         };
         // The key may have expired since it was looked up, and its reply may be gone.
         if record.is_none() && core.read()?.replies.row.forgotten >= Some(at) {
-            return self.answer(key);
+            return self.first_answer(keys);
         }
         let record = record.unwrap_or_default();
         let Ok(Record::Answered(ReplyRecord { reply, .. })) = Record::decode(&record) else {

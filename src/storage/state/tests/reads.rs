@@ -8,8 +8,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_machine::store::{CLOSED, HAS_METADATA, HELD, mark_key};
 use quorate_machine::{
-    AccountRef, Balance, Command, Memory, NewTransfer, Position, Record, Store as _, entry,
-    holds_key, metadata, metadata_key, parse_hold_key, parse_metadata, parse_pending, testing,
+    AccountRef, Balance, Command, Expect, KeyedCommand, KvPut, Memory, NewTransfer, Position,
+    Record, Store as _, entry, holds_key, metadata, metadata_key, parse_hold_key, parse_metadata,
+    parse_pending, testing,
 };
 
 use super::workload::Workload;
@@ -590,4 +591,48 @@ fn readers_never_see_part_of_an_entry_while_entries_and_index_flushes_go_on() {
     done.store(true, Ordering::SeqCst);
     assert!(reader.join().unwrap() > 0);
     assert_eq!(state.dump().unwrap(), memory(&entries).dump());
+}
+
+/// Returns an entry at `index` with a write whose idempotency key is that index.
+fn keyed_write(index: u64) -> LogEntry {
+    let put = Command::KvPut(KvPut {
+        key: "a",
+        value: b"1",
+        expect: Expect::Any,
+    });
+    let key = index.to_string();
+    let keyed = KeyedCommand {
+        key: &key,
+        fingerprint: Default::default(),
+        command: Box::new(put),
+    };
+    commands(index, &[Command::Keyed(keyed)])
+}
+
+#[test]
+fn the_absence_of_several_idempotency_keys_holds_at_the_index_of_the_read() {
+    let dir = tempfile::tempdir().unwrap();
+    let state = open(&dir.path().join("state"), tuning(false), None);
+    state.apply(&Workload::new(51).entries(3)).unwrap();
+    let first = state.view().index() + 1;
+    let last = first + 1000;
+    std::thread::scope(|scope| {
+        let writer = scope.spawn(|| {
+            for index in first..=last {
+                state.apply(&[keyed_write(index)]).unwrap();
+            }
+        });
+        while !writer.is_finished() {
+            let view = state.view();
+            let next = view.index() + 1;
+            let found = view.first_answer(&[&next.to_string(), "unused"]).unwrap();
+            assert_eq!(found.value.is_some(), found.index >= next, "key {next}");
+        }
+    });
+    // The first key is in the tables by now, and the last one may be in memory.
+    for (one, other) in [(first, last), (last, first)] {
+        let keys = ["unused", &one.to_string(), &other.to_string()];
+        let found = state.view().first_answer(&keys).unwrap();
+        assert_eq!(found.value.unwrap().index, one);
+    }
 }
