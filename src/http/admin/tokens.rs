@@ -158,8 +158,7 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
     let deadline = call.body_deadline()?;
     let draft = read_object(&call.body, new_token)?;
     let (secret, stored) = new_secret();
-    let (about, index) = change(app, call, deadline, |list| {
-        let now = now_ns();
+    let (about, index) = change(app, call, deadline, |list, now| {
         if list.tokens.contains_key(&*draft.name) {
             let detail = format!("there is already a token {:?}", draft.name);
             return Err(ApiError::new(Code::TokenExists, detail));
@@ -184,8 +183,7 @@ async fn rotate(app: &Shared, call: &ClientRequest) -> Result {
     let (name, deadline) = (call.path_id(TOKENS)?, call.body_deadline()?);
     let (overlap, valid_for) = read_object(&call.body, rotation)?;
     let (secret, stored) = new_secret();
-    let (about, index) = change(app, call, deadline, |list| {
-        let now = now_ns();
+    let (about, index) = change(app, call, deadline, |list, now| {
         let token = list.tokens.get_mut(&*name).ok_or_else(|| absent(&name))?;
         let until = after(now, overlap.unwrap_or_default());
         token.secrets.retain_mut(|old| {
@@ -206,7 +204,7 @@ async fn rotate(app: &Shared, call: &ClientRequest) -> Result {
 async fn revoke(app: &Shared, call: &ClientRequest) -> Result {
     let name = call.path_id(TOKENS)?;
     let deadline = call.only_deadline()?;
-    let revoke = |list: &mut AccessList| {
+    let revoke = |list: &mut AccessList, _| {
         let removed = list.tokens.remove(&*name);
         removed
             .map(|token| shown(&name, &token))
@@ -216,13 +214,13 @@ async fn revoke(app: &Shared, call: &ClientRequest) -> Result {
     Ok(Response::json(&revoked).index(index))
 }
 
-/// Changes the access list with `edit`, and returns the result of `edit` and the log index of the write. If another request
-/// changes the list at the same time, `edit` is called again with the new list.
+/// Changes the access list with `edit`, which also gets the time of the change. Returns the result of `edit` and the log index of
+/// the write. If another request changes the list at the same time, `edit` is called again with the new list.
 async fn change<T>(
     app: &Served,
     call: &ClientRequest,
     deadline: Instant,
-    edit: impl Fn(&mut AccessList) -> Result<T>,
+    edit: impl Fn(&mut AccessList, u64) -> Result<T>,
 ) -> Result<(T, u64)> {
     let _changing = app.access_changes.lock().await;
     for _ in 0..ATTEMPTS {
@@ -242,12 +240,14 @@ async fn change<T>(
             let detail = "the token was revoked during the request";
             return Err(ApiError::new(Code::Unauthenticated, detail));
         }
-        let edited = edit(&mut list)?;
+        // The check below uses the same time, so that a new token cannot expire before it is checked.
+        let now = now_ns();
+        let edited = edit(&mut list, now)?;
         // The owner of a certificate can always create a token with the scope `admin`. Without certificates, the first token needs
         // no credential, and all others need such a token.
         if app.tls.is_none()
             && !list.tokens.is_empty()
-            && !access::Tokens::new(&list).has_admin(now_ns())
+            && !access::Tokens::new(&list).has_admin(now)
         {
             let detail = "there would be tokens, but none with the scope admin, so nobody could change tokens any more: create a \
                           token with the scope admin first, and revoke the last one only after all other tokens";
