@@ -7,7 +7,7 @@ use openraft::raft::VoteRequest;
 
 use crate::core::{Options, RaftVote, ReadError, ReadLevel, times};
 use crate::start::Guards;
-use crate::tests::cluster::{Cluster, TestNode, eventually, fast, put, put_by_any, soon};
+use crate::tests::cluster::{Cluster, TestNode, eventually, fast, put, put_by_any, soon, until};
 
 /// Node 1 leads, writes `b` which its own disk never gets, and loses its power; it is back at once. Then `c` is written
 /// through whoever leads. Gives what the three nodes hold for `b` and `c`.
@@ -177,10 +177,14 @@ async fn only_the_leader_itself_gets_a_vote_within_its_lease() {
     let cluster = Cluster::without_elections().await;
     cluster.converge().await;
     let voter = cluster.nodes[&2].raft();
-    let (term, last) = {
+    // The core publishes its metrics after the state has applied an entry. With an older log id, no candidate gets a vote.
+    let applied = cluster.nodes[&2].state().applied().log_id.unwrap().index;
+    let (term, last) = until("the metrics show the last entry", || {
         let seen = voter.metrics().borrow_watched().clone();
-        (seen.current_term, seen.last_applied)
-    };
+        let last = seen.last_applied.filter(|last| last.index == applied)?;
+        Some((seen.current_term, Some(last)))
+    })
+    .await;
     for (candidate, is_granted) in [(3, false), (1, true)] {
         let request = VoteRequest::new(RaftVote::new(term + 1, candidate), last);
         let response = voter.vote(request).await.unwrap();
