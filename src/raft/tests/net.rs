@@ -19,6 +19,7 @@ use openraft::raft::{
 use quorate_storage::Vote;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio_util::codec::FramedRead;
+use tokio_util::sync::CancellationToken;
 
 use crate::core::{Member, RaftEntry, RaftVote, Types, convert, is_removed};
 use crate::health::{Ack, PeerContext};
@@ -29,9 +30,13 @@ use crate::store::{Raft, RaftSnapshot, SnapshotData, SnapshotDir};
 use crate::wire;
 use crate::wire::{Call, Header, SNAPSHOT_PROTOCOL, id_bytes};
 
+const DOWN: &str = "the node is down";
+
 #[derive(Default)]
 struct Wires {
     nodes: BTreeMap<u64, Arc<PeerContext>>,
+    /// For each node, a token that is cancelled when the node leaves.
+    departures: BTreeMap<u64, CancellationToken>,
     partitions: BTreeSet<(u64, u64)>,
     /// Pairs of nodes between which connections are refused.
     rejected: BTreeSet<(u64, u64)>,
@@ -69,12 +74,31 @@ pub(crate) fn member(id: u64) -> Member {
 impl TestNet {
     /// Connects a node that started.
     pub(crate) fn join(&self, id: u64, context: Arc<PeerContext>) {
-        self.wires.lock().unwrap().nodes.insert(id, context);
+        let mut wires = self.wires.lock().unwrap();
+        wires.nodes.insert(id, context);
+        wires.departures.insert(id, CancellationToken::new());
     }
 
     /// Takes a node that stopped away.
     pub(crate) fn leave(&self, id: u64) {
-        self.wires.lock().unwrap().nodes.remove(&id);
+        let mut wires = self.wires.lock().unwrap();
+        wires.nodes.remove(&id);
+        if let Some(departure) = wires.departures.remove(&id) {
+            departure.cancel();
+        }
+    }
+
+    /// Waits for the response of node `id`, and fails when that node leaves, as a real connection does. A core never answers a
+    /// request that enters its queue while it ends. The caller would wait for ever, and keep the directory of the node locked.
+    async fn response_of<T, E: Display>(
+        &self,
+        id: u64,
+        response: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, String> {
+        let departure = self.wires.lock().unwrap().departures.get(&id).cloned();
+        let departure = departure.ok_or(DOWN)?;
+        let response = departure.run_until_cancelled(response).await;
+        response.ok_or(DOWN)?.map_err(|error| error.to_string())
     }
 
     /// Nothing passes between `a` and `b` any more, in either direction.
@@ -212,13 +236,15 @@ impl TestNet {
         body: Bytes,
     ) -> Result<Bytes, String> {
         let to = addr.trim_start_matches("node").trim_end_matches(":1");
-        let context = self.reach(from, to.parse().map_err(|_| "no such host")?)?;
-        let answered = Peer::new(context.clone()).call(call, body).await;
+        let to = to.parse().map_err(|_| "no such host")?;
+        let context = self.reach(from, to)?;
+        let peer = Peer::new(context.clone());
+        let answered = self.response_of(to, peer.call(call, body)).await;
         let stops = self.wires.lock().unwrap().stops_once_asked;
         if call == Call::CanLead && stops == Some(context.dir.identity().node_id) {
             context.stopping.store(true, Ordering::SeqCst);
         }
-        answered.map_err(|error| error.0)
+        answered
     }
 
     fn is_old(&self, addr: &str) -> bool {
@@ -232,7 +258,7 @@ impl TestNet {
             return Err("the wire is cut".to_owned());
         }
         let node = wires.nodes.get(&to);
-        node.cloned().ok_or_else(|| "the node is down".to_owned())
+        node.cloned().ok_or_else(|| DOWN.to_owned())
     }
 }
 
@@ -294,11 +320,12 @@ impl Connection {
     }
 
     /// The answer to what was sent at `sent`, if it gets back, and with it what the peer's clock shows.
-    fn back<T, E: Display>(
+    async fn back<T, E: Display>(
         &self,
         sent: Instant,
-        answer: Result<T, E>,
+        answer: impl Future<Output = Result<T, E>>,
     ) -> Result<T, RPCError<Types>> {
+        let answer = self.net.response_of(self.to, answer).await;
         let (_, there) = self.there()?;
         let me = self.net.reach(self.to, self.from).map_err(lost)?;
         me.health.hear(self.to, sent, there.health.signs());
@@ -383,7 +410,7 @@ impl RaftNetworkV2<Types> for Connection {
         let (raft, there) = self.there()?;
         let sent = Instant::now();
         let term = request.vote.leader_id.term;
-        let answer = self.back(sent, raft.append_entries(request).await)?;
+        let answer = self.back(sent, raft.append_entries(request)).await?;
         let me = self.net.reach(self.to, self.from).map_err(lost)?;
         if !matches!(answer, Err(AppendError::HigherVote(_))) && !self.net.forgets() {
             let mut promise = there.health.signs().promise;
@@ -403,8 +430,7 @@ impl RaftNetworkV2<Types> for Connection {
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let sent = Instant::now();
-        let answer = self.gated()?.vote(request).await;
-        self.back(sent, answer)
+        self.back(sent, self.gated()?.vote(request)).await
     }
 
     async fn pre_vote(
@@ -413,8 +439,7 @@ impl RaftNetworkV2<Types> for Connection {
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let sent = Instant::now();
-        let answer = self.gated()?.pre_vote(request).await;
-        self.back(sent, answer)
+        self.back(sent, self.gated()?.pre_vote(request)).await
     }
 
     /// By the real protocol, over a wire that a partition can break.
@@ -446,7 +471,6 @@ impl RaftNetworkV2<Types> for Connection {
         context
             .check_transfer(*request.to_node_id())
             .map_err(lost)?;
-        let answer = raft.handle_transfer_leader(request).await;
-        self.back(sent, answer)
+        self.back(sent, raft.handle_transfer_leader(request)).await
     }
 }
