@@ -26,7 +26,7 @@ use crate::idempotency::{Terms, write};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::ledger::dates::day_schema;
-use crate::ledger::ledgers::LEDGERS;
+use crate::ledger::ledgers::{LEDGERS, check_ledger};
 use crate::ledger::past::in_time;
 use crate::listener::Phase;
 use crate::openapi::Operation;
@@ -108,8 +108,9 @@ fn body(id: &str, closes: &Closes) -> LedgerClose {
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(LEDGERS)?;
     let permit = app.permit(call.only_read_terms()?).await?;
-    let body = body(&id, &closes_of(app, &id).await?);
-    let index = app.raft.view().index();
+    check_ledger(&app.raft.view(), Some(&*id), &permit)?;
+    let closes = closes_of(app, &id).await?;
+    let (index, body) = (closes.index, body(&id, &closes));
     Ok(Response::at(index, body).read(index, &permit))
 }
 
@@ -162,13 +163,13 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
     timeout_at(halfway_to(deadline).into(), complete_in_task(app, &id))
         .await
         .unwrap_or(Ok(()))?;
-    let body = body(&id, &closes_of(app, &id).await?);
+    let closes = closes_of(app, &id).await?;
+    let (index, body) = (closes.index, body(&id, &closes));
     let status = if body.complete {
         StatusCode::OK
     } else {
         StatusCode::ACCEPTED
     };
-    let index = app.raft.view().index();
     Ok(Response::at(index, body).status(status).index(index))
 }
 

@@ -32,6 +32,8 @@ pub struct Closes {
     pub zone: Zone,
     /// The closes, the earliest first. They become complete in this order.
     pub all: Vec<Close>,
+    /// Log index of the state that has these closes.
+    pub index: u64,
 }
 
 impl Closes {
@@ -227,7 +229,13 @@ impl View {
 impl Core {
     pub(super) fn closes(&self, ledger: LedgerNumber) -> Result<Closes, Fault> {
         let [from, to] = [Day::FIRST, Day::LAST].map(|day| close_key(ledger, day));
-        let rows = self.auxiliary_rows(&*self.read()?, &from, &to, usize::MAX)?;
+        let (index, rows) = {
+            let live = self.read()?;
+            (
+                live.index,
+                self.auxiliary_rows(&live, &from, &to, usize::MAX)?,
+            )
+        };
         let all = rows
             .iter()
             .map(|(_, row)| parse_row(row))
@@ -238,7 +246,12 @@ impl Core {
                 Fault::new(format!("the time zone {time_zone} needs a newer version"))
             })?,
         };
-        Ok(Closes { ledger, zone, all })
+        Ok(Closes {
+            ledger,
+            zone,
+            all,
+            index,
+        })
     }
 
     /// Returns the value of the last auxiliary row from `from` (inclusive) to `to` (exclusive).
