@@ -273,15 +273,8 @@ impl View {
     /// Adds what the record of a transfer does not contain: changed metadata, and for a step the id of the earlier transfer and what is
     /// left of a hold now.
     fn complete(&self, row: &mut TransferRow) -> Result<(), Fault> {
-        if row.is_changed {
-            let live = self.core.read()?;
-            let changed = self
-                .core
-                .auxiliary_row(&live, &metadata_key(row.position))?;
-            row.is_changed = changed.is_some();
-            if let Some(metadata) = parse_metadata(changed)? {
-                (row.metadata, row.index, row.lacks_metadata) = (metadata, live.index, false);
-            }
+        if row.is_changed || row.is_accepted_hold() {
+            self.read_mutable_fields(&*self.core.read()?, row)?;
         }
         let Some(step) = &mut row.step else {
             return Ok(());
@@ -301,9 +294,20 @@ impl View {
                 Ok(())
             })?;
         }
-        if matches!(step.step, Step::Hold { .. }) && row.refusal == 0 {
-            let live = self.core.read()?;
-            let left = self.core.auxiliary_row(&live, &left_key(row.position))?;
+        Ok(())
+    }
+
+    /// Sets the metadata of `row`, and the remainder of a hold, to their values in the state `live`.
+    fn read_mutable_fields(&self, live: &Live, row: &mut TransferRow) -> Result<(), Fault> {
+        let changed = self.core.auxiliary_row(live, &metadata_key(row.position))?;
+        row.is_changed = changed.is_some();
+        if let Some(metadata) = parse_metadata(changed)? {
+            (row.metadata, row.index, row.lacks_metadata) = (metadata, live.index, false);
+        }
+        if row.is_accepted_hold()
+            && let Some(step) = &mut row.step
+        {
+            let left = self.core.auxiliary_row(live, &left_key(row.position))?;
             step.left = Some(Left::of(left.as_deref(), row.amount));
             row.index = live.index;
         }
@@ -320,6 +324,13 @@ impl View {
             ledger: Some(ledger.fixed.id),
             has_changes: marks & HAS_CHANGES != 0,
         })
+    }
+}
+
+impl TransferRow {
+    fn is_accepted_hold(&self) -> bool {
+        let is_hold = |step: &StepRow| matches!(step.step, Step::Hold { .. });
+        self.refusal == 0 && self.step.as_ref().is_some_and(is_hold)
     }
 }
 
