@@ -301,7 +301,12 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let (view, wanted) = (app.raft.view(), id.clone());
     let details = Details::preferred_by(call);
     let (bodies, At { index, value }) = blocking(move || {
-        let rows = postings(&view, &wanted)?;
+        let mut rows = postings(&view, &wanted)?;
+        // A capture, a void or a change of metadata may be applied between two postings. An absence
+        // must keep its log index, because the transaction may exist by now.
+        if !rows.value.is_empty() {
+            rows = view.in_one_state(rows.value)?;
+        }
         Ok((details.bodies(&view, rows.value.clone(), rows.index)?, rows))
     })
     .await?;

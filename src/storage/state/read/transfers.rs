@@ -72,6 +72,17 @@ impl View {
         self.rows(positions)
     }
 
+    /// Returns `rows` as of one log entry. A read of several transfers finds the fields that can
+    /// change in a state of its own for each of them.
+    #[doc(hidden)]
+    pub fn in_one_state(&self, mut rows: Vec<TransferRow>) -> Result<At<Vec<TransferRow>>, Fault> {
+        let live = self.core.read()?;
+        for row in &mut rows {
+            self.read_mutable_fields(&live, row)?;
+        }
+        Ok(live.at(rows))
+    }
+
     /// Returns up to `limit` posted transfers of an account, in the given order, beginning after the journal position `after`.
     /// Returns `None` if there is no such account.
     pub fn transfers_of(
