@@ -642,10 +642,12 @@ impl Scan {
     /// Returns the log indexes of the entries within the limits of the log time.
     fn entries(&self) -> Result<RangeInclusive<u64>, Fault> {
         let since = |time_ns| Ok::<_, Fault>(self.view.entry_since(time_ns)?.value);
-        // Without a limit, every entry can contain a transfer. An entry that is late enough may not exist yet.
+        // Without a limit, every entry can contain a transfer.
         let (mut first, mut last) = (0, self.pin.unwrap_or(u64::MAX));
         if let Some(from) = self.filter.from {
-            first = since(from)?.unwrap_or(u64::MAX);
+            // If no entry is late enough yet, the next one may be, and the list may show its state.
+            let At { index, value } = self.view.entry_since(from)?;
+            first = value.unwrap_or(index + 1);
         }
         if let Some(later) = self.filter.to.map(since).transpose()?.flatten() {
             last = last.min(later.saturating_sub(1));
