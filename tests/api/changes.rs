@@ -24,7 +24,9 @@ fn paid(id: &str, metadata: &Value) -> Value {
 fn changed_metadata_is_in_every_answer_and_a_repetition_still_exists() {
     run(async {
         let nodes = opened(3).await;
-        let first = paid("t1", &json!({ "order": "77", "phone": "555" }));
+        // Digits alone could be part of the nanoseconds of a time in the CSV.
+        let phone = "555-SHOP";
+        let first = paid("t1", &json!({ "order": "77", "phone": phone }));
         assert_eq!(send(&nodes, &first).await.status, 201);
         let change = json!({ "metadata": { "phone": null, "date": "2026-01-02" } });
         let changed = patch(&nodes, "/v1/transfers/t1", &change).await;
@@ -45,7 +47,7 @@ fn changed_metadata_is_in_every_answer_and_a_repetition_still_exists() {
                 .ask(1, "GET", &path, &[("accept", "text/csv")], "")
                 .await;
             let csv = String::from_utf8_lossy(&csv.body).into_owned();
-            assert!(csv.contains("2026-01-02") && !csv.contains("555"), "{csv}");
+            assert!(csv.contains("2026-01-02") && !csv.contains(phone), "{csv}");
         }
         // The original metadata counts, and an error does not show it.
         let again = send(&nodes, &first).await;
