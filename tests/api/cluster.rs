@@ -1,5 +1,6 @@
 //! Forming a cluster, and the probes around it.
 
+use std::cell::Cell;
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -62,21 +63,24 @@ fn every_node_says_whether_the_states_are_the_same() {
         let nodes = Nodes::formed(3).await;
         assert_eq!(nodes.put(1, "/v1/kv/a", &[], "1").await.status, 201);
         for id in 1..=3 {
-            let seen = async || nodes.get(id, "/v1/cluster/consistency").await.json();
-            nodes
-                .wait_for(|| async { seen().await["agree"] == true })
-                .await;
-            let seen = seen().await;
+            // A member that answers too late is unknown in that comparison, even if it agreed in the one before.
+            let last = Cell::new((serde_json::Value::Null, String::new()));
+            let all_agree = || async {
+                let seen = nodes.get(id, "/v1/cluster/consistency").await.json();
+                assert_ne!(seen["agree"], false, "{seen}");
+                let metrics = nodes.get(id, "/metrics").await;
+                let text = String::from_utf8(metrics.body.to_vec()).unwrap();
+                let agree = seen["agree"] == true
+                    && text.contains("quorate_consistency_nodes{agreement=\"agrees\"} 3");
+                last.set((seen, text));
+                agree
+            };
+            nodes.wait_for(all_agree).await;
+            let (seen, text) = last.take();
             let of = |id: usize| &seen["nodes"][id - 1];
             assert_eq!(of(3)["agreement"], "agrees");
             assert_eq!(of(3)["digest"].as_str().unwrap().len(), 64);
             assert_eq!(seen["disputed"], serde_json::Value::Null);
-            let metrics = nodes.get(id, "/metrics").await;
-            let text = String::from_utf8(metrics.body.to_vec()).unwrap();
-            assert!(
-                text.contains("quorate_consistency_nodes{agreement=\"agrees\"} 3"),
-                "{text}"
-            );
             let checks = "quorate_state_hash_checks_total{result=\"agrees\"} ";
             let agreed = text.lines().find_map(|line| line.strip_prefix(checks));
             assert!(agreed.is_some_and(|count| count != "0"), "{text}");
