@@ -521,9 +521,17 @@ impl Scan {
 
     /// Finds the sources of the narrowing, unless the account does not exist.
     fn find_sources(&mut self) -> Result<(), Fault> {
-        // The sources must have all transfers up to the log index of the list.
-        self.pin.get_or_insert(self.view.index());
+        let before = self.view.index();
         let account = self.view.source_of_account(self.account())?;
+        // The account may be created at any moment, so an absence is certain only before the look-up,
+        // and a presence only after it. The other sources are found later, because they must have
+        // all transfers up to the log index of the list.
+        let index = if account.is_some() {
+            self.view.index()
+        } else {
+            before
+        };
+        self.pin.get_or_insert(index);
         if account.is_some() || self.account().is_empty() {
             let mut sources = self.narrowing.sources(&self.view, &self.search.metadata)?;
             sources.extend(account);

@@ -100,6 +100,8 @@ impl View {
                     more: None,
                     complete_ns: 0,
                 });
+                // The account may be newer than the log index of its look-up.
+                let index = self.index();
                 return Ok(At { index, value });
             }
             lists.push(List::Account(number));
