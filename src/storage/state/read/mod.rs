@@ -195,8 +195,8 @@ impl State {
 }
 
 impl Core {
-    /// Returns the number of the account with this id, from memory or the tables, or `None` if there is no such account. The
-    /// result is correct as of the returned log index.
+    /// Returns the number of the account with this id, from memory or the tables, or `None` if there is no such account. An
+    /// absence holds at the returned log index. An account that is found may be newer.
     pub fn account_number(&self, id: &str) -> Result<At<Option<u64>>, Fault> {
         let (index, number) = {
             let live = self.read()?;
