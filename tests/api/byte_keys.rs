@@ -156,6 +156,13 @@ fn a_scope_covers_exactly_the_keys_that_begin_with_its_prefix() {
                 assert!(expected.contains(&answer.status), "{target}: {answer:?}");
             }
         }
+        // A transaction has its keys in the body, where only the check of the command sees them.
+        for (key, expected) in [("\u{e9}/\\xff", 200), (r"\xc3", 403), (r"\xff", 403)] {
+            let txn = json!({ "success": [{ "op": "put", "key": key, "value": "v" }] });
+            let target = "/v1/kv-txn?escaped=true";
+            let answer = ask(&nodes, 1, Some(&app), "POST", target, txn).await;
+            assert_eq!(answer.status, expected, "{key}: {answer:?}");
+        }
         nodes.end().await;
     });
 }
