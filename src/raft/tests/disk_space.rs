@@ -45,6 +45,9 @@ async fn a_leader_with_little_room_hands_over_to_a_voter_with_more_and_not_back(
     cluster.set_free(1, LOW);
     assert_eq!(cluster.new_leader().await, 2);
     cluster.put_until_done(2, "k", "v").await;
+    // The write may have needed only the response of node 1.
+    let space = &cluster.handle(2).node.health.space;
+    eventually("node 2 has heard", || space.heard_of(3) == DiskLevel::Low).await;
     let refused = cluster.handle(2).transfer(Some(3), soon()).await;
     let why = refused.unwrap_err().to_string();
     assert_eq!(why, "node 3 has a nearly full disk");

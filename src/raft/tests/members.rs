@@ -94,7 +94,8 @@ async fn purge_all(cluster: &Cluster) {
     for id in 1..=3 {
         let raft = cluster.nodes[&id].raft();
         let metrics = || raft.metrics().borrow_watched().clone();
-        let last = metrics().last_log_index.unwrap();
+        // The metrics can lack an entry that is already applied.
+        let last = cluster.nodes[&id].state().applied().log_id.unwrap().index;
         let held = || metrics().snapshot.is_some_and(|held| held.index >= last);
         eventually("a snapshot holds the last entry", held).await;
         raft.trigger().purge_log(last).await.unwrap();
@@ -209,8 +210,13 @@ async fn left_half_done(cluster: &mut Cluster, leaving: bool) -> u64 {
         ..stored.get_node(&2).unwrap().clone()
     };
     let marked = ChangeMembers::SetNodes(BTreeMap::from([(2, gone)]));
-    raft.change_membership(marked, true).await.unwrap();
-    let stored = raft.metrics().borrow_watched().membership_config.clone();
+    let marked_at = raft.change_membership(marked, true).await.unwrap().log_id;
+    let stored = until("the metrics show the mark", || {
+        let stored = raft.metrics().borrow_watched().membership_config.clone();
+        let is_shown = stored.log_id().as_ref() >= Some(&marked_at);
+        is_shown.then_some(stored)
+    })
+    .await;
     let nodes: BTreeMap<u64, Member> = stored
         .nodes()
         .map(|(id, member)| (*id, member.clone()))

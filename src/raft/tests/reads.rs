@@ -92,6 +92,11 @@ async fn a_leader_that_only_the_core_takes_for_confirmed_serves_no_reads() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_read_waits_until_what_was_committed_is_applied_here() {
     let cluster = Cluster::without_elections().await;
+    // Until then, reads are refused for another reason.
+    eventually("node 1 has recovered", || {
+        cluster.handle(1).status().recovered
+    })
+    .await;
     let hung = cluster.nodes[&1].disk.hang();
     let write = tokio::spawn(put(cluster.handle(1), "a", "1", soon()));
     eventually("the others have applied it", || {

@@ -208,8 +208,10 @@ async fn a_gated_node_does_not_stand_for_election() {
     cluster.start(3).await;
     let restarted = &cluster.nodes[&3];
     eventually("the gate opens", || {
+        // The gate is read last, because it can open between the two readings.
+        let leads = restarted.is_leader();
         let gate = restarted.context.gate.check();
-        assert!(gate.is_ok() || !restarted.is_leader(), "{gate:?}");
+        assert!(gate.is_ok() || !leads, "{gate:?}");
         gate.is_ok()
     })
     .await;

@@ -174,6 +174,8 @@ async fn the_preferred_voter_leads_unless_an_operator_has_chosen_another() {
     cluster.put_until_done(2, "k", "v").await;
     cluster.converge().await;
     cluster.handle(2).transfer(Some(1), soon()).await.unwrap();
+    // Node 2 can hear of the new leader before that one has published its metrics.
+    eventually("node 1 leads", || cluster.nodes[&1].is_leader()).await;
     cluster.wait_reports(30).await;
 }
 

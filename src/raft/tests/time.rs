@@ -40,8 +40,10 @@ fn holds(handle: &RaftHandle, key: &str) -> bool {
     handle.view().answer(key).unwrap().value.is_some()
 }
 
+/// Reads the log of node 1 itself, because the metrics can lack an entry that is already answered.
 fn last_index(cluster: &Cluster) -> Option<u64> {
-    cluster.handle(1).status().last_log_index
+    let last = cluster.handle(1).node.log.state().last;
+    last.map(|last| last.index)
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -111,6 +111,11 @@ async fn a_leader_whose_disk_hangs_refuses_writes_and_hands_over() {
     let stuck = tokio::spawn(put(cluster.handle(1), "stuck", "1", soon()));
     let leader = cluster.new_leader().await;
     let node = &cluster.handle(1).node;
+    // One task closes the queue, and another one hands over.
+    eventually("the queue is closed", || {
+        matches!(node.queue.check(64, soon()), Err(WriteError::NotReady(_)))
+    })
+    .await;
     let refused = node
         .queue
         .submit(vec![0; 64], soon())
@@ -228,11 +233,12 @@ async fn a_state_that_applies_no_committed_entry_is_a_problem() {
     let progress = second_watch(&cluster, &options, log, &faults);
     let condition = progress.context.health.condition.clone();
     let watching = tokio::spawn(progress.run());
-    eventually("the stall is found", || {
-        condition.lock().causes.contains(&Cause::ApplyStalls)
+    // The node counts as slow for only 80 ms after each measurement.
+    eventually("the stall is found, and the node is slow", || {
+        let facts = condition.lock();
+        facts.causes.contains(&Cause::ApplyStalls) && facts.is_slow()
     })
     .await;
-    assert!(condition.lock().is_slow());
     watching.abort();
 }
 

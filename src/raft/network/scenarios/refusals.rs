@@ -168,6 +168,12 @@ pub async fn a_candidate_that_is_no_member_is_refused_unless_its_log_says_more(s
         .await
         .unwrap()
         .unwrap();
+    // The node checks candidates against its metrics, which it can publish after its response.
+    let is_shown = |now: &RaftMetrics<Types>| now.membership_config.log_id().is_some();
+    let wait = node.raft.wait(Some(SOON));
+    wait.metrics(is_shown, "the members are known")
+        .await
+        .unwrap();
     let mut link = node.link_from(&Stranger::new(8, CLUSTER), Lane::Unary, Tcp::default());
     let vote = candidate_vote(9, 8);
     let at = |index| Some(convert::raft_log_id(log_id(1, 1, index)));
