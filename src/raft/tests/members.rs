@@ -255,6 +255,8 @@ async fn a_voter_that_was_to_stay_stays_when_its_demotion_is_finished_by_another
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_finishes_its_own_demotion_hands_over() {
     let mut cluster = Cluster::formed().await;
+    // A target that lacks entries does not stand for election.
+    cluster.converge().await;
     let moved = cluster.handle(1).transfer(Some(2), soon()).await.unwrap();
     assert_eq!(moved.leader, 2);
     assert_eq!(left_half_done(&mut cluster, false).await, 2);

@@ -96,6 +96,8 @@ fn lease_of(lease: Duration) -> Options {
 async fn restart_a_voter_inside_the_lease(options: Options, guards: Guards) -> Cluster {
     let gate = times::vote_gate(&options);
     let mut cluster = Cluster::formed_with(3, options, guards).await;
+    // Node 2 must have heard the leader, and needs the whole log to get the vote of node 3.
+    cluster.converge().await;
     cluster.nodes[&2].raft().runtime_config().elect(false);
     cluster.net.partition(1, 2);
     let lease = cluster.options.election_max;

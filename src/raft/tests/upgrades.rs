@@ -52,6 +52,11 @@ async fn new_commands_wait_until_every_node_knows_them() {
     cluster.put(leader, "a", "1").await;
     // Every node refuses the command, so that it never reaches an old leader.
     for id in [1, 2] {
+        // A follower that was not needed for the majority may not know whom to ask yet.
+        eventually("it knows the members", || {
+            cluster.handle(id).status().members.len() == 3
+        })
+        .await;
         let refused = cluster.handle(id).write(&GRANT, soon()).await.unwrap_err();
         assert!(
             matches!(&refused, WriteError::UpgradePending(why) if why.contains("node 3")),
@@ -126,14 +131,15 @@ async fn a_new_cluster_uses_what_all_its_nodes_know() {
     })
     .await;
     cluster.handle(leader).write(&GRANT, soon()).await.unwrap();
-    cluster.converge().await;
     let rows = || {
         let dump = cluster.nodes[&leader].state().dump().unwrap();
         dump.lines()
             .filter(|line| line.starts_with("row e"))
             .count()
     };
+    // The lease is short, so this check does not wait for the followers.
     assert_eq!(rows(), 1);
+    cluster.converge().await;
     let mut member = net::member(leader);
     member.client_url = "http://127.0.0.1:1".to_owned();
     let moved = MemberChange::Move { id: leader, member };
