@@ -77,8 +77,17 @@ async fn a_snapshot_says_what_it_holds_though_entries_are_applied_meanwhile() {
 }
 
 /// The core is dropped amid an installation, which goes on to its end where it may block.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_stop_amid_an_installation_leaves_the_snapshot_that_the_next_start_needs() {
+#[test]
+fn a_stop_amid_an_installation_leaves_the_snapshot_that_the_next_start_needs() {
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .max_blocking_threads(1)
+        .enable_all()
+        .build();
+    runtime.unwrap().block_on(stop_amid_an_installation());
+}
+
+/// Needs a runtime with a single thread for blocking work.
+async fn stop_amid_an_installation() {
     let root = tempfile::tempdir().unwrap();
     let made = snapshot_of_another(root.path()).await;
     let state = State::open(&root.path().join("state"), state_options()).unwrap();
@@ -93,11 +102,16 @@ async fn a_stop_amid_an_installation_leaves_the_snapshot_that_the_next_start_nee
     let held = Arc::downgrade(&received);
     let (off, marks) = (FlushGate::off(), Marks::default());
     let mut machine = StateMachine::new(state.clone(), off, snapshots, marks);
+    // The installation waits behind this work, so it cannot end before it is let go of.
+    let (release, released) = std::sync::mpsc::channel::<()>();
+    let occupying = tokio::task::spawn_blocking(move || released.recv());
     // Begun, and let go of.
     let begun = machine.install_snapshot(&made.meta, received);
     let done = begun.now_or_never();
     assert!(done.is_none(), "it was done at once: {done:?}");
     drop(machine);
+    release.send(()).unwrap();
+    occupying.await.unwrap().unwrap();
     eventually("the installation ends", || held.strong_count() == 0).await;
     let applied = state.applied().log_id;
     assert_eq!(applied, Some(id(2, 5)));

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use quorate_storage::identity::DataDir;
 use quorate_storage::log::Log;
 use quorate_storage::log::model::ModelDisk;
-use quorate_storage::state::State;
 use quorate_storage::testing::log_id;
 use quorate_storage::{Kind, LogEntry, LogId, Vote};
 
 use crate::core::{convert, next_id};
-use crate::fixtures::{log_options, state_options};
+use crate::fixtures::log_options;
 use crate::recovery::recover::{Remains, finish};
 use crate::recovery::repair::last_membership;
 use crate::store::log_store::written;
-use crate::tests::cluster::{Cluster, eventually};
+use crate::tests::cluster::{Cluster, eventually, until};
+use crate::tests::storage::reopen;
 
 /// Three nodes of which the last two are gone; gives the log of the first one, which is stopped.
 async fn left_alone() -> (Cluster, ModelDisk) {
@@ -28,6 +28,12 @@ async fn left_alone() -> (Cluster, ModelDisk) {
     cluster.wipe(3);
     let disk = cluster.disk(1).clone();
     (cluster, disk)
+}
+
+/// Opens the directory of node 1, which tasks of the crashed node may hold for a while.
+async fn reopen_dir(cluster: &Cluster) -> DataDir {
+    let path = cluster.dir(1);
+    until("the directory is free", || DataDir::open(&path, 1).ok()).await
 }
 
 /// Where the log of `disk` ends, and so its only voter then.
@@ -47,9 +53,9 @@ fn next(log: &Log) -> u64 {
 #[tokio::test]
 async fn a_recovery_that_is_interrupted_at_any_step_is_finished_by_the_next_start() {
     let (mut cluster, disk) = left_alone().await;
-    let dir = DataDir::open(&cluster.dir(1), 1).unwrap();
+    let dir = reopen_dir(&cluster).await;
     let before = dir.identity();
-    let state = State::open(&dir.state_dir(), state_options()).unwrap();
+    let state = reopen(&dir.state_dir()).await;
     let open = |disk: &ModelDisk| Log::start(disk.clone(), &before.node_uuid, log_options());
     let log = open(&disk.after_kill()).unwrap();
     let last = log.state().last.unwrap();
@@ -105,8 +111,8 @@ async fn a_recovery_that_is_interrupted_at_any_step_is_finished_by_the_next_star
 async fn a_recovery_names_what_may_be_lost_or_uncertain() {
     let (cluster, disk) = left_alone().await;
     let open = async |disk: &ModelDisk| {
-        let dir = Arc::new(DataDir::open(&cluster.dir(1), 1).unwrap());
-        let state = State::open(&dir.state_dir(), state_options()).unwrap();
+        let dir = Arc::new(reopen_dir(&cluster).await);
+        let state = reopen(&dir.state_dir()).await;
         let uuid = dir.identity().node_uuid;
         let log = Log::start(disk.clone(), &uuid, log_options()).unwrap();
         (dir, log, state)

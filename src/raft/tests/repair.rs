@@ -274,6 +274,11 @@ async fn a_snapshot_that_alone_is_damaged_is_made_anew() {
     let mut cluster = node_3_stopped().await;
     cluster.start(3).await;
     check_back(&cluster).await;
+    // A regular snapshot would replace the damaged one before the damage is found.
+    eventually("no snapshot is due", || {
+        !cluster.nodes[&3].is_snapshot_due()
+    })
+    .await;
     let held = cluster.nodes[&3].handle.node.snapshots.current().unwrap();
     // Of its own in the snapshot, unlike the tables.
     let list = files(&snapshot::state_dir(&held.snapshot.path), "CURRENT");

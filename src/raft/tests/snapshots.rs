@@ -35,6 +35,12 @@ impl TestNode {
         let purged = self.handle.node.log.state().purged;
         purged.map_or(0, |purged| purged.index)
     }
+
+    /// Returns whether the log has grown so much that the node will replace its snapshot.
+    pub(crate) fn is_snapshot_due(&self) -> bool {
+        let last = self.snapshots().last().map(|last| last.index);
+        self.handle.log_bytes_after(last) >= self.context.options.snapshots.log_bytes
+    }
 }
 
 /// Writes `count` large values under keys that begin with `name`.
@@ -52,6 +58,11 @@ async fn leave_node_3_behind(cluster: &mut Cluster) {
     fill(&cluster.handles(), "missed", 160).await;
     eventually("what node 3 lacks is purged on both others", || {
         [1, 2].iter().all(|id| cluster.nodes[id].purged() > last)
+    })
+    .await;
+    // The first snapshot suffices for that purge, although it can hold only a small part of the values.
+    eventually("both others have made their last snapshot", || {
+        [1, 2].iter().all(|id| !cluster.nodes[id].is_snapshot_due())
     })
     .await;
 }
@@ -139,7 +150,11 @@ async fn a_full_disk_takes_no_snapshot_and_no_more_of_one_until_it_has_room() {
     };
     let refusals = |cluster: &Cluster| refused_for(cluster, "the disk is full");
     cluster.set_free(3, NEARLY);
+    // Everything fits before the first measurement, which only a real start waits for.
+    cluster.net.partition(1, 3);
     cluster.start(3).await;
+    cluster.handle(3).node.health.space.look().unwrap();
+    cluster.net.heal();
     let too_large = "more bytes on the disk";
     eventually("it does not fit", || refused_for(&cluster, too_large) > 0).await;
     cluster.set_free(3, FULL);
