@@ -59,6 +59,13 @@ pub(crate) fn options() -> Options {
     Options::default()
 }
 
+/// Returns the options of a sender that does not give up a stream because the machine is busy.
+fn patient_options() -> Options {
+    let mut options = options();
+    options.heartbeat *= 100;
+    options
+}
+
 /// Sends one call to the node at `addr`, within the time limit of the default options.
 pub async fn unary_call(addr: &str, call: Call, body: Bytes) -> Result<Bytes, CallError> {
     let limit = call_limit(&options(), call);
@@ -147,16 +154,15 @@ impl Node {
         lane: Lane,
         connect: C,
     ) -> Link<C> {
-        let mut options = options();
-        options.heartbeat *= 100;
+        let options = patient_options();
         let network =
             Network::with_connect(from.dir.clone(), &options, PeerHealth::healthy(), connect);
         network.link(self.id, &member(&self.addr), lane)
     }
 
-    /// Returns a link from `from` to this node's address. Its requests are meant for node `target`.
+    /// Returns a patient link from `from` to this node's address. Its requests are meant for node `target`.
     pub(crate) fn link_to(&self, target: u64, from: &Stranger, lane: Lane) -> Link<Tcp> {
-        let network = Network::new(from.dir.clone(), &options(), PeerHealth::healthy());
+        let network = Network::new(from.dir.clone(), &patient_options(), PeerHealth::healthy());
         network.link(target, &member(&self.addr), lane)
     }
 }

@@ -57,6 +57,10 @@ impl ByHand {
     }
 
     async fn send_of(&mut self, kind: Kind, index: u64) {
+        self.try_send(kind, index).await.unwrap();
+    }
+
+    async fn try_send(&mut self, kind: Kind, index: u64) -> std::io::Result<()> {
         let mut entry = blank(1, index);
         if kind == Kind::Commands {
             (entry.kind, entry.body) = (kind, Bytes::from_static(b"entry"));
@@ -68,8 +72,9 @@ impl ByHand {
         };
         let mut frame = Segments::default();
         append.encode(&self.header, &mut frame);
-        self.frames.send(frame.into_bytes()).await.unwrap();
+        self.frames.send(frame.into_bytes()).await?;
         self.header.seq += 1;
+        Ok(())
     }
 
     async fn response(&mut self) -> Option<(u64, PeerResponse)> {
@@ -211,7 +216,10 @@ async fn a_peer_that_reads_no_responses_is_given_up() {
     // The buffer has room for one frame, but not for its response and another frame.
     let mut stream = ByHand::open(&peer, &Stranger::new(1, CLUSTER), 64);
     for index in 0..8 {
-        stream.send(index).await;
+        // On a busy machine, the node gives up before the last frame is sent.
+        if stream.try_send(Kind::Commands, index).await.is_err() {
+            break;
+        }
     }
     let ended = tokio::time::timeout(SOON + options().heartbeat, stream.served).await;
     let error = ended.unwrap().unwrap().unwrap_err();

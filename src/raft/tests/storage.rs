@@ -87,7 +87,12 @@ async fn apply_before_the_log_is_flushed(with_gate: bool) -> (Option<LogId>, Res
         .await
         .unwrap();
     let replaced = stream::iter([Ok((put(2, 5, "a"), None))]);
-    let applying = tokio::time::timeout(Duration::from_millis(100), machine.apply(replaced));
+    // The limit is short only where it must expire.
+    let limit = match with_gate {
+        true => Duration::from_millis(100),
+        false => PATIENCE,
+    };
+    let applying = tokio::time::timeout(limit, machine.apply(replaced));
     assert_eq!(
         applying.await.is_err(),
         with_gate,

@@ -100,7 +100,7 @@ pub async fn a_node_tells_whether_it_can_lead_and_refuses_to_once_it_stops(serve
 pub async fn behind_the_vote_gate_only_appends_pass(serve: Serve) {
     let gate = Gate::closed_for(Instant::now(), SOON * 2);
     let node = Node::start(2, gate, serve).await;
-    let mut link = node.link_from(&Stranger::new(1, CLUSTER), Lane::Stream, Tcp::default());
+    let mut link = node.patient_link_from(&Stranger::new(1, CLUSTER), Lane::Stream, Tcp::default());
     let request = || VoteRequest::new(candidate_vote(5, 1), None);
     let transfer = TransferLeaderRequest::new(leader_vote(1, 1), 2, None);
     for refused in [

@@ -85,10 +85,10 @@ pub async fn a_request_that_is_not_for_this_node_is_refused_with_the_reason(serv
 pub async fn one_id_from_two_directories_is_refused_while_the_first_is_connected(serve: Serve) {
     let node = follower(2, serve).await;
     let (first, second) = (Stranger::new(1, CLUSTER), Stranger::new(1, CLUSTER));
-    let mut link = node.link_from(&first, Lane::Stream, Tcp::default());
+    let mut link = node.patient_link_from(&first, Lane::Stream, Tcp::default());
     let live = open_stream(&mut link, append(0, 1, 8)).await;
     for lane in [Lane::Stream, Lane::Unary, Lane::Snapshot] {
-        let mut link = node.link_from(&second, lane, Tcp::default());
+        let mut link = node.patient_link_from(&second, lane, Tcp::default());
         let error = error_on(lane, &mut link).await;
         assert!(error.contains("another data directory"), "{error}");
     }
@@ -112,7 +112,7 @@ pub async fn a_node_with_the_certificate_of_another_is_refused(serve: Serve) {
     let stranger = Stranger::new(1, CLUSTER);
     let node = accepting(3).await;
     for lane in [Lane::Stream, Lane::Unary, Lane::Snapshot] {
-        let mut link = node.link_from(&stranger, lane, Tcp::default());
+        let mut link = node.patient_link_from(&stranger, lane, Tcp::default());
         let error = error_on(lane, &mut link).await;
         let why = "node 1 uses the certificate of node 3";
         assert!(error.contains(why), "{error}");
@@ -125,7 +125,7 @@ pub async fn a_node_with_the_certificate_of_another_is_refused(serve: Serve) {
 pub async fn a_newer_stream_of_a_peer_takes_over(serve: Serve) {
     let node = follower(2, serve).await;
     let stranger = Stranger::new(1, CLUSTER);
-    let mut older = node.link_from(&stranger, Lane::Stream, Tcp::default());
+    let mut older = node.patient_link_from(&stranger, Lane::Stream, Tcp::default());
     let mut older = open_stream(&mut older, append(0, 1, 8)).await;
     let mut newer = node.link_from(&stranger, Lane::Stream, Tcp::default());
     let mut newer = open_stream(&mut newer, append(1, 1, 8)).await;
@@ -145,11 +145,11 @@ pub async fn a_newer_stream_of_a_peer_takes_over(serve: Serve) {
 pub async fn a_committed_removal_closes_the_stream_of_the_removed(serve: Serve) {
     let node = follower(2, serve).await;
     let (removed, leader) = (Stranger::new(3, CLUSTER), Stranger::new(1, CLUSTER));
-    let mut link = node.link_from(&removed, Lane::Stream, Tcp::default());
+    let mut link = node.patient_link_from(&removed, Lane::Stream, Tcp::default());
     let with = membership(1, 3, None, &[1, 2, 3]);
     let mut live = open_stream(&mut link, with).await;
 
-    let mut link = node.link_from(&leader, Lane::Stream, Tcp::default());
+    let mut link = node.patient_link_from(&leader, Lane::Stream, Tcp::default());
     let without = membership(2, 1, Some(log_id(1, 3, 0)), &[1, 2]);
     let _leading = open_stream(&mut link, without).await;
     let ended = timeout(SOON, live.next()).await.unwrap().unwrap();

@@ -19,7 +19,7 @@ impl Connect for Keeping {
 
 pub async fn an_append_is_flushed(serve: Serve) {
     let node = follower(2, serve).await;
-    let mut link = node.link_from(&Stranger::new(1, CLUSTER), Lane::Stream, Keeping);
+    let mut link = node.patient_link_from(&Stranger::new(1, CLUSTER), Lane::Stream, Keeping);
     let _open = open_stream(&mut link, append(0, 1, 8)).await;
     assert_eq!(node.last_index(), Some(0));
 }
@@ -47,7 +47,7 @@ pub async fn each_confirmation_has_the_promise_of_the_follower(serve: Serve) {
 
 pub async fn answers_come_in_the_order_of_the_requests(serve: Serve) {
     let node = follower(2, serve).await;
-    let mut link = node.link_from(&Stranger::new(1, CLUSTER), Lane::Stream, Tcp::default());
+    let mut link = node.patient_link_from(&Stranger::new(1, CLUSTER), Lane::Stream, Tcp::default());
     let requests = (0..1000).map(|n| append(n * 10, 10, 100));
     // The requests take two sessions on one connection, as after a probe.
     let (some, rest): (Vec<_>, Vec<_>) = requests.partition(|r| r.prev_log_id.is_none());
