@@ -91,11 +91,13 @@ async fn a_cluster_with_little_room_takes_deletes_only_until_it_has_more() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_whose_disk_is_full_hands_over_to_who_has_room() {
-    let cluster = Cluster::formed().await;
+    let cluster = Cluster::without_elections().await;
+    cluster.converge().await;
     let first = cluster.leader().await;
     let other = first % 3 + 1;
-    cluster.set_free(first, FULL);
     cluster.set_free(other, FULL);
+    cluster.wait_heard(other, DiskLevel::Full).await;
+    cluster.set_free(first, FULL);
     let third = 6 - first - other;
     eventually("the third leads", || cluster.nodes[&third].is_leader()).await;
     // Two of three have no room: whoever leads takes nothing.

@@ -72,6 +72,10 @@ async fn a_leader_read_waits_for_a_quorum_that_answers_after_it_came() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_only_the_core_takes_for_confirmed_serves_no_reads() {
     let cluster = Cluster::formed().await;
+    // The test needs a short lease, but no other leader.
+    for id in [2, 3] {
+        cluster.nodes[&id].raft().runtime_config().elect(false);
+    }
     cluster.net.forget_confirmations();
     let handle = cluster.handle(1);
     let soon = || Instant::now() + Duration::from_millis(200);

@@ -156,6 +156,10 @@ async fn the_first_write_under_a_new_leader_is_remembered_after_days_without_wri
 #[tokio::test(flavor = "multi_thread")]
 async fn clocks_that_never_agree_delay_only_the_first_writes() {
     let cluster = Cluster::formed().await;
+    // The test needs a short lease, but no other leader.
+    for id in [2, 3] {
+        cluster.nodes[&id].raft().runtime_config().elect(false);
+    }
     for (id, years) in [(1, 1), (2, 2)] {
         cluster.set_ahead(id, DAY * 365 * years);
     }
@@ -165,7 +169,7 @@ async fn clocks_that_never_agree_delay_only_the_first_writes() {
     );
     // The clock gives no time once it has waited in vain for a whole lease.
     while clock.stamp_ns(lease).await != 0 {
-        cluster.put(1, "b", "1").await;
+        cluster.put_until_done(1, "b", "1").await;
     }
     assert_ne!(cluster.handle(1).status().clock_disputes, 0);
     // Without the memory of that wait, each write would wait as long.

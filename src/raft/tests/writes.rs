@@ -2,9 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use openraft::raft::TransferLeaderRequest;
 use quorate_machine::{KvMeta, Reply};
 
-use crate::core::{Options, Role, WriteError};
+use crate::core::{Options, RaftVote, Role, WriteError};
 use crate::start::Guards;
 use crate::tests::cluster::{
     Cluster, PATIENCE, eventually, fast, patient, put, put_unanswered, soon,
@@ -58,9 +59,24 @@ async fn a_follower_refuses_and_names_the_leader() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_entry_replaced_by_another_leader_has_an_unknown_outcome() {
-    let cluster = Cluster::formed().await;
+    // With a short lease, node 1 could refuse the write instead of appending it.
+    let cluster = Cluster::without_elections().await;
+    cluster.converge().await;
+    let log = &cluster.handle(1).node.log;
+    let common = log.state().last.unwrap();
     cluster.net.isolate(1);
     let lost = tokio::spawn(put(cluster.handle(1), "lost", "1", soon()));
+    eventually("node 1 has appended it", || {
+        log.state().last != Some(common)
+    })
+    .await;
+    // Node 2 takes over without waiting for the end of the lease.
+    let transfer = TransferLeaderRequest::new(RaftVote::new_committed(common.term, 1), 2, None);
+    let taken = cluster.nodes[&2]
+        .raft()
+        .handle_transfer_leader(transfer)
+        .await;
+    taken.unwrap().unwrap();
     let leader = cluster.new_leader().await;
     // It refuses writes until a quorum answered it.
     cluster.put_until_done(leader, "kept", "1").await;
@@ -69,7 +85,10 @@ async fn an_entry_replaced_by_another_leader_has_an_unknown_outcome() {
     assert!(matches!(outcome, WriteError::Unknown(_)), "{outcome:?}");
     eventually("node 1 follows", || cluster.nodes[&1].get("kept").is_some()).await;
     assert_eq!(cluster.nodes[&1].get("lost"), None);
-    assert_eq!(cluster.handle(1).status().role, Role::Follower);
+    eventually("its metrics say so", || {
+        cluster.handle(1).status().role == Role::Follower
+    })
+    .await;
 }
 
 /// Waits until node 1 has handed over everything it was asked for, of which some has no answer.
