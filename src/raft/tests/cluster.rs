@@ -147,7 +147,7 @@ impl Cluster {
             raft.trigger().transfer_leader(1).await.unwrap();
         }
         eventually("node 1 leads", || cluster.nodes[&1].is_leader()).await;
-        cluster.put(1, "first", "1").await;
+        cluster.put_until_done(1, "first", "1").await;
         cluster
     }
 
@@ -355,21 +355,16 @@ impl Cluster {
 
     /// Waits until all nodes applied the same, and checks that it is the same.
     pub(crate) async fn converge(&self) {
-        eventually("all nodes applied the same index", || {
-            let mut applied = self
-                .nodes
-                .values()
-                .map(|node| node.state().applied().log_id);
-            let first = applied.next().unwrap();
-            first.is_some() && applied.all(|other| other == first)
+        // The digests come from the same reading as the log ids, because a tick can be applied at any time.
+        let all = until("all nodes applied the same index", || {
+            let all = Vec::from_iter(self.nodes.values().map(|node| node.state().applied()));
+            let first = all[0].log_id?;
+            let is_same = all.iter().all(|one| one.log_id == Some(first));
+            is_same.then_some(all)
         })
         .await;
-        let mut digests = self
-            .nodes
-            .values()
-            .map(|node| node.state().applied().digest);
-        let first = digests.next().unwrap();
-        assert!(digests.all(|other| other == first), "replicas diverged");
+        let is_same = all.iter().all(|one| one.digest == all[0].digest);
+        assert!(is_same, "replicas diverged");
     }
 
     /// Every fault any running node reported.

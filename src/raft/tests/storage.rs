@@ -88,9 +88,10 @@ async fn apply_before_the_log_is_flushed(with_gate: bool) -> (Option<LogId>, Res
         .unwrap();
     let replaced = stream::iter([Ok((put(2, 5, "a"), None))]);
     // The limit is short only where it must expire.
-    let limit = match with_gate {
-        true => Duration::from_millis(100),
-        false => PATIENCE,
+    let limit = if with_gate {
+        Duration::from_millis(100)
+    } else {
+        PATIENCE
     };
     let applying = tokio::time::timeout(limit, machine.apply(replaced));
     assert_eq!(
