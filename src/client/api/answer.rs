@@ -95,17 +95,20 @@ pub struct SearchPage<T> {
     pub complete_from: Option<String>,
 }
 
+/// Returns the schema of a page that has the optional field `name` besides its usual ones.
+fn page_schema_with<T: ToSchema>(name: &str, mut field: Object, about: &str) -> RefOr<Schema> {
+    let mut schema = Page::<T>::schema();
+    if let RefOr::T(Schema::Object(page)) = &mut schema {
+        field.description = Some(about.to_owned());
+        page.properties.insert(name.to_owned(), field.into());
+    }
+    schema
+}
+
 impl<T: ToSchema> PartialSchema for SearchPage<T> {
     fn schema() -> RefOr<Schema> {
-        let mut schema = Page::<T>::schema();
-        if let RefOr::T(Schema::Object(page)) = &mut schema {
-            let mut time = schema::time();
-            let about = "The time from which on the list is complete: see `Quorate-Complete-From`.";
-            time.description = Some(about.to_owned());
-            page.properties
-                .insert("complete_from".to_owned(), time.into());
-        }
-        schema
+        let about = "The time from which on the list is complete: see `Quorate-Complete-From`.";
+        page_schema_with::<T>("complete_from", schema::time(), about)
     }
 }
 
@@ -136,15 +139,9 @@ fn is_zero(number: &u64) -> bool {
 
 impl<T: ToSchema> PartialSchema for KeyPage<T> {
     fn schema() -> RefOr<Schema> {
-        let mut schema = Page::<T>::schema();
-        if let RefOr::T(Schema::Object(page)) = &mut schema {
-            let mut count = schema::small();
-            let about =
-                "The number of keys that this page leaves out, because they need `escaped=true`.";
-            count.description = Some(about.to_owned());
-            page.properties.insert("omitted".to_owned(), count.into());
-        }
-        schema
+        let about =
+            "The number of keys that this page leaves out, because they need `escaped=true`.";
+        page_schema_with::<T>("omitted", schema::small(), about)
     }
 }
 
