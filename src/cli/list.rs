@@ -1,13 +1,14 @@
 //! Prints lists of any length, one page at a time.
 
 use std::io::IsTerminal as _;
+use std::num::NonZeroU64;
 
 use clap::Args;
 use quorate_client::answer::Page;
-use quorate_client::{Answer, Ask};
-use serde::Deserialize;
+use quorate_client::Ask;
 use serde::de::{DeserializeOwned, IgnoredAny};
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 
 use super::Global;
 use super::format::{Cells, Column, Csv, Format, Table, WithJson, decode, footer};
@@ -169,11 +170,11 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
         if global.output == Format::Json {
             // An empty list has no row before its end.
             let begin = if separator == "," { "" } else { separator };
-            let mut rest = without_rows(&answer)?;
-            if all_omitted > 0 {
-                rest["omitted"] = all_omitted.into();
-            }
-            let rest = rest.to_string();
+            let end = ListEnd {
+                omitted: NonZeroU64::new(all_omitted),
+                ..decode(&answer)?
+            };
+            let rest = serde_json::to_string(&end).expect("the fields came from JSON");
             print(&format!("{begin}],{}\n", rest.trim_start_matches('{')));
         }
         if cursor.is_some() {
@@ -225,16 +226,17 @@ pub async fn print_spreadsheet(global: &Global, ask: &Ask) -> Result<u64> {
     Ok(file.index.unwrap_or(0))
 }
 
-/// Returns the fields of a page other than its rows, also those that this version does not know.
-fn without_rows(answer: &Answer) -> Result<Value> {
-    #[derive(Deserialize)]
-    struct Parts {
-        #[serde(rename = "data")]
-        _rows: IgnoredAny,
-        #[serde(flatten)]
-        rest: Value,
-    }
-    Ok(decode::<Parts>(answer)?.rest)
+/// The fields that follow the rows of a list in JSON. Most are those of its last page.
+#[derive(Deserialize, Serialize)]
+struct ListEnd {
+    #[serde(rename = "data", skip_serializing)]
+    _rows: IgnoredAny,
+    /// All other fields, also those that this version does not know.
+    #[serde(flatten)]
+    others: Map<String, Value>,
+    /// The number of keys that all pages together leave out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    omitted: Option<NonZeroU64>,
 }
 
 #[cfg(test)]

@@ -221,6 +221,7 @@ fn the_rust_client_the_command_line_and_backups_have_such_keys() {
         assert_eq!(keys(&listed.json()["data"]), [r"k/\xfe", r"k/\xff"]);
         let listed = expect(&url, 0, "kv list -o json").await;
         assert!(listed.err.contains("left out (2)"), "{listed:?}");
+        assert_eq!(listed.json()["omitted"], 2);
         q.delete(&Delete::new(r"k/\xfe")).await.unwrap();
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("backup.tar").display().to_string();
