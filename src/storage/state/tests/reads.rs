@@ -546,6 +546,7 @@ fn readers_never_see_part_of_an_entry_while_entries_and_index_flushes_go_on() {
     let entries = Workload::new(51).entries(300);
     state.apply(&entries[..3]).unwrap();
     let done = Arc::new(AtomicBool::new(false));
+    let (begin, begun) = std::sync::mpsc::channel();
     let reader = {
         let (state, done) = (state.clone(), Arc::clone(&done));
         std::thread::spawn(move || {
@@ -581,10 +582,15 @@ fn readers_never_see_part_of_an_entry_while_entries_and_index_flushes_go_on() {
                 let count = all.len();
                 assert_eq!(all, reversed[..count], "none missing, none twice");
                 rounds += 1;
+                if rounds == 1 {
+                    begin.send(()).unwrap();
+                }
             }
             rounds
         })
     };
+    // On a busy machine, all entries could be applied before the reader runs.
+    begun.recv().unwrap();
     for some in entries[3..].chunks(2) {
         state.apply(some).unwrap();
     }
