@@ -229,9 +229,16 @@ async fn an_expired_certificate_is_named_as_the_cause() {
     );
 }
 
+/// Creates a directory for certificates that are valid for seconds. It is in memory if possible, because a busy disk can take
+/// longer than that to sync them.
+fn unsynced_dir() -> tempfile::TempDir {
+    let in_memory = tempfile::tempdir_in("/dev/shm");
+    in_memory.or_else(|_| tempfile::tempdir()).unwrap()
+}
+
 #[tokio::test]
 async fn neither_an_open_nor_a_resumed_connection_of_a_user_outlives_the_certificate() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = unsynced_dir();
     let ca = dir.path().join("ca.pem");
     let authority = Authority::open(dir.path()).unwrap();
     let node = load(dir.path(), &authority.issue(1, &[], 9).unwrap(), 1).unwrap();
@@ -256,7 +263,7 @@ async fn neither_an_open_nor_a_resumed_connection_of_a_user_outlives_the_certifi
 
 #[tokio::test]
 async fn nodes_resume_their_connections_after_their_certificates_have_expired() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = unsynced_dir();
     let authority = Authority::open(dir.path()).unwrap();
     let [one, two] = [1, 2].map(|id| {
         let issued = authority.issue_for(id, &[], Duration::from_secs(5));
