@@ -8,7 +8,7 @@ use std::process::Command;
 use quorate_test_support::cluster::{Cluster, PATIENCE};
 use quorate_test_support::wait::wait_for;
 
-use crate::write_until_done;
+use crate::{is_acknowledged_by_all, write_until_done};
 
 fn copy(from: &Path, to: &Path) {
     let copied = Command::new("cp").arg("-a").arg(from).arg(to).status();
@@ -52,8 +52,11 @@ fn with_copy(cluster: Cluster) -> (Cluster, PathBuf) {
 /// Has node 3 acknowledge more, puts the directory `kept` in the place of its own and starts it: it must end, having said `says`,
 /// and not start again, while the leader goes on.
 fn put_back(cluster: &mut Cluster, kept: &Path, says: &str) {
-    let index = put(cluster, "after");
-    cluster.wait_applied(index);
+    // A node can apply an entry before the leader has its acknowledgement.
+    wait_for("the acknowledgement of node 3", PATIENCE, || {
+        let answer = write_until_done(cluster, "PUT", "/v1/kv/after?ack=all", "1");
+        is_acknowledged_by_all(&answer).then_some(())
+    });
     let leader = cluster.wait_leader(&[1, 2]);
     cluster.kill(3);
     std::fs::remove_dir_all(cluster.data_dir(3)).expect("it had a directory");

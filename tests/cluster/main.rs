@@ -47,6 +47,11 @@ fn write_until_done(cluster: &Cluster, method: &str, path: &str, body: &str) -> 
     })
 }
 
+/// Returns true if the leader knows that every voter has the write on its disk. The request needs `ack=all`.
+fn is_acknowledged_by_all(answer: &Response) -> bool {
+    answer.header("quorate-acknowledged-by") == Some("all")
+}
+
 /// A ledger with the two accounts that the load moves money between.
 fn open_books(cluster: &Cluster) {
     let ledger = r#"{"id":"usd","asset":"USD","scale":2}"#;

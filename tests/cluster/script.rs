@@ -10,6 +10,8 @@ use quorate_test_support::ports::{BLOCK, Ports};
 use quorate_test_support::wait::wait_for;
 use tempfile::TempDir;
 
+use crate::is_acknowledged_by_all;
+
 /// How far the script puts the peers' ports above the clients'.
 const GAP: u16 = 100;
 
@@ -118,7 +120,11 @@ fn reserve() -> (u16, Vec<Ports>) {
 fn after_a_recovery_only_the_new_cluster_is_started() {
     let script = Script::new();
     script.done(&["up", "3"]);
-    script.ask(1, "PUT", "/v1/kv/a", "1");
+    // The recovery keeps only what node 1 has, and a majority need not include that node.
+    wait_for("a write that all nodes have", PATIENCE, || {
+        let answer = script.ask(1, "PUT", "/v1/kv/a?ack=all", "1");
+        is_acknowledged_by_all(&answer).then_some(())
+    });
     let old = script.ask(1, "GET", "/v1/cluster", "").field("cluster_id");
     script.done(&["down"]);
     assert!((1..=3).all(|id| !script.is_up(id)));
