@@ -1,6 +1,7 @@
 //! Data directories that are not what they were: put back from a copy, run twice, swapped, or of another cluster. Each is refused
 //! with the reason, and the cluster goes on.
 
+use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -200,19 +201,24 @@ fn a_directory_that_was_wiped_is_refused_by_what_it_was() {
 
 /// The permissions that the group and other users have for anything in `dir`, and those that they have for all of it.
 fn permissions(dir: &Path) -> (u32, u32) {
-    let mode = std::fs::metadata(dir)
-        .expect("it exists")
-        .permissions()
-        .mode()
-        & 0o077;
+    read_permissions(dir).expect("a directory")
+}
+
+fn read_permissions(path: &Path) -> io::Result<(u32, u32)> {
+    let metadata = std::fs::metadata(path)?;
+    let mode = metadata.permissions().mode() & 0o077;
     let mut found = (mode, mode);
-    if dir.is_dir() {
-        for entry in std::fs::read_dir(dir).expect("a directory") {
-            let (any, all) = permissions(&entry.expect("an entry").path());
-            found = (found.0 | any, found.1 & all);
+    if metadata.is_dir() {
+        for entry in std::fs::read_dir(path)? {
+            match read_permissions(&entry?.path()) {
+                Ok((any, all)) => found = (found.0 | any, found.1 & all),
+                // A running node renames and deletes files in the background.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                Err(error) => return Err(error),
+            }
         }
     }
-    found
+    Ok(found)
 }
 
 #[test]
