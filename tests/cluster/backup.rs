@@ -314,10 +314,15 @@ fn a_backup_that_does_not_come_to_its_end_leaves_no_file_and_no_checkpoint() {
 
     // The node dies half way.
     let file = files.path().join("cut.tar");
-    let mut idle = TcpStream::connect(cluster.addr(1)).expect("a connection");
-    idle.write_all(b"GET /v1/backup HTTP/1.1\r\nhost: x\r\n\r\n")
-        .expect("sent");
-    idle.read_exact(&mut first).expect("an answer begins");
+    // The node permits the next backup only after it has removed the checkpoint.
+    let _idle = wait_for("the end of the first backup", PATIENCE, || {
+        let mut idle = TcpStream::connect(cluster.addr(1)).expect("a connection");
+        idle.write_all(b"GET /v1/backup HTTP/1.1\r\nhost: x\r\n\r\n")
+            .expect("sent");
+        idle.read_exact(&mut first).expect("an answer begins");
+        (&first != b"HTTP/1.1 429").then_some(idle)
+    });
+    assert_eq!(&first, b"HTTP/1.1 200");
     cluster.kill(1);
     assert!(checkpoint.exists());
     cluster.start(1);
