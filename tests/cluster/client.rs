@@ -22,6 +22,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Handle, Runtime};
 
+use crate::write_until_done;
+
 /// Logical writes, all workers together.
 const WRITES: u64 = 10_000;
 /// Callers at once.
@@ -449,11 +451,8 @@ fn ten_thousand_writes_over_lossy_connections_have_their_effect_once_and_are_rep
     }
     lossy.set_faulty(false);
     ask_without_a_majority(&mut lossy);
-    // After the last request that a proxy held back.
-    let last = lossy
-        .cluster
-        .ask(1, "PUT", "/v1/kv/end", "")
-        .expect("an answer");
+    // After the last request that a proxy held back. The leader can still change after the restart of two nodes.
+    let last = write_until_done(&lossy.cluster, "PUT", "/v1/kv/end", "");
     lossy
         .cluster
         .wait_applied(last.index().max(tally.last_index));
