@@ -320,7 +320,7 @@ fn a_backup_that_does_not_come_to_its_end_leaves_no_file_and_no_checkpoint() {
         idle.write_all(b"GET /v1/backup HTTP/1.1\r\nhost: x\r\n\r\n")
             .expect("sent");
         idle.read_exact(&mut first).expect("an answer begins");
-        (&first != b"HTTP/1.1 429").then_some(idle)
+        (first != *b"HTTP/1.1 429").then_some(idle)
     });
     assert_eq!(&first, b"HTTP/1.1 200");
     cluster.kill(1);
