@@ -4,8 +4,8 @@ use std::io::IsTerminal as _;
 use std::num::NonZeroU64;
 
 use clap::Args;
-use quorate_client::answer::Page;
 use quorate_client::Ask;
+use quorate_client::answer::Page;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};

@@ -249,9 +249,14 @@ impl Status {
     pub fn leader_missing(&self, silence_max: Duration) -> Option<String> {
         let (since, what) = match (&self.leader, self.role) {
             (None, _) => return Some("unknown".to_owned()),
-            (Some(_), Role::Leader) => {
-                (self.quorum_ack_age, "the last acknowledgement by a quorum")
-            }
+            (Some(_), Role::Leader) => match self.quorum_ack_age {
+                Some(age) => (Some(age), "the last acknowledgement by a quorum"),
+                // The voters can fail between their vote and their first acknowledgement.
+                None => (
+                    self.leading,
+                    "its election, without an acknowledgement by a quorum",
+                ),
+            },
             (Some(_), _) if self.last_contact.is_none() => {
                 return Some("no contact with the leader since this node started".to_owned());
             }

@@ -39,6 +39,13 @@ fn a_leader_is_missing_if_it_is_silent_or_alone() {
             .unwrap()
             .contains("quorum")
     );
+    let elected = Status {
+        quorum_ack_age: None,
+        leading: Some(Duration::from_secs(1)),
+        ..status(Role::Leader)
+    };
+    assert_eq!(missing(&elected, 5000), None);
+    assert!(missing(&elected, 500).unwrap().contains("its election"));
     assert_eq!(missing(&follower, 5000), None);
     assert!(missing(&follower, 500).unwrap().contains("1000 ms"));
     let unheard = Status {
