@@ -37,7 +37,8 @@ use crate::state::db::layout::{FIRST, KEPT_REPLIES, journal_key, list_key};
 use crate::state::db::meta::{AppliedRow, Floor};
 use crate::state::db::{Range, Table, anchors, meta};
 use crate::state::options::MARK_BYTES;
-use crate::state::write::index_flush::{Flusher, Sink};
+use crate::state::write::index_flush::Flusher;
+use crate::state::write::sink::Sink;
 
 /// A truncation is due when the journal has twice the size of its limit, but at the latest when
 /// this many bytes exceed the limit.

@@ -11,6 +11,7 @@
 //! |---|---|
 //! | `anchors.rs` | the index that leads into the past of keys |
 //! | `dirs.rs` | the directories of databases, the pointer to the current one, and marks of damage |
+//! | `ingest.rs` | files of sorted rows that are added to a table as a whole |
 //! | `journal.rs` | the chunks in which the journal is stored |
 //! | `layout.rs` | keys and values of the rows |
 //! | `meta.rs` | the rows that describe the database itself |
@@ -20,6 +21,7 @@
 pub mod anchors;
 pub mod classes;
 pub mod dirs;
+mod ingest;
 pub mod journal;
 pub mod layout;
 pub mod meta;
@@ -27,7 +29,6 @@ mod range;
 pub mod table_checksum;
 
 use std::fmt::Display;
-use std::fs;
 use std::hash::{BuildHasher, RandomState};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -38,12 +39,13 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Fault, FaultKind};
 use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB,
-    DBPinnableSlice, DBRawIterator, ErrorKind, FlushOptions, IngestExternalFileOptions, Options,
-    ReadOptions, ReadTier, Snapshot, SstFileWriter, WriteBatch, WriteOptions,
+    DBPinnableSlice, DBRawIterator, ErrorKind, FlushOptions, Options, ReadOptions, ReadTier,
+    Snapshot, WriteBatch, WriteOptions,
 };
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use self::dirs::{Alarm, Cause};
+pub use self::ingest::Sst;
 pub use self::range::{Caching, Range};
 use crate::{OpenError, directory};
 
@@ -314,27 +316,6 @@ impl Db {
         }
     }
 
-    /// Creates a file for sorted rows. [`Sst::ingest`] later adds the whole file to `table`.
-    ///
-    /// A file with the same name may exist after a crash. To ingest a file, RocksDB gives it a second name as a table file and
-    /// removes the first name, but does not sync the directory. After a power cut, the first name may therefore still refer to a
-    /// file that the table uses. This function removes the old name, so that it never writes to such a file.
-    pub fn sst(&self, table: Table, name: &str) -> Result<Sst<'_>, Fault> {
-        let path = self.path.join(format!("{name}.ingest"));
-        directory::found(fs::remove_file(&path))
-            .map_err(|error| self.fault("removal of a file to ingest", error.to_string()))?;
-        let writer = SstFileWriter::create(&self.sst_options);
-        writer
-            .open(&path)
-            .map_err(|error| self.fault("creation of a file to ingest", error))?;
-        Ok(Sst {
-            db: self,
-            table,
-            path,
-            writer,
-        })
-    }
-
     /// Returns a cursor over all rows of `table`, for a long scan.
     pub fn all(&self, table: Table) -> Cursor<'_> {
         self.rows(table, Range::whole(&[]), None)
@@ -601,38 +582,6 @@ impl<'a> DbBatch<'a> {
     /// Returns the current size of the batch, in bytes.
     pub fn bytes(&self) -> usize {
         self.batch.size_in_bytes()
-    }
-}
-
-/// A file of sorted rows that is being written.
-pub struct Sst<'a> {
-    db: &'a Db,
-    table: Table,
-    path: PathBuf,
-    writer: SstFileWriter<'a>,
-}
-
-impl Sst<'_> {
-    /// Adds a row. Keys must be added in ascending order.
-    pub fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-        self.writer
-            .put(key, value)
-            .map_err(|error| self.db.fault("write of a file to ingest", error))
-    }
-
-    /// Completes the file and adds its rows to the table. The rows are on the disk when this call returns, without a flush.
-    pub fn ingest(mut self) -> Result<(), Fault> {
-        let db = self.db;
-        self.writer
-            .finish()
-            .map_err(|error| db.fault("write of a file to ingest", error))?;
-        let mut options = IngestExternalFileOptions::default();
-        options.set_move_files(true);
-        db.despite_recovery(|| {
-            db.db
-                .ingest_external_file_cf_opts(db.handle(self.table), &options, vec![&self.path])
-                .map_err(|error| db.fault(format_args!("ingest into {}", self.table.name()), error))
-        })
     }
 }
 

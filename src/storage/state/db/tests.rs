@@ -1,5 +1,7 @@
 //! Unit tests.
 
+use std::fs;
+
 use super::*;
 
 #[test]
@@ -194,8 +196,28 @@ fn compactions_without_room_end_no_later_ingestion() {
         flush_in_background(db);
         let mut file = db.sst(Table::Kv, "rows").unwrap();
         file.put(b"a", b"3").unwrap();
-        file.ingest().unwrap();
+        db.ingest(Table::Kv, vec![file]).unwrap();
     });
+}
+
+#[test]
+fn several_files_add_and_remove_rows_without_a_flush() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("state-0");
+    let db = with_two_files(&path);
+    let [mut first, empty, mut last] =
+        ["first", "empty", "last"].map(|name| db.sst(Table::Kv, name).unwrap());
+    first.delete(b"a").unwrap();
+    first.put(b"b", b"3").unwrap();
+    last.put(b"z", b"4").unwrap();
+    db.ingest(Table::Kv, vec![first, empty, last]).unwrap();
+    db.ingest(Table::Kv, Vec::new()).unwrap();
+    assert!(!path.join("empty.ingest").exists());
+    drop(db);
+    let db = Db::read_only(&path).unwrap();
+    let joined = |(key, value): Row<'_>| Some([key, value].concat());
+    let rows = db.first_rows(Table::Kv, Range::from(&[]), 9, joined);
+    assert_eq!(rows.unwrap(), [b"b3", b"z4"]);
 }
 
 #[test]

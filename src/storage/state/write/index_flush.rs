@@ -36,16 +36,16 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use quorate_machine::{Fault, Position};
+use quorate_machine::Fault;
 
+use super::ids::write_ids;
+use super::lists::write_transfer_lists;
 use super::pacing::Backlog;
 use crate::state::core::{ApplierState, Core};
-use crate::state::db::layout::{
-    IdKey, PAGE_ACCOUNTS, list_key, page_key, position, push_list, push_page_row,
-};
+use crate::state::db::layout::{PAGE_ACCOUNTS, page_key, push_page_row};
 use crate::state::db::meta::{BalancesTally, FlushPoint, IdsTally, Indexed, Indexing};
 use crate::state::db::table_checksum::TableChecksum;
-use crate::state::db::{DbBatch, Sst, Table, meta};
+use crate::state::db::{DbBatch, Table, meta};
 use crate::state::memory::filter::Filter;
 use crate::state::memory::live::Live;
 use crate::state::memory::transfer_index::TransferIndex;
@@ -398,206 +398,6 @@ impl BalancePages {
         }
         self.tally.add(hash);
     }
-}
-
-// Steps of an index flush that write the transfer ids and the transfer lists of the accounts to
-// their tables, as sorted rows.
-
-/// Number of rows that are read from memory before they are written together. Rows that follow each other in key order are far
-/// apart in memory, so each read is a cache miss. The processor can handle several misses at the same time, but only if there is
-/// no other work between the reads.
-const GATHERED: usize = 64;
-
-/// Destination of rows that are written in key order: a file that RocksDB ingests, or batches that are written to the memtables.
-pub struct Sink<'a> {
-    core: &'a Core,
-    table: Table,
-    /// Name of the file, if the rows go to one. It is created for the first row, because RocksDB refuses empty files.
-    name: Option<&'static str>,
-    file: Option<Sst<'a>>,
-    batch: DbBatch<'a>,
-}
-
-impl<'a> Sink<'a> {
-    /// Creates a destination in `table`. If there will be `many` rows, they go to a file with this `name`.
-    pub fn new(core: &'a Core, table: Table, name: &'static str, many: bool) -> Sink<'a> {
-        Sink {
-            core,
-            table,
-            name: many.then_some(name),
-            file: None,
-            batch: core.db.batch(),
-        }
-    }
-
-    pub fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-        let db = &self.core.db;
-        if let Some(name) = self.name.take() {
-            self.file = Some(db.sst(self.table, name)?);
-        }
-        if let Some(file) = &mut self.file {
-            return file.put(key, value);
-        }
-        self.batch.put(self.table, key, value);
-        if self.batch.bytes() < self.core.tuning.batch_bytes_max {
-            return Ok(());
-        }
-        self.core.point("seal:rows")?;
-        db.write(std::mem::replace(&mut self.batch, db.batch()))
-    }
-
-    pub fn end(self) -> Result<(), Fault> {
-        match self.file {
-            Some(file) => file.ingest(),
-            None => self.core.db.write(self.batch),
-        }
-    }
-}
-
-/// Writes one row for each transfer: its id as the key, and its journal position as the value. Returns the checksum of these
-/// rows.
-fn write_ids(
-    core: &Core,
-    transfer_index: &TransferIndex,
-    large: bool,
-) -> Result<TableChecksum, Fault> {
-    let mut tally = TableChecksum::default();
-    if transfer_index.len() == 0 {
-        return Ok(tally);
-    }
-    let seed = core.read()?.seed;
-    let mut sink = Sink::new(core, Table::Ids, "ids", large);
-    let mut rows = Vec::with_capacity(GATHERED);
-    for numbers in slots_by_key(transfer_index).chunks(GATHERED) {
-        rows.clear();
-        rows.extend(numbers.iter().map(|&number| {
-            (
-                key_of(transfer_index, number),
-                transfer_index.position(number),
-            )
-        }));
-        for (key, at) in &rows {
-            let (key, value) = (key.as_bytes(), position(*at));
-            tally.add(seed.row(key, &value));
-            sink.put(key, &value)?;
-        }
-    }
-    sink.end()?;
-    Ok(tally)
-}
-
-fn key_of(transfer_index: &TransferIndex, number: u32) -> IdKey {
-    IdKey::new(transfer_index.id(number))
-}
-
-/// Returns the slot numbers of all transfers, sorted by the keys of their ids ([`IdKey`]). For speed, this function first sorts
-/// integers. Each integer consists of the 12 bytes that follow the common prefix of all ids, and the slot number. The few slots
-/// with the same 12 bytes are then sorted by their whole keys.
-fn slots_by_key(transfer_index: &TransferIndex) -> Vec<u32> {
-    let skip = common_prefix(transfer_index);
-    let mut packed: Vec<u128> = (0u32..)
-        .zip(transfer_index.ids())
-        .map(|(number, (id, _))| {
-            let mut bytes = [0; 16];
-            // The key of an id with more than 40 bytes contains only the first 8 bytes of the id. The rest of the key is a hash.
-            // Without computing the hash, only these 8 bytes can be compared.
-            let part = if id.len() > 40 {
-                &id[skip.min(8)..8]
-            } else {
-                &id[skip..]
-            };
-            let len = part.len().min(12);
-            bytes[..len].copy_from_slice(&part[..len]);
-            u128::from_be_bytes(bytes) | u128::from(number)
-        })
-        .collect();
-    packed.sort_unstable();
-    let mut slots: Vec<u32> = packed.iter().map(|packed| low(*packed)).collect();
-    let mut start = 0;
-    for run in packed.chunk_by(|a, b| a >> 32 == b >> 32) {
-        let end = start + run.len();
-        if run.len() > 1 {
-            slots[start..end]
-                .sort_by_cached_key(|&slot| key_of(transfer_index, slot).as_bytes().to_vec());
-        }
-        start = end;
-    }
-    slots
-}
-
-/// Returns the last 32 bits of a number.
-fn low(packed: u128) -> u32 {
-    u32::try_from(packed & u128::from(u32::MAX)).expect("32 bits are left")
-}
-
-/// Returns the length of the common prefix of all ids, in bytes. If an id has more than 40 bytes, the result is at most 8,
-/// because the key of such an id contains only its first 8 bytes.
-fn common_prefix(transfer_index: &TransferIndex) -> usize {
-    let mut ids = transfer_index.ids().map(|(id, _)| id);
-    let first = ids.next().unwrap_or_default();
-    let mut common = first.len();
-    let mut has_long = first.len() > 40;
-    for id in ids {
-        has_long |= id.len() > 40;
-        common = id
-            .iter()
-            .zip(&first[..common])
-            .take_while(|(a, b)| a == b)
-            .count();
-    }
-    if has_long { common.min(8) } else { common }
-}
-
-/// Writes the transfer lists of the accounts, and then those of the pairs of metadata. A transfer
-/// list consists of the journal positions of its transfers. The key of a row contains the number of
-/// the transfer list and the first position. The value contains the following positions.
-fn write_transfer_lists(
-    core: &Core,
-    transfer_index: &TransferIndex,
-    large: bool,
-) -> Result<(), Fault> {
-    // Each integer consists of an account number and a slot number. Sorting the integers groups the transfers by account and
-    // keeps their order.
-    let mut postings: Vec<u64> = transfer_index
-        .posted()
-        .flat_map(|(number, accounts)| {
-            accounts.map(|account| u64::from(account) << 32 | u64::from(number))
-        })
-        .collect();
-    let mut pairs: Vec<(u64, u32)> = transfer_index.pairs().collect();
-    // Holds and voids are in lists although they have no postings.
-    if postings.is_empty() && pairs.is_empty() {
-        return Ok(());
-    }
-    postings.sort_unstable();
-    let mut sink = Sink::new(core, Table::History, "history", large);
-    let (mut row, mut positions) = (Vec::new(), Vec::new());
-    let mut put = |list, positions: &[Position]| {
-        row.clear();
-        for two in positions.windows(2) {
-            push_list(two[0], two[1], &mut row);
-        }
-        let key = list_key(list, positions[0]);
-        sink.put(&key, &row)
-    };
-    let max = core.tuning.list_row_max;
-    for account in postings.chunk_by(|a, b| a >> 32 == b >> 32) {
-        for part in account.chunks(max) {
-            let slots = part.iter().map(|posting| low((*posting).into()));
-            positions.clear();
-            positions.extend(slots.map(|slot| transfer_index.position(slot)));
-            put(account[0] >> 32, &positions)?;
-        }
-    }
-    pairs.sort_unstable();
-    for pair in pairs.chunk_by(|a, b| a.0 == b.0) {
-        for part in pair.chunks(max) {
-            positions.clear();
-            positions.extend(part.iter().map(|(_, slot)| transfer_index.position(*slot)));
-            put(pair[0].0, &positions)?;
-        }
-    }
-    sink.end()
 }
 
 /// Adds the ids in `transfer_index` to `filter`, and stores its new rows: see [`Filter::add`].

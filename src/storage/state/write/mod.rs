@@ -3,11 +3,18 @@
 //! | file | content |
 //! |---|---|
 //! | `apply.rs` | runs the state machine, and writes its results in batches |
+//! | `ahead.rs` | prefetches and looks up what the transfers of a batch need |
 //! | `key_scan.rs` | scans ranges of keys for the state machine |
 //! | `index_flush.rs` | writes recent transfers and balances to the tables in the background |
+//! | `ids.rs`, `lists.rs` | sort and write the ids and the transfer lists of an index flush |
+//! | `sink.rs` | writes sorted rows to files or to the memtables |
 //! | `pacing.rs` | slows the state down when an index flush falls behind |
 
+mod ahead;
 pub mod apply;
+mod ids;
 pub mod index_flush;
 pub mod key_scan;
+mod lists;
 mod pacing;
+pub mod sink;
