@@ -176,6 +176,7 @@ pub const CRASH_POINTS: &[(&str, &str)] = &[
     ("seal:noted", "a seal has begun"),
     ("seal:ids", "a seal has written the ids"),
     ("seal:history", "a seal has written the history"),
+    ("seal:holds", "a seal has written the holds"),
     ("seal:filters", "a seal has made the filters"),
     ("seal:stamped", "a seal is complete and not published"),
     ("close:file", "a period file is there, without its rows"),

@@ -42,6 +42,7 @@ use super::commands::{
 };
 use super::idempotency::{ForgottenRecord, ReplyRecord};
 use super::store::{self, RowChange, Side};
+use crate::commands::hold_state::HoldChange;
 use crate::commands::timers;
 pub use crate::position::Position;
 use crate::row_write::RowWrite;
@@ -250,6 +251,28 @@ impl<'a> Record<'a> {
     /// Returns the same changes as [`Record::rows`], each with the earlier state of its row.
     #[doc(hidden)]
     pub fn row_writes(&self, at: Position) -> Vec<RowWrite> {
+        let of_hold = self.hold_change(at).map(|change| change.row_writes());
+        let mut writes = of_hold.unwrap_or_default();
+        writes.extend(self.other_row_writes(at));
+        writes
+    }
+
+    /// Returns the effect of the record at `at` on a hold, if it has one.
+    #[doc(hidden)]
+    #[inline]
+    pub fn hold_change(&self, at: Position) -> Option<HoldChange> {
+        if let Record::Step(step) = self {
+            return HoldChange::of_step(step, at);
+        }
+        if let Record::Ended(ended) = self {
+            return Some(HoldChange::of_expiry(ended));
+        }
+        None
+    }
+
+    /// Returns the part of [`Record::row_writes`] that does not follow from [`Record::hold_change`].
+    #[doc(hidden)]
+    pub fn other_row_writes(&self, at: Position) -> Vec<RowWrite> {
         let copied = |changes: &[RowChange]| {
             changes
                 .iter()
@@ -264,6 +287,7 @@ impl<'a> Record<'a> {
             | Record::ByteKey(_)
             | Record::LedgerCreated(_)
             | Record::AccountCreated(_)
+            | Record::Ended(_)
             | Record::Authors(_)
             | Record::LedgerAuthors(_)
             | Record::Answered(_)
@@ -271,8 +295,7 @@ impl<'a> Record<'a> {
             Record::Row(key, value) | Record::LedgerRow(key, value) => {
                 vec![RowWrite::copied(key, *value)]
             }
-            Record::Step(step) => step.rows(at),
-            Record::Ended(ended) => ended.rows(),
+            Record::Step(step) => step.other_rows(at),
             Record::Changed(change) => copied(&change.rows()),
             Record::CreditLimit(limit) => copied(&limit.rows()),
             Record::StoodStill { total_ns } => copied(&[timers::standstill_row(*total_ns)]),

@@ -57,3 +57,5 @@ pub const LASTING_DETAILS: u8 = 5;
 pub const CLASS_LISTS: u8 = 5;
 /// Keys of any bytes, and of up to [`KEY_LEN_MAX`](crate::KEY_LEN_MAX) of them.
 pub const BYTE_KEYS: u8 = 5;
+/// The storage keeps holds in pages, and writes them and the pending sums at index flushes.
+pub const HOLD_PAGES: u8 = 5;

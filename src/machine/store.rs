@@ -4,12 +4,16 @@
 //! There are two implementations. [`super::memory::Memory`] uses standard collections, and is meant
 //! for tests and models. `quorate_storage::state` uses RocksDB.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 
 use super::commands::{Balance, KeyRange, KvMeta, Limits, NewTransfer, Past, TransferRecord};
 use super::id::{AccountNumber, LedgerNumber};
 use super::record::{Position, Record};
-use crate::commands::timers::Upcoming;
+use crate::commands::hold_state::Referred;
+use crate::commands::timers::{self, Clock, Upcoming};
+use crate::commands::{Left, left_row_key, parse_pending};
 use crate::mutants::{self, Mutant};
 use crate::row_write::RowKey;
 
@@ -371,6 +375,32 @@ pub trait Store {
     /// Returns the auxiliary rows with keys from `from` (inclusive) to `to` (exclusive), in the
     /// order of their keys, but at most `max` of them.
     fn rows(&mut self, from: &[u8], to: &[u8], max: usize) -> Result<Vec<AuxiliaryRow>, Fault>;
+
+    /// Returns the transfer at `at` for a step that refers to it. Commands read the remainders of
+    /// holds, pending sums and timers only through this method and the next two, so a store may keep
+    /// them in a form of its own.
+    #[doc(hidden)]
+    fn referred(&mut self, at: Position) -> Result<Referred, Fault> {
+        let past = self.past(at)?;
+        let left = Left::of(self.row(&left_row_key(at))?.as_deref(), past.amount);
+        Ok(Referred::new(&past, left))
+    }
+    /// Returns the pending sums of an account that has the mark [`HELD`].
+    #[doc(hidden)]
+    fn pending(&mut self, account: AccountNumber) -> Result<Balance, Fault> {
+        let row = self.row(&mark_row_key(HELD, account))?;
+        Ok(parse_pending(row.as_deref()))
+    }
+    /// Returns the keys of the first `max` timers of `clock` that are due within `due_ns`, in order.
+    #[doc(hidden)]
+    fn timers(
+        &mut self,
+        clock: Clock,
+        due_ns: Range<u64>,
+        max: usize,
+    ) -> Result<Vec<RowKey>, Fault> {
+        timers::in_rows(self, clock, due_ns, max)
+    }
 
     /// Returns the times before which no timer is due. The store keeps them in memory, and calls
     /// [`Upcoming::note`] for each auxiliary row that a record sets.

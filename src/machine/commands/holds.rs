@@ -15,7 +15,7 @@
 //! | `exceeds_remaining` | less is left of the earlier transfer |
 //!
 //! # Auxiliary rows
-//! Positions and account numbers in keys are big-endian.
+//! Positions and account numbers in keys are big-endian. `commands/hold_state.rs` derives the rows of a hold from its records.
 //!
 //! | key | value |
 //! |---|---|
@@ -41,16 +41,17 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::hold_state::Sequel;
 use super::notes::ByPosition;
-use super::timers::{Clock, Timer};
+use super::timers::Timer;
 use super::transfers::{Waiver, account};
 use super::{Balance, NewTransfer, TransferRecord, cluster_version, credit, freezes, sweeps};
 use crate::bytes::{DecodeError, Reader, fixed};
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
 use crate::reply::fields;
-use crate::row_write::{RowBefore, RowKey, RowValue, RowWrite};
-use crate::store::{self, CLOSED, HELD, Side, mark_row_key};
+use crate::row_write::{RowKey, RowValue, RowWrite};
+use crate::store::{self, CLOSED, HELD, Side};
 use crate::{Account, Fault, Position, Record, Rejection, Store, since};
 
 /// Effect of a transfer.
@@ -171,7 +172,7 @@ pub(super) struct Plan {
 pub(super) const HOLD: u8 = 1;
 
 /// Decides what `transfer` does to its `accounts` besides moving money. Returns the refusal if its step is not possible.
-#[cold]
+#[inline(never)]
 pub(super) fn plan<S: Store>(
     store: &mut S,
     transfer: &NewTransfer<'_>,
@@ -199,7 +200,10 @@ pub(super) fn plan<S: Store>(
         moved: transfer.amount,
         ends_ns: 0,
         left: 0,
-        pending: [pending(store, accounts[0])?, pending(store, accounts[1])?],
+        pending: [
+            pending_of(store, accounts[0], &marks[0])?,
+            pending_of(store, accounts[1], &marks[1])?,
+        ],
         debt_max: if matches!(transfer.step, Step::Capture { .. } | Step::Void { .. }) {
             // These steps add no debt, and must succeed after a credit limit was lowered.
             [u128::MAX; 2]
@@ -241,25 +245,18 @@ pub(super) fn plan<S: Store>(
         Step::Capture { of, keep } => (of, keep),
         Step::Void { of } | Step::Refund { of } => (of, false),
     };
-    let earlier = store.past(of)?;
-    let [debit, credit] = earlier.accounts;
-    // The record of a capture also has the end of its hold, which does not limit refunds.
-    let is_hold = matches!(earlier.step, Step::Hold { .. });
-    let ends_ns = if is_hold { earlier.ends_ns } else { 0 };
+    let earlier = store.referred(of)?;
+    let ([debit, credit], ends_ns, left) = (earlier.accounts, earlier.ends_ns, earlier.left);
     let is_refund = matches!(transfer.step, Step::Refund { .. });
-    let fits = match earlier.step {
-        Step::Hold { .. } | Step::SweepHold { .. } => !is_refund && accounts == [debit, credit],
-        Step::Void { .. } => false,
-        Step::Transfer | Step::Sweep | Step::Capture { .. } | Step::Refund { .. } => {
-            is_refund && accounts == [credit, debit]
-        }
+    let fits = match earlier.sequel {
+        Sequel::CaptureOrVoid => !is_refund && accounts == [debit, credit],
+        Sequel::Refund => is_refund && accounts == [credit, debit],
+        Sequel::Nothing => false,
     };
-    if earlier.refusal.is_some() || !fits {
+    if !fits {
         return Ok(Err(Rejection::WrongKind));
     }
-    let left = store.row(&left_row_key(of))?;
-    let left = Left::of(left.as_deref(), earlier.amount);
-    let is_over = (1..=time_ns).contains(&ends_ns);
+    let is_over = earlier.is_over(time_ns);
     if let Some(how) = left.ended.or(is_over.then_some(Ending::Expired)) {
         return Ok(Err(Rejection::HoldEnded { how }));
     }
@@ -313,13 +310,22 @@ fn release([debit, credit]: &mut [Balance; 2], amount: u128) -> Result<(), Fault
 
 /// Returns the pending sums of an account. The number 0 stands for an account that does not exist.
 pub(super) fn pending<S: Store>(store: &mut S, number: AccountNumber) -> Result<Balance, Fault> {
-    let is_held = |account: Account| account.marks & HELD != 0;
-    match store.load_account(number)?.is_some_and(is_held) {
-        true => Ok(parse_pending(
-            store.row(&mark_row_key(HELD, number))?.as_deref(),
-        )),
-        false => Ok(Balance::default()),
+    match store.load_account(number)? {
+        Some(account) => pending_of(store, number, &account),
+        None => Ok(Balance::default()),
     }
+}
+
+#[inline]
+fn pending_of<S: Store>(
+    store: &mut S,
+    number: AccountNumber,
+    account: &Account,
+) -> Result<Balance, Fault> {
+    if account.marks & HELD == 0 {
+        return Ok(Balance::default());
+    }
+    store.pending(number)
 }
 
 /// Decodes the auxiliary row with the pending sums of an account. Without this row, they are zero.
@@ -332,15 +338,13 @@ pub fn parse_pending(row: Option<&[u8]>) -> Balance {
 pub(super) fn expire<S: Store>(store: &mut S, timer: &Timer<'_>) -> Result<(), Fault> {
     let wrong = |what: &str| Fault::new(format!("hold in the agenda: {what}"));
     let hold = parse_position(timer.object).ok_or_else(|| wrong("no position"))?;
-    let past = store.past(hold)?;
-    if !matches!(past.step, Step::Hold { .. }) {
+    let earlier = store.referred(hold)?;
+    if earlier.sequel != Sequel::CaptureOrVoid {
         return Err(wrong("another record"));
     }
-    let accounts = past.accounts;
-    let left = store.row(&left_row_key(hold))?;
-    let left = Left::of(left.as_deref(), past.amount).amount;
+    let accounts = earlier.accounts;
     let mut pending = [pending(store, accounts[0])?, pending(store, accounts[1])?];
-    release(&mut pending, left)?;
+    release(&mut pending, earlier.left.amount)?;
     store.append(&Record::Ended(EndedRecord {
         hold,
         accounts,
@@ -395,7 +399,7 @@ impl Left {
     }
 
     /// Returns the auxiliary row that gives the transfer at `at` this remainder.
-    fn row(self, at: Position) -> RowWrite {
+    pub(super) fn row(self, at: Position) -> RowWrite {
         let ended = self.ended.map_or(0, |ended| ended as u8);
         let value = RowValue::concat([&[ended], &self.amount.to_le_bytes()]);
         RowWrite::new(left_row_key(at), Some(value))
@@ -407,7 +411,7 @@ pub fn left_key(at: Position) -> Vec<u8> {
     left_row_key(at).to_vec()
 }
 
-fn left_row_key(at: Position) -> RowKey {
+pub(crate) fn left_row_key(at: Position) -> RowKey {
     RowKey::concat([b"l", &position_bytes(at)])
 }
 
@@ -424,7 +428,7 @@ pub fn hold_key(account: AccountNumber, at: Position) -> Vec<u8> {
     hold_row_key(account, at).to_vec()
 }
 
-fn hold_row_key(account: AccountNumber, at: Position) -> RowKey {
+pub(super) fn hold_row_key(account: AccountNumber, at: Position) -> RowKey {
     RowKey::concat([OPEN_HOLD, &account.to_be_bytes(), &position_bytes(at)])
 }
 
@@ -446,51 +450,6 @@ pub(super) fn parse_position(bytes: &[u8]) -> Option<Position> {
         index: u64::from_be_bytes(*index),
         record: u32::from_be_bytes(record.try_into().ok()?),
     })
-}
-
-/// Effect of a record on a hold.
-#[derive(Clone, Copy, Debug)]
-enum HoldChange {
-    Begins,
-    Continues,
-    Ends,
-}
-
-/// Returns the auxiliary rows for a `change` of the hold at `at` between `accounts`, with the new
-/// pending sums.
-fn hold_rows(
-    at: Position,
-    accounts: [AccountNumber; 2],
-    ends_ns: u64,
-    change: HoldChange,
-    pending: [Balance; 2],
-) -> Vec<RowWrite> {
-    // The keys contain the position of the hold, so their rows exist exactly while it is open.
-    let (before, is_open) = match change {
-        HoldChange::Begins => (RowBefore::Absent, true),
-        HoldChange::Continues => (RowBefore::Empty, true),
-        HoldChange::Ends => (RowBefore::Empty, false),
-    };
-    let while_open = |key| {
-        let value = is_open.then(|| RowValue::new(&[]));
-        RowWrite { key, value, before }
-    };
-    let mut rows = Vec::with_capacity(6);
-    for (account, pending) in accounts.into_iter().zip(pending) {
-        rows.push(while_open(hold_row_key(account, at)));
-        let sums = (pending != Balance::default()).then(|| RowValue::new(&encode_sums(pending)));
-        rows.push(RowWrite::new(mark_row_key(HELD, account), sums));
-    }
-    if ends_ns != 0 {
-        let timer = Timer {
-            clock: Clock::Log,
-            due_ns: ends_ns,
-            kind: HOLD,
-            object: &position_bytes(at),
-        };
-        rows.push(while_open(timer.key()));
-    }
-    rows
 }
 
 /// Length of an encoded step, in bytes.
@@ -633,38 +592,16 @@ impl<'a> StepRecord<'a> {
         })
     }
 
-    /// Returns the auxiliary rows that the record sets or removes. `at` is its position.
-    pub(crate) fn rows(&self, at: Position) -> Vec<RowWrite> {
-        let mut rows = self.effects(at);
-        rows.extend(sweeps::maximum_row(self, at));
-        rows
-    }
-
-    /// Returns the auxiliary rows of the hold or of the earlier transfer.
-    fn effects(&self, at: Position) -> Vec<RowWrite> {
-        if self.transfer.refusal != 0 {
-            return Vec::new();
+    /// Returns the auxiliary rows that the record at `at` sets, except those of a hold.
+    pub(crate) fn other_rows(&self, at: Position) -> Vec<RowWrite> {
+        let mut rows = Vec::from_iter(sweeps::maximum_row(self, at));
+        if let (Step::Refund { of }, 0) = (self.step, self.transfer.refusal) {
+            let left = Left {
+                ended: None,
+                amount: self.left,
+            };
+            rows.push(left.row(of));
         }
-        let accounts = [self.transfer.debit, self.transfer.credit];
-        let is_open = self.left > 0;
-        let change = match self.step.of() {
-            None => HoldChange::Begins,
-            Some(_) if is_open => HoldChange::Continues,
-            Some(_) => HoldChange::Ends,
-        };
-        let hold_rows = |hold| hold_rows(hold, accounts, self.ends_ns, change, self.pending);
-        let (of, mut rows, ended) = match self.step {
-            Step::Transfer | Step::Sweep => return Vec::new(),
-            Step::Hold { .. } | Step::SweepHold { .. } => return hold_rows(at),
-            Step::Capture { of, .. } => (of, hold_rows(of), Some(Ending::Captured)),
-            Step::Void { of } => (of, hold_rows(of), Some(Ending::Voided)),
-            Step::Refund { of } => (of, Vec::new(), None),
-        };
-        let left = Left {
-            ended: ended.filter(|_| !is_open),
-            amount: self.left,
-        };
-        rows.push(left.row(of));
         rows
     }
 
@@ -723,26 +660,9 @@ impl EndedRecord {
             pending: [decode_sums(row, 36), decode_sums(row, 68)],
         })
     }
-
-    /// Returns the auxiliary rows that the record sets or removes.
-    pub(crate) fn rows(&self) -> Vec<RowWrite> {
-        let left = Left {
-            ended: Some(Ending::Expired),
-            amount: 0,
-        };
-        let mut rows = hold_rows(
-            self.hold,
-            self.accounts,
-            self.ends_ns,
-            HoldChange::Ends,
-            self.pending,
-        );
-        rows.push(left.row(self.hold));
-        rows
-    }
 }
 
-fn encode_sums(sums: Balance) -> [u8; 32] {
+pub(super) fn encode_sums(sums: Balance) -> [u8; 32] {
     let mut bytes = [0; 32];
     bytes[..16].copy_from_slice(&sums.debits.to_le_bytes());
     bytes[16..].copy_from_slice(&sums.credits.to_le_bytes());

@@ -41,6 +41,8 @@ pub(super) mod cluster_version;
 mod copies;
 mod credit;
 mod freezes;
+#[doc(hidden)]
+pub mod hold_state;
 mod holds;
 mod key_range;
 mod keys;

@@ -22,6 +22,8 @@
 #[cfg(test)]
 mod tests;
 
+use std::ops::Range;
+
 use super::{Reviser, cluster_version, holds, leases};
 use crate::idempotency::{self, FORGET_MIN};
 use crate::mutants::{self, Mutant};
@@ -128,10 +130,29 @@ impl Upcoming {
     #[inline]
     pub fn note(&mut self, key: &[u8]) {
         if let Some(timer) = Timer::parse(key) {
-            let earliest = &mut self.0[timer.clock as usize];
-            *earliest = timer.due_ns.min(*earliest);
+            self.note_due(timer.clock, timer.due_ns);
         }
     }
+
+    /// Takes a new timer into account.
+    #[doc(hidden)]
+    #[inline]
+    pub fn note_due(&mut self, clock: Clock, due_ns: u64) {
+        let earliest = &mut self.0[clock as usize];
+        *earliest = due_ns.min(*earliest);
+    }
+}
+
+/// Does the work of [`Store::timers`] for the timers that are auxiliary rows.
+#[doc(hidden)]
+pub fn in_rows<S: Store + ?Sized>(
+    store: &mut S,
+    clock: Clock,
+    due_ns: Range<u64>,
+    max: usize,
+) -> Result<Vec<RowKey>, Fault> {
+    let rows = store.rows(&key(clock, due_ns.start), &key(clock, due_ns.end), max)?;
+    Ok(rows.iter().map(|(key, _)| RowKey::new(key)).collect())
 }
 
 /// Returns the current time of `clock`. `time_ns` is the log time.
@@ -164,9 +185,8 @@ pub(super) fn first<S: Store>(store: &mut S, clock: Clock) -> Result<Option<u64>
     if earliest == u64::MAX {
         return Ok(None);
     }
-    let (from, to) = (key(clock, earliest), key(clock, u64::MAX));
-    let first = store.rows(&from, &to, 1)?;
-    let first = first.first().and_then(|(key, _)| Timer::parse(key));
+    let first = store.timers(clock, earliest..u64::MAX, 1)?;
+    let first = first.first().and_then(|key| Timer::parse(key));
     let first = first.map(|timer| timer.due_ns);
     store.upcoming().0[clock as usize] = first.unwrap_or(u64::MAX);
     Ok(first)
@@ -232,20 +252,19 @@ pub(crate) fn fire_due<S: Store>(
         if now_ns < earliest_ns {
             continue;
         }
-        let [from, to] = [earliest_ns, now_ns.saturating_add(1)].map(|ns| key(clock, ns));
         let max = match clock {
             Clock::Log => FORGET_MIN.saturating_add(commands),
             Clock::Lease => leases_max([last_time_ns, time_ns], commands),
         };
-        let due = store.rows(&from, &to, max as usize)?;
+        let due = store.timers(clock, earliest_ns..now_ns.saturating_add(1), max as usize)?;
         // The next entry begins its scan at the first timer that is left, or shortly before it.
-        match due.first().and_then(|(key, _)| Timer::parse(key)) {
+        match due.first().and_then(|key| Timer::parse(key)) {
             Some(timer) => store.upcoming().0[clock as usize] = timer.due_ns,
             None => drop(first(store, clock)?),
         }
-        for (key, _) in due {
-            // The end of an earlier timer can remove this one.
-            if store.row(&key)?.is_none() {
+        for key in due {
+            // The end of an earlier lease can remove this timer. The end of a hold removes only its own.
+            if clock == Clock::Lease && store.row(&key)?.is_none() {
                 continue;
             }
             let timer = Timer::parse(&key).expect("the range contains only timers");

@@ -5,11 +5,14 @@ use std::panic::resume_unwind;
 use std::sync::mpsc;
 use std::thread::ScopedJoinHandle;
 
-use quorate_machine::store::mark_range;
-use quorate_machine::{ACCESS_KEY, Account, COUNTER_KEY, Fault, ModIndex, Record, holds_key};
+use quorate_machine::store::{HELD, mark_range};
+use quorate_machine::{
+    ACCESS_KEY, Account, Balance, COUNTER_KEY, Fault, ModIndex, Position, Record, holds_key,
+};
 
 use super::core::{ApplierState, Loaded};
 use super::db::classes::ClassLists;
+use super::db::hold_rows::{self, HoldList};
 use super::db::journal::{CHUNK_RECORDS, Chunk, Trail};
 use super::db::layout::{
     KvCell, LedgerFixed, as_index, auxiliary_row_key, journal_key, page_key,
@@ -23,6 +26,7 @@ use super::db::table_checksum::Seed;
 use super::db::{Db, Range, Table, anchors, meta, table_checksum};
 use super::memory::accounts::slot;
 use super::memory::filter::load_filter;
+use super::memory::holds::Holds;
 use super::memory::live::{LedgerState, Live, Reach};
 use super::options::Tuning;
 use super::write::index_flush::{BalancePages, FlushState};
@@ -91,6 +95,7 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
     live.step_lists = stamps.step_lists;
     live.class_lists = stamps.class_lists;
     live.anchored_after = stamps.anchored_after;
+    live.holds = load_holds(db, tuning)?;
     let counter = db.get(Table::KeyedCommand, &auxiliary_row_key(COUNTER_KEY))?;
     live.stored_counter = counter.map(|row| row.to_vec());
     load_ledgers(db, &stamps.indexed.balances, &mut live)?;
@@ -129,7 +134,40 @@ fn load_access(db: &Db) -> Result<Option<ModIndex>, Fault> {
     Ok(Some(cell.meta.modified))
 }
 
-/// Loads the marks of all accounts and the set of open holds, which follow from auxiliary rows.
+/// Loads the set of the open holds in pages, as of their stamp.
+fn load_holds(db: &Db, tuning: &Tuning) -> Result<Holds, Fault> {
+    let mut holds = Holds::new(tuning.pending_max);
+    holds.paged = meta::get(db)?;
+    holds.stored_to = hold_rows::stamp(db, None)?.to;
+    // Unlike the pages, the lists have nothing of the holds that have ended.
+    let range = Range::whole(&hold_rows::LISTS).to(&hold_rows::STAMP);
+    let mut rows = db.rows(Table::History, range, None);
+    while let Some((key, value)) = rows.next()? {
+        for at in HoldList::read(db, key, value)?.holds {
+            holds.open.set(at, true);
+        }
+    }
+    Ok(holds)
+}
+
+/// Derives the effect of the `record` at `at` on a hold again, as far as the tables lack it. They
+/// have the pending sums up to the log entry `indexed`.
+fn replay_hold(live: &mut Live, record: &Record<'_>, at: Position, indexed: u64) {
+    let Some(change) = record.hold_change(at).filter(|_| live.holds.is_paged(at)) else {
+        return;
+    };
+    if at.index > live.holds.stored_to && live.holds.is_paged(change.hold.at) {
+        live.holds.set(change.hold);
+    }
+    if at.index > indexed {
+        for (account, sums) in change.sums() {
+            live.write_pending(account, sums);
+        }
+    }
+}
+
+/// Loads the marks of all accounts and the open holds that are not in pages. Both follow from
+/// auxiliary rows.
 fn load_marks(db: &Db, live: &mut Live) -> Result<(), Fault> {
     let holds = [0, u64::MAX].map(|account| auxiliary_row_key(&holds_key(account)));
     for [from, to] in [mark_range().map(auxiliary_row_key), holds] {
@@ -137,6 +175,11 @@ fn load_marks(db: &Db, live: &mut Live) -> Result<(), Fault> {
         while let Some((key, _)) = rows.next()? {
             live.mark(parse_auxiliary_row_key(key).unwrap_or_default(), true);
         }
+    }
+    // The pending sums that the replay has derived are newer than their rows.
+    for (account, sums) in live.holds.pending.pinned() {
+        let is_held = sums != Balance::default();
+        live.accounts.set_mark(account, HELD, is_held);
     }
     Ok(())
 }
@@ -321,6 +364,7 @@ fn roll_forward(
         loaded.live.accounts.fetch(db, numbers.into_iter())?;
         for (at, record) in &records {
             loaded.live.derive(db, record, *at, reach)?;
+            replay_hold(&mut loaded.live, record, *at, transfers.index);
         }
         let bytes = (key.len() + value.len()) as u64;
         loaded.rolled_bytes += bytes;

@@ -22,7 +22,7 @@
 //! | `db` | RocksDB: tables, layout of rows and of the journal, checksums, and marks of damage |
 //! | `memory` | the live state: balances, recent transfers, caches and filters |
 //! | `options`, `stats` | settings and statistics |
-//! | `core`, `lookup` | the database with the live state, and look-ups of rows |
+//! | `core`, `lookup`, `hold_lookup` | the database with the live state, and look-ups of rows and holds |
 //! | `write` | applying entries, and index flushes |
 //! | `archive` | moving the old part of the journal to period files |
 //! | `load` | restoring the live state when a database is opened |
@@ -38,6 +38,7 @@ mod engine;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod handle;
+mod hold_lookup;
 mod load;
 mod lookup;
 mod memory;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::db::layout::as_index;
 use super::memory::filter::Sizes;
+use super::memory::pending_sums::SUMS_BYTES;
 
 /// Approximate size of the journal between two digests that the
 /// [`Catalog`](super::archive::catalog::Catalog) keeps, in bytes.
@@ -17,7 +18,8 @@ pub struct StateOptions {
     /// Memory for the caches of keys, of auxiliary rows, of account ids and of RocksDB's blocks,
     /// in bytes.
     pub cache_bytes: u64,
-    /// Size of the cache for accounts, in bytes. An account takes 64.
+    /// Size of the cache for accounts, in bytes. An account takes 64. The pending sums of accounts
+    /// with open holds can take another quarter of this size.
     pub accounts_bytes: u64,
 }
 
@@ -38,8 +40,8 @@ impl Default for StateOptions {
 pub struct Tuning {
     /// Number of journal bytes after which an index flush begins.
     pub index_flush_journal_bytes: u64,
-    /// Size of the index of recent transfers, in bytes, that starts an index flush even if the
-    /// journal is small.
+    /// Size of the recent transfers and holds in memory, in bytes, that starts an index flush even
+    /// if the journal is small.
     pub index_flush_recents_bytes: usize,
     /// If an index flush covers at least this many transfers, it writes its rows to files, which
     /// RocksDB then ingests. A smaller index flush writes its rows to the memtables.
@@ -64,8 +66,10 @@ pub struct Tuning {
     pub key_cache_bytes: usize,
     /// Maximum size of the copy of the rows of leases, in bytes.
     pub lease_cache_bytes: usize,
-    /// Size of the cache for pending sums and credit limits, in bytes.
+    /// Size of the cache for credit limits, in bytes.
     pub amount_cache_bytes: usize,
+    /// Number of accounts whose pending sums stay in memory although they are in the tables.
+    pub pending_max: usize,
     /// Size of RocksDB's block cache, in bytes.
     pub cache_bytes: u64,
     /// Size of the cache for accounts, in bytes.
@@ -115,6 +119,7 @@ impl Tuning {
             key_cache_bytes: as_index(key_cache_bytes),
             lease_cache_bytes: as_index(lease_cache_bytes),
             amount_cache_bytes: as_index(amount_cache_bytes),
+            pending_max: as_index(options.accounts_bytes / 4) / SUMS_BYTES,
             cache_bytes: block_cache_bytes,
             accounts_bytes: options.accounts_bytes,
             ingest_archived_min: 16 << 20,

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::shares::{divide, returned};
 use super::{Posting, Tie};
 use crate::commands::transfers::{Waiver, resolve};
-use crate::commands::{Balance, Left, NewTransfer, Step, left_key};
+use crate::commands::{Balance, NewTransfer, Step};
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
 use crate::{Fault, Rejection, Store};
@@ -76,13 +76,9 @@ fn amounts<S: Store>(
     family: &[Posting<'_>],
     time_ns: u64,
 ) -> Result<Option<Vec<u128>>, Fault> {
-    let earlier = family
-        .iter()
-        .map(|posting| Earlier::of(store, &posting.transfer, time_ns));
-    let earlier = earlier.collect::<Result<Vec<_>, _>>()?;
     let (payment, parts) = (&family[0].transfer, &family[1..]);
     let paid = if payment.amount == 0 {
-        earlier[0].left
+        left_for(store, payment, time_ns)?
     } else {
         payment.amount
     };
@@ -102,10 +98,16 @@ fn amounts<S: Store>(
             *last = last.saturating_sub(1);
         }
         amounts
-    } else if payment.amount == 0 {
-        Some(earlier[1..].iter().map(|part| part.left).collect())
     } else {
-        Some(refunds_of_parts(paid, &earlier[0], &earlier[1..]))
+        let earlier = family
+            .iter()
+            .map(|posting| Earlier::of(store, &posting.transfer, time_ns));
+        let earlier = earlier.collect::<Result<Vec<_>, _>>()?;
+        Some(if payment.amount == 0 {
+            earlier[1..].iter().map(|part| part.left).collect()
+        } else {
+            refunds_of_parts(paid, &earlier[0], &earlier[1..])
+        })
     };
     Ok(of_parts.map(|of_parts| [vec![paid], of_parts].concat()))
 }
@@ -146,16 +148,26 @@ impl Earlier {
         let Some(at) = transfer.step.of() else {
             return Ok(Earlier::default());
         };
-        let past = store.past(at)?;
-        // The timer of the hold may not have fired yet.
-        let is_over =
-            matches!(past.step, Step::Hold { .. }) && (1..=time_ns).contains(&past.ends_ns);
-        let left = Left::of(store.row(&left_key(at))?.as_deref(), past.amount).amount;
         Ok(Earlier {
-            whole: past.amount,
-            left: if is_over { 0 } else { left },
+            whole: store.past(at)?.amount,
+            left: left_for(store, transfer, time_ns)?,
         })
     }
+}
+
+/// Returns what is left of the transfer that the step `transfer` refers to, or 0 if there is none.
+fn left_for<S: Store>(
+    store: &mut S,
+    transfer: &NewTransfer<'_>,
+    time_ns: u64,
+) -> Result<u128, Fault> {
+    let earlier = transfer
+        .step
+        .of()
+        .map(|at| store.referred(at))
+        .transpose()?;
+    let usable = earlier.filter(|earlier| !earlier.is_over(time_ns));
+    Ok(usable.map_or(0, |earlier| earlier.left.amount))
 }
 
 /// The sums of a group for one account.

@@ -44,7 +44,7 @@ pub fn as_index(number: impl TryInto<usize>) -> usize {
 
 /// Joins `parts`, which have `N` bytes in total.
 #[inline]
-fn join<const N: usize, const PARTS: usize>(parts: [&[u8]; PARTS]) -> [u8; N] {
+pub fn join<const N: usize, const PARTS: usize>(parts: [&[u8]; PARTS]) -> [u8; N] {
     let (mut joined, mut end) = ([0; N], 0);
     for part in parts {
         joined[end..end + part.len()].copy_from_slice(part);

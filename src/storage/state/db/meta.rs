@@ -118,6 +118,22 @@ pub struct BalancesTally(pub(crate) TableChecksum);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IdsTally(pub(crate) TableChecksum);
 
+/// The changes that index flushes have made to the checksum of [`Table::KeyedCommand`]. They write
+/// the pending sums while other entries are applied, so they cannot change [`Tallies`]. This row is
+/// written in the same batch as these sums.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PendingTally(pub(crate) TableChecksum);
+
+/// Describes the [rows of holds](super::hold_rows). It is the last of these rows, and not in the
+/// table `meta`, because files are ingested into one table at a time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HoldsStamp {
+    /// Log index of the entry as of which the rows are.
+    pub to: u64,
+    /// Checksum of the other rows of holds.
+    pub tally: TableChecksum,
+}
+
 /// Transfers that can be found by their metadata. This row is written in the same batch as the
 /// format version of the cluster version that has this search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -244,6 +260,10 @@ impl MetaRow for BalancesTally {
 
 impl MetaRow for IdsTally {
     const KEY: &'static str = "tally-ids";
+}
+
+impl MetaRow for PendingTally {
+    const KEY: &'static str = "tally-pending";
 }
 
 impl MetaRow for Searchable {

@@ -12,6 +12,7 @@
 //! | `anchors.rs` | the index that leads into the past of keys |
 //! | `dirs.rs` | the directories of databases, the pointer to the current one, and marks of damage |
 //! | `ingest.rs` | files of sorted rows that are added to a table as a whole |
+//! | `hold_rows.rs` | the pages of holds, with their timers and lists |
 //! | `journal.rs` | the chunks in which the journal is stored |
 //! | `layout.rs` | keys and values of the rows |
 //! | `meta.rs` | the rows that describe the database itself |
@@ -21,6 +22,7 @@
 pub mod anchors;
 pub mod classes;
 pub mod dirs;
+pub mod hold_rows;
 mod ingest;
 pub mod journal;
 pub mod layout;
@@ -777,7 +779,7 @@ pub enum Table {
     /// Journal position of each transfer, by transfer id. The rows of recent transfers are added later, in the background.
     Ids,
     /// Journal positions of the transfers of each account, by account number and first position.
-    /// The rows that archiving leaves behind come after these positions.
+    /// The [`hold_rows`] and the rows that archiving leaves behind come after these positions.
     History,
     /// Bloom filters over the transfer ids in [`Table::Ids`].
     Filter,

@@ -12,12 +12,14 @@
 //! | keys | with the rows. The old row is known without a read, because each write to a key looks it up before |
 //! | idempotency keys | with the rows. Only the key and the reply's position count: replies are removed without reading them |
 //! | auxiliary rows | with the rows, in the checksum of the same table. The old row is known, because the record implies it or a change looks it up before |
+//! | pending sums, from cluster version 5 on | with each batch of them that an index flush writes, in a second row for the same table |
+//! | pages of holds, with their timers and lists | with the rows, in their stamp. The other rows of their table do not count |
 //! | balances | with each batch of pages that an index flush writes |
 //! | ids of transfers | at the end of an index flush, with the row `Indexed`: rows for later entries do not count |
 //!
 //! The journal needs no table checksum, because the digest of the state covers all its records in
-//! order. The table of transfer lists and the table of filters have no checksum either.
-//! `quorate verify` checks these two tables by deriving their rows from the journal again.
+//! order. The transfer lists and the table of filters have no checksum either.
+//! `quorate verify` checks them by deriving their rows from the journal again.
 //!
 //! The method is `MSet-Add-Hash` by Clarke, Devadas, van Dijk, Gassend and Suh ("Incremental Multiset Hash Functions and Their
 //! Application to Memory Integrity Checking", ASIACRYPT 2003). The sums here have 64 bits, and the hash function is that of
@@ -32,8 +34,8 @@ use rocksdb::Snapshot;
 use serde::{Deserialize, Serialize};
 
 use super::layout::{pair_list, parse_position, position, reply_key, reply_order_key};
-use super::meta::{BalancesTally, IdsTally, Indexed, Origin, Tallies};
-use super::{Db, Range, Table, meta};
+use super::meta::{BalancesTally, IdsTally, Indexed, Origin, PendingTally, Tallies};
+use super::{Db, Range, Table, hold_rows, meta};
 use crate::Pace;
 
 #[cfg(test)]
@@ -153,6 +155,12 @@ fn stored(
             let IdsTally(tally) = meta::get_at(db, at)?.unwrap_or_default();
             Some(tally)
         }
+        Table::KeyedCommand => {
+            let PendingTally(change) = meta::get_at(db, at)?.unwrap_or_default();
+            tallies.replies.merge(change);
+            Some(tallies.replies)
+        }
+        Table::History => Some(hold_rows::stamp(db, at)?.tally),
         _ => tallies.of(table).copied(),
     })
 }
@@ -174,10 +182,21 @@ pub fn check<'a>(
     };
     let Origin { seed, .. } = db.intact(Table::Meta, "origin", meta::get_at(db, at)?)?;
     let indexed: Indexed = meta::get_at(db, at)?.unwrap_or_default();
-    let (mut found, mut from) = (TableChecksum::default(), Vec::new());
+    let (mut from, to) = match table {
+        Table::History => (hold_rows::PAGES.to_vec(), Some(&hold_rows::STAMP[..])),
+        _ => (Vec::new(), None),
+    };
+    let mut found = TableChecksum::default();
     loop {
         let (mut bytes, mut next) = (0, None);
-        let mut rows = db.rows(table, Range::whole(&from), at);
+        let mut rows = db.rows(
+            table,
+            Range {
+                to,
+                ..Range::whole(&from)
+            },
+            at,
+        );
         while let Some((key, value)) = rows.next()? {
             // Rows of transfers after the last finished index flush do not count. A damaged row
             // does, so that the damage is detected.

@@ -36,6 +36,13 @@ impl PositionSet {
         }
     }
 
+    /// Returns whether `at` is a member.
+    #[inline]
+    pub fn contains(&self, at: Position) -> bool {
+        let word = self.0.get(&word_of(at));
+        word.is_some_and(|word| word >> (at.record % 64) & 1 == 1)
+    }
+
     /// Returns the members from `from` (inclusive) to `to` (exclusive), in order.
     pub fn range(&self, from: Position, to: Position) -> impl DoubleEndedIterator<Item = Position> {
         let words = self.0.range(word_of(from)..=word_of(to.max(from)));

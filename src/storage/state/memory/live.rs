@@ -7,25 +7,27 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use quorate_machine::hold_state::Hold;
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::row_write::{RowBefore, RowKey, RowValue, RowWrite};
-use quorate_machine::store::Side;
-use quorate_machine::timers::Upcoming;
+use quorate_machine::store::{HELD, Side};
+use quorate_machine::timers::{Clock, Upcoming};
 use quorate_machine::{
     ACCESS_KEY, Account, Balance, COUNTER_KEY, Counter, Fault, ForgottenRecord, KeyRecord,
     KvPutRecord, Ledger, ModIndex, OldReply, Position, Record, ReplyRecord, StoredReply,
-    TransferRecord, metadata, parse_hold_key, since, store,
+    TransferRecord, metadata, parse_hold_key, parse_pending, since, store,
 };
 
 use super::accounts::{ACCOUNTS_MAX, AccountState, Accounts, slot};
-use super::bit_sets::PositionSet;
 use super::cache::{BoundedCache, Held};
 use super::filter::Filter;
+use super::holds::Holds;
 use super::lease_rows::LeaseRows;
 use super::stored_rows::{AuxiliaryRowState, StoredRows};
 use super::transfer_index::TransferIndex;
 use crate::state::db::anchors::{Anchor, ChangeSummary};
 use crate::state::db::classes::ClassLists;
+use crate::state::db::hold_rows::PagedHolds;
 use crate::state::db::journal::EntryRows;
 use crate::state::db::layout::{
     AccountFixed, KvCell, LedgerFixed, account_id_key, as_index, auxiliary_row_key,
@@ -141,8 +143,7 @@ pub struct Live {
     pub step_lists: Option<StepLists>,
     /// The same for the lists of classes.
     pub class_lists: Option<ClassLists>,
-    /// The open holds of all accounts. Their auxiliary rows are sorted by account.
-    pub open_holds: PositionSet,
+    pub holds: Holds,
     /// Log index of the last entry whose transfers are all in the tables.
     pub indexed: u64,
     /// Filter over the ids of the transfers that are in the tables.
@@ -184,7 +185,7 @@ impl Live {
             searchable: None,
             step_lists: None,
             class_lists: None,
-            open_holds: PositionSet::default(),
+            holds: Holds::new(0),
             indexed: 0,
             filter: Filter::default(),
             balanced: 0,
@@ -340,6 +341,10 @@ impl Live {
     pub fn write_row(&mut self, db: &Db, write: RowWrite) -> Result<RowWrite, Fault> {
         let RowWrite { key, value, before } = write;
         let is_set = value.is_some();
+        if let Some((account, HELD)) = store::parse_mark(&key) {
+            let sums = parse_pending(value.as_deref());
+            self.holds.pending.keep(account, sums);
+        }
         self.overlay.bytes += value.as_deref().map_or(0, <[u8]>::len);
         let row = self.load_row(db, key.clone(), before)?;
         let old = std::mem::replace(&mut row.value, value);
@@ -349,12 +354,29 @@ impl Live {
         Ok(RowWrite::new(key, old))
     }
 
+    /// Adds or changes a hold that belongs in a page. Returns what [`Holds::undo`] needs.
+    #[inline]
+    pub fn write_hold(&mut self, hold: Hold) -> Option<Hold> {
+        if hold.is_open() && hold.ends_ns != 0 {
+            self.upcoming.note_due(Clock::Log, hold.ends_ns);
+        }
+        self.holds.set(hold)
+    }
+
+    /// Changes the pending sums of an account and its mark. The next index flush writes them.
+    #[inline]
+    pub fn write_pending(&mut self, account: AccountNumber, sums: Balance) {
+        self.holds.pending.change(account, sums);
+        let is_held = sums != Balance::default();
+        self.accounts.set_mark(account, HELD, is_held);
+    }
+
     /// Sets or removes the mark of an account, or an open hold, if the auxiliary row `key` stands for one.
     pub fn mark(&mut self, key: &[u8], is_set: bool) {
         if let Some((account, mark)) = store::parse_mark(key) {
             self.accounts.set_mark(account, mark, is_set);
         } else if let Some(hold) = parse_hold_key(key) {
-            self.open_holds.set(hold, is_set);
+            self.holds.open.set(hold, is_set);
         }
     }
 
@@ -495,9 +517,9 @@ impl Live {
         }
     }
 
-    /// Lets the searches of `cluster_version` find the transfers after the entry at `index`, whose
-    /// log time is `time_ns`. Does nothing if they already do.
-    pub fn begin_searches(&mut self, cluster_version: u8, index: u64, time_ns: u64) {
+    /// Begins the lists and the pages of `cluster_version` after the entry at `index`, whose log
+    /// time is `time_ns`. Does nothing if they have begun.
+    pub fn begin_version(&mut self, cluster_version: u8, index: u64, time_ns: u64) {
         let later = Searchable {
             after: index,
             complete_ns: if self.has_transfers() { time_ns } else { 0 },
@@ -510,6 +532,9 @@ impl Live {
         }
         if cluster_version >= since::CLASS_LISTS {
             self.class_lists.get_or_insert(ClassLists(later));
+        }
+        if cluster_version >= since::HOLD_PAGES {
+            self.holds.paged.get_or_insert(PagedHolds { after: index });
         }
     }
 

@@ -6,18 +6,24 @@
 //! | `accounts.rs` | the cache of balances |
 //! | `bit_sets.rs` | the sets of open holds and of accounts below zero |
 //! | `transfer_index.rs` | the transfers since the last index flush |
+//! | `holds.rs` | the holds in memory |
+//! | `recent_holds.rs` | the holds that have changed since the last index flush |
+//! | `pending_sums.rs` | the cache of pending sums |
 //! | `filter.rs` | Bloom filters over the ids of older transfers |
 //! | `cache.rs` | the bounded cache for keys and account ids |
 //! | `key_counts.rs` | the numbers of keys in ranges that readers have counted |
 //! | `lease_rows.rs` | a copy of the auxiliary rows of leases |
-//! | `stored_rows.rs` | look-ups of auxiliary rows, and the cache of pending sums and credit limits |
+//! | `stored_rows.rs` | look-ups of auxiliary rows, and the cache of credit limits |
 
 pub mod accounts;
 pub mod bit_sets;
 pub mod cache;
 pub mod filter;
+pub mod holds;
 pub mod key_counts;
 pub mod lease_rows;
 pub mod live;
+pub mod pending_sums;
+pub mod recent_holds;
 pub mod stored_rows;
 pub mod transfer_index;

@@ -1,12 +1,11 @@
 //! Look-ups of auxiliary rows as they are in the tables, from memory where possible.
 //!
-//! Each transfer needs the pending sums and the credit limits of its accounts, if they have any.
-//! These rows are therefore cached. The cache is equal to the tables, and changes only together
-//! with the overlay.
+//! Each transfer needs the credit limits of its accounts, if they have any. These rows are therefore
+//! cached. The cache is equal to the tables, and changes only together with the overlay.
 
 use quorate_machine::Fault;
 use quorate_machine::row_write::RowValue;
-use quorate_machine::store::{HAS_CREDIT_LIMIT, HELD, parse_mark};
+use quorate_machine::store::{HAS_CREDIT_LIMIT, parse_mark};
 
 use super::accounts::Accounts;
 use super::cache::BoundedCache;
@@ -23,7 +22,7 @@ const ROW_BYTES: usize = 128;
 #[derive(Debug)]
 pub struct StoredRows {
     pub leases: LeaseRows,
-    /// Pending sums and credit limits that entries have used lately.
+    /// Credit limits that entries have used lately.
     amounts: BoundedCache<RowValue, [u8]>,
     /// Number of look-ups that went to RocksDB. Tests compare it, because times vary.
     pub misses: Counter,
@@ -70,9 +69,9 @@ impl StoredRows {
     }
 }
 
-/// Returns the account and the mark if `key` is that of pending sums or of a credit limit.
+/// Returns the account and the mark if `key` is that of a credit limit.
 fn parse_amount_key(key: &[u8]) -> Option<(u64, u8)> {
-    parse_mark(key).filter(|(_, mark)| matches!(*mark, HELD | HAS_CREDIT_LIMIT))
+    parse_mark(key).filter(|(_, mark)| *mark == HAS_CREDIT_LIMIT)
 }
 
 /// An auxiliary row in the overlay.

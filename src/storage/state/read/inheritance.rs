@@ -29,8 +29,7 @@ impl View {
             let Some(at) = unread.pop() else {
                 return Ok(Source::Listed(found.into_iter().collect()));
             };
-            // Each step writes the remainder of its earlier transfer.
-            if core.remainder_row(at)?.value.is_none() {
+            if !core.has_steps(at)? {
                 continue;
             }
             for step in core.later_steps(at, None, LISTED_MAX)? {

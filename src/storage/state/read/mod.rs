@@ -14,6 +14,7 @@
 //! | `closes.rs` | the closes of a ledger |
 //! | `standing.rs` | accounts that are below zero, frozen or closed |
 //! | `transfers.rs` | single transfers, and the transfer lists of accounts |
+//! | `holds.rs` | the open holds of an account |
 //! | `search.rs` | transfers by ledger, time and metadata |
 //! | `sources.rs`, `inheritance.rs` | transfers by kind, status, author, prefix and inherited metadata |
 //! | `provenance.rs` | the authors of records |
@@ -31,6 +32,7 @@ pub mod balances;
 pub mod changes;
 pub mod closes;
 mod first_changes;
+mod holds;
 pub mod inheritance;
 pub mod key_history;
 pub mod key_ranges;
@@ -56,11 +58,11 @@ use std::sync::atomic::Ordering;
 use quorate_machine::id::FINGERPRINT_LEN;
 use quorate_machine::rows::{LedgerRow, TrialBalance};
 use quorate_machine::store::{
-    CLOSED, FROZEN, HAS_CREDIT_LIMIT, HAS_METADATA, HELD, mark_key, parse_amount, parse_row,
+    CLOSED, FROZEN, HAS_CREDIT_LIMIT, HAS_METADATA, mark_key, parse_amount, parse_row,
 };
 use quorate_machine::{
     Account, Archived, Balance, Fault, Freeze, Left, Limits, Position, Record, Reply, ReplyRecord,
-    Step, account_pair_key, parse_metadata, parse_pending,
+    Step, account_pair_key, parse_metadata,
 };
 
 use super::archive::rows::{EachRecord, Found};
@@ -661,13 +663,7 @@ fn account_row(
         code: account.code,
         limits: account.limits,
         balance: account.balance,
-        pending: match account.marks & HELD {
-            0 => Balance::default(),
-            _ => parse_pending(
-                core.auxiliary_row(live, &mark_key(HELD, number))?
-                    .as_deref(),
-            ),
-        },
+        pending: core.pending(live, number)?,
         metadata: match account.marks & HAS_METADATA {
             0 => String::new(),
             _ => parse_metadata(core.auxiliary_row(live, &mark_key(HAS_METADATA, number))?)?

@@ -149,7 +149,8 @@ impl View {
         let At { index, value: left } = {
             let live = self.core.read()?;
             let row = self.core.auxiliary_row(&live, &left_key(payment))?;
-            live.at(Left::of(row.as_deref(), paid).amount)
+            let hold = self.core.paged_hold(&live, payment)?;
+            live.at(hold.map_or(Left::of(row.as_deref(), paid).amount, |hold| hold.amount))
         };
         if left == paid {
             return Ok(Some(paid));

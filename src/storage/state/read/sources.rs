@@ -182,7 +182,7 @@ impl Core {
             }
             Source::Kind(name) => of_class(Class::Kind(name)),
             Source::Refused => of_class(Class::Refused),
-            Source::Held => Ok(stretch.take(self.read()?.open_holds.range(from, to))),
+            Source::Held => Ok(stretch.take(self.read()?.holds.open.range(from, to))),
             Source::Expired => {
                 self.since_classes(stretch, || self.with_row(ByPosition::Expired, stretch))
             }

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_machine::hold_state::HoldStatus;
 use quorate_machine::notes::{ByPosition, Note};
 use quorate_machine::store::parse_row;
 use quorate_machine::{Fault, Left, Position, Record, id, left_key};
@@ -56,8 +57,7 @@ impl View {
                 {
                     walk.add(core.postings(&id)?);
                 }
-                // Each step writes the remainder of its earlier transfer.
-                if core.remainder_row(step.at)?.value.is_some() {
+                if core.has_steps(step.at)? {
                     let later = core.later_steps(step.at, None, max)?;
                     walk.add(later.iter().map(|later| later.at));
                     if !lists.is_some_and(|lists| lists.0.covers(step.at)) {
@@ -227,8 +227,17 @@ impl Core {
         Ok(steps)
     }
 
-    /// Returns the auxiliary row with the remainder of the transfer at `at`.
-    pub(super) fn remainder_row(&self, at: Position) -> Result<At<Option<Vec<u8>>>, Fault> {
+    /// Returns whether a step refers to the transfer at `at`. Each step changes its remainder.
+    pub(super) fn has_steps(&self, at: Position) -> Result<bool, Fault> {
+        let live = self.read()?;
+        Ok(match self.paged_hold(&live, at)? {
+            Some(hold) => hold.status != HoldStatus::Whole,
+            None => self.auxiliary_row(&live, &left_key(at))?.is_some(),
+        })
+    }
+
+    /// Returns the auxiliary row with the remainder of the posted transfer at `at`.
+    fn remainder_row(&self, at: Position) -> Result<At<Option<Vec<u8>>>, Fault> {
         let live = self.read()?;
         Ok(live.at(self.auxiliary_row(&live, &left_key(at))?))
     }

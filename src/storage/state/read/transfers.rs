@@ -4,17 +4,14 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use quorate_machine::store::HAS_CHANGES;
-use quorate_machine::{
-    Balance, Fault, Left, Position, Record, Step, hold_key, holds_key, id, left_key, metadata_key,
-    parse_hold_key, parse_metadata,
-};
+use quorate_machine::{Balance, Fault, Position, Record, Step, id, metadata_key, parse_metadata};
 
 use super::{At, Order, StepRow, TransferRow, View, ledger_of};
 use crate::state::archive::rows::Found;
 use crate::state::core::Core;
 use crate::state::db::journal::Chunk;
 use crate::state::db::layout::{
-    FIRST, is_pair_list, journal_key, list_key, parse_list, parse_list_key,
+    FIRST, IdKey, is_pair_list, journal_key, list_key, parse_list, parse_list_key,
 };
 use crate::state::db::{Range, Table};
 use crate::state::memory::live::Live;
@@ -39,10 +36,8 @@ impl View {
     /// [`StepRow::of`] and [`StepRow::left`]. Each chunk of the journal is read only once.
     #[doc(hidden)]
     pub fn earlier_transfers(&self, ids: &[&str]) -> Result<Vec<Option<TransferRow>>, Fault> {
-        let mut found = Vec::with_capacity(ids.len());
-        for (place, id) in ids.iter().enumerate() {
-            found.extend(self.core.transfer_position(id)?.value.map(|at| (at, place)));
-        }
+        let positions = self.core.transfer_positions(ids)?.into_iter().zip(0..);
+        let mut found = Vec::from_iter(positions.filter_map(|(at, place)| Some((at?, place))));
         found.sort_unstable();
         let (positions, places): (Vec<_>, Vec<_>) = found.into_iter().unzip();
         let mut places = places.into_iter();
@@ -103,38 +98,6 @@ impl View {
         Ok(At {
             index,
             value: Some(self.rows(&positions)?),
-        })
-    }
-
-    /// Returns up to `limit` open holds of an account, the oldest first, beginning after the journal position `after`. Returns
-    /// `None` if there is no such account.
-    pub fn holds_of(
-        &self,
-        account: &str,
-        after: Option<Position>,
-        limit: usize,
-    ) -> Result<At<Option<Vec<TransferRow>>>, Fault> {
-        let At { index, value } = self.core.account_number(account)?;
-        let Some(number) = value else {
-            return Ok(At { index, value: None });
-        };
-        let from = after.map_or_else(
-            || holds_key(number),
-            |after| [&hold_key(number, after)[..], &[0]].concat(),
-        );
-        let (index, holds) = {
-            let live = self.core.read()?;
-            let to = holds_key(number + 1);
-            (
-                live.index,
-                self.core.auxiliary_rows(&live, &from, &to, limit)?,
-            )
-        };
-        let positions = holds.iter().filter_map(|(key, _)| parse_hold_key(key));
-        let rows = self.rows(&positions.collect::<Vec<_>>())?;
-        Ok(At {
-            index,
-            value: Some(rows),
         })
     }
 
@@ -318,8 +281,7 @@ impl View {
         if row.is_accepted_hold()
             && let Some(step) = &mut row.step
         {
-            let left = self.core.auxiliary_row(live, &left_key(row.position))?;
-            step.left = Some(Left::of(left.as_deref(), row.amount));
+            step.left = Some(self.core.left_of_hold(live, row.position, row.amount)?);
             row.index = live.index;
         }
         Ok(())
@@ -395,6 +357,34 @@ impl Core {
                 .filter(|at| at.index <= index),
         };
         Ok(At { index, value })
+    }
+
+    /// Returns the journal position of each of `ids`. Those that are not in memory are read together
+    /// and in order, which costs far less than reading them one by one.
+    fn transfer_positions(&self, ids: &[&str]) -> Result<Vec<Option<Position>>, Fault> {
+        let (mut positions, mut older) = (Vec::with_capacity(ids.len()), Vec::new());
+        let index = {
+            let live = self.read()?;
+            for (place, id) in ids.iter().enumerate() {
+                let hash = live.seed.hash(id.as_bytes());
+                positions.push(live.find_recent(hash, id));
+                if positions[place].is_none() && live.filter.may_contain(hash) {
+                    older.push((IdKey::new(id.as_bytes()), place));
+                }
+            }
+            live.index
+        };
+        if older.is_empty() {
+            return Ok(positions);
+        }
+        older.sort_unstable_by(|(a, _), (b, _)| a.as_bytes().cmp(b.as_bytes()));
+        let keys = older.iter().map(|(key, _)| key.as_bytes());
+        for ((key, place), row) in older.iter().zip(self.db.get_sorted(Table::Ids, keys)?) {
+            let at = row.map(|row| self.indexed_position(ids[*place], key, &row));
+            // As in `transfer_position`, the tables may have become newer than `index`.
+            positions[*place] = at.transpose()?.filter(|at| at.index <= index);
+        }
+        Ok(positions)
     }
 
     /// Returns the log index and the log time of the first entry from log index `from` to `last`,
@@ -587,7 +577,7 @@ fn chain(live: &Live, from: u64) -> impl Iterator<Item = Position> {
 
 /// Returns journal positions of the recent transfers in a transfer list in the given order,
 /// beginning after the position `after`.
-fn recent(
+pub(super) fn recent(
     live: &Live,
     list: u64,
     order: Order,

@@ -120,11 +120,12 @@ fn check_restart(root: &Path, tuning: Tuning, entries: &[LogEntry], last: &str, 
 }
 
 const APPLY: [&str; 3] = ["apply:decided", "apply:written", "flush"];
-const INDEX_FLUSH: [&str; 9] = [
+const INDEX_FLUSH: [&str; 10] = [
     "seal:begin",
     "seal:noted",
     "seal:ids",
     "seal:history",
+    "seal:holds",
     "balances:copied",
     "balances:written",
     "seal:filters",
@@ -157,6 +158,20 @@ fn a_crash_amid_ingested_index_flushes_leaves_a_state_to_go_on_from() {
             "",
             &points,
         );
+    }
+}
+
+#[test]
+fn a_crash_amid_the_flush_of_holds_leaves_a_state_to_go_on_from() {
+    let entries = Workload::for_holds(5).entries(30);
+    for (ingest, crash, point) in [
+        (true, Crash::Lose, "seal:holds"),
+        (false, Crash::Keep, "seal:holds"),
+        (true, Crash::Keep, "holds:built"),
+        (true, Crash::Keep, "pending:copied"),
+        (true, Crash::Keep, "seal:filters"),
+    ] {
+        crash_everywhere(&entries, tuning(ingest), crash, point, &[point]);
     }
 }
 

@@ -2,12 +2,15 @@
 //! machine's memory.
 
 use quorate_machine::testing::{account, ledger, transfer};
-use quorate_machine::{AccountRef, Command, Limits, Memory, NewTransfer, Position, Reply, Step};
+use quorate_machine::{
+    AccountRef, Command, Limits, Memory, NewTransfer, Position, Reply, Step, entry,
+};
 use tempfile::TempDir;
 
 use super::{open, unsynced_dir};
+use crate::LogEntry;
 use crate::state::State;
-use crate::state::db::table_checksum;
+use crate::state::db::{Table, table_checksum};
 use crate::state::options::{StateOptions, Tuning};
 use crate::testing::commands;
 
@@ -37,6 +40,22 @@ impl Twins {
         };
         let [a, b] = ["a", "b"].map(|id| account(id, "usd", Limits::default()));
         twins.apply(&[ledger("usd"), a, b]);
+        twins
+    }
+
+    /// Returns twins at the newest cluster version, whose holds are in pages.
+    fn with_pages() -> Twins {
+        let mut twins = Twins::new();
+        let raise = LogEntry {
+            body: entry::switch(entry::CLUSTER_VERSION).into(),
+            ..commands(twins.state.view().index() + 1, &[ledger("usd")])
+        };
+        let (term, index) = (raise.id.term, raise.id.index);
+        twins
+            .memory
+            .apply_in_term(term, index, &raise.body)
+            .unwrap();
+        twins.state.apply(&[raise]).unwrap();
         twins
     }
 
@@ -110,11 +129,36 @@ fn holds_and_captures_need_no_more_single_look_ups_than_transfers() {
 
 #[test]
 fn rows_that_are_read_ahead_do_not_replace_changes_of_the_same_entry() {
-    let mut twins = Twins::new();
+    for mut twins in [Twins::new(), Twins::with_pages()] {
+        let holds = twins.post("hold", 9, |_| HOLD);
+        twins.state.seal().unwrap();
+        let ids = ["first", "second", "excess"].map(ids);
+        let part = |place: usize| capture(holds[place * 67 % COUNT], true);
+        twins.apply(&ids.each_ref().map(|ids| batch(ids, 4, part)));
+        twins.check();
+    }
+}
+
+#[test]
+fn holds_in_pages_need_no_auxiliary_row_and_their_captures_no_journal() {
+    let mut twins = Twins::with_pages();
+    let written = |twins: &Twins| {
+        let entries = "rocksdb.num-entries-active-mem-table";
+        let db = &twins.state.core().db;
+        db.property(Table::KeyedCommand, entries).unwrap()
+    };
+    let start = written(&twins);
     let holds = twins.post("hold", 9, |_| HOLD);
-    let ids = ["first", "second", "excess"].map(ids);
-    let part = |place: usize| capture(holds[place * 67 % COUNT], true);
-    twins.apply(&ids.each_ref().map(|ids| batch(ids, 4, part)));
+    assert_eq!(written(&twins), start);
+    twins.state.seal().unwrap();
+    let work = |twins: &Twins| (written(twins), twins.journal_reads());
+    let start = (work(&twins), twins.row_reads());
+    twins.post("plain", 9, |_| Step::Transfer);
+    let plain = twins.row_reads() - start.1;
+    twins.post("part", 2, |place| capture(holds[place * 67 % COUNT], true));
+    twins.post("rest", 0, |place| capture(holds[place], false));
+    assert_eq!(work(&twins), start.0);
+    assert!(twins.row_reads() - start.1 <= 3 * plain, "{plain}");
     twins.check();
 }
 

@@ -24,6 +24,7 @@ mod closes;
 mod crashes;
 mod damage;
 mod hold_costs;
+mod holds;
 mod journal_reader;
 mod key_costs;
 mod key_history;
@@ -55,6 +56,7 @@ fn tuning(ingest: bool) -> Tuning {
         rewrite_pause: std::time::Duration::ZERO,
         key_cache_bytes: 2 << 10,
         amount_cache_bytes: 2 << 10,
+        pending_max: 2,
         cache_bytes: 1 << 20,
         ingest_archived_min: if ingest { 0 } else { u64::MAX },
         ..Tuning::new(StateOptions::default())

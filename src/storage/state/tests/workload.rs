@@ -22,6 +22,8 @@ pub(crate) struct Workload {
     pub(crate) has_credit: bool,
     /// Set if there are authors, dates and several codes.
     is_for_reports: bool,
+    /// Set if most transfers are holds and their steps.
+    is_for_holds: bool,
     ledgers: u64,
     /// Ids of accounts.
     accounts: Vec<&'static str>,
@@ -65,6 +67,7 @@ impl Workload {
             has_truncations: false,
             has_credit: false,
             is_for_reports: false,
+            is_for_holds: false,
             ledgers: 0,
             accounts: Vec::new(),
             transfers: 0,
@@ -79,6 +82,15 @@ impl Workload {
         Workload {
             has_truncations: true,
             is_for_reports: true,
+            ..Workload::new(seed)
+        }
+    }
+
+    /// Returns a generator whose holds fill several pages, and outlast several index flushes.
+    pub(crate) fn for_holds(seed: u64) -> Workload {
+        Workload {
+            is_for_holds: true,
+            has_credit: true,
             ..Workload::new(seed)
         }
     }
@@ -371,6 +383,11 @@ impl Workload {
             step: Step::Transfer,
         };
         match self.below(8) {
+            0..4 if self.is_for_holds => {
+                let lasts_ns = [0, 7, 30, 30, 60][self.place(5)] * HOUR_NS;
+                transfer.step = Step::Hold { lasts_ns };
+            }
+            4..7 if self.is_for_holds && !self.known.is_empty() => self.refer(&mut transfer),
             0 => {
                 let lasts_ns = self.below(3) * 7 * HOUR_NS;
                 transfer.step = Step::Hold { lasts_ns };
@@ -387,7 +404,12 @@ impl Workload {
 
     /// Makes `transfer` a step of one of the last transfers.
     fn refer(&mut self, transfer: &mut NewTransfer<'_>) {
-        let back = self.below(60.min(self.known.len() as u64));
+        let reach = if self.is_for_holds && self.below(2) == 0 {
+            u64::MAX
+        } else {
+            60
+        };
+        let back = self.below(reach.min(self.known.len() as u64));
         let which = self.known.len() - 1 - usize::try_from(back).unwrap();
         let (of, [debit, credit], is_hold) = self.known[which];
         let kind = self.below(8);

@@ -6,11 +6,12 @@ use std::fmt::Write as _;
 
 use quorate_machine::{Fault, Position};
 
+use super::holds::each_keyed_row;
 use crate::state::archive::rows::Found;
 use crate::state::core::Core;
 use crate::state::db::journal::Chunk;
 use crate::state::db::layout::{
-    KvCell, account_id_key, journal_key, parse_journal_key, parse_position,
+    KvCell, account_id_key, journal_key, parse_auxiliary_row_key, parse_journal_key, parse_position,
 };
 use crate::state::db::{Range, Table};
 use crate::state::handle::State;
@@ -42,7 +43,7 @@ impl State {
             line(&mut out, format_args!("transfer {id} at {at}"));
         }
         dump_replies(&core, &mut out)?;
-        for (key, value) in core.auxiliary_rows(&*core.read()?, &[], &[u8::MAX], usize::MAX)? {
+        for (key, value) in auxiliary_rows(&core)? {
             let (key, value) = (key.escape_ascii(), value.escape_ascii());
             line(&mut out, format_args!("row {key} {value}"));
         }
@@ -57,6 +58,17 @@ impl State {
 
 fn line(out: &mut String, text: std::fmt::Arguments<'_>) {
     writeln!(out, "{text}").expect("writing to a string does not fail");
+}
+
+fn auxiliary_rows(core: &Core) -> Result<BTreeMap<Vec<u8>, Vec<u8>>, Fault> {
+    let mut rows = BTreeMap::new();
+    each_keyed_row(&core.db, &*core.read()?, |key, value| {
+        if let Some(key) = parse_auxiliary_row_key(key) {
+            let before = rows.insert(key.to_vec(), value.to_vec());
+            assert_eq!(before, None, "a row is in one place");
+        }
+    })?;
+    Ok(rows)
 }
 
 fn dump_ledger(core: &Core, out: &mut String) -> Result<(), Fault> {

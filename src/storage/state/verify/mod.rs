@@ -11,6 +11,7 @@
 //! |---|---|
 //! | ledgers, accounts and their ids, ids of transfers | these rows never change, so the checksum of all expected rows is enough |
 //! | keys, idempotency keys and auxiliary rows | with a short hash of each expected row |
+//! | pages of holds | as the auxiliary rows that they stand for; their timers and lists with the checksums that follow from the pages |
 //! | anchors of keys | with the checksum of all expected rows, for the entries that have anchors |
 //! | transfer lists of accounts, filters over transfer ids | with a hash over the expected content in its order |
 //! | transfer lists of metadata and steps | with the checksum of all expected positions, because there can be a transfer list for each transfer |
@@ -23,11 +24,13 @@
 //! |---|---|
 //! | `mod.rs` | the verification of a stopped node |
 //! | `scrub.rs` | the checks of a running node |
+//! | `holds.rs` | the auxiliary rows that the pages of holds stand for |
 //! | `dump.rs` | the whole state as text, for comparisons in tests |
 //! | `journal_reader.rs` | the journal and its summary, for exports and backups |
 //! | `scratch.rs` | a temporary state for tools |
 
 pub mod dump;
+mod holds;
 pub mod journal_reader;
 pub mod scratch;
 pub mod scrub;
@@ -43,18 +46,19 @@ use quorate_machine::{
     TransferRecord, metadata,
 };
 
+use self::holds::{OpenHolds, each_keyed_row};
 use super::archive::periods::{Folders, Period};
 use super::archive::rows::{StubRows, after, kept_reply};
 use super::core::Loaded;
 use super::db::journal::{Chunk, Trail};
 use super::db::layout::{
-    AccountFixed, FIRST, IdKey, KEPT_REPLIES, LedgerFixed, as_index, auxiliary_row_key,
-    is_pair_list, journal_key, list_key, parse_list, parse_list_key, parse_old_reply,
-    parse_position, position, reply_order_key,
+    AccountFixed, FIRST, IdKey, LedgerFixed, as_index, auxiliary_row_key, is_pair_list,
+    journal_key, parse_list, parse_list_key, parse_old_reply, parse_position, position,
+    reply_order_key,
 };
 use super::db::meta::Floor;
 use super::db::table_checksum::{Seed, TableChecksum};
-use super::db::{Db, Range, Table, anchors, table_checksum};
+use super::db::{Db, Range, Table, anchors, hold_rows, table_checksum};
 use super::handle::State;
 use super::load::{Stamps, load};
 use super::memory::accounts::slot;
@@ -189,8 +193,11 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     let found = rebuilt.report.problem_count;
     rebuilt.compare_sums()?;
     let is_sum_wrong = rebuilt.report.problem_count > found;
-    rebuilt.report.keys = rebuilt.compare_rows(Table::Kv)?;
-    rebuilt.compare_rows(Table::KeyedCommand)?;
+    rebuilt.report.keys = rebuilt.compare_rows(Table::Kv, |each| each_row(db, Table::Kv, each))?;
+    match rebuilt.compare_auxiliary_rows() {
+        Err(fault) if fault.kind() == FaultKind::Corrupt => rebuilt.report.problem(fault.what),
+        compared => compared?,
+    }
     rebuilt.compare_anchors()?;
     rebuilt.compare_kept_replies()?;
     rebuilt.compare_transfer_lists()?;
@@ -216,6 +223,17 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
         }
     }
     Ok(report)
+}
+
+/// Receives the key and the value of a row.
+type EachRow<'a> = dyn FnMut(&[u8], &[u8]) + 'a;
+
+fn each_row(db: &Db, table: Table, each: &mut EachRow<'_>) -> Result<(), Fault> {
+    let mut rows = db.all(table);
+    while let Some((key, value)) = rows.next()? {
+        each(key, value);
+    }
+    Ok(())
 }
 
 /// Rows that follow from the journal.
@@ -724,23 +742,38 @@ impl<'a> Rebuilt<'a> {
         Ok(())
     }
 
-    /// Checks that `table` contains the expected rows, and no others unless their records are gone. Returns the number of rows.
-    fn compare_rows(&mut self, table: Table) -> Result<u64, Fault> {
+    /// Checks the idempotency keys, the auxiliary rows, and the holds that are in pages instead.
+    fn compare_auxiliary_rows(&mut self) -> Result<(), Fault> {
+        let (db, seed, loaded) = (self.db, self.live.seed, self.loaded);
+        self.compare_rows(Table::KeyedCommand, |each| match loaded {
+            Some(loaded) => each_keyed_row(db, &loaded.live, each),
+            None => each_row(db, Table::KeyedCommand, each),
+        })?;
+        let (found, wanted) = (OpenHolds::stored(db, seed)?, OpenHolds::of_pages(db, seed)?);
+        self.report
+            .compare("timers and lists of holds", found, wanted);
+        Ok(())
+    }
+
+    /// Checks that `table` contains the expected rows, and no others unless their records are gone.
+    /// `read` passes the rows on. Returns their number.
+    fn compare_rows(
+        &mut self,
+        table: Table,
+        read: impl FnOnce(&mut EachRow<'_>) -> Result<(), Fault>,
+    ) -> Result<u64, Fault> {
         let wanted = self.expected.rows.remove(&table).unwrap_or_default();
         let count = wanted.values().filter(|hash| **hash != REMOVED).count() as u64;
         let (mut right, mut older) = (0, 0);
-        let mut rows = self.db.all(table);
-        while let Some((key, value)) = rows.next()? {
-            match wanted.get(&short_hash(key)) {
-                Some(hash) if *hash == short_hash(value) => right += 1,
-                None if self.expected.is_partial => older += 1,
-                _ => {
-                    let (key, table) = (key.escape_ascii(), table.name());
-                    let what = format!("row {key} of table {table} does not match the journal");
-                    self.report.problem(what);
-                }
+        read(&mut |key, value| match wanted.get(&short_hash(key)) {
+            Some(hash) if *hash == short_hash(value) => right += 1,
+            None if self.expected.is_partial => older += 1,
+            _ => {
+                let (key, table) = (key.escape_ascii(), table.name());
+                let what = format!("row {key} of table {table} does not match the journal");
+                self.report.problem(what);
             }
-        }
+        })?;
         let what = format_args!("correct rows of table {}", table.name());
         self.report.compare(what, right, count);
         Ok(count + older)
@@ -771,7 +804,7 @@ impl<'a> Rebuilt<'a> {
         let mut found = vec![Sequence::default(); accounts];
         let mut found_pairs = TableChecksum::default();
         let mut last = None;
-        let end = list_key(KEPT_REPLIES, FIRST);
+        let end = hold_rows::PAGES;
         let mut rows = self
             .db
             .rows(Table::History, Range::whole(&[]).to(&end), None);

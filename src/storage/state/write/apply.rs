@@ -10,22 +10,26 @@
 //! calls [`Core::write_held`] first.
 
 use std::cell::Cell;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use quorate_machine::hold_state::{Hold, HoldChange, Referred, Sequel, timer_key};
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::row_write::{RowBefore, RowKey, RowValue, RowWrite};
 use quorate_machine::store::{ByteKeyVisitor, text_keys};
-use quorate_machine::timers::Upcoming;
+use quorate_machine::timers::{Clock, Upcoming};
 use quorate_machine::{
-    Account, AuxiliaryRow, COUNTER_KEY, Fault, KeyRange, KeyRecord, KvMeta, Ledger, NewTransfer,
-    OldReply, Outcome, Past, Position, Record, Reply, Store, StoredReply, left_key, timers,
+    Account, AuxiliaryRow, Balance, COUNTER_KEY, Fault, KeyRange, KeyRecord, KvMeta, Ledger, Left,
+    NewTransfer, OldReply, Outcome, Past, Position, Record, Reply, Store, StoredReply, left_key,
+    timers,
 };
 
 use super::ahead::Ahead;
+use super::fetched_holds::FetchedHolds;
 use super::index_flush::Flusher;
 use super::key_scan::KeyScanner;
 use crate::state::core::{ApplierState, Core};
@@ -258,7 +262,7 @@ impl Core {
                 self.counters.posted.add(transfers - refused);
                 self.counters.refused.add(refused);
                 live.end_entry(index, outcome.time_ns);
-                live.begin_searches(outcome.level, index, outcome.time_ns);
+                live.begin_version(outcome.level, index, outcome.time_ns);
                 self.index.store(index, Ordering::Release);
                 live.overlay.bytes += ENTRY_BYTES + rows.bytes();
                 live.overlay.entries.insert(index, Arc::clone(&rows));
@@ -325,6 +329,11 @@ impl Core {
                 && live.overlay.entries.contains_key(&lists.0.after)
             {
                 meta::put(&mut batch, lists);
+            }
+            if let Some(paged) = &live.holds.paged
+                && live.overlay.entries.contains_key(&paged.after)
+            {
+                meta::put(&mut batch, paged);
             }
             (journal_bytes, hashes)
         };
@@ -431,6 +440,14 @@ fn put_journal(batch: &mut DbBatch<'_>, overlay: &Overlay) -> u64 {
     bytes
 }
 
+/// What reverses one effect of a record, other than on ids and balances.
+enum Undo {
+    Row(RowWrite),
+    /// The arguments of [`Holds::undo`](crate::state::memory::holds::Holds::undo).
+    Hold(Hold, Option<Hold>),
+    Pending(AccountNumber, Balance),
+}
+
 /// Gives the state machine access to the state while it applies an entry. Recent data is in memory, and old data is in the
 /// tables.
 pub(in crate::state) struct Applier<'a> {
@@ -442,8 +459,9 @@ pub(in crate::state) struct Applier<'a> {
     refused: u64,
     /// Set once the state machine has asked for a mark. Earlier records are never undone.
     may_undo: Cell<bool>,
-    /// The writes that undo the later changes of auxiliary rows, with the number of the record.
-    old_rows: Vec<(u32, RowWrite)>,
+    /// What undoes the later changes, with the number of the record.
+    undos: Vec<(u32, Undo)>,
+    fetched: FetchedHolds,
     /// The chunk with the earlier transfer that was read last.
     last_chunk: ChunkCopy,
     ahead: Ahead,
@@ -462,7 +480,8 @@ impl<'a> Applier<'a> {
             rows,
             refused: 0,
             may_undo: Cell::new(false),
-            old_rows: Vec::new(),
+            undos: Vec::new(),
+            fetched: FetchedHolds::default(),
             last_chunk: ChunkCopy::default(),
             ahead: Ahead::default(),
             scanner: KeyScanner::default(),
@@ -488,6 +507,10 @@ impl<'a> Applier<'a> {
         }
         earlier.sort_unstable();
         earlier.dedup();
+        let holds = &self.live.holds;
+        let is_in_page = |at: &Position| holds.is_paged(*at) && holds.open.contains(*at);
+        let (in_pages, earlier): (Vec<_>, Vec<_>) = earlier.into_iter().partition(is_in_page);
+        self.fetched.fetch(&self.core.db, holds, in_pages)?;
         let keys = Vec::from_iter(earlier.into_iter().map(|of| RowKey::new(&left_key(of))));
         let in_table = Vec::from_iter(keys.iter().map(|key| auxiliary_row_key(key)));
         let in_table = in_table.iter().map(|key| &key[..]);
@@ -497,6 +520,73 @@ impl<'a> Applier<'a> {
             self.live.overlay.keep_row(key, |_| Ok(stored))?;
         }
         Ok(())
+    }
+
+    /// Makes the changes of the `record` at `at` to holds and auxiliary rows.
+    fn change_rows(&mut self, record: &Record<'_>, at: Position) -> Result<(), Fault> {
+        let writes = match record.hold_change(at) {
+            Some(change) if self.live.holds.is_paged(at) => {
+                self.change_hold(&change, at)?;
+                record.other_row_writes(at)
+            }
+            Some(_) | None => record.row_writes(at),
+        };
+        self.write_rows(writes, at)
+    }
+
+    fn write_rows(&mut self, writes: Vec<RowWrite>, at: Position) -> Result<(), Fault> {
+        for write in writes {
+            let undo = self.live.write_row(&self.core.db, write)?;
+            self.note_undo(at, Undo::Row(undo));
+        }
+        Ok(())
+    }
+
+    /// Makes the `change` of the record at `at` in memory. The next index flush writes it.
+    fn change_hold(&mut self, change: &HoldChange, at: Position) -> Result<(), Fault> {
+        if self.live.holds.is_paged(change.hold.at) {
+            let before = self.live.write_hold(change.hold);
+            self.note_undo(at, Undo::Hold(change.hold, before));
+        } else {
+            self.write_rows(change.hold.row_writes(), at)?;
+        }
+        for (account, sums) in change.sums() {
+            if self.may_undo.get() {
+                let before = self.core.pending(self.live, account)?;
+                self.note_undo(at, Undo::Pending(account, before));
+            }
+            self.live.write_pending(account, sums);
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn note_undo(&mut self, at: Position, undo: Undo) {
+        if self.may_undo.get() {
+            self.undos.push((at.record, undo));
+        }
+    }
+
+    fn undo(&mut self, undo: Undo) -> Result<(), Fault> {
+        match undo {
+            Undo::Row(old) => drop(self.live.write_row(&self.core.db, old)?),
+            Undo::Hold(hold, before) => self.live.holds.undo(&hold, before),
+            Undo::Pending(account, sums) => self.live.write_pending(account, sums),
+        }
+        Ok(())
+    }
+
+    /// Returns the hold at `at` if it is open and belongs in a page.
+    fn open_hold(&self, at: Position) -> Result<Option<Hold>, Fault> {
+        let holds = &self.live.holds;
+        if !holds.is_paged(at) {
+            return Ok(None);
+        }
+        let hold = match self.fetched.get(holds, at) {
+            None if holds.open.contains(at) => self.core.paged_hold(self.live, at)?,
+            known => known,
+        };
+        Ok(hold.filter(Hold::is_open))
     }
 
     /// Returns a `part` of the row of `key`, as it is in the tables. Returns `None` if the tables do not contain the key. Most callers
@@ -707,6 +797,47 @@ impl Store for Applier<'_> {
         Ok(row.value.as_deref().map(<[u8]>::to_vec))
     }
 
+    fn referred(&mut self, at: Position) -> Result<Referred, Fault> {
+        if let Some(hold) = self.open_hold(at)? {
+            return Ok(hold.into());
+        }
+        let past = self.past(at)?;
+        let mut referred = Referred::new(&past, Left::of(None, past.amount));
+        referred.left = if referred.sequel == Sequel::CaptureOrVoid && self.live.holds.is_paged(at)
+        {
+            self.core.left_of_hold(self.live, at, past.amount)?
+        } else {
+            Left::of(self.row(&left_key(at))?.as_deref(), past.amount)
+        };
+        Ok(referred)
+    }
+
+    #[inline]
+    fn pending(&mut self, account: AccountNumber) -> Result<Balance, Fault> {
+        if let Some(sums) = self.live.holds.pending.get(account) {
+            return Ok(sums);
+        }
+        let sums = self.core.pending(self.live, account)?;
+        self.live.holds.pending.keep(account, sums);
+        Ok(sums)
+    }
+
+    fn timers(
+        &mut self,
+        clock: Clock,
+        due_ns: Range<u64>,
+        max: usize,
+    ) -> Result<Vec<RowKey>, Fault> {
+        let mut keys = timers::in_rows(self, clock, due_ns.clone(), max)?;
+        if clock == Clock::Log {
+            let ending = self.core.ending_holds(self.live, due_ns, max)?;
+            keys.extend(ending.into_iter().map(|(due_ns, at)| timer_key(due_ns, at)));
+            keys.sort();
+            keys.truncate(max);
+        }
+        Ok(keys)
+    }
+
     fn upcoming(&mut self) -> &mut Upcoming {
         &mut self.live.upcoming
     }
@@ -730,12 +861,7 @@ impl Store for Applier<'_> {
             }
             _ => {
                 self.refused += u64::from(record.transfer().is_some_and(|new| new.refusal != 0));
-                for write in record.row_writes(at) {
-                    let undo = self.live.write_row(&self.core.db, write)?;
-                    if self.may_undo.get() {
-                        self.old_rows.push((at.record, undo));
-                    }
-                }
+                self.change_rows(record, at)?;
             }
         }
         self.live.derive(&self.core.db, record, at, Reach::APPLY)?;
@@ -762,13 +888,13 @@ impl Store for Applier<'_> {
             match record.transfer() {
                 Some(transfer) => self.live.undo(transfer, record.sides()),
                 None => {
-                    let changes_rows = self.old_rows.last().is_some_and(|(of, _)| *of == newest);
+                    let changes_rows = self.undos.last().is_some_and(|(of, _)| *of == newest);
                     assert!(changes_rows, "{record:?} cannot be undone");
                 }
             }
-            while let Some((_, old)) = self.old_rows.pop_if(|(record, _)| *record == newest) {
+            while let Some((_, undo)) = self.undos.pop_if(|(record, _)| *record == newest) {
                 if !mutants::on(Mutant::RowSurvivesChain) {
-                    self.live.write_row(&self.core.db, old)?;
+                    self.undo(undo)?;
                 }
             }
             self.rows.pop();

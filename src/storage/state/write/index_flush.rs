@@ -1,5 +1,5 @@
 //! An *index flush* writes the transfers since the previous index flush to the tables as sorted
-//! rows, together with the balances that have changed. Index flushes run in the background, from
+//! rows, together with the holds and the balances that have changed. Index flushes run in the background, from
 //! time to time.
 //!
 //! An index flush has the following steps. A crash between any two steps is harmless, for the
@@ -15,7 +15,8 @@
 //!    to the flush point must already be on the disk.
 //! 4. Write the transfer ids and the transfer lists of accounts and metadata, in key order. These
 //!    rows depend only on the flush point. After a crash, the interrupted index flush is repeated
-//!    with the same flush point, so it overwrites the surviving rows with the same rows.
+//!    with the same flush point, so it overwrites the surviving rows with the same rows. Then write
+//!    the holds and the pending sums: see `hold_flush.rs`.
 //! 5. Write the pages of balances that have changed. A page contains the balances at the time when
 //!    it is copied, not those at the flush point. The page may therefore include the effects of
 //!    later entries, up to some log index E. The page is written to the memtables only after the
@@ -37,7 +38,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use quorate_machine::Fault;
+use quorate_machine::id::AccountNumber;
 
+use super::hold_flush::{write_holds, write_pending};
 use super::ids::write_ids;
 use super::lists::write_transfer_lists;
 use super::pacing::Backlog;
@@ -48,6 +51,7 @@ use crate::state::db::table_checksum::TableChecksum;
 use crate::state::db::{DbBatch, Table, meta};
 use crate::state::memory::filter::Filter;
 use crate::state::memory::live::Live;
+use crate::state::memory::recent_holds::RecentHolds;
 use crate::state::memory::transfer_index::TransferIndex;
 
 /// Runs the index flushes of one database, one at a time. Its thread, its crash points and its
@@ -102,7 +106,7 @@ impl Flusher {
     pub fn backlog(&self, writer: &ApplierState, live: &Live) -> Backlog {
         let tuning = &self.core.tuning;
         let journal = Backlog::of(writer.journal_bytes, tuning.index_flush_journal_bytes);
-        let recents = live.transfer_index.bytes() as u64;
+        let recents = (live.transfer_index.bytes() + live.holds.recent_bytes()) as u64;
         journal.max(Backlog::of(
             recents,
             tuning.index_flush_recents_bytes as u64,
@@ -222,7 +226,7 @@ impl Flusher {
     fn run(&self, job: &Job) -> Result<(), Fault> {
         let mut flush_state = self.flush_state.lock();
         let flush_state = &mut *flush_state;
-        let large = job.transfer_index.len() >= self.core.tuning.ingest_transfers_min;
+        let large = job.size() >= self.core.tuning.ingest_transfers_min;
         self.core.point("seal:begin")?;
         let mut batch = self.core.db.batch();
         meta::put(
@@ -242,6 +246,9 @@ impl Flusher {
         self.core.point("seal:ids")?;
         write_transfer_lists(&self.core, &job.transfer_index, large)?;
         self.core.point("seal:history")?;
+        write_holds(&self.core, &job.holds, job.flush_point.index, large)?;
+        self.core.point("seal:holds")?;
+        write_pending(&self.core, &job.pending)?;
         let mut indexed = Indexed {
             transfers: job.flush_point,
             index_flushes: flush_state.indexed.index_flushes + 1,
@@ -276,6 +283,7 @@ impl Flusher {
             live.filter = flush_state.filter.clone();
             live.indexed = job.flush_point.index;
             live.frozen = None;
+            live.holds.end_flush(job.flush_point.index);
             if indexed.balances == job.flush_point {
                 live.balanced = job.flush_point.index;
                 live.accounts.unpin();
@@ -345,7 +353,20 @@ impl FlushState {
 #[derive(Clone, Debug)]
 struct Job {
     transfer_index: Arc<TransferIndex>,
+    holds: Arc<RecentHolds>,
+    /// The accounts whose pending sums have changed.
+    pending: Vec<AccountNumber>,
     flush_point: FlushPoint,
+}
+
+impl Job {
+    /// Returns the size of the rows to write, as a number of transfers.
+    fn size(&self) -> usize {
+        /// One hold can rewrite a whole page. Holds also expire without any transfer.
+        const TRANSFERS_PER_HOLD: usize = 16;
+        let of_holds = self.holds.len() * TRANSFERS_PER_HOLD;
+        self.transfer_index.len().max(of_holds)
+    }
 }
 
 /// Takes the index of recent transfers out of `live`, for an index flush that covers all entries up
@@ -371,6 +392,8 @@ fn freeze(live: &mut Live, flush_state: &mut FlushState, flush_point: FlushPoint
     pages.for_each(|(into, bits)| *into |= bits);
     Job {
         transfer_index,
+        holds: live.holds.freeze(),
+        pending: live.holds.pending.end_round(),
         flush_point,
     }
 }

@@ -4,14 +4,18 @@
 //! |---|---|
 //! | `apply.rs` | runs the state machine, and writes its results in batches |
 //! | `ahead.rs` | prefetches and looks up what the transfers of a batch need |
+//! | `fetched_holds.rs` | reads the holds that the steps of a batch refer to |
 //! | `key_scan.rs` | scans ranges of keys for the state machine |
 //! | `index_flush.rs` | writes recent transfers and balances to the tables in the background |
 //! | `ids.rs`, `lists.rs` | sort and write the ids and the transfer lists of an index flush |
+//! | `hold_flush.rs` | writes the holds and the pending sums of an index flush |
 //! | `sink.rs` | writes sorted rows to files or to the memtables |
 //! | `pacing.rs` | slows the state down when an index flush falls behind |
 
 mod ahead;
 pub mod apply;
+mod fetched_holds;
+mod hold_flush;
 mod ids;
 pub mod index_flush;
 pub mod key_scan;

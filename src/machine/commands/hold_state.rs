@@ -1,0 +1,226 @@
+//! The state of a hold, and the changes that records make to it.
+//!
+//! For the state machine, this state consists of the auxiliary rows in `commands/holds.rs`. A store
+//! may keep it in another form, and then replaces the methods of [`Store`](crate::Store) that read it.
+
+use super::holds::{HOLD, encode_sums, hold_row_key, position_bytes};
+use super::timers::{Clock, Timer};
+use super::{Balance, Ending, Left, Past, Step, StepRecord};
+use crate::id::AccountNumber;
+use crate::row_write::{RowBefore, RowKey, RowValue, RowWrite};
+use crate::store::{HELD, mark_row_key};
+use crate::{EndedRecord, Position};
+
+/// How far the steps of a hold have come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HoldStatus {
+    /// The hold is open, and has had no step.
+    Whole,
+    /// The hold is open, and a part of it was captured.
+    Partial,
+    /// The hold has ended.
+    Ended(Ending),
+}
+
+/// All that a later step needs to know about an accepted hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Hold {
+    /// Position of its record.
+    pub at: Position,
+    /// Debit account and credit account.
+    pub accounts: [AccountNumber; 2],
+    /// Log time at which the hold ends by itself, or 0.
+    pub ends_ns: u64,
+    /// Amount that is still held.
+    pub amount: u128,
+    /// How far its steps have come.
+    pub status: HoldStatus,
+}
+
+impl Hold {
+    /// Returns true if the hold has not ended.
+    #[inline]
+    pub fn is_open(&self) -> bool {
+        !matches!(self.status, HoldStatus::Ended(_))
+    }
+
+    /// Returns the remainder of the hold.
+    #[inline]
+    pub fn left(&self) -> Left {
+        let ended = match self.status {
+            HoldStatus::Whole | HoldStatus::Partial => None,
+            HoldStatus::Ended(how) => Some(how),
+        };
+        let amount = self.amount;
+        Left { ended, amount }
+    }
+
+    /// Returns the writes that bring the auxiliary rows of the hold into this state.
+    pub fn row_writes(&self) -> Vec<RowWrite> {
+        // The keys contain the position of the hold, so their rows exist exactly while it is open.
+        let before = match self.status {
+            HoldStatus::Whole => RowBefore::Absent,
+            HoldStatus::Partial | HoldStatus::Ended(_) => RowBefore::Empty,
+        };
+        let while_open = |key| {
+            let value = self.is_open().then(|| RowValue::new(&[]));
+            RowWrite { key, value, before }
+        };
+        let mut rows = Vec::with_capacity(6);
+        let of_accounts = self.accounts.map(|account| hold_row_key(account, self.at));
+        rows.extend(of_accounts.map(while_open));
+        if self.ends_ns != 0 {
+            rows.push(while_open(timer_key(self.ends_ns, self.at)));
+        }
+        if self.status != HoldStatus::Whole {
+            rows.push(self.left().row(self.at));
+        }
+        rows
+    }
+}
+
+/// Returns the key of the timer that ends the hold at `at` at the log time `due_ns`.
+pub fn timer_key(due_ns: u64, at: Position) -> RowKey {
+    let timer = Timer {
+        clock: Clock::Log,
+        due_ns,
+        kind: HOLD,
+        object: &position_bytes(at),
+    };
+    timer.key()
+}
+
+/// Returns the write that gives `account` these pending sums.
+#[inline]
+pub fn pending_row(account: AccountNumber, sums: Balance) -> RowWrite {
+    let value = (sums != Balance::default()).then(|| RowValue::new(&encode_sums(sums)));
+    RowWrite::new(mark_row_key(HELD, account), value)
+}
+
+/// The effect of a record on a hold. It follows from the record alone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HoldChange {
+    /// The hold after the record. It is new if it is [`HoldStatus::Whole`].
+    pub hold: Hold,
+    /// Pending sums of its debit account and of its credit account after the record.
+    pub pending: [Balance; 2],
+}
+
+impl HoldChange {
+    /// Returns the effect of the `record` at `at`, or `None` if it changes no hold.
+    #[inline]
+    pub(crate) fn of_step(record: &StepRecord<'_>, at: Position) -> Option<HoldChange> {
+        let (at, amount, status) = match record.step {
+            _ if record.transfer.refusal != 0 => return None,
+            Step::Transfer | Step::Sweep | Step::Refund { .. } => return None,
+            // The field `left` of a sweep has its maximum.
+            Step::Hold { .. } | Step::SweepHold { .. } => {
+                (at, record.transfer.amount, HoldStatus::Whole)
+            }
+            Step::Capture { of, .. } | Step::Void { of } if record.left > 0 => {
+                (of, record.left, HoldStatus::Partial)
+            }
+            Step::Capture { of, .. } => (of, 0, HoldStatus::Ended(Ending::Captured)),
+            Step::Void { of } => (of, 0, HoldStatus::Ended(Ending::Voided)),
+        };
+        let hold = Hold {
+            at,
+            accounts: [record.transfer.debit, record.transfer.credit],
+            ends_ns: record.ends_ns,
+            amount,
+            status,
+        };
+        let pending = record.pending;
+        Some(HoldChange { hold, pending })
+    }
+
+    /// Returns the effect of an expiry.
+    pub(crate) fn of_expiry(record: &EndedRecord) -> HoldChange {
+        let hold = Hold {
+            at: record.hold,
+            accounts: record.accounts,
+            ends_ns: record.ends_ns,
+            amount: 0,
+            status: HoldStatus::Ended(Ending::Expired),
+        };
+        let pending = record.pending;
+        HoldChange { hold, pending }
+    }
+
+    /// Returns both accounts with their new pending sums.
+    #[inline]
+    pub fn sums(&self) -> impl Iterator<Item = (AccountNumber, Balance)> + use<> {
+        self.hold.accounts.into_iter().zip(self.pending)
+    }
+
+    /// Returns the auxiliary rows that change.
+    pub(crate) fn row_writes(&self) -> Vec<RowWrite> {
+        let mut rows = self.hold.row_writes();
+        rows.extend(
+            self.sums()
+                .map(|(account, sums)| pending_row(account, sums)),
+        );
+        rows
+    }
+}
+
+/// The steps that can follow a transfer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sequel {
+    /// The transfer is an accepted hold.
+    CaptureOrVoid,
+    /// The transfer has moved money.
+    Refund,
+    /// The transfer is a void, or was refused.
+    Nothing,
+}
+
+/// The transfer that a step refers to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Referred {
+    /// The steps that can follow it.
+    pub sequel: Sequel,
+    /// Debit account and credit account.
+    pub accounts: [AccountNumber; 2],
+    /// Log time at which a hold ends by itself, or 0.
+    pub ends_ns: u64,
+    /// Its remainder.
+    pub left: Left,
+}
+
+impl Referred {
+    /// Combines the stub of a transfer with its remainder.
+    pub fn new(past: &Past, left: Left) -> Referred {
+        let is_hold = matches!(past.step.recorded(), Step::Hold { .. });
+        let sequel = match past.refusal {
+            None if is_hold => Sequel::CaptureOrVoid,
+            None if past.step.moves() => Sequel::Refund,
+            None | Some(_) => Sequel::Nothing,
+        };
+        Referred {
+            sequel,
+            accounts: past.accounts,
+            // The record of a capture also has the end of its hold, which does not limit refunds.
+            ends_ns: if is_hold { past.ends_ns } else { 0 },
+            left,
+        }
+    }
+
+    /// Returns true if the transfer is a hold whose time is over at the log time `time_ns`. Its timer
+    /// may not have fired yet.
+    pub(super) fn is_over(&self, time_ns: u64) -> bool {
+        (1..=time_ns).contains(&self.ends_ns)
+    }
+}
+
+impl From<Hold> for Referred {
+    #[inline]
+    fn from(hold: Hold) -> Referred {
+        Referred {
+            sequel: Sequel::CaptureOrVoid,
+            accounts: hold.accounts,
+            ends_ns: hold.ends_ns,
+            left: hold.left(),
+        }
+    }
+}

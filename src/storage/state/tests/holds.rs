@@ -1,0 +1,182 @@
+//! Holds in pages, against the auxiliary rows of the machine's memory.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+
+use quorate_machine::hold_state::Referred;
+use quorate_machine::timers::Clock;
+use quorate_machine::{Memory, Position, Store as _, holds_key, parse_hold_key};
+
+use super::workload::Workload;
+use super::{memory, open, tuning, unsynced_dir};
+use crate::state::core::Hook;
+use crate::state::db::journal::EntryRows;
+use crate::state::db::meta::HoldsStamp;
+use crate::state::db::{Range, Table, hold_rows, table_checksum};
+use crate::state::handle::State;
+use crate::state::options::Tuning;
+use crate::state::write::apply::Applier;
+use crate::{Kind, LogEntry};
+
+fn open_holds(memory: &mut Memory, account: u64) -> Vec<Position> {
+    let rows = memory.rows(&holds_key(account), &holds_key(account + 1), usize::MAX);
+    let keys = rows.unwrap().into_iter();
+    keys.map(|(key, _)| parse_hold_key(&key).unwrap()).collect()
+}
+
+/// Compares all that readers and commands can learn about holds. `seen` collects the holds, so that
+/// they are still compared after their end.
+fn compare(state: &State, memory: &mut Memory, seen: &mut BTreeSet<Position>) {
+    let (view, core) = (state.view(), state.core());
+    for number in 1..=memory.account_count() {
+        let id = memory.account_id(number).unwrap();
+        let pending = view.account(&id).unwrap().value.unwrap().pending;
+        assert_eq!(pending, memory.pending(number).unwrap(), "{id}");
+        let mut found: Vec<Position> = Vec::new();
+        loop {
+            let page = view.holds_of(&id, found.last().copied(), 17).unwrap();
+            let page = page.value.unwrap();
+            found.extend(page.iter().map(|row| row.position));
+            if page.len() < 17 {
+                break;
+            }
+        }
+        assert_eq!(found, open_holds(memory, number), "{id}");
+        seen.extend(found);
+    }
+    let mut live = core.write().unwrap();
+    let mut applier = Applier::new(&core, &mut live, EntryRows::default());
+    for &at in seen.iter() {
+        let wanted: Referred = memory.referred(at).unwrap();
+        assert_eq!(applier.referred(at).unwrap(), wanted, "{at}");
+    }
+    for max in [1, 5, usize::MAX] {
+        let wanted = memory.timers(Clock::Log, 0..u64::MAX, max).unwrap();
+        let found = applier.timers(Clock::Log, 0..u64::MAX, max).unwrap();
+        assert_eq!(found, wanted);
+    }
+}
+
+fn apply(state: &State, memory: &mut Memory, entry: &LogEntry) {
+    let replies = state.apply(std::slice::from_ref(entry)).unwrap();
+    if entry.kind == Kind::Commands {
+        let wanted = memory.apply_in_term(entry.id.term, entry.id.index, &entry.body);
+        assert_eq!(replies[0], wanted.unwrap().replies, "{:?}", entry.id);
+    }
+}
+
+#[test]
+fn holds_equal_the_model_after_every_entry_and_every_start() {
+    for (seed, ingest) in [(5, true), (6, false)] {
+        let dir = unsynced_dir();
+        let root = dir.path().join("state");
+        let (mut memory, mut seen) = (Memory::new(), BTreeSet::new());
+        for some in Workload::for_holds(seed).entries(75).chunks(15) {
+            let state = open(&root, tuning(ingest), None);
+            compare(&state, &mut memory, &mut seen);
+            for entry in some {
+                apply(&state, &mut memory, entry);
+                compare(&state, &mut memory, &mut seen);
+            }
+            assert_eq!(state.dump().unwrap(), memory.dump());
+            state.close().unwrap();
+        }
+        assert_eq!(State::verify(&root).unwrap().problems, [""; 0]);
+        // The cluster version rises with entry 9.
+        let older = seen.iter().filter(|at| at.index < 9).count();
+        assert!(older > 0 && seen.len() > older + 100, "{older} of {seen:?}");
+    }
+}
+
+#[test]
+fn holds_equal_the_model_while_an_index_flush_stands_still() {
+    let entries = Workload::for_holds(5).entries(60);
+    for point in [
+        "holds:built",
+        "seal:holds",
+        "pending:copied",
+        "seal:stamped",
+    ] {
+        let gate = Arc::new(Mutex::new(()));
+        let (arrive, arrived) = std::sync::mpsc::channel();
+        let waits = Arc::clone(&gate);
+        let hook: Hook = Arc::new(move |name| {
+            if name == point {
+                arrive.send(()).unwrap();
+                drop(waits.lock());
+            }
+            None
+        });
+        let dir = unsynced_dir();
+        let tuning = Tuning {
+            index_flush_journal_bytes: u64::MAX,
+            ..tuning(true)
+        };
+        let state = open(&dir.path().join("state"), tuning, Some(hook));
+        let (mut memory, mut seen) = (Memory::new(), BTreeSet::new());
+        for entry in &entries[..40] {
+            apply(&state, &mut memory, entry);
+            if entry.id.index == 25 {
+                state.seal().unwrap();
+                arrived.try_iter().for_each(drop);
+            }
+        }
+        std::thread::scope(|scope| {
+            let closed = gate.lock().unwrap();
+            scope.spawn(|| state.seal().unwrap());
+            arrived.recv().unwrap();
+            for entry in &entries[40..] {
+                compare(&state, &mut memory, &mut seen);
+                apply(&state, &mut memory, entry);
+            }
+            drop(closed);
+        });
+        compare(&state, &mut memory, &mut seen);
+        assert_eq!(state.dump().unwrap(), memory.dump(), "{point}");
+        state.close().unwrap();
+    }
+}
+
+/// Returns a state with open holds in pages, and the first row whose key begins with `kind`.
+fn with_stored_holds(root: &std::path::Path, kind: &[u8]) -> (State, Vec<u8>, Vec<u8>) {
+    let entries = Workload::for_holds(5).entries(30);
+    let state = open(root, tuning(true), None);
+    state.apply(&entries).unwrap();
+    state.seal().unwrap();
+    assert_eq!(state.dump().unwrap(), memory(&entries).dump());
+    let core = state.core();
+    let mut rows = core.db.rows(Table::History, Range::from(kind), None);
+    let (key, value) = rows.next().unwrap().unwrap();
+    assert!(key.starts_with(kind));
+    let (key, value) = (key.to_vec(), value.to_vec());
+    (state, key, value)
+}
+
+#[test]
+fn a_lost_row_of_holds_is_found_by_the_checksum_and_without_it() {
+    for kind in [hold_rows::PAGES, hold_rows::TIMERS, hold_rows::LISTS] {
+        let dir = unsynced_dir();
+        let root = dir.path().join("state");
+        let (state, key, value) = with_stored_holds(&root, &kind);
+        let core = state.core();
+        let mut batch = core.db.batch();
+        batch.delete(Table::History, &key);
+        core.db.write(batch).unwrap();
+        core.db.set_alarm(None);
+        assert!(table_checksum::check_all(&core.db).unwrap_err().is_damage);
+        // A bug of the index flush would leave a checksum that fits the wrong rows.
+        let mut stamp: HoldsStamp = hold_rows::stamp(&core.db, None).unwrap();
+        stamp
+            .tally
+            .remove(core.read().unwrap().seed.row(&key, &value));
+        let mut batch = core.db.batch();
+        let row = postcard::to_allocvec(&stamp).unwrap();
+        batch.put(Table::History, &hold_rows::STAMP, &row);
+        core.db.write(batch).unwrap();
+        table_checksum::check_all(&core.db).unwrap();
+        drop(core);
+        state.close().unwrap();
+        drop(state);
+        assert!(!State::verify(&root).unwrap().is_ok(), "{kind:?}");
+    }
+}
