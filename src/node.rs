@@ -27,6 +27,7 @@ use quorate_raft::BackupSource;
 use quorate_server::listener::{self, Encryption, Phase};
 use quorate_server::{App, ClientService, Starting, answer_etcd, peer};
 use quorate_storage::identity::DataDir;
+use quorate_storage::pulse;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sd_notify::NotifyState;
 use tokio::net::TcpListener;
@@ -394,14 +395,14 @@ impl Node {
             if let Some(fault) = self.raft.status().fault {
                 return fault;
             }
-            tokio::time::sleep(FAULT_CHECK).await;
+            pulse(FAULT_CHECK).await;
         }
     }
 
     /// Waits until it is certain that this node was removed from its cluster.
     pub async fn removed(&self) {
         while self.raft.status().removed.is_none() {
-            tokio::time::sleep(FAULT_CHECK).await;
+            pulse(FAULT_CHECK).await;
         }
     }
 

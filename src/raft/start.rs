@@ -21,7 +21,7 @@ use quorate_net::tls::NodeTls;
 use quorate_storage::identity::DataDir;
 use quorate_storage::log::{Log, LogOptions};
 use quorate_storage::state::{State, StateOptions};
-use quorate_storage::watch;
+use quorate_storage::{pulse, watch};
 use tokio::time::Instant;
 
 use crate::core::audit_queue::AuditQueue;
@@ -155,7 +155,7 @@ async fn resolve_members(raft: Raft, dir: Arc<DataDir>) {
             }
             resolved = Some((Instant::now(), members));
         }
-        tokio::time::sleep(Duration::from_secs(1)).await;
+        pulse(Duration::from_secs(1)).await;
     }
 }
 

@@ -1,5 +1,6 @@
 //! The monotonic clock that all timers use. A simulation replaces it with the clock of the simulated node.
 
+use std::sync::LazyLock;
 use std::time::{Duration, Instant, SystemTime};
 
 pub use quorate_machine::units::{millis, nanos};
@@ -10,6 +11,31 @@ use rustix::time::{ClockId, clock_gettime};
 #[inline]
 pub fn now() -> Instant {
     tokio::time::Instant::now().into_std()
+}
+
+/// Returns the time of the next pulse with this `period`, which is at most `period` from now.
+///
+/// Waking a thread costs more than most regular checks do. All pulses of a process therefore count
+/// from the same moment, so that checks with related periods share one wake-up.
+pub fn next_pulse(period: Duration) -> Instant {
+    static ORIGIN: LazyLock<Instant> = LazyLock::new(now);
+    // Simulated nodes have their own clocks, and a run must not depend on earlier ones.
+    if cfg!(feature = "simulation") {
+        return now() + period;
+    }
+    pulse_after(*ORIGIN, now(), period)
+}
+
+/// Waits for the [next pulse](next_pulse). A caller that needs a minimum pause must sleep instead.
+pub async fn pulse(period: Duration) {
+    tokio::time::sleep_until(next_pulse(period).into()).await;
+}
+
+/// Returns the first time after `now` that is a whole number of periods from `origin`.
+fn pulse_after(origin: Instant, now: Instant, period: Duration) -> Instant {
+    let age_ns = nanos(now.saturating_duration_since(origin));
+    let passed_ns = age_ns.checked_rem(nanos(period)).unwrap_or(0);
+    now + (period - Duration::from_nanos(passed_ns))
 }
 
 /// Returns the current time on this machine's clock, in nanoseconds since 1970.
@@ -121,6 +147,18 @@ fn read_clock(clock: ClockId) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn pulses_coincide_whenever_their_waits_began() {
+        let (origin, ms) = (Instant::now(), Duration::from_millis);
+        let next = |at, period| pulse_after(origin, origin + ms(at), ms(period)) - origin;
+        assert_eq!(
+            [next(401, 100), next(499, 100), next(260, 250)],
+            [ms(500); 3]
+        );
+        assert_eq!(next(500, 100), ms(600), "no pulse comes twice");
+        assert_eq!(next(7, 0), ms(7));
+    }
 
     #[test]
     fn a_suspension_is_noticed_once_and_what_clocks_read_slowly_seem_to_show_is_forgotten() {

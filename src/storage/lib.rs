@@ -27,7 +27,7 @@ pub mod state;
 pub mod testing;
 pub mod watch;
 
-pub use clock::{Moment, millis, nanos, now, now_ns};
+pub use clock::{Moment, millis, nanos, next_pulse, now, now_ns, pulse};
 
 use std::io;
 use std::path::Path;

@@ -35,9 +35,10 @@ use hyper::{Request, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_net::tls::MaybeTls;
 use quorate_net::tls::node::Certified;
+use quorate_storage::next_pulse;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
+use tokio::time::{Interval, MissedTickBehavior, interval_at};
 
 use crate::listener::limit::{ConnectionLimit, Slot, accept};
 use crate::listener::stream::{ANSWERED, Activity, BUSY, IDLE, TICK, Verdict, Watched, Watcher};
@@ -360,6 +361,10 @@ enum Order {
     Cut,
 }
 
+/// Period of the pulse at which connections are checked. It is a fraction of [`TICK`], so that many
+/// connections do not all need the processor at the same moment.
+const PULSE: Duration = Duration::from_millis(100);
+
 /// Decides when a connection must end.
 struct Supervisor {
     activity: Arc<Activity>,
@@ -382,7 +387,7 @@ impl Supervisor {
         phase: watch::Receiver<Phase>,
     ) -> Supervisor {
         // Each check counts as a whole tick of waiting, so the first one must not happen at once.
-        let mut tick = interval_at(Instant::now() + TICK, TICK);
+        let mut tick = interval_at((next_pulse(PULSE) + TICK).into(), TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Supervisor {
             activity,
@@ -406,6 +411,8 @@ impl Supervisor {
         loop {
             tokio::select! {
                 _ = self.tick.tick() => {
+                    // A late check would otherwise leave the pulse for good.
+                    self.tick.reset_at((next_pulse(PULSE) + (TICK - PULSE)).into());
                     let is_pressed = self.door.is_pressed();
                     match self.watcher.look(&self.activity, &self.limits, is_pressed) {
                         // The client can connect again with a new certificate.

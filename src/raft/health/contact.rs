@@ -37,8 +37,7 @@ use std::time::{Duration, Instant};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant as _, ServerState};
 use parking_lot::Mutex;
-use quorate_storage::now;
-use tokio::time::MissedTickBehavior;
+use quorate_storage::{now, pulse};
 
 use crate::core::{Member, Options, RaftMetrics, Role, is_quorum, times};
 use crate::health::condition::Condition;
@@ -55,8 +54,12 @@ impl LastContact {
         contact.map(|contact| now().saturating_duration_since(contact))
     }
 
-    fn set(&self, contact: Instant) {
-        self.0.lock().contact = Some(contact);
+    fn note(&self, metrics: &RaftMetrics) {
+        self.note_leading(leads_in(metrics));
+        if let Some(heard) = &metrics.last_leader_contact {
+            let contact = now() - heard.elapsed();
+            self.0.lock().contact = Some(contact);
+        }
     }
 
     /// Records the term in which this node is the leader, or `None` if it is not the leader.
@@ -84,15 +87,10 @@ struct Contact {
 /// Regularly records when this node became the leader, and when it last had contact with a leader. The core forgets that
 /// time with each vote.
 pub async fn watch_contact(raft: Raft, contact: LastContact, options: Options) {
-    let mut ticks = tokio::time::interval(options.heartbeat);
+    let metrics = raft.metrics();
     loop {
-        ticks.tick().await;
-        let metrics = raft.metrics();
-        let metrics = metrics.borrow_watched();
-        contact.note_leading(leads_in(&metrics));
-        if let Some(heard) = &metrics.last_leader_contact {
-            contact.set(now() - heard.elapsed());
-        }
+        contact.note(&metrics.borrow_watched());
+        pulse(options.heartbeat).await;
     }
 }
 
@@ -216,11 +214,9 @@ impl Silence {
         condition: Condition,
         options: Options,
     ) {
-        let mut ticks = tokio::time::interval(options.heartbeat);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut majority = Majority::new(now(), &options);
         loop {
-            ticks.tick().await;
+            pulse(options.heartbeat).await;
             let phase = majority.phase(now(), unconfirmed(&raft, &contact));
             let seen = raft.server_metrics().borrow_watched().clone();
             let is_prompt = |id| id == seen.id || condition.lock().is_prompt(id, &options);

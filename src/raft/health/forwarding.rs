@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::{BoxFuture, join_all};
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
-use quorate_storage::now;
+use quorate_storage::{now, pulse};
 
 use crate::core::{Member, Options, RaftMetrics, times};
 use crate::health::condition::Condition;
@@ -56,7 +56,7 @@ impl Forwarding {
             } else {
                 options.heartbeat * 2
             };
-            tokio::time::sleep(pause).await;
+            pulse(pause).await;
             let targets = targets(&raft.metrics().borrow_watched(), &contact, &options);
             let began = now();
             let probes = targets.iter().map(|(_, member)| self.check(member, limit));

@@ -22,6 +22,7 @@ use std::time::Duration;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::Fatal;
+use quorate_storage::pulse;
 use tokio::time::Instant;
 
 use crate::core::{Options, RaftVote, Types, times};
@@ -108,10 +109,8 @@ pub async fn hold_back(
     heard: BootHistory,
     condition: Condition,
 ) {
-    let mut ticks = tokio::time::interval(options.heartbeat);
     let mut was_held = false;
     loop {
-        ticks.tick().await;
         let Ok(is_given) = is_promised(&raft, &options, &heard, None).await else {
             return std::future::pending().await;
         };
@@ -121,5 +120,6 @@ pub async fn hold_back(
                 .elect(!is_held && gate.check().is_ok());
         }
         was_held = is_held;
+        pulse(options.heartbeat).await;
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use quorate_storage::pulse;
 use quorate_storage::state::State;
 
 use crate::core::blocking;
@@ -19,6 +20,6 @@ pub async fn follow(state: State, expects_backups: Arc<AtomicBool>) {
         if let Ok(Ok(policy)) = blocking::run(move || state.view().backup_policy()).await {
             expects_backups.store(policy.is_some(), Ordering::Relaxed);
         }
-        tokio::time::sleep(EVERY).await;
+        pulse(EVERY).await;
     }
 }

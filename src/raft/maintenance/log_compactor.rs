@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use openraft::async_runtime::WatchReceiver;
 use quorate_storage::log::Log;
-use quorate_storage::{LogId, now};
+use quorate_storage::{LogId, now, pulse};
 
 use crate::core::{DiskLevel, Options, SharedBackupStatus, SnapshotOptions, blocking, convert};
 use crate::health::Space;
@@ -50,7 +50,7 @@ impl LogCompactor {
         let mut due = Due::new(&self.options.snapshots, now());
         let mut is_stuck = false;
         loop {
-            tokio::time::sleep(self.options.heartbeat).await;
+            pulse(self.options.heartbeat).await;
             self.snapshot(&mut due).await;
             if self.tend(&mut is_stuck).await.is_none() {
                 // The core has ended. Another task reports that.

@@ -11,8 +11,7 @@ use std::time::{Duration, Instant};
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use quorate_machine::mutants::{self, Mutant};
-use quorate_storage::{LogId, now, watch};
-use tokio::time::MissedTickBehavior;
+use quorate_storage::{LogId, now, pulse, watch};
 
 use crate::core::{Cause, DiskLevel, Faults, RaftMetrics, is_quorum, times};
 use crate::health::condition::{Facts, Stall};
@@ -49,12 +48,9 @@ impl ProgressWatch {
     /// before the process could notice it.
     pub async fn run(self) {
         let (options, log) = (&self.context.options, &self.context.log);
-        let mut ticks = tokio::time::interval(options.heartbeat);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut suspensions = Suspensions::new(now(), options.heartbeat, options.election_min);
         let (mut stalls, mut probed, mut last_leader) = (Stalls::default(), now(), now());
         loop {
-            ticks.tick().await;
             // The age is read before suspensions are detected. Otherwise, it could include a suspension that has not been detected
             // yet.
             let (oldest, now) = (log.oldest_unflushed(), now());
@@ -75,6 +71,7 @@ impl ProgressWatch {
             let causes = self.measure(&mut stalls, &seen, unflushed);
             last_leader = last_leader.max(self.last_leader(&seen).unwrap_or(last_leader));
             self.publish(&causes, now.saturating_duration_since(last_leader));
+            pulse(options.heartbeat).await;
         }
     }
 

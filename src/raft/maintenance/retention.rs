@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorate_machine::Command;
 use quorate_storage::state::State;
-use quorate_storage::{nanos, now};
+use quorate_storage::{nanos, now, pulse};
 
 use crate::core::{DiskLevel, Faults, Options, blocking};
 use crate::health::Space;
@@ -34,7 +34,7 @@ impl ArchiveTask {
     pub async fn run(self) {
         loop {
             if !self.archive().await {
-                tokio::time::sleep(self.options.tick * TICKS).await;
+                pulse(self.options.tick * TICKS).await;
             }
             self.propose_truncation().await;
         }

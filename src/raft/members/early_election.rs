@@ -16,6 +16,7 @@ use std::time::Duration;
 use openraft::Instant as _;
 use openraft::errors::Fatal;
 use openraft::type_config::alias::InstantOf;
+use quorate_storage::pulse;
 use tokio::time::{sleep, timeout};
 
 use crate::core::{Member, Options, Types, times};
@@ -65,7 +66,7 @@ impl EarlyElection {
                 self.take_turns(lease).await?;
                 handled = current;
             } else {
-                sleep(self.context.options.heartbeat).await;
+                pulse(self.context.options.heartbeat).await;
             }
         }
     }

@@ -11,7 +11,7 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use quorate_machine::entry;
 use quorate_machine::mutants::{self, Mutant};
-use quorate_storage::now;
+use quorate_storage::{now, pulse};
 
 use crate::core::{MEMBERSHIP_FORMAT, Member, MemberError, WriteError};
 use crate::health::contact;
@@ -130,7 +130,7 @@ impl Members {
         // Set once a member had an old version. The cluster can then return to that version, even if it is new.
         let mut was_old = false;
         loop {
-            tokio::time::sleep(self.context.options.tick).await;
+            pulse(self.context.options.tick).await;
             let metrics = self.raft.metrics().borrow_watched().clone();
             let leads = metrics.state == ServerState::Leader;
             if !leads || self.state.level() >= self.context.options.level {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
-use quorate_storage::now;
+use quorate_storage::{now, pulse};
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -75,7 +75,7 @@ impl Reporter {
         let options = &self.context.options;
         let mut running = BTreeMap::<u64, AbortOnDropHandle<()>>::new();
         loop {
-            tokio::time::sleep(times::report_every(options)).await;
+            pulse(times::report_every(options)).await;
             let seen = raft.server_metrics().borrow_watched().clone();
             let leads = seen.state == ServerState::Leader;
             let is_asked = |id: &u64| leads && seen.membership_config.get_node(id).is_some();

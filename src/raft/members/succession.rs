@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use quorate_machine::mutants::{self, Mutant};
-use quorate_storage::now;
+use quorate_storage::{now, pulse};
 
 use crate::core::{Cause, MemberError, RaftMetrics, is_quorum, times};
 use crate::health::{PeerContext, overview};
@@ -82,7 +82,7 @@ impl Succession {
     /// Runs as long as the node.
     pub async fn run(mut self) {
         loop {
-            tokio::time::sleep(self.context.options.heartbeat).await;
+            pulse(self.context.options.heartbeat).await;
             let seen = self.raft.metrics().borrow_watched().clone();
             self.note_leader(seen.current_leader);
             let health = &self.context.health;

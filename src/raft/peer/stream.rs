@@ -20,10 +20,10 @@ use openraft::raft::{AppendEntriesRequest, AppendResult};
 use parking_lot::Mutex;
 use quorate_machine::mutants;
 use quorate_machine::mutants::Mutant;
-use quorate_storage::Vote;
+use quorate_storage::{Vote, next_pulse};
 use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{MissedTickBehavior, timeout};
+use tokio::time::{sleep, timeout};
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 use tokio_util::sync::CancellationToken;
 
@@ -159,14 +159,14 @@ async fn respond(
 ) -> Result<(), (u64, Refusal)> {
     let heartbeat = server.context.options.heartbeat;
     // The metrics of the core change with each entry, so waiting for them would wake this task twice as often.
-    let mut checks = tokio::time::interval(heartbeat);
-    checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut check = pin!(sleep(Duration::ZERO));
     let mut out = BytesMut::new();
     let mut last_seq = 0;
     loop {
         let next = tokio::select! {
             biased;
-            _ = checks.tick() => {
+            () = &mut check => {
+                check.as_mut().reset(next_pulse(heartbeat).into());
                 let checked = server.metrics().and_then(|now| check_member(&now, header));
                 checked.map_err(|refusal| (last_seq, refusal))?;
                 continue;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
-use quorate_storage::{LogId, Moment, millis, now, watch};
+use quorate_storage::{LogId, Moment, millis, next_pulse, now, watch};
 
 use crate::core::{Proofs, ReadQueue, Types, Waiter, reads, times};
 use crate::health::PeerContext;
@@ -137,9 +137,13 @@ impl Prober {
                 .is_some_and(|at| Some(at) >= last);
             if !is_wanted {
                 let is_busy = self.freshness.is_busy.swap(false, Ordering::Relaxed);
-                let pause = if is_busy { PAUSE_BUSY } else { PAUSE_IDLE };
+                let until = if is_busy {
+                    now() + PAUSE_BUSY
+                } else {
+                    next_pulse(PAUSE_IDLE)
+                };
                 // The pause ends early if a reader needs a newer proof.
-                let _ = tokio::time::timeout(pause, demand.changed()).await;
+                let _ = tokio::time::timeout_at(until.into(), demand.changed()).await;
             }
             let asked = Moment::now();
             match self.ask().await {

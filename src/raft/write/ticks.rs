@@ -9,6 +9,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
 use quorate_machine::{Command, entry};
+use quorate_storage::pulse;
 
 use crate::core::{Commands, DiskLevel, Faults, Options, Types, blocking};
 use crate::health::{LogClock, Now, Space};
@@ -35,7 +36,13 @@ impl Ticker {
     /// everything that is due, the next one follows after a [`PAUSE`].
     pub async fn run(self: Arc<Ticker>) {
         loop {
-            tokio::time::sleep(self.options.tick).await;
+            if self.clock.leads() {
+                // For leases, a tick is due a whole number of these pauses after the last one. A
+                // pulse would often come just before that.
+                tokio::time::sleep(self.options.tick).await;
+            } else {
+                pulse(self.options.tick).await;
+            }
             while let Some(now_ns) = self.due().await {
                 let is_written = self.propose(&[], now_ns).await;
                 if !is_written || self.due().await.is_none() {
