@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use quorate_storage::nanos;
+use quorate_storage::{nanos, next_pulse};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::sleep_until;
 
@@ -126,8 +126,12 @@ fn check_lag(late: Duration, max: Duration) -> Result<()> {
         .into())
 }
 
-/// Interval between two measurements.
+/// Interval between two measurements while the threads are late, so that refusals end soon after the delay.
 const INTERVAL: Duration = Duration::from_millis(20);
+/// Interval between two measurements while the threads are punctual. An idle node wakes this often anyway.
+const PUNCTUAL_INTERVAL: Duration = Duration::from_millis(100);
+/// Longest delay that counts as punctual. Timers are a little late even on an idle machine.
+const PUNCTUAL_LAG_MAX: Duration = Duration::from_millis(5);
 
 /// The current scheduling delay of the threads that serve clients. The node has no queue of the requests that wait for CPU time, so it
 /// cannot limit their number. Instead, a periodic timer measures how late the threads run.
@@ -153,10 +157,19 @@ impl Lag {
     /// Regularly measures the scheduling delay of the threads that run this future. Never returns.
     async fn measure(&self) -> Infallible {
         loop {
-            let due = Instant::now() + INTERVAL;
+            let due = self.next_due(Instant::now());
             self.expect(due);
             sleep_until(due.into()).await;
             self.met(due, Instant::now());
+        }
+    }
+
+    /// Returns the time of the measurement after the one at `now`.
+    fn next_due(&self, now: Instant) -> Instant {
+        if self.last_ns.load(Ordering::Relaxed) > nanos(PUNCTUAL_LAG_MAX) {
+            now + INTERVAL
+        } else {
+            next_pulse(PUNCTUAL_INTERVAL)
         }
     }
 
@@ -228,14 +241,25 @@ mod tests {
         assert_eq!(lag.at(begun + ms(340)), ms(0), "in time again");
     }
 
+    #[test]
+    fn only_late_threads_are_measured_often() {
+        let lag = Lag::new();
+        // No pulse is this far away.
+        let due = lag.origin + ms(3_600_000);
+        lag.met(due, due + ms(6));
+        assert_eq!(lag.next_due(due), due + INTERVAL);
+        lag.met(due, due + ms(5));
+        assert!(lag.next_due(due) <= Instant::now() + PUNCTUAL_INTERVAL);
+    }
+
     #[tokio::test]
     async fn a_thread_that_is_kept_busy_is_late() {
         let lag = Arc::new(Lag::new());
         let measured = lag.clone();
         tokio::spawn(async move { measured.measure().await });
         tokio::time::sleep(ms(30)).await;
-        std::thread::sleep(ms(200));
-        // A measurement was due at most 20 ms after the thread became busy.
+        std::thread::sleep(ms(250));
+        // A measurement was due at most 100 ms after the thread became busy.
         assert!(lag.now() >= ms(100), "{:?}", lag.now());
     }
 }
