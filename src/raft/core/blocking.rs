@@ -4,6 +4,7 @@
 use std::any::Any;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use quorate_storage::now;
@@ -42,6 +43,34 @@ pub async fn io<T: Send + 'static>(
     run(work).await?
 }
 
+/// Runs `work` again and again, with `pause` in between, until this future is dropped. A round that
+/// panics does not end the others.
+///
+/// All rounds use one thread that may block. With [`run`], an idle node would start a thread for
+/// each round, and wake an async thread before and after it.
+pub async fn repeat(pause: Duration, mut work: impl FnMut() + Send + 'static) {
+    #[cfg(feature = "simulation")]
+    if crate::sim::dice::is_simulated() {
+        loop {
+            crate::sim::hesitate().await;
+            work();
+            tokio::time::sleep(pause).await;
+        }
+    }
+    let (_wanted, dropped) = mpsc::channel::<()>();
+    let rounds = move || {
+        loop {
+            let _ = catch_unwind(AssertUnwindSafe(&mut work));
+            if dropped.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
+                return;
+            }
+        }
+    };
+    // This ends only if the runtime is shutting down, which must not look like a failed task.
+    let _ = run(rounds).await;
+    std::future::pending().await
+}
+
 /// Runs `work`, which is quick, on this thread. Its errors are those of [`io()`].
 ///
 /// # Errors
@@ -65,5 +94,25 @@ pub async fn let_others_run() {
         if now() - began > TIME_MAX {
             return;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn work_is_repeated_on_one_thread_until_its_task_ends() {
+        let (done, mut rounds) = tokio::sync::mpsc::unbounded_channel();
+        let task = tokio::spawn(repeat(Duration::from_millis(1), move || {
+            done.send(std::thread::current().id()).unwrap();
+        }));
+        let first = rounds.recv().await.unwrap();
+        assert_ne!(first, std::thread::current().id());
+        assert_eq!(rounds.recv().await, Some(first));
+        task.abort();
+        let dropped = async { while rounds.recv().await.is_some() {} };
+        let ended = tokio::time::timeout(Duration::from_secs(60), dropped).await;
+        assert!(ended.is_ok(), "the work goes on");
     }
 }

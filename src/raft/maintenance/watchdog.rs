@@ -73,12 +73,7 @@ const PROBE_EVERY: Duration = Duration::from_millis(250);
 
 /// Lets the state look regularly for a failed flush or compaction, which [`watch_state`] then reports.
 pub async fn probe_state(state: State) {
-    loop {
-        tokio::time::sleep(PROBE_EVERY).await;
-        let state = state.clone();
-        // A check that cannot run is repeated in the next round.
-        let _ = blocking::run(move || state.probe()).await;
-    }
+    blocking::repeat(PROBE_EVERY, move || state.probe()).await;
 }
 
 /// Reports `what` as a fault, unless the node is being stopped on purpose. While a node is being stopped, it is normal that the
@@ -93,15 +88,14 @@ pub async fn report_unless_stopping(faults: &Faults, what: &str) {
 /// Measures the free disk space regularly, and logs changes of the disk level.
 pub async fn watch_space(space: Space) {
     let mut before = space.room();
-    loop {
-        let looking = space.clone();
-        match blocking::io(move || looking.look()).await {
+    let look = move || {
+        match space.look() {
             Ok(seen) => say(&mut before, seen),
             // This error is not reported as a fault, because other checks detect a disk that hangs or fails.
             Err(error) => tracing::debug!("cannot read the free disk space: {error}"),
         }
-        tokio::time::sleep(LOOK_EVERY).await;
-    }
+    };
+    blocking::repeat(LOOK_EVERY, look).await;
 }
 
 fn say(before: &mut DiskLevel, seen: DiskSpace) {
