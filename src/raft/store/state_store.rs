@@ -39,6 +39,12 @@ pub trait StateStore: Send + Sync + 'static {
     /// If a fault occurs. The node must then stop.
     fn next_due(&self) -> Result<Option<u64>, Fault>;
 
+    /// Does the same as [`StateStore::next_due`], but returns no result if the state is in use now.
+    /// A result is valid until the next entry is applied.
+    fn try_next_due(&self) -> Option<Result<Option<u64>, Fault>> {
+        Some(self.next_due())
+    }
+
     /// Returns the last entry whose effects would survive a crash even without the log.
     fn durable(&self) -> Option<LogId>;
 
@@ -115,6 +121,10 @@ impl StateStore for State {
 
     fn next_due(&self) -> Result<Option<u64>, Fault> {
         State::next_due(self)
+    }
+
+    fn try_next_due(&self) -> Option<Result<Option<u64>, Fault>> {
+        State::try_next_due(self)
     }
 
     fn durable(&self) -> Option<LogId> {

@@ -9,7 +9,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
 use quorate_machine::{Command, entry};
-use quorate_storage::pulse;
+use quorate_storage::{LogId, pulse};
 
 use crate::core::{Commands, DiskLevel, Faults, Options, Types, blocking};
 use crate::health::{LogClock, Now, Space};
@@ -35,6 +35,7 @@ impl Ticker {
     /// Checks at regular intervals whether something is due, for as long as the consensus core runs. If one tick does not end
     /// everything that is due, the next one follows after a [`PAUSE`].
     pub async fn run(self: Arc<Ticker>) {
+        let mut known = None;
         loop {
             if self.clock.leads() {
                 // For leases, a tick is due a whole number of these pauses after the last one. A
@@ -43,9 +44,9 @@ impl Ticker {
             } else {
                 pulse(self.options.tick).await;
             }
-            while let Some(now_ns) = self.due().await {
+            while let Some(now_ns) = self.due(&mut known).await {
                 let is_written = self.propose(&[], now_ns).await;
-                if !is_written || self.due().await.is_none() {
+                if !is_written || self.due(&mut known).await.is_none() {
                     break;
                 }
                 self.wait_for_pause().await;
@@ -100,19 +101,32 @@ impl Ticker {
         }
     }
 
-    /// Returns the time for a tick, if something ends by that time.
-    async fn due(&self) -> Option<u64> {
+    /// Returns the time for a tick, if something ends by that time. Only entries change what is
+    /// due, so the state is not read again while `known` is current.
+    async fn due(&self, known: &mut Option<NextDue>) -> Option<u64> {
         let now_ns = self.now()?;
-        let state = self.state.clone();
-        let due = blocking::run(move || state.next_due()).await;
-        match due.expect("a read does not panic") {
-            Ok(due) => due.filter(|due_ns| *due_ns <= now_ns).map(|_| now_ns),
-            Err(fault) => {
-                self.faults.report(&fault.what);
-                None
+        // This is read first, so that an entry which is applied meanwhile causes another read.
+        let applied = self.state.applied().log_id;
+        if known.as_ref().is_none_or(|next| next.applied != applied) {
+            let state = self.state.clone();
+            let due = blocking::run(move || state.try_next_due()).await;
+            match due.expect("a read does not panic")? {
+                Ok(due_ns) => *known = Some(NextDue { applied, due_ns }),
+                Err(fault) => {
+                    self.faults.report(&fault.what);
+                    return None;
+                }
             }
         }
+        let due_ns = known.as_ref()?.due_ns?;
+        (due_ns <= now_ns).then_some(now_ns)
     }
+}
+
+/// The log time at which the next entry is needed, as of the entry `applied`.
+struct NextDue {
+    applied: Option<LogId>,
+    due_ns: Option<u64>,
 }
 
 /// Proposes an entry that no client has asked for. Returns whether it was committed and applied on this node.

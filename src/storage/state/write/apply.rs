@@ -109,14 +109,18 @@ impl State {
     /// Returns the log time at which the next entry is needed, even if it has no commands, because something ends by itself. Returns
     /// `None` if there is no such time, or if the state is in use now.
     pub fn next_due(&self) -> Result<Option<u64>, Fault> {
+        self.try_next_due().unwrap_or(Ok(None))
+    }
+
+    /// Does the same as [`State::next_due`], but returns no result if the state is in use now.
+    #[doc(hidden)]
+    pub fn try_next_due(&self) -> Option<Result<Option<u64>, Fault>> {
         let core = self.core();
         let time_ns = core.applied.lock().time_ns;
         // The caller asks regularly, and must not make readers wait.
-        let Some(mut live) = core.try_write() else {
-            return Ok(None);
-        };
+        let mut live = core.try_write()?;
         let mut applier = Applier::new(&core, &mut live, EntryRows::default());
-        timers::next_due(&mut applier, time_ns)
+        Some(timers::next_due(&mut applier, time_ns))
     }
 }
 
