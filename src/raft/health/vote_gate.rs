@@ -101,6 +101,14 @@ pub async fn is_promised(
     .await
 }
 
+/// Returns whether the last vote of this node may be for a leader of the first release, without
+/// waking the core. The result can lag behind a new vote, but the lease of the core covers that time.
+fn may_follow_first_release(raft: &Raft, heard: &BootHistory) -> bool {
+    let seen = raft.server_metrics().borrow_watched().clone();
+    let leader = seen.vote.leader_id.node_id;
+    leader != seen.id && !heard.is_newer(leader)
+}
+
 /// Keeps this node from standing for election while the promise holds, and while it abstains. Runs as long as the core.
 pub async fn hold_back(
     raft: Raft,
@@ -111,7 +119,12 @@ pub async fn hold_back(
 ) {
     let mut was_held = false;
     loop {
-        let Ok(is_given) = is_promised(&raft, &options, &heard, None).await else {
+        let promised = if may_follow_first_release(&raft, &heard) {
+            is_promised(&raft, &options, &heard, None).await
+        } else {
+            Ok(false)
+        };
+        let Ok(is_given) = promised else {
             return std::future::pending().await;
         };
         let is_held = is_given || condition.lock().abstains;

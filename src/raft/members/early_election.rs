@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::Instant as _;
+use openraft::async_runtime::WatchReceiver;
 use openraft::errors::Fatal;
 use openraft::type_config::alias::InstantOf;
 use quorate_storage::pulse;
@@ -59,6 +60,10 @@ impl EarlyElection {
     async fn watch(&self) -> Result<Infallible, Fatal<Types>> {
         let mut handled = None;
         loop {
+            // A leader has granted no lease, so its core need not be woken.
+            while self.leads() {
+                pulse(self.context.options.heartbeat).await;
+            }
             let current = self.lease().await?;
             if let Some(lease) = &current
                 && current != handled
@@ -69,6 +74,11 @@ impl EarlyElection {
                 pulse(self.context.options.heartbeat).await;
             }
         }
+    }
+
+    fn leads(&self) -> bool {
+        let server = self.raft.server_metrics();
+        server.borrow_watched().state.is_leader()
     }
 
     /// Returns the latest lease, even if it has ended. Returns `None` unless this node is a voter
