@@ -137,7 +137,7 @@ fn tend_database(handle: &RaftHandle, options: Options) {
     node.faults.supervise("backup policy", following);
 }
 
-/// Keeps the addresses behind the host names of the other members known. Followers do not connect to each other before an election,
+/// Keeps the addresses behind the host names of the other members known. An election needs new connections between the followers,
 /// and the name server may have failed by then.
 async fn resolve_members(raft: Raft, dir: Arc<DataDir>) {
     /// Time between two look-ups of all names while the members stay the same.

@@ -208,7 +208,7 @@ pub fn call_limit(options: &Options, call: Call) -> Duration {
 }
 
 /// Returns a function that sends unary calls over the connections that `connect` makes. `limit` returns the time limit of a call.
-/// Nodes ask for the read index and for health reports several times a second, so these calls reuse their connections.
+/// Even idle nodes regularly ask for the read index, health reports and digests, so these calls reuse their connections.
 pub fn unary_calls<C: Connect>(
     connect: C,
     limit: impl Fn(Call) -> Duration + Send + Sync + 'static,
@@ -217,7 +217,7 @@ pub fn unary_calls<C: Connect>(
     Arc::new(move |callee, call, body| {
         let (connect, kept, limit) = (connect.only_to(callee.0), kept.clone(), limit(call));
         Box::pin(async move {
-            if !matches!(call, Call::ReadIndex | Call::CanLead) {
+            if !matches!(call, Call::ReadIndex | Call::CanLead | Call::Marks) {
                 let mut once = Unary::default();
                 return once.call(&connect, &callee.1, call, body, limit).await;
             }
