@@ -26,6 +26,8 @@ const SHORT_PART: u64 = 4;
 const PAUSE: Duration = Duration::from_secs(10);
 /// A search for stale files looks at each file of the snapshot, so a large snapshot is searched less often.
 const PAUSE_PER_FILE: Duration = Duration::from_millis(1);
+/// Shortest time between two searches. Each one needs a thread, however few the files are.
+const SEARCH_PAUSE_MIN: Duration = Duration::from_secs(1);
 /// A snapshot of this age is replaced for fewer stale bytes. Under load, the next regular snapshot usually comes earlier.
 const SNAPSHOT_AGE: Duration = Duration::from_secs(60);
 /// No snapshot is made to free fewer bytes.
@@ -219,6 +221,7 @@ impl Due {
     /// Returns whether a snapshot with this number of `files` may be searched for stale ones now, and then records the search.
     fn may_search(&mut self, files: usize, now: Instant) -> bool {
         let pause = PAUSE_PER_FILE.saturating_mul(files.try_into().unwrap_or(u32::MAX));
+        let pause = pause.max(SEARCH_PAUSE_MIN);
         let may = !self.is_paused(now) && now.duration_since(self.searched) >= pause;
         if may {
             self.searched = now;
@@ -272,7 +275,8 @@ mod tests {
         assert_eq!([100, 4000].map(|of| mib(of, false, old)), [16, 400]);
         assert_eq!(mib(4000, true, old), 16);
         assert!(due.may_search(1000, young));
-        assert!(!due.may_search(1000, young + Duration::from_millis(999)));
+        assert!(!due.may_search(2000, young + Duration::from_millis(1999)));
+        assert!(!due.may_search(1, young + Duration::from_millis(999)));
         due.failed(old);
         assert!(!due.may_search(1000, old));
         assert!(due.may_search(1000, old + PAUSE));
