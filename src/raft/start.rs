@@ -21,7 +21,7 @@ use quorate_net::tls::NodeTls;
 use quorate_storage::identity::DataDir;
 use quorate_storage::log::{Log, LogOptions};
 use quorate_storage::state::{State, StateOptions};
-use quorate_storage::watch;
+use quorate_storage::{pulse, watch};
 use tokio::time::Instant;
 
 use crate::core::audit_queue::AuditQueue;
@@ -137,7 +137,7 @@ fn tend_database(handle: &RaftHandle, options: Options) {
     node.faults.supervise("backup policy", following);
 }
 
-/// Keeps the addresses behind the host names of the other members known. Followers do not connect to each other before an election,
+/// Keeps the addresses behind the host names of the other members known. An election needs new connections between the followers,
 /// and the name server may have failed by then.
 async fn resolve_members(raft: Raft, dir: Arc<DataDir>) {
     /// Time between two look-ups of all names while the members stay the same.
@@ -155,7 +155,7 @@ async fn resolve_members(raft: Raft, dir: Arc<DataDir>) {
             }
             resolved = Some((Instant::now(), members));
         }
-        tokio::time::sleep(Duration::from_secs(1)).await;
+        pulse(Duration::from_secs(1)).await;
     }
 }
 
