@@ -7,7 +7,7 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_machine::hold_state::Hold;
+use quorate_machine::hold_state::{Hold, pending_row};
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::row_write::{RowBefore, RowKey, RowValue, RowWrite};
 use quorate_machine::store::{HELD, Side};
@@ -329,7 +329,13 @@ impl Live {
         before: RowBefore,
     ) -> Result<&mut AuxiliaryRowState, Fault> {
         self.overlay.keep_row(key, |key| match before {
-            RowBefore::Unknown => self.stored_rows.get(db, &self.accounts, key),
+            RowBefore::Unknown => {
+                let sums = held_account(key).and_then(|of| Some((of, self.holds.pending.get(of)?)));
+                match sums {
+                    Some((account, sums)) => Ok(pending_row(account, sums).value),
+                    None => self.stored_rows.get(db, &self.accounts, key),
+                }
+            }
             RowBefore::Absent => Ok(None),
             RowBefore::Empty => Ok(Some(RowValue::new(&[]))),
         })
@@ -341,14 +347,14 @@ impl Live {
     pub fn write_row(&mut self, db: &Db, write: RowWrite) -> Result<RowWrite, Fault> {
         let RowWrite { key, value, before } = write;
         let is_set = value.is_some();
-        if let Some((account, HELD)) = store::parse_mark(&key) {
-            let sums = parse_pending(value.as_deref());
-            self.holds.pending.keep(account, sums);
-        }
         self.overlay.bytes += value.as_deref().map_or(0, <[u8]>::len);
+        let sums = held_account(&key).map(|account| (account, parse_pending(value.as_deref())));
         let row = self.load_row(db, key.clone(), before)?;
         let old = std::mem::replace(&mut row.value, value);
-        // The mark changes last, because the look-up relies on it.
+        // The mark and the cached sums change last, because the look-up relies on them.
+        if let Some((account, sums)) = sums {
+            self.holds.pending.keep(account, sums);
+        }
         self.mark(&key, is_set);
         self.upcoming.note(&key);
         Ok(RowWrite::new(key, old))
@@ -598,6 +604,13 @@ impl Live {
         let frozen = || self.frozen.as_ref()?.find(hash, id);
         self.transfer_index.find(hash, id).or_else(frozen)
     }
+}
+
+/// Returns the account whose pending sums are in the auxiliary row `key`, if it is such a row.
+#[inline]
+fn held_account(key: &[u8]) -> Option<AccountNumber> {
+    let (account, mark) = store::parse_mark(key)?;
+    (mark == HELD).then_some(account)
 }
 
 /// Returns an account and its ledger. Both exist, because the account number comes from a journal record.

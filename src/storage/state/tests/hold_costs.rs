@@ -147,6 +147,8 @@ fn holds_in_pages_need_no_auxiliary_row_and_their_captures_no_journal() {
         let db = &twins.state.core().db;
         db.property(Table::KeyedCommand, entries).unwrap()
     };
+    // The first entry of a cluster version writes rows of its own.
+    twins.post("first", 9, |_| Step::Transfer);
     let start = written(&twins);
     let holds = twins.post("hold", 9, |_| HOLD);
     assert_eq!(written(&twins), start);

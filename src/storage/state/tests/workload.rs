@@ -382,6 +382,12 @@ impl Workload {
             metadata: text(metadata),
             step: Step::Transfer,
         };
+        if self.is_for_holds && self.below(4) > 0 {
+            // The accounts with odd numbers share a ledger.
+            let (debit, step) = (self.below(4), 1 + self.below(3));
+            [transfer.debit, transfer.credit] =
+                [debit, (debit + step) % 4].map(|place| AccountRef::Number(1 + 2 * place));
+        }
         match self.below(8) {
             0..4 if self.is_for_holds => {
                 let lasts_ns = [0, 7, 30, 30, 60][self.place(5)] * HOUR_NS;
