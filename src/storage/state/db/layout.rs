@@ -11,7 +11,7 @@ use quorate_machine::{
 /// Number of accounts in one page of balances.
 pub const PAGE_ACCOUNTS: usize = 32;
 /// Maximum length of a transfer id that is used unchanged as a key, in bytes.
-const ID_KEY_MAX: usize = 40;
+pub const ID_KEY_MAX: usize = 40;
 
 /// The smallest journal position.
 pub const FIRST: Position = Position {
@@ -468,6 +468,7 @@ pub const STUB_ROWS: u64 = 0xf0 << 56;
 /// it. The row stores two variable-length integers: the increase of the log index, and the record
 /// number. If the log index is the same, the second integer is the increase of the record number
 /// instead.
+#[inline]
 pub fn push_list(last: Position, next: Position, row: &mut Vec<u8>) {
     assert!(last < next, "positions of a history rise");
     let rise = next.index - last.index;
@@ -475,9 +476,19 @@ pub fn push_list(last: Position, next: Position, row: &mut Vec<u8>) {
         0 => next.record - last.record,
         _ => next.record,
     };
-    let mut encoded = [0; 15];
-    let encoded = postcard::to_slice(&(rise, record), &mut encoded);
-    row.extend_from_slice(encoded.expect("two integers have at most 15 bytes"));
+    push_varint(rise, row);
+    push_varint(record.into(), row);
+}
+
+/// Appends `number` as `postcard` encodes it. A call of that crate would cost more than the sort of
+/// a transfer list.
+#[inline]
+fn push_varint(mut number: u64, row: &mut Vec<u8>) {
+    while number >= 0x80 {
+        row.push(number.to_le_bytes()[0] | 0x80);
+        number >>= 7;
+    }
+    row.push(number.to_le_bytes()[0]);
 }
 
 /// Parses all journal positions in a row of a transfer list. `first` is the position in the key of

@@ -2,108 +2,157 @@
 
 use quorate_machine::Fault;
 
+use super::id_files::{SortedIds, common_len, files_max};
 use super::sink::Sink;
+use super::sort_space::SortSpace;
 use crate::state::core::Core;
 use crate::state::db::Table;
-use crate::state::db::layout::{IdKey, position};
+use crate::state::db::layout::{ID_KEY_MAX, IdKey, position};
 use crate::state::db::table_checksum::TableChecksum;
 use crate::state::memory::transfer_index::TransferIndex;
 
-/// Number of rows that are read from memory before they are written together. Rows that follow each other in key order are far
-/// apart in memory, so each read is a cache miss. The processor can handle several misses at the same time, but only if there is
-/// no other work between the reads.
+#[cfg(test)]
+mod tests;
+
+/// Number of rows that are read from memory before they are written together. Rows that follow each
+/// other in key order are far apart in memory, so each read is a cache miss. The processor can
+/// handle several misses at the same time, but only if there is no other work between the reads.
 const GATHERED: usize = 64;
 
-/// Writes one row for each transfer: its id as the key, and its journal position as the value. Returns the checksum of these
-/// rows.
+/// Number of the bytes of a key that one round of the sort compares.
+const PART_LEN: usize = 12;
+
+/// A transfer in the sort: [`PART_LEN`] bytes of its key, and then its slot number. Integers are
+/// compared much faster than keys that are spread over the memory.
+type Item = [u64; 2];
+
+/// Writes one row for each transfer: its id as the key, and its journal position as the value.
+/// Returns the checksum of these rows.
 pub fn write_ids(
     core: &Core,
     transfer_index: &TransferIndex,
     large: bool,
+    space: &mut SortSpace,
 ) -> Result<TableChecksum, Fault> {
     let mut tally = TableChecksum::default();
     if transfer_index.len() == 0 {
         return Ok(tally);
     }
     let seed = core.read()?.seed;
+    let items = sorted(transfer_index, space);
+    let mut ends = Vec::new();
+    if large {
+        let files = core.db.live()?.into_iter();
+        let files = files.filter(|file| file.table == Table::Ids);
+        let lasts = Vec::from_iter(files.map(|file| file.last));
+        let ids = SortedIds {
+            items,
+            slot: slot_of,
+            key: |item: &Item| IdKey::new(transfer_index.id(slot_of(item))),
+        };
+        let max = files_max(items.len(), core.tuning.ingest_transfers_min);
+        ends = ids.cuts(&lasts, max);
+    }
+    ends.push(items.len());
     let mut sink = Sink::new(core, Table::Ids, "ids", large);
-    let mut rows = Vec::with_capacity(GATHERED);
-    for numbers in slots_by_key(transfer_index).chunks(GATHERED) {
-        rows.clear();
-        rows.extend(numbers.iter().map(|&number| {
-            (
-                key_of(transfer_index, number),
-                transfer_index.position(number),
-            )
-        }));
-        for (key, at) in &rows {
-            let (key, value) = (key.as_bytes(), position(*at));
-            tally.add(seed.row(key, &value));
-            sink.put(key, &value)?;
+    let (mut rows, mut start) = (Vec::with_capacity(GATHERED), 0);
+    for end in ends {
+        for some in items[start..end].chunks(GATHERED) {
+            let slots = some.iter().map(slot_of);
+            rows.clear();
+            rows.extend(slots.map(|slot| (transfer_index.id(slot), transfer_index.position(slot))));
+            // The texts of the ids are in another place than their slots.
+            let edges = rows.iter().flat_map(|(id, _)| [id.first(), id.last()]);
+            std::hint::black_box(edges.flatten().fold(0, |seen, byte| seen ^ *byte));
+            for &(id, at) in &rows {
+                let value = position(at);
+                with_key(id, |key| {
+                    tally.add(seed.row(key, &value));
+                    sink.put(key, &value)
+                })?;
+            }
         }
+        sink.cut();
+        start = end;
     }
     sink.end()?;
     Ok(tally)
 }
 
-fn key_of(transfer_index: &TransferIndex, number: u32) -> IdKey {
-    IdKey::new(transfer_index.id(number))
+/// Calls `read` with the bytes of the [`IdKey`] of `id`. Most ids need no copy for this.
+#[inline]
+fn with_key<T>(id: &[u8], read: impl FnOnce(&[u8]) -> T) -> T {
+    if id.len() <= ID_KEY_MAX {
+        read(id)
+    } else {
+        read(IdKey::new(id).as_bytes())
+    }
 }
 
-/// Returns the slot numbers of all transfers, sorted by the keys of their ids ([`IdKey`]). For speed, this function first sorts
-/// integers. Each integer consists of the 12 bytes that follow the common prefix of all ids, and the slot number. The few slots
-/// with the same 12 bytes are then sorted by their whole keys.
-fn slots_by_key(transfer_index: &TransferIndex) -> Vec<u32> {
-    let skip = common_prefix(transfer_index);
-    let mut packed: Vec<u128> = (0u32..)
-        .zip(transfer_index.ids())
-        .map(|(number, (id, _))| {
-            let mut bytes = [0; 16];
-            // The key of an id with more than 40 bytes contains only the first 8 bytes of the id. The rest of the key is a hash.
-            // Without computing the hash, only these 8 bytes can be compared.
-            let part = if id.len() > 40 {
-                &id[skip.min(8)..8]
-            } else {
-                &id[skip..]
-            };
-            let len = part.len().min(12);
-            bytes[..len].copy_from_slice(&part[..len]);
-            u128::from_be_bytes(bytes) | u128::from(number)
-        })
-        .collect();
-    packed.sort_unstable();
-    let mut slots: Vec<u32> = packed.iter().map(|packed| low(*packed)).collect();
-    let mut start = 0;
-    for run in packed.chunk_by(|a, b| a >> 32 == b >> 32) {
-        let end = start + run.len();
-        if run.len() > 1 {
-            slots[start..end]
-                .sort_by_cached_key(|&slot| key_of(transfer_index, slot).as_bytes().to_vec());
+#[inline]
+fn slot_of(item: &Item) -> u32 {
+    u32::try_from(item[1] & u64::from(u32::MAX)).expect("32 bits are left")
+}
+
+/// Returns all transfers, sorted by the keys of their ids.
+fn sorted<'a>(transfer_index: &TransferIndex, space: &'a mut SortSpace) -> &'a [Item] {
+    let items = space.items(transfer_index.len());
+    for (slot, item) in (0..).zip(items.iter_mut()) {
+        *item = [0, slot];
+    }
+    sort_from(transfer_index, items, 0);
+    items
+}
+
+/// Sorts `items`, whose keys begin with the same `depth` bytes. Items with equal parts get another
+/// round. They are then in the order of their slots, so ascending ids are already sorted.
+fn sort_from(transfer_index: &TransferIndex, items: &mut [Item], depth: usize) {
+    let depth = depth + shared_len(transfer_index, items, depth);
+    for item in items.iter_mut() {
+        let slot = slot_of(item);
+        let pack = |key: &[u8]| packed(key.get(depth..).unwrap_or_default(), slot);
+        *item = with_key(transfer_index.id(slot), pack);
+    }
+    items.sort_unstable_by_key(|&[high, low]| u128::from(high) << 64 | u128::from(low));
+    if depth + PART_LEN > ID_KEY_MAX {
+        return;
+    }
+    for equal in items.chunk_by_mut(|a, b| a[0] == b[0] && a[1] >> 32 == b[1] >> 32) {
+        if equal.len() > 1 {
+            sort_from(transfer_index, equal, depth + PART_LEN);
         }
-        start = end;
     }
-    slots
 }
 
-/// Returns the last 32 bits of a number.
-pub fn low(packed: u128) -> u32 {
-    u32::try_from(packed & u128::from(u32::MAX)).expect("32 bits are left")
+/// Returns the item with the first bytes of `rest`. Zeros fill a short part, so a key comes before
+/// all longer keys that begin with it.
+#[inline]
+fn packed(rest: &[u8], slot: u32) -> Item {
+    let mut bytes = [0; 16];
+    match rest.first_chunk::<PART_LEN>() {
+        Some(part) => bytes[..PART_LEN].copy_from_slice(part),
+        None => bytes[..rest.len()].copy_from_slice(rest),
+    }
+    let (words, _) = bytes.as_chunks::<8>();
+    let [high, low] = [words[0], words[1]].map(u64::from_be_bytes);
+    [high, low | u64::from(slot)]
 }
 
-/// Returns the length of the common prefix of all ids, in bytes. If an id has more than 40 bytes, the result is at most 8,
-/// because the key of such an id contains only its first 8 bytes.
-fn common_prefix(transfer_index: &TransferIndex) -> usize {
-    let mut ids = transfer_index.ids().map(|(id, _)| id);
-    let first = ids.next().unwrap_or_default();
-    let mut common = first.len();
-    let mut has_long = first.len() > 40;
-    for id in ids {
-        has_long |= id.len() > 40;
-        common = id
-            .iter()
-            .zip(&first[..common])
-            .take_while(|(a, b)| a == b)
-            .count();
+/// Returns a number of bytes after `depth` that are the same in the keys of all `items`.
+fn shared_len(transfer_index: &TransferIndex, items: &[Item], depth: usize) -> usize {
+    let mut rests = items.iter().map(|item| {
+        let id = transfer_index.id(slot_of(item));
+        // The key of a long id has only its first 8 bytes. The hash after them is not worth it.
+        let known = if id.len() > ID_KEY_MAX { &id[..8] } else { id };
+        known.get(depth..).unwrap_or_default()
+    });
+    let mut shared = rests.next().unwrap_or_default();
+    while !shared.is_empty()
+        && let Some(rest) = rests.next()
+    {
+        if !rest.starts_with(shared) {
+            shared = &shared[..common_len(shared, rest)];
+        }
     }
-    if has_long { common.min(8) } else { common }
+    shared.len()
 }

@@ -41,6 +41,7 @@ use quorate_machine::Fault;
 use super::ids::write_ids;
 use super::lists::write_transfer_lists;
 use super::pacing::Backlog;
+use super::sort_space::SortSpace;
 use crate::state::core::{ApplierState, Core};
 use crate::state::db::layout::{PAGE_ACCOUNTS, page_key, push_page_row};
 use crate::state::db::meta::{BalancesTally, FlushPoint, IdsTally, Indexed, Indexing};
@@ -238,9 +239,11 @@ impl Flusher {
             self.core.point("seal:flushed")?;
         }
         let mut ids = flush_state.ids;
-        ids.merge(write_ids(&self.core, &job.transfer_index, large)?);
+        let space = &mut flush_state.sort_space;
+        ids.merge(write_ids(&self.core, &job.transfer_index, large, space)?);
         self.core.point("seal:ids")?;
-        write_transfer_lists(&self.core, &job.transfer_index, large)?;
+        write_transfer_lists(&self.core, &job.transfer_index, large, space)?;
+        space.trim();
         self.core.point("seal:history")?;
         let mut indexed = Indexed {
             transfers: job.flush_point,
@@ -309,6 +312,7 @@ pub struct FlushState {
     again: Option<Job>,
     /// Transfer index of an earlier index flush. The next index reuses its memory.
     spare: Option<TransferIndex>,
+    sort_space: SortSpace,
 }
 
 impl FlushState {

@@ -7,14 +7,18 @@
 //! | `key_scan.rs` | scans ranges of keys for the state machine |
 //! | `index_flush.rs` | writes recent transfers and balances to the tables in the background |
 //! | `ids.rs`, `lists.rs` | sort and write the ids and the transfer lists of an index flush |
+//! | `id_files.rs` | divides ascending ids into files that need no compaction |
+//! | `sort_space.rs` | the memory for these sorts |
 //! | `sink.rs` | writes sorted rows to files or to the memtables |
 //! | `pacing.rs` | slows the state down when an index flush falls behind |
 
 mod ahead;
 pub mod apply;
+mod id_files;
 mod ids;
 pub mod index_flush;
 pub mod key_scan;
 mod lists;
 mod pacing;
 pub mod sink;
+mod sort_space;

@@ -5,13 +5,15 @@ use quorate_machine::Fault;
 use crate::state::core::Core;
 use crate::state::db::{DbBatch, Sst, Table};
 
-/// Destination of rows that are written in key order: a file that RocksDB ingests, or batches that are written to the memtables.
+/// Destination of rows that are written in key order: files that RocksDB ingests, or batches that are written to the memtables.
 pub struct Sink<'a> {
     core: &'a Core,
     table: Table,
-    /// Name of the file, if the rows go to one. It is created for the first row, because RocksDB refuses empty files.
+    /// Name of the first file, if the rows go to files.
     name: Option<&'static str>,
-    file: Option<Sst<'a>>,
+    files: Vec<Sst<'a>>,
+    /// Set if the next row begins a file. No file is created before it has a row.
+    is_cut: bool,
     batch: DbBatch<'a>,
 }
 
@@ -22,17 +24,29 @@ impl<'a> Sink<'a> {
             core,
             table,
             name: many.then_some(name),
-            file: None,
+            files: Vec::new(),
+            is_cut: true,
             batch: core.db.batch(),
         }
     }
 
+    /// Lets the following rows go to another file. All files are ingested together.
+    pub fn cut(&mut self) {
+        self.is_cut = true;
+    }
+
     pub fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), Fault> {
         let db = &self.core.db;
-        if let Some(name) = self.name.take() {
-            self.file = Some(db.sst(self.table, name)?);
+        if std::mem::take(&mut self.is_cut)
+            && let Some(name) = self.name
+        {
+            let name = match self.files.len() {
+                0 => name.to_owned(),
+                number => format!("{name}-{number}"),
+            };
+            self.files.push(db.sst(self.table, &name)?);
         }
-        if let Some(file) = &mut self.file {
+        if let Some(file) = self.files.last_mut() {
             return file.put(key, value);
         }
         self.batch.put(self.table, key, value);
@@ -44,9 +58,9 @@ impl<'a> Sink<'a> {
     }
 
     pub fn end(self) -> Result<(), Fault> {
-        match self.file {
-            Some(file) => self.core.db.ingest(self.table, vec![file]),
-            None => self.core.db.write(self.batch),
+        if self.files.is_empty() {
+            return self.core.db.write(self.batch);
         }
+        self.core.db.ingest(self.table, self.files)
     }
 }
