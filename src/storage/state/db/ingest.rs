@@ -58,7 +58,9 @@ impl Db {
     pub fn sst(&self, table: Table, name: &str) -> Result<Sst<'_>, Fault> {
         let path = self.path.join(format!("{name}.ingest"));
         self.remove_name(&path)?;
-        let writer = SstFileWriter::create(&self.sst_options);
+        let place = Table::ALL.iter().position(|other| *other == table);
+        let writer =
+            SstFileWriter::create(&self.sst_options[place.expect("all tables are listed")]);
         writer
             .open(&path)
             .map_err(|error| self.fault("creation of a file to ingest", error))?;

@@ -81,7 +81,8 @@ pub struct Db {
     write_options: WriteOptions,
     /// Options for a read that fails instead of waiting for the disk.
     cached_only: ReadOptions,
-    sst_options: Options,
+    /// Options for the files to ingest, in the order of [`Table::ALL`].
+    sst_options: Vec<Options>,
     /// Alarm that is raised when damage is found or a write fails. `None` if failures must not raise an alarm.
     alarm: Mutex<Option<Arc<Alarm>>>,
 }
@@ -101,11 +102,11 @@ impl Db {
             "default",
             table_options(Table::Meta, &cache).map_err(failed)?,
         ));
+        let mut sst_options = Vec::with_capacity(Table::ALL.len());
         for table in Table::ALL {
-            tables.push(ColumnFamilyDescriptor::new(
-                table.name(),
-                table_options(table, &cache).map_err(failed)?,
-            ));
+            let options = table_options(table, &cache).map_err(failed)?;
+            tables.push(ColumnFamilyDescriptor::new(table.name(), options.clone()));
+            sst_options.push(options);
         }
         // A table can be missing only in a database of format 1, which no release has ever written.
         if access != Access::Create && !all_exist(path).map_err(failed)? {
@@ -121,7 +122,6 @@ impl Db {
         write_options.disable_wal(true);
         let mut cached_only = ReadOptions::default();
         cached_only.set_read_tier(ReadTier::BlockCache);
-        let sst_options = table_options(Table::Ids, &cache).map_err(failed)?;
         Ok(Db {
             db,
             path: path.to_owned(),
@@ -876,10 +876,19 @@ const WRITE_BUFFERS_MAX: i32 = 4;
 /// flush meanwhile. At 20 such files, RocksDB delays all writes and flushes, so the node would apply no entry until that compaction ends.
 const BACKGROUND_JOBS: i32 = 4;
 
-/// Numbers of files in level 0 of [`Table::Ids`] at which RocksDB delays and stops all writes. Each
-/// index flush adds a file, also during a long compaction of this table. More files waste no space
-/// here, and few reads pass the filter in memory.
-const ID_FILES_MAX: (i32, i32) = (64, 96);
+/// Number of files in level 0 of [`Table::Ids`] or [`Table::History`] that starts a compaction.
+/// A file of an index flush can span the whole table, so each compaction rewrites the whole next
+/// level. More files make that rarer, but a read must search each of them.
+const INGESTED_FILES_MERGED: i32 = 8;
+
+/// Numbers of files in level 0 of these tables at which RocksDB delays and stops all writes. Each
+/// index flush adds files, also during a long compaction. More files waste little space here.
+const INGESTED_FILES_MAX: (i32, i32) = (64, 96);
+
+/// Size of level 0 of [`Table::Ids`] that starts a compaction, and the size of the next level. An
+/// index flush of random ids writes 200 MiB. With RocksDB's default of 256 MiB, every second one
+/// would push these levels into a far larger one. A compaction needs twice this much free space.
+const ID_LEVEL_BYTES: usize = 1 << 30;
 
 /// Size of one partition of an index or of a filter, in bytes.
 const METADATA_BLOCK_BYTES: usize = 4 << 10;
@@ -932,9 +941,13 @@ pub fn table_options(table: Table, cache: &Cache) -> Result<Options, rocksdb::Er
     options.set_block_based_table_factory(&blocks);
     options.set_write_buffer_size(staggered(table.write_buffer_bytes()));
     options.set_max_write_buffer_number(WRITE_BUFFERS_MAX);
+    if matches!(table, Table::Ids | Table::History) {
+        options.set_level_zero_file_num_compaction_trigger(INGESTED_FILES_MERGED);
+        options.set_level_zero_slowdown_writes_trigger(INGESTED_FILES_MAX.0);
+        options.set_level_zero_stop_writes_trigger(INGESTED_FILES_MAX.1);
+    }
     if table == Table::Ids {
-        options.set_level_zero_slowdown_writes_trigger(ID_FILES_MAX.0);
-        options.set_level_zero_stop_writes_trigger(ID_FILES_MAX.1);
+        options.set_max_bytes_for_level_base(staggered(ID_LEVEL_BYTES) as u64);
     }
     options.set_compression_type(rocksdb::DBCompressionType::None);
     options.set_level_compaction_dynamic_level_bytes(true);

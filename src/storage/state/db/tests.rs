@@ -251,3 +251,18 @@ fn a_full_disk_raises_no_alarm_without_a_write() {
     });
     assert!(alarm.watch().borrow().is_none());
 }
+
+#[test]
+fn an_ingested_file_has_a_bloom_filter_only_if_its_table_uses_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let db = Db::open(&dir.path().join("state-0"), Access::Create, 1 << 20).unwrap();
+    let [with, without] = [Table::Ids, Table::History].map(|table| {
+        let mut file = db.sst(table, "rows").unwrap();
+        for row in 0..10_000_u32 {
+            file.put(&row.to_be_bytes(), b"").unwrap();
+        }
+        db.ingest(table, vec![file]).unwrap();
+        db.property(table, "rocksdb.total-sst-files-size").unwrap()
+    });
+    assert!(with > without + 10_000, "{with}, {without}");
+}
