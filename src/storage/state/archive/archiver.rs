@@ -30,7 +30,7 @@ use quorate_machine::{
 };
 
 use super::periods::{Block, Period, Stored, Writer};
-use super::rows::{Stub, StubRow, after, checksummed};
+use super::rows::{NewStub, StubRow, after, checksummed};
 use crate::state::core::Core;
 use crate::state::db::journal::{Chunk, Trail};
 use crate::state::db::layout::{FIRST, KEPT_REPLIES, journal_key, list_key};
@@ -348,6 +348,8 @@ struct PeriodScan<'a> {
     blocks: [Block; 2],
     /// Number of records in this block, and their bytes in the journal.
     originals: (usize, Vec<u8>),
+    /// Buffer for these bytes as the block gives them.
+    read_back: Vec<u8>,
     stub_rows: Sink<'a>,
     replies: Sink<'a>,
 }
@@ -380,6 +382,7 @@ impl<'a> PeriodScan<'a> {
             file: None,
             blocks: Default::default(),
             originals: Default::default(),
+            read_back: Vec::new(),
             stub_rows: Sink::new(core, Table::History, "short-rows", many),
             replies: Sink::new(core, Table::History, "answers", many),
         }
@@ -465,11 +468,7 @@ impl<'a> PeriodScan<'a> {
         self.period.times_ns = [first_ns.unwrap_or(time_ns), time_ns];
         self.period.transfers += u64::from(record.transfer().is_some());
         self.blocks[0].push(at, time_ns, &Stored::of(record, bytes));
-        let stub = if self.keeps_ids {
-            Stub::with_id_of_hold(record)
-        } else {
-            Stub::of(record)
-        };
+        let stub = NewStub::of(record, bytes, self.keeps_ids);
         self.blocks[1].push(at, time_ns, &stub);
         self.originals.0 += 1;
         self.originals.1.extend_from_slice(bytes);
@@ -481,16 +480,19 @@ impl<'a> PeriodScan<'a> {
 
     /// Writes the records since the last block.
     fn end_block(&mut self) -> Result<(), Fault> {
-        let [stored, stub] = std::mem::take(&mut self.blocks);
+        let [stored, stub] = &mut self.blocks;
         if stored.bytes.is_empty() {
             return Ok(());
         }
         // The journal is deleted afterwards, so the block must prove that it gives the same records again.
-        let mut again = Vec::with_capacity(self.originals.1.len());
-        let items = Block::read::<Stored<'_>>(&stored.bytes).unwrap_or_default();
-        let records = items.into_iter().filter_map(|(_, _, item)| item.record());
-        records.for_each(|record| record.encode(&mut again));
-        if again != self.originals.1 {
+        let again = &mut self.read_back;
+        again.clear();
+        let read = Block::each::<Stored<'_>>(&stored.bytes, |(_, _, item)| {
+            if let Some(record) = item.record() {
+                record.encode(again);
+            }
+        });
+        if read.is_none() || self.read_back != self.originals.1 {
             let at = stored.last;
             return Err(Fault::new(format!(
                 "the records up to {at} cannot be read back"
@@ -506,7 +508,9 @@ impl<'a> PeriodScan<'a> {
                 none.insert(Writer::create(&self.core.path, &header).map_err(failed)?)
             }
         };
-        let (key, value) = StubRow::encode(file.push(&stored.bytes).map_err(failed)?, &stub);
+        let (key, value) = StubRow::encode(file.push(&stored.bytes).map_err(failed)?, stub);
+        stored.clear();
+        stub.clear();
         self.stub_rows.put(&key, &value)
     }
 }

@@ -10,12 +10,13 @@
 //! file of another cluster is therefore never mistaken for the right one.
 
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Write as _};
+use std::io::{self, Write as _};
 use std::os::unix::fs::{FileExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use postcard::ser_flavors::Flavor;
 use quorate_machine::calendar::Month;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Archived, Balance, Fault, Position, Record, TransferRecord};
@@ -340,11 +341,17 @@ impl BlockAt {
     }
 }
 
+/// A file is hashed and written in pieces of this size. BLAKE3 is several times as fast for large,
+/// aligned pieces as for single blocks.
+const PIECE_BYTES: usize = 256 << 10;
+
 /// A period file that is being written.
 pub struct Writer {
     path: PathBuf,
-    file: BufWriter<File>,
+    file: File,
     hasher: blake3::Hasher,
+    /// The bytes after the last whole piece.
+    pending: Vec<u8>,
 }
 
 impl Writer {
@@ -354,24 +361,36 @@ impl Writer {
         // After a power cut, this name may still refer to a finished file.
         directory::found(fs::remove_file(&path))?;
         let mut writer = Writer {
-            file: BufWriter::with_capacity(256 << 10, File::create_new(&path)?),
+            file: File::create_new(&path)?,
             path,
             hasher: blake3::Hasher::new(),
+            pending: Vec::new(),
         };
         writer.write(header)?;
         Ok(writer)
     }
 
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.hasher.update(bytes);
-        self.file.write_all(bytes)
+        self.pending.extend_from_slice(bytes);
+        match self.pending.len() / PIECE_BYTES {
+            0 => Ok(()),
+            pieces => self.write_pending(pieces * PIECE_BYTES),
+        }
+    }
+
+    /// Hashes and writes the first `len` pending bytes.
+    fn write_pending(&mut self, len: usize) -> io::Result<()> {
+        self.hasher.update(&self.pending[..len]);
+        self.file.write_all(&self.pending[..len])?;
+        self.pending.drain(..len);
+        Ok(())
     }
 
     /// Appends a block, and returns its place.
     pub fn push(&mut self, block: &[u8]) -> io::Result<BlockAt> {
         let len = u32::try_from(block.len()).expect("64 records have a few megabytes at most");
         self.write(&len.to_le_bytes())?;
-        let offset = self.hasher.count();
+        let offset = self.hasher.count() + self.pending.len() as u64;
         self.write(block)?;
         Ok(BlockAt {
             offset,
@@ -382,8 +401,8 @@ impl Writer {
 
     /// Syncs the file, reads it back, and gives it its name. Sets the size and the hash in `period`.
     pub fn finish(mut self, period: &mut Period, folders: &Folders) -> io::Result<()> {
-        self.file.flush()?;
-        self.file.get_ref().sync_all()?;
+        self.write_pending(self.pending.len())?;
+        self.file.sync_all()?;
         (period.bytes, period.hash) = (self.hasher.count(), self.hasher.finalize().into());
         period.check(&self.path, &mut |_| true)?;
         folders.put(&self.path, period)
@@ -422,21 +441,37 @@ impl Default for Block {
 }
 
 impl Block {
+    /// Removes all items, and keeps the memory.
+    pub fn clear(&mut self) {
+        self.bytes.clear();
+        (self.last, self.time_ns) = (FIRST, 0);
+    }
+
     /// Appends an item.
     pub fn push(&mut self, at: Position, time_ns: u64, item: &impl Serialize) {
-        let bytes = std::mem::take(&mut self.bytes);
+        let bytes = Appending(&mut self.bytes);
         let rises = (at.index - self.last.index, time_ns - self.time_ns);
         let pushed = match rises {
-            (0, _) => postcard::to_extend(&(at.record - self.last.record, item), bytes),
-            _ => postcard::to_extend(&(0u32, rises, at.record, item), bytes),
+            (0, _) => postcard::serialize_with_flavor(&(at.record - self.last.record, item), bytes),
+            _ => postcard::serialize_with_flavor(&(0u32, rises, at.record, item), bytes),
         };
-        self.bytes = pushed.expect("plain data into memory");
+        pushed.expect("plain data into memory");
         (self.last, self.time_ns) = (at, time_ns);
     }
 
     /// Decodes all items of a block. Returns `None` if the bytes are not a block.
-    pub fn read<'a, T: Deserialize<'a>>(mut rest: &'a [u8]) -> Option<Vec<Item<T>>> {
-        let (mut items, mut at, mut time_ns) = (Vec::with_capacity(64), FIRST, 0u64);
+    pub fn read<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Option<Vec<Item<T>>> {
+        let mut items = Vec::with_capacity(64);
+        Block::each::<T>(bytes, |item| items.push(item))?;
+        Some(items)
+    }
+
+    /// Calls `take` for each item of a block. Returns `None` if the bytes are not a block.
+    pub fn each<'a, T: Deserialize<'a>>(
+        mut rest: &'a [u8],
+        mut take: impl FnMut(Item<T>),
+    ) -> Option<()> {
+        let (mut at, mut time_ns) = (FIRST, 0u64);
         while !rest.is_empty() {
             let (rise, item): (u32, T);
             (rise, rest) = postcard::take_from_bytes(rest).ok()?;
@@ -448,9 +483,38 @@ impl Block {
                 time_ns = time_ns.checked_add(later_ns)?;
             }
             (item, rest) = postcard::take_from_bytes(rest).ok()?;
-            items.push((at, time_ns, item));
+            take((at, time_ns, item));
         }
-        Some(items)
+        Some(())
+    }
+}
+
+/// Lets `postcard` append to a vector. Its own way to do this copies each number with a loop or a
+/// call that is made for long texts.
+struct Appending<'a>(&'a mut Vec<u8>);
+
+impl Flavor for Appending<'_> {
+    type Output = ();
+
+    #[inline]
+    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+        self.0.push(byte);
+        Ok(())
+    }
+
+    #[inline]
+    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        match *bytes {
+            [a] => self.0.push(a),
+            [a, b] => self.0.extend_from_slice(&[a, b]),
+            [a, b, c] => self.0.extend_from_slice(&[a, b, c]),
+            _ => self.0.extend_from_slice(bytes),
+        }
+        Ok(())
+    }
+
+    fn finalize(self) -> postcard::Result<()> {
+        Ok(())
     }
 }
 
@@ -521,6 +585,21 @@ impl<'a> Stored<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn blocks_are_at_their_places_in_a_file_of_several_pieces() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut writer = Writer::create(dir.path(), b"header").unwrap();
+        let lens = [1, PIECE_BYTES - 15, 7, 2 * PIECE_BYTES + 3, 100];
+        let blocks = lens.map(|len| Vec::from_iter((0..251_u8).cycle().take(len)));
+        let places = blocks.each_ref().map(|block| writer.push(block).unwrap());
+        let folders = Folders::beside(&dir.path().join("state"), Vec::new());
+        let mut period = Period::default();
+        writer.finish(&mut period, &folders).unwrap();
+        for (place, block) in places.into_iter().zip(blocks) {
+            assert!(folders.read(&period, place).unwrap() == Some(block));
+        }
+    }
 
     #[test]
     fn months_end_where_the_calendar_says() {

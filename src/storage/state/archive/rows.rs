@@ -33,42 +33,68 @@ pub enum Stub {
     Authors(Vec<u8>),
 }
 
-impl Stub {
-    /// Returns what stays of `record`.
-    pub fn of(record: &Record<'_>) -> Stub {
+/// A [`Stub`] that is only written. It has the same encoding, and needs no memory of its own.
+#[derive(Debug, Serialize)]
+pub enum NewStub<'a> {
+    Nothing,
+    Plain([u64; 2], u128, u32),
+    Other(Past),
+    Hold(Past, &'a str),
+    Authors(&'a [u8]),
+}
+
+impl<'a> NewStub<'a> {
+    /// Returns what stays of `record`, whose encoding is `bytes`. A hold keeps its id if
+    /// `keeps_ids` is set. Programs from before
+    /// [`LASTING_DETAILS`](quorate_machine::since::LASTING_DETAILS) cannot read such a stub.
+    #[inline]
+    pub fn of(record: &Record<'a>, bytes: &'a [u8], keeps_ids: bool) -> NewStub<'a> {
         if let Record::Transfer(new) = record
             && (new.refusal, new.linked, new.metadata) == (0, false, "")
         {
-            return Stub::Plain([new.debit, new.credit], new.amount, new.code);
+            return NewStub::Plain([new.debit, new.credit], new.amount, new.code);
         }
         if let Record::LedgerAuthors(_) = record {
-            let mut bytes = Vec::new();
-            record.encode(&mut bytes);
-            return Stub::Authors(bytes);
+            return NewStub::Authors(bytes);
         }
         let Some(mut past) = Past::of(record) else {
-            return Stub::Nothing;
+            return NewStub::Nothing;
         };
         if mutants::on(Mutant::RefusalNotKept) {
             past.refusal = None;
         }
-        Stub::Other(Box::new(past))
+        match record.transfer() {
+            Some(hold) if keeps_ids && matches!(past.step, Step::Hold { .. }) => {
+                NewStub::Hold(past, hold.id)
+            }
+            _ => NewStub::Other(past),
+        }
+    }
+}
+
+impl Stub {
+    /// Returns what stays of `record` if holds do not keep their ids.
+    pub fn of(record: &Record<'_>) -> Stub {
+        Stub::new(record, false)
     }
 
-    /// Does the same as [`Stub::of`], but keeps the id of a hold. Programs from before
-    /// [`LASTING_DETAILS`](quorate_machine::since::LASTING_DETAILS) cannot read the result.
-    pub fn with_id_of_hold(record: &Record<'_>) -> Stub {
-        match (Stub::of(record), record.transfer()) {
-            (Stub::Other(past), Some(hold)) if matches!(past.step, Step::Hold { .. }) => {
-                Stub::Hold(past, hold.id.to_owned())
+    fn new(record: &Record<'_>, keeps_ids: bool) -> Stub {
+        match NewStub::of(record, &[], keeps_ids) {
+            NewStub::Nothing => Stub::Nothing,
+            NewStub::Plain(accounts, amount, code) => Stub::Plain(accounts, amount, code),
+            NewStub::Other(past) => Stub::Other(Box::new(past)),
+            NewStub::Hold(past, id) => Stub::Hold(Box::new(past), id.to_owned()),
+            NewStub::Authors(_) => {
+                let mut bytes = Vec::new();
+                record.encode(&mut bytes);
+                Stub::Authors(bytes)
             }
-            (stub, _) => stub,
         }
     }
 
     /// Returns whether this is what stays of `record`.
     pub fn fits(&self, record: &Record<'_>) -> bool {
-        *self == Stub::with_id_of_hold(record) || *self == Stub::of(record)
+        *self == Stub::new(record, true) || *self == Stub::of(record)
     }
 
     /// Returns the transfer, if the record is one.
@@ -261,5 +287,34 @@ impl Core {
             count += 1;
         }
         Ok(count)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_stub_has_the_bytes_of_a_stub() {
+        let past = || Past {
+            amount: 300,
+            ..Past::default()
+        };
+        let (boxed, id) = (|| Box::new(past()), "hold");
+        for (new, stub) in [
+            (NewStub::Nothing, Stub::Nothing),
+            (
+                NewStub::Plain([1, 200], 70_000, 1 << 30),
+                Stub::Plain([1, 200], 70_000, 1 << 30),
+            ),
+            (NewStub::Other(past()), Stub::Other(boxed())),
+            (NewStub::Hold(past(), id), Stub::Hold(boxed(), id.into())),
+            (NewStub::Authors(&[1, 200]), Stub::Authors(vec![1, 200])),
+        ] {
+            let mut block = Block::default();
+            block.push(after(0), 5, &new);
+            let wanted = postcard::to_allocvec(&(0_u32, 1_u64, 5_u64, 0_u32, &stub));
+            assert_eq!(block.bytes, wanted.unwrap());
+        }
     }
 }
