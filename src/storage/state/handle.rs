@@ -219,8 +219,7 @@ impl State {
     }
 
     /// Archives the entries up to the next truncation. Returns false if there is none, if an index
-    /// flush must end first, if the work must begin again with a higher priority, or if `goes_on`
-    /// has returned false. This call blocks the thread.
+    /// flush must end first, or if `goes_on` has returned false. This call blocks the thread.
     ///
     /// # Errors
     /// If a file cannot be written, or if the state is damaged. In the first case, a later call can succeed.

@@ -195,28 +195,27 @@ impl Archiver {
             forgotten = Some(after(last));
         }
         let before = core.catalog.floor();
-        // A thread cannot get its priority back, so the scan has a thread of its own. On a busy machine, a scan with low priority would
-        // take minutes. It therefore ends when the work becomes urgent, and the next call begins again.
-        let is_urgent = backlog >= core.tuning.urgent_bytes;
+        // On a busy machine, a scan with low priority would take minutes. It therefore pauses when
+        // the work becomes urgent. A thread cannot get its priority back, so another one goes on.
         let written = &core.counters.journal_bytes;
         let urgent_at = written.get() + core.tuning.urgent_bytes.saturating_sub(backlog);
-        let goes_on = || goes_on() && (is_urgent || written.get() < urgent_at);
-        let scan = || {
-            if !is_urgent {
+        let is_urgent = || written.get() >= urgent_at;
+        let mut scan = PeriodScan::new(core, before, last, forgotten, keeps_ids);
+        let mut is_scanned = false;
+        if !is_urgent() {
+            is_scanned = on_own_thread(core, || {
                 // On Linux, this changes only the calling thread. If it fails, the scan merely competes with other work.
                 let _ = rustix::process::setpriority_process(None, NICE);
-            }
-            PeriodScan::new(core, before, last, forgotten, keeps_ids).run(&goes_on)
-        };
-        let scanned = std::thread::scope(|scope| {
-            let thread = std::thread::Builder::new().name("close".to_owned());
-            let thread = thread.spawn_scoped(scope, scan).map_err(failed)?;
-            let panicked = |_| core.fail(Fault::new("the thread that closes the journal panicked"));
-            thread.join().map_err(panicked)?
-        });
-        let Some((floor, period)) = scanned? else {
+                scan.run(&|| goes_on() && !is_urgent())
+            })?;
+        }
+        if !is_scanned && is_urgent() {
+            is_scanned = on_own_thread(core, || scan.run(goes_on))?;
+        }
+        if !is_scanned {
             return Ok(false);
-        };
+        }
+        let (floor, period) = scan.finish()?;
         core.point("close:rows")?;
         let mut batch = core.db.batch();
         meta::put(&mut batch, &floor);
@@ -281,6 +280,19 @@ impl Archiver {
     }
 }
 
+/// Runs `scan` on a new thread, and returns its result.
+fn on_own_thread(
+    core: &Core,
+    scan: impl FnOnce() -> Result<bool, Fault> + Send,
+) -> Result<bool, Fault> {
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().name("close".to_owned());
+        let thread = thread.spawn_scoped(scope, scan).map_err(failed)?;
+        let panicked = |_| core.fail(Fault::new("the thread that closes the journal panicked"));
+        thread.join().map_err(panicked)?
+    })
+}
+
 /// Checks that no entry up to `last` is missing or changed. `trail` has followed these entries. It goes on to the nearest entry whose
 /// digest is known from its application. Returns false if `goes_on` has ended the check.
 fn confirm(
@@ -338,6 +350,10 @@ struct PeriodScan<'a> {
     /// The new floor. Its counts include the records so far.
     floor: Floor,
     period: Period,
+    /// Key at which the scan of the journal goes on.
+    next: Vec<u8>,
+    /// Has followed the chunks before that key.
+    trail: Trail,
     /// Replies up to this position have expired.
     forgotten: Option<Position>,
     /// Set if the stubs of holds get their ids.
@@ -377,6 +393,8 @@ impl<'a> PeriodScan<'a> {
                 last,
                 ..Period::default()
             },
+            next: journal_key(before.index + 1, 0).to_vec(),
+            trail: Trail::after(before.progress.time_ns, before.progress.digest),
             forgotten,
             keeps_ids,
             file: None,
@@ -388,40 +406,45 @@ impl<'a> PeriodScan<'a> {
         }
     }
 
-    /// Writes the file and the rows. Returns the new floor, and the period if it has a file. Returns `None` if `goes_on` has ended the
-    /// scan.
-    fn run(mut self, goes_on: &dyn Fn() -> bool) -> Result<Option<(Floor, Option<Period>)>, Fault> {
-        let (core, progress) = (self.core, self.floor.progress);
+    /// Scans and checks the entries. Returns false if `goes_on` has ended the scan. Another call
+    /// then continues it.
+    fn run(&mut self, goes_on: &dyn Fn() -> bool) -> Result<bool, Fault> {
+        let core = self.core;
         let damaged = |what: String| core.db.damaged(Table::Journal, what);
-        let mut trail = Trail::after(progress.time_ns, progress.digest);
-        let [from, to] =
-            [self.period.after, self.period.last].map(|index| journal_key(index + 1, 0));
-        let mut rows = core
-            .db
-            .rows(Table::Journal, Range::whole(&from).to(&to), None);
+        let to = journal_key(self.period.last + 1, 0);
+        let range = Range::whole(&self.next).to(&to);
+        let mut rows = core.db.rows(Table::Journal, range, None);
         while let Some((key, value)) = rows.next()? {
             if !goes_on() {
-                return Ok(None);
+                return Ok(false);
             }
             let chunk = Chunk::read(&core.db, key, value)?;
-            trail.follow(&chunk).map_err(damaged)?;
+            self.trail.follow(&chunk).map_err(damaged)?;
             for (at, bytes) in chunk.records() {
                 let record = Record::decode(bytes).map_err(damaged)?;
                 self.add(at, chunk.time_ns, &record, bytes)?;
             }
+            self.next.clear();
+            self.next.extend_from_slice(key);
+            self.next.push(0);
         }
-        trail.end().map_err(damaged)?;
+        self.trail.end().map_err(damaged)?;
         self.end_block()?;
+        confirm(core, self.trail.clone(), self.period.last, goes_on)
+    }
+
+    /// Completes the file and the rows after the scan. Returns the new floor, and the period if it
+    /// has a file.
+    fn finish(self) -> Result<(Floor, Option<Period>), Fault> {
         let PeriodScan {
+            core,
             mut floor,
             mut period,
+            trail,
             file,
             ..
         } = self;
         (floor.progress.time_ns, floor.progress.digest) = (trail.time_ns, trail.digest);
-        if !confirm(core, trail, period.last, goes_on)? {
-            return Ok(None);
-        }
         (period.accounts, period.ledgers) = (floor.progress.accounts, floor.progress.ledgers);
         let has_file = file.is_some();
         if let Some(file) = file {
@@ -431,7 +454,7 @@ impl<'a> PeriodScan<'a> {
         }
         self.stub_rows.end()?;
         self.replies.end()?;
-        Ok(Some((floor, has_file.then_some(period))))
+        Ok((floor, has_file.then_some(period)))
     }
 
     /// Takes the next record, whose encoding is `bytes`.

@@ -697,7 +697,7 @@ fn readers_find_every_transfer_while_it_moves_to_a_file() {
 }
 
 #[test]
-fn a_scan_with_low_priority_ends_when_the_journal_has_grown_much() {
+fn another_thread_continues_a_scan_with_low_priority_when_the_journal_has_grown_much() {
     let dir = unsynced_dir();
     let tuning = Tuning {
         urgent_bytes: 1,
@@ -712,11 +712,21 @@ fn a_scan_with_low_priority_ends_when_the_journal_has_grown_much() {
     }
     state.engine().flusher.run_now().unwrap();
     let truncation = pending();
+    let callers = Mutex::new(Vec::new());
+    // The first chunk is scanned by then, and must not be archived twice.
     let grow = || {
-        state.core().counters.journal_bytes.add(1);
+        let mut callers = callers.lock();
+        callers.push(std::thread::current().id());
+        let growth = u64::from(callers.len() == 2);
+        state.core().counters.journal_bytes.add(growth);
         true
     };
-    assert!(!state.archive_next(&grow).unwrap());
-    assert_eq!(pending(), truncation);
-    assert!(state.archive_next(&|| true).unwrap());
+    assert!(state.archive_next(&grow).unwrap());
+    assert_eq!(Some(state.core().floor()), truncation);
+    let callers = callers.into_inner();
+    assert!(callers[0] == callers[1] && callers[1] != callers[2]);
+    state.close().unwrap();
+    drop(state);
+    let report = State::verify(&dir.path().join("state")).unwrap();
+    assert_eq!(report.problems, [""; 0]);
 }
