@@ -99,6 +99,9 @@ impl Engine {
         let catalog = Catalog::load(&db, path, folders)?;
         let (mut loaded, flush_state) = load(&db, &tuning)?;
         let live = &mut loaded.live;
+        if !live.filter.complete {
+            db.resize_cache(tuning.unfiltered_cache_bytes());
+        }
         live.keys = BoundedCache::new(live.seed, tuning.key_cache_bytes, Held::size);
         let leases = LeaseRows::load(&db, tuning.lease_cache_bytes)?;
         live.stored_rows = StoredRows::new(live.seed, leases, tuning.amount_cache_bytes);

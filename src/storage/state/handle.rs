@@ -174,6 +174,17 @@ impl State {
         Ok(self.core().read()?.account_count())
     }
 
+    /// Returns the memory of the filter of transfer ids in bytes, or `None` once the filter has
+    /// reached its limit and is given up.
+    ///
+    /// # Errors
+    /// If an earlier entry failed while it was being applied.
+    pub fn id_filter_bytes(&self) -> Result<Option<u64>, Fault> {
+        let core = self.core();
+        let live = core.read()?;
+        Ok(live.filter.complete.then(|| live.filter.bytes() as u64))
+    }
+
     /// Returns the number of ledgers whose total debits and total credits differ. The number is 0 unless memory is corrupt. All
     /// ledgers are checked when the database is opened, and after each entry, the ledgers that it has changed are checked again.
     ///

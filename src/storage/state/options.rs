@@ -123,4 +123,11 @@ impl Tuning {
             rewrite_pause: Duration::from_secs(30),
         }
     }
+
+    /// Returns the size of the block cache once the filter of ids is given up. The cache gets the
+    /// memory of that filter, because RocksDB's own filters then do its work. As always, it counts
+    /// twice.
+    pub fn unfiltered_cache_bytes(&self) -> u64 {
+        self.cache_bytes + self.filter.bytes_max as u64 / 2
+    }
 }

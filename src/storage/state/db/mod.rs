@@ -78,6 +78,7 @@ pub type Row<'a> = (&'a [u8], &'a [u8]);
 pub struct Db {
     db: DB,
     path: PathBuf,
+    cache: Cache,
     write_options: WriteOptions,
     /// Options for a read that fails instead of waiting for the disk.
     cached_only: ReadOptions,
@@ -125,6 +126,7 @@ impl Db {
         Ok(Db {
             db,
             path: path.to_owned(),
+            cache,
             write_options,
             cached_only,
             sst_options,
@@ -148,6 +150,12 @@ impl Db {
         let path = dirs::inspect(root)?;
         let path = path.ok_or_else(|| OpenError(dirs::about(root, "contains no state")))?;
         Ok(Db::read_only(&path)?)
+    }
+
+    /// Changes the size of the block cache.
+    pub fn resize_cache(&self, bytes: u64) {
+        let mut shared = self.cache.clone();
+        shared.set_capacity(usize::try_from(bytes).unwrap_or(usize::MAX));
     }
 
     /// Sets the alarm that is raised when damage is found in this database or a write fails. With `None`, no alarm is raised.

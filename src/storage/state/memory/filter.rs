@@ -8,6 +8,11 @@
 //! to the tables and adds their ids, while other threads look up ids. This is safe because bits are
 //! only ever set, and readers still find these transfers in memory until the index flush is
 //! complete.
+//!
+//! When the filter reaches its memory limit, it is given up for good, and every id is looked up in
+//! the table. More ids in the same segments would only postpone this: a look-up asks all segments,
+//! so at three times their capacity they would let most new ids pass. The stored segments stay,
+//! because older releases load them.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -47,12 +52,15 @@ pub struct FilterSegment {
 impl FilterSegment {
     /// Creates an empty segment for about `capacity` ids.
     pub fn new(capacity: usize) -> FilterSegment {
-        let blocks = capacity.div_ceil(BLOCK_IDS).max(1);
         FilterSegment {
-            words: (0..blocks * BLOCK_WORDS)
+            words: (0..FilterSegment::words_for(capacity))
                 .map(|_| AtomicU64::new(0))
                 .collect(),
         }
+    }
+
+    fn words_for(capacity: usize) -> usize {
+        capacity.div_ceil(BLOCK_IDS).max(1) * BLOCK_WORDS
     }
 
     /// Returns the number of ids that the segment is designed for.
@@ -74,22 +82,20 @@ impl FilterSegment {
         }
     }
 
-    /// Returns false if the hash was never inserted, and true if it was probably inserted.
+    /// Returns false if the hash was never inserted, and true if it was probably inserted. `mask`
+    /// is the result of [`mask`], which is the same for all segments.
     #[inline]
-    pub fn may_contain(&self, hash: u64) -> bool {
+    fn has_bits(&self, hash: u64, mask: [u64; BLOCK_WORDS]) -> bool {
         // A test of each word would be a branch that the processor cannot predict. It would then
         // wait for the memory of one segment after the other.
-        let words = self.block(hash).iter().zip(mask(hash));
+        let words = self.block(hash).iter().zip(mask);
         let absent = words.map(|(word, mask)| mask & !word.load(Relaxed));
         absent.fold(0, |all, bits| all | bits) == 0
     }
 
     /// Returns the words of the segment in little-endian form, for storage.
     pub fn to_bytes(&self) -> Vec<u8> {
-        self.words
-            .iter()
-            .flat_map(|word| word.load(Relaxed).to_le_bytes())
-            .collect()
+        bytes_of(&self.words)
     }
 
     /// Restores a segment from the result of [`FilterSegment::to_bytes`]. Returns `None` if `bytes` cannot be a segment.
@@ -116,6 +122,11 @@ impl FilterSegment {
     }
 }
 
+fn bytes_of(words: &[AtomicU64]) -> Vec<u8> {
+    let words = words.iter().map(|word| word.load(Relaxed).to_le_bytes());
+    Vec::from_iter(words).into_flattened()
+}
+
 #[inline]
 #[expect(
     clippy::cast_possible_truncation,
@@ -134,7 +145,7 @@ pub struct Filter {
     /// Segments of the filter, oldest first. All but the last are full.
     pub segments: Arc<Vec<Arc<FilterSegment>>>,
     /// Set if the segments contain the id of every transfer in the tables. False once the filter has reached its memory limit.
-    /// The filter can then no longer show that an id is new.
+    /// The filter can then no longer show that an id is new, and needs no segments.
     pub complete: bool,
 }
 
@@ -142,11 +153,21 @@ impl Filter {
     /// Returns false if the tables contain no transfer id with this hash, and true if they may contain one.
     #[inline]
     pub fn may_contain(&self, hash: u64) -> bool {
-        !self.complete
-            || self
-                .segments
-                .iter()
-                .any(|segment| segment.may_contain(hash))
+        let (mut segments, mask) = (self.segments.iter(), mask(hash));
+        !self.complete || segments.any(|segment| segment.has_bits(hash, mask))
+    }
+
+    /// Returns the size of all segments in bytes.
+    pub fn bytes(&self) -> usize {
+        self.segments.iter().map(|segment| segment.bytes()).sum()
+    }
+
+    /// Returns the filter that has reached its memory limit.
+    fn given_up() -> Filter {
+        Filter {
+            segments: Arc::default(),
+            complete: false,
+        }
     }
 }
 
@@ -167,7 +188,7 @@ pub struct Sizes {
     pub first: usize,
     /// Number of ids that the largest segments are designed for.
     pub largest: usize,
-    /// Maximum size of all segments together, in bytes. If another segment would exceed this size, no more ids are added.
+    /// Maximum size of all segments together, in bytes. If another segment would exceed this size, the filter is given up.
     pub bytes_max: usize,
 }
 
@@ -186,8 +207,8 @@ impl Sizes {
 // ids that it has added, with 8 bytes per id. If the bits of the segment were stored instead, even
 // a small index flush would have to write the whole segment.
 
-/// Maximum size of a stored row, in bytes. A segment or its hashes are divided into rows of this size.
-const PART_BYTES: usize = 512 << 10;
+/// Maximum number of words or hashes in a stored row, which then has 512 KiB.
+const PART_WORDS: usize = 64 << 10;
 
 impl Filter {
     /// Adds the `hashes` of transfer ids to the filters, and updates the counts in `indexed`. `put`
@@ -195,27 +216,38 @@ impl Filter {
     /// Changes that must be written together with the new [`Indexed`] row go to the batch `stamp`.
     pub fn add(
         &mut self,
-        hashes: impl Iterator<Item = u64>,
+        mut hashes: impl ExactSizeIterator<Item = u64>,
         sizes: Sizes,
         indexed: &mut Indexed,
         stamp: &mut DbBatch<'_>,
         put: impl Fn(&[u8], &[u8]) -> Result<(), Fault>,
     ) -> Result<(), Fault> {
-        let mut hashes = hashes.peekable();
-        while hashes.peek().is_some() && self.has_room(indexed, sizes) {
+        let (mut rest, mut added) = (hashes.len(), Vec::<[u8; 8]>::new());
+        while rest > 0 && self.has_room(indexed, sizes) {
             let number = indexed.segments_full;
             let capacity = sizes.capacity(as_index(number));
-            let left = capacity.saturating_sub(as_index(indexed.segment_ids));
+            let room = capacity.saturating_sub(as_index(indexed.segment_ids));
             let segment = &self.segments[as_index(number)];
-            let added: Vec<u64> = hashes.by_ref().take(left).collect();
-            added.iter().for_each(|&hash| segment.insert(hash));
-            indexed.segment_ids += added.len() as u64;
-            if as_index(indexed.segment_ids) < capacity {
-                let hashes: Vec<u8> = added.iter().flat_map(|hash| hash.to_le_bytes()).collect();
-                let to = indexed.transfers.index;
-                store(&put, &hashes, |part| hashes_key(number, to, part))?;
-            } else {
-                store(&put, &segment.to_bytes(), |part| segment_key(number, part))?;
+            let (count, is_filled) = (rest.min(room), rest >= room);
+            // One row at a time needs little memory.
+            for (part, done) in (0..).zip((0..count).step_by(PART_WORDS)) {
+                let some = hashes.by_ref().take(PART_WORDS.min(count - done));
+                added.clear();
+                added.extend(some.map(u64::to_le_bytes));
+                for hash in &added {
+                    segment.insert(u64::from_le_bytes(*hash));
+                }
+                if !is_filled {
+                    let key = hashes_key(number, indexed.transfers.index, part);
+                    put(&key, added.as_flattened())?;
+                }
+            }
+            rest -= count;
+            indexed.segment_ids += count as u64;
+            if is_filled {
+                for (part, words) in (0..).zip(segment.words.chunks(PART_WORDS)) {
+                    put(&segment_key(number, part), &bytes_of(words))?;
+                }
                 stamp.delete_range(
                     Table::Filter,
                     &hashes_key(number, 0, 0),
@@ -225,8 +257,10 @@ impl Filter {
                 indexed.segment_ids = 0;
             }
         }
-        indexed.unfiltered += hashes.count() as u64;
-        self.complete = indexed.unfiltered == 0;
+        indexed.unfiltered += rest as u64;
+        if indexed.unfiltered > 0 {
+            *self = Filter::given_up();
+        }
         Ok(())
     }
 
@@ -239,31 +273,26 @@ impl Filter {
             return false;
         }
         if as_index(indexed.segments_full) == self.segments.len() {
-            let held: usize = self.segments.iter().map(|segment| segment.bytes()).sum();
-            let next = FilterSegment::new(sizes.capacity(self.segments.len()));
-            if held + next.bytes() > sizes.bytes_max {
+            let capacity = sizes.capacity(self.segments.len());
+            if self.bytes() + FilterSegment::words_for(capacity) * 8 > sizes.bytes_max {
                 return false;
             }
-            Arc::make_mut(&mut self.segments).push(Arc::new(next));
+            Arc::make_mut(&mut self.segments).push(Arc::new(FilterSegment::new(capacity)));
         }
         true
     }
 }
 
-/// Stores `bytes` in rows of limited size. `key` returns the key of a row for its number.
-fn store<const N: usize>(
-    put: impl Fn(&[u8], &[u8]) -> Result<(), Fault>,
-    bytes: &[u8],
-    key: impl Fn(u32) -> [u8; N],
-) -> Result<(), Fault> {
-    for (part, value) in (0..).zip(bytes.chunks(PART_BYTES)) {
-        put(&key(part), value)?;
+/// Loads the filter that `indexed` describes. One that was given up gets no segments.
+pub fn load_filter(db: &Db, indexed: &Indexed, sizes: Sizes) -> Result<Filter, Fault> {
+    if indexed.unfiltered > 0 {
+        return Ok(Filter::given_up());
     }
-    Ok(())
+    stored_filter(db, indexed, sizes)
 }
 
-/// Loads the filter segments that `indexed` describes.
-pub fn load_filter(db: &Db, indexed: &Indexed, sizes: Sizes) -> Result<Filter, Fault> {
+/// Loads the filter with all stored segments, even if it was given up.
+pub fn stored_filter(db: &Db, indexed: &Indexed, sizes: Sizes) -> Result<Filter, Fault> {
     let mut segments = Vec::new();
     for number in 0..indexed.segments_full {
         let (from, to) = (segment_key(number, 0), segment_key(number + 1, 0));

@@ -515,7 +515,8 @@ impl Live {
 
     /// Returns whether any transfer was recorded.
     pub fn has_transfers(&self) -> bool {
-        self.transfer_index.next_slot() > 1 || !self.filter.segments.is_empty()
+        let is_indexed = !self.filter.segments.is_empty() || !self.filter.complete;
+        self.transfer_index.next_slot() > 1 || is_indexed
     }
 
     /// Completes the entry at `index`. Its new accounts and ledgers get the log time `time_ns` as their creation time.

@@ -24,6 +24,7 @@ mod closes;
 mod crashes;
 mod damage;
 mod hold_costs;
+mod ids;
 mod journal_reader;
 mod key_costs;
 mod key_history;

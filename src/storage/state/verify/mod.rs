@@ -58,7 +58,7 @@ use super::db::{Db, Range, Table, anchors, table_checksum};
 use super::handle::State;
 use super::load::{Stamps, load};
 use super::memory::accounts::slot;
-use super::memory::filter::{FilterSegment, stored_hashes};
+use super::memory::filter::{FilterSegment, stored_filter, stored_hashes};
 use super::memory::live::{LedgerState, Live, Overlay, Reach};
 use super::options::{StateOptions, Tuning};
 use super::verify::journal_reader::{LedgerSummary, Summary};
@@ -179,7 +179,13 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     let ids = usize::try_from(stamps.indexed.segment_ids).unwrap_or(usize::MAX);
     tuning.filter.largest = tuning.filter.largest.min(ids.saturating_add(1));
     // This is the state in memory that a node would use after a start.
-    let loaded = load(db, &tuning).map(|(loaded, _)| loaded);
+    let loaded = load(db, &tuning).and_then(|(mut loaded, _)| {
+        // Older releases also load the segments of a filter that was given up.
+        if !loaded.live.filter.complete {
+            loaded.live.filter = stored_filter(db, &stamps.indexed, tuning.filter)?;
+        }
+        Ok(loaded)
+    });
     let mut rebuilt = Rebuilt::new(db, &stamps, loaded.as_ref().ok());
     if let Err(fault) = &loaded {
         let what = format!("the state cannot be opened: {}", fault.what);

@@ -4,16 +4,23 @@
 //! these reads is a cache miss. Without prefetching, the processor would wait for each miss separately. The data of sixteen
 //! transfers is therefore prefetched together. These misses overlap, because no read depends on an earlier one.
 //!
-//! Filters in memory usually show that a transfer id is new. Once the filters have reached their memory limit, nearly every id
-//! must be looked up in the database. The ids of a batch are then looked up together, in key order. This costs a tenth as much as
-//! separate look-ups.
+//! Filters in memory usually show that a transfer id is new. Once the filters have reached their memory limit, every id
+//! must be looked up in the database. The ids of a large batch are then looked up together. If they ascend, one search shows that
+//! the table has no key in their range. Otherwise, they are read in key order, which costs a tenth as much as separate look-ups.
 
+use hashbrown::HashTable;
 use quorate_machine::{AccountRef, Fault, NewTransfer, Position};
 
 use crate::state::core::Core;
-use crate::state::db::Table;
 use crate::state::db::layout::IdKey;
+use crate::state::db::{Range, Table};
 use crate::state::memory::live::Live;
+
+/// Fewer ids are looked up one by one, which needs no change of thread while the blocks are cached.
+const TOGETHER_MIN: usize = 32;
+/// Minimum number of ids for a search of their range. With random ids, it reads a block of each
+/// level in vain.
+const RANGE_MIN: usize = 256;
 
 /// Number of transfers that are prefetched together. The number is small enough that the data is still in the processor's caches,
 /// including the TLB, when it is used.
@@ -28,6 +35,16 @@ struct Coming {
     hash: u64,
     /// Numbers of the debit account and the credit account. A number is 0 if only the id of the account is known.
     accounts: [u64; 2],
+    /// Set once the filters have shown that the tables have no id with this hash.
+    is_new: bool,
+}
+
+/// Result of the look-up of one id in [`Table::Ids`].
+#[derive(Debug)]
+struct LookedUp {
+    hash: u64,
+    key: IdKey,
+    at: Option<Position>,
 }
 
 /// Transfers of a batch that the state machine has yet to check.
@@ -38,9 +55,10 @@ pub struct Ahead {
     next: usize,
     /// Index of the first transfer that is not prefetched yet.
     touched: usize,
-    /// Result of looking up the ids of the batch in [`Table::Ids`], in key order. Used only if the filters can no longer show
-    /// that an id is new.
-    indexed: Vec<(IdKey, Option<Position>)>,
+    /// Results of looking up the ids of the batch together.
+    looked_up: HashTable<LookedUp>,
+    /// The first and the last key of a range in which [`Table::Ids`] has no row.
+    unused: Option<[IdKey; 2]>,
 }
 
 impl Ahead {
@@ -58,12 +76,14 @@ impl Ahead {
                 AccountRef::Number(number) => number,
                 AccountRef::Id(_) => 0,
             }),
+            is_new: false,
         }));
         (self.next, self.touched) = (0, 0);
         self.touch(live);
-        self.indexed.clear();
-        if !live.filter.complete {
-            self.look_up(core, live, batch)?;
+        self.looked_up.clear();
+        self.unused = None;
+        if !live.filter.complete && batch.len() >= TOGETHER_MIN {
+            self.look_up(core, batch)?;
         }
         Ok(())
     }
@@ -73,46 +93,56 @@ impl Ahead {
         self.coming.iter().flat_map(|coming| coming.accounts)
     }
 
-    fn look_up(
-        &mut self,
-        core: &Core,
-        live: &Live,
-        batch: &[NewTransfer<'_>],
-    ) -> Result<(), Fault> {
-        let unknown = self
-            .coming
-            .iter()
-            .zip(batch)
-            .filter(|(coming, transfer)| live.find_recent(coming.hash, transfer.id).is_none());
-        let mut keyed: Vec<(IdKey, &str)> = unknown
-            .map(|(_, transfer)| (IdKey::new(transfer.id.as_bytes()), transfer.id))
-            .collect();
-        keyed.sort_unstable_by(|(a, _), (b, _)| a.as_bytes().cmp(b.as_bytes()));
-        let found = core
-            .db
-            .get_sorted(Table::Ids, keyed.iter().map(|(key, _)| key.as_bytes()))?;
-        for ((key, id), value) in keyed.into_iter().zip(found) {
-            let at = value
-                .map(|value| core.indexed_position(id, &key, &value))
-                .transpose()?;
-            self.indexed.push((key, at));
+    fn look_up(&mut self, core: &Core, batch: &[NewTransfer<'_>]) -> Result<(), Fault> {
+        let keys = batch.iter().map(|new| IdKey::new(new.id.as_bytes()));
+        let mut keys: Vec<(IdKey, usize)> = keys.zip(0..).collect();
+        keys.sort_unstable_by(|(a, _), (b, _)| a.as_bytes().cmp(b.as_bytes()));
+        if keys.len() >= RANGE_MIN
+            && let [(first, _), .., (last, _)] = keys[..]
+        {
+            let end = [last.as_bytes(), &[0]].concat();
+            let range = Range::from(first.as_bytes()).to(&end);
+            let rows = core.db.first_rows(Table::Ids, range, 1, |_| Some(()))?;
+            if rows.is_empty() {
+                self.unused = Some([first, last]);
+                return Ok(());
+            }
+        }
+        let sorted = keys.iter().map(|(key, _)| key.as_bytes());
+        let values = core.db.get_sorted(Table::Ids, sorted)?;
+        self.looked_up.reserve(keys.len(), |other| other.hash);
+        for ((key, place), value) in keys.into_iter().zip(values) {
+            let (id, hash) = (batch[place].id, self.coming[place].hash);
+            let at = value.map(|value| core.indexed_position(id, &key, &value));
+            let at = at.transpose()?;
+            self.looked_up
+                .insert_unique(hash, LookedUp { hash, key, at }, |other| other.hash);
         }
         Ok(())
     }
 
-    /// Returns the result of looking up `id` together with its batch. This is the journal position of an older transfer with this
-    /// id, or `Some(None)` if there is none. Returns `None` if `id` was not looked up with the batch. The result stays valid for
-    /// the whole batch, because transfers move from memory to the tables only between two log entries.
-    pub fn indexed(&self, id: &str) -> Option<Option<Position>> {
-        if self.indexed.is_empty() {
+    /// Returns what the preparation of the batch has shown about `id`, which has this `hash` and is
+    /// not a recent transfer. This is the journal position of an older transfer with this id, or
+    /// `Some(None)` if there is none. Returns `None` if `id` must still be looked up. The result
+    /// stays valid for the whole batch, because transfers leave the memory only between two log
+    /// entries.
+    #[inline]
+    pub fn indexed(&self, hash: u64, id: &str) -> Option<Option<Position>> {
+        // The filters know only hashes, so their result holds for each id with this one.
+        let asked = self.coming[..self.next].last();
+        if asked.is_some_and(|asked| asked.hash == hash && asked.is_new) {
+            return Some(None);
+        }
+        if self.unused.is_none() && self.looked_up.is_empty() {
             return None;
         }
         let key = IdKey::new(id.as_bytes());
-        let place = self
-            .indexed
-            .binary_search_by(|(other, _)| other.as_bytes().cmp(key.as_bytes()))
-            .ok()?;
-        Some(self.indexed[place].1)
+        let key = key.as_bytes();
+        if let Some([first, last]) = &self.unused {
+            return (first.as_bytes() <= key && key <= last.as_bytes()).then_some(None);
+        }
+        let found = self.looked_up.find(hash, |one| one.key.as_bytes() == key);
+        found.map(|found| found.at)
     }
 
     /// Records that the state machine has looked up the id with this hash. Prefetches more data if fewer than [`WINDOW`]
@@ -138,15 +168,13 @@ impl Ahead {
     fn touch(&mut self, live: &Live) {
         let to = self.coming.len().min(self.touched + WINDOW);
         let mut seen = 0;
-        for coming in self.coming.get(self.touched..to).unwrap_or_default() {
+        for coming in self.coming.get_mut(self.touched..to).unwrap_or_default() {
             let frozen = live
                 .frozen
                 .as_ref()
                 .is_some_and(|frozen| frozen.may_contain(coming.hash));
-            let known = live.transfer_index.may_contain(coming.hash)
-                | frozen
-                | live.filter.may_contain(coming.hash);
-            seen ^= u64::from(known);
+            seen ^= u64::from(live.transfer_index.may_contain(coming.hash) | frozen);
+            coming.is_new = !live.filter.may_contain(coming.hash);
             for account in coming.accounts {
                 seen ^= live
                     .accounts

@@ -601,7 +601,7 @@ impl Store for Applier<'_> {
             if let Some(at) = self.live.find_recent(hash, id) {
                 return Ok(Some(at));
             }
-            match self.ahead.indexed(id) {
+            match self.ahead.indexed(hash, id) {
                 Some(at) => Ok(at),
                 None => self.core.find_indexed(&self.live.filter, hash, id),
             }

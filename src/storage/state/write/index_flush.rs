@@ -413,13 +413,22 @@ fn write_filter(
     stamp: &mut DbBatch<'_>,
 ) -> Result<(), Fault> {
     let seed = core.read()?.seed;
-    let hashes = transfer_index.ids().map(|(id, _)| seed.hash(id));
+    let count = u32::try_from(transfer_index.len()).expect("slot numbers have 32 bits");
+    let hashes = (0..count).map(|slot| seed.hash(transfer_index.id(slot)));
+    let was_complete = filter.complete;
     filter.add(hashes, core.tuning.filter, indexed, stamp, |key, value| {
         core.point("filters:part")?;
         let mut batch = core.db.batch();
         batch.put(Table::Filter, key, value);
         core.db.write(batch)
-    })
+    })?;
+    if was_complete && !filter.complete {
+        tracing::info!(
+            "the filter of transfer ids has reached id_filter_bytes, so each new id is looked up in the database from now on"
+        );
+        core.db.resize_cache(core.tuning.unfiltered_cache_bytes());
+    }
+    Ok(())
 }
 
 // Step of an index flush that writes the changed balances to their table, in pages of 32 accounts.

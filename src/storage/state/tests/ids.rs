@@ -1,0 +1,143 @@
+//! A transfer id is known for ever, however its row was written and however it is looked up.
+
+use std::path::PathBuf;
+
+use quorate_machine::testing::{account, ledger, transfer};
+use quorate_machine::{AccountRef, Command, Limits, Memory};
+use tempfile::TempDir;
+
+use super::{open, tuning, unsynced_dir};
+use crate::state::State;
+use crate::state::db::Table;
+use crate::state::options::Tuning;
+use crate::testing::commands;
+
+/// The machine's memory, which gets the same entries as a state, and the directory of that state.
+struct Model {
+    memory: Memory,
+    dir: TempDir,
+}
+
+impl Model {
+    fn new(tuning: Tuning) -> (Model, State) {
+        let mut model = Model {
+            memory: Memory::new(),
+            dir: unsynced_dir(),
+        };
+        let state = open(&model.root(), tuning, None);
+        let [a, b] = ["a", "b"].map(|id| account(id, "usd", Limits::default()));
+        model.apply(&state, &[ledger("usd"), a, b]);
+        (model, state)
+    }
+
+    fn root(&self) -> PathBuf {
+        self.dir.path().join("state")
+    }
+
+    fn apply(&mut self, state: &State, all: &[Command<'_>]) {
+        let entry = commands(state.view().index() + 1, all);
+        let (term, index) = (entry.id.term, entry.id.index);
+        let wanted = self.memory.apply_in_term(term, index, &entry.body);
+        let replies = state.apply(&[entry]).unwrap().remove(0);
+        assert!(replies == wanted.unwrap().replies, "entry {index}");
+    }
+
+    fn post(&mut self, state: &State, ids: &[String]) {
+        let [a, b] = ["a", "b"].map(AccountRef::Id);
+        let batch = ids.iter().map(|id| transfer(id, a, b, 1)).collect();
+        self.apply(state, &[Command::Transfers(batch)]);
+    }
+
+    /// Closes and verifies `state`.
+    fn close(&self, state: State) {
+        assert!(state.dump().unwrap() == self.memory.dump());
+        state.close().unwrap();
+        drop(state);
+        assert_eq!(State::verify(&self.root()).unwrap().problems, [""; 0]);
+    }
+}
+
+/// Returns settings with which only the test starts index flushes.
+fn by_hand() -> Tuning {
+    Tuning {
+        index_flush_journal_bytes: u64::MAX,
+        ..tuning(true)
+    }
+}
+
+fn counted(prefix: &str, numbers: std::ops::Range<u32>) -> Vec<String> {
+    numbers
+        .map(|number| format!("{prefix}{number:06}"))
+        .collect()
+}
+
+#[test]
+fn the_ids_of_clients_that_count_go_to_the_last_level_at_once() {
+    let (mut model, state) = Model::new(by_hand());
+    for round in 0..3 {
+        for client in ["c", "a", "b"] {
+            model.post(&state, &counted(client, round * 200..round * 200 + 100));
+        }
+        for client in ["c", "a", "b"] {
+            let later = round * 200 + 100..(round + 1) * 200;
+            model.post(&state, &counted(client, later));
+        }
+        state.seal().unwrap();
+    }
+    let core = state.core();
+    let files = core.db.live().unwrap().into_iter();
+    let files = files.filter(|file| file.table == Table::Ids);
+    let mut ranges = Vec::from_iter(files.map(|file| (file.first, file.last)));
+    ranges.sort_unstable();
+    assert_eq!(ranges.len(), 9);
+    assert!(ranges.windows(2).all(|two| two[0].1 < two[1].0));
+    drop(core);
+    model.post(&state, &counted("b", 0..600));
+    model.close(state);
+}
+
+#[test]
+fn no_id_is_posted_again_after_the_filter_is_given_up() {
+    let (mut model, mut state) = Model::new(by_hand());
+    let long = "l".repeat(50);
+    let cache_bytes = |state: &State| {
+        let core = state.core();
+        let bytes = core.db.property(Table::Ids, "rocksdb.block-cache-capacity");
+        bytes.unwrap()
+    };
+    model.post(&state, &counted("filtered", 0..1000));
+    state.seal().unwrap();
+    assert!(state.id_filter_bytes().unwrap() >= Some(2000));
+    assert_eq!(cache_bytes(&state), by_hand().cache_bytes);
+    model.post(&state, &counted("unfiltered", 0..1500));
+    model.post(&state, &counted(&long, 0..10));
+    for round in 0..2 {
+        state.seal().unwrap();
+        assert_eq!(state.id_filter_bytes().unwrap(), None);
+        assert!(cache_bytes(&state) > by_hand().cache_bytes);
+        assert!(state.core().read().unwrap().has_transfers());
+        // Each size has its own way to look up ids.
+        for count in [3, 40, 300] {
+            let ids = |numbers| counted(&format!("x{round}-{count}-"), numbers);
+            // The only old id in the range of a batch is its first, a middle or its last one.
+            for (start, old) in [(0, 0), (1000, 1), (2000, count - 1)] {
+                model.post(&state, &ids(start + old..start + old + 1));
+                state.seal().unwrap();
+                model.post(&state, &ids(start..start + count));
+            }
+            // These ids are in an unused range of the table, but come twice and are then recent.
+            let twice = [ids(3000..3000 + count), ids(3000..3000 + count)].concat();
+            model.post(&state, &twice);
+            model.post(&state, &twice);
+            for prefix in ["filtered", "unfiltered", long.as_str()] {
+                model.post(&state, &counted(prefix, 0..count));
+            }
+            model.post(&state, &counted("unfiltered", 1499..1499 + count));
+        }
+        model.close(state);
+        // A higher limit must not bring back a filter that lacks ids.
+        let mut roomy = by_hand();
+        roomy.filter.bytes_max = 1 << 20;
+        state = open(&model.root(), roomy, None);
+    }
+}
