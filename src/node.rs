@@ -244,6 +244,7 @@ impl Node {
         let tls = config.load_tls()?;
         let (access, profile) = (config.access_rules(), config.profile());
         config.backup.check_environment()?;
+        let state = config.state_settings();
         let (backup, config) = (config.backup, config.base);
         // The addresses are bound before storage is opened, because an address in use is the most frequent mistake and
         // recovery may take long.
@@ -292,10 +293,10 @@ impl Node {
         let silence_max = quorate_raft::silence_max(&config.raft);
         let options = config.raft.clone();
         let laboratory = options.laboratory.clone();
-        let (raft, peer) = quorate_raft::start(
+        let (raft, peer) = quorate_raft::start_with(
             dir.clone(),
             config.log,
-            config.state,
+            state,
             options,
             member.clone(),
             tls.clone(),

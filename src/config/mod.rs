@@ -21,6 +21,7 @@ use quorate_backup::{BackupOptions, Location};
 use quorate_client::{authority, refuse_password};
 use quorate_net::tls::{NodeTls, TlsFiles};
 use quorate_server::{AccessRules, listener};
+use quorate_storage::state::StateSettings;
 
 /// All settings of a node. A program creates this from a [`Config`], and then sets the other fields.
 ///
@@ -40,16 +41,20 @@ pub struct NodeConfig {
     pub zone: String,
     /// The leader hands over to a healthy voter with a higher priority.
     pub leader_priority: u64,
+    /// Maximum memory for the filter of transfer ids, in bytes.
+    pub id_filter_bytes: u64,
 }
 
 impl From<Config> for NodeConfig {
     fn from(base: Config) -> NodeConfig {
+        let state = StateSettings::from(base.state);
         NodeConfig {
             base,
             etcd_tls: TlsFiles::default(),
             backup: BackupOptions::default(),
             zone: String::new(),
             leader_priority: 0,
+            id_filter_bytes: state.id_filter_bytes,
         }
     }
 }
@@ -111,6 +116,13 @@ impl NodeConfig {
         let mut rules = self.base.access_rules();
         rules.requires_tokens |= self.has_etcd_tls();
         rules
+    }
+
+    /// Returns all settings of the state database.
+    pub(crate) fn state_settings(&self) -> StateSettings {
+        let mut settings = StateSettings::from(self.base.state);
+        settings.id_filter_bytes = self.id_filter_bytes;
+        settings
     }
 
     /// Loads the certificates of all listeners, if the node has any.

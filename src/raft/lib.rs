@@ -65,7 +65,7 @@ pub use backup::{Backup, BackupError};
 pub use backup_source::{BackupSnapshot, BackupSource};
 pub use handle::RaftHandle;
 pub use recovery::recover::{Remains, Restored, finish_restore, restore};
-pub use start::start;
+pub use start::{start, start_with};
 
 #[cfg(any(test, feature = "testing"))]
 pub use network::{scenarios, testing};

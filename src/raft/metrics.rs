@@ -128,6 +128,17 @@ impl RaftHandle {
             "Number of accounts.",
             state.account_count()?,
         );
+        let filter_bytes = state.id_filter_bytes()?;
+        page.value(
+            "quorate_id_filter_bytes",
+            "Memory of the filter of transfer ids.",
+            filter_bytes.unwrap_or(0),
+        );
+        page.value(
+            "quorate_id_filter_full",
+            "1 if the filter of transfer ids has reached its limit, so that each new id is looked up in the database.",
+            u64::from(filter_bytes.is_none()),
+        );
         let view = state.view();
         page.value("quorate_keys", "Number of keys.", view.key_count()?);
         page.value(

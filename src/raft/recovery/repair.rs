@@ -52,7 +52,7 @@ const READ_BYTES: u64 = 8 << 20;
 pub struct Opening {
     pub dir: Arc<DataDir>,
     pub log: Log,
-    pub state: state::StateOptions,
+    pub state: state::StateSettings,
     pub options: Options,
     /// Function that sends requests to other nodes.
     pub call: UnaryCall,
@@ -121,8 +121,8 @@ impl Opening {
 
     /// Opens the state. The inner error tells whether the state must be set aside.
     async fn try_open(&self) -> io::Result<Result<State, Unusable>> {
-        let (path, options) = (self.dir.state_dir(), self.state);
-        blocking::run(move || State::open_checked(&path, options)).await
+        let (path, settings) = (self.dir.state_dir(), self.state);
+        blocking::run(move || State::open_with(&path, settings)).await
     }
 
     /// Sets the state aside because of `why`, and creates an empty one.

@@ -195,7 +195,7 @@ impl Cluster {
         let opening = Opening {
             dir: dir.clone(),
             log: log.clone(),
-            state: state_options(),
+            state: state_options().into(),
             options: self.options.clone(),
             call: self.net.unary(id),
             is_alone: false,

@@ -16,7 +16,7 @@ use super::db::layout::REPLIES_END;
 use super::db::{Access, Db, SCAN_CACHE_BYTES, Table, dirs, meta, table_checksum};
 use super::engine::Engine;
 use super::load::Stamps;
-use super::options::{StateOptions, Tuning};
+use super::options::{StateOptions, StateSettings, Tuning};
 use super::stats::Stats;
 use crate::checksummed::FileEntry;
 use crate::identity::DataDir;
@@ -47,7 +47,15 @@ impl State {
     /// # Errors
     /// Returns an error in the same cases as [`State::open`].
     pub fn open_checked(dir: &Path, options: StateOptions) -> Result<State, Unusable> {
-        State::open_tuned(dir, Tuning::new(options), None)
+        State::open_with(dir, options.into())
+    }
+
+    /// Does the same as [`State::open_checked`] with all settings.
+    ///
+    /// # Errors
+    /// Returns an error in the same cases as [`State::open`].
+    pub fn open_with(dir: &Path, settings: StateSettings) -> Result<State, Unusable> {
+        State::open_tuned(dir, Tuning::new(settings), None)
     }
 
     /// Moves a damaged state out of the way: renames `dir` within its parent directory, and marks the state as damaged for the

@@ -53,7 +53,7 @@ pub use archive::archiver::Retention;
 pub use archive::periods::{Period, PeriodFiles};
 pub use db::dirs::Unusable;
 pub use handle::State;
-pub use options::StateOptions;
+pub use options::{StateOptions, StateSettings};
 pub use read::balances::BalanceReader;
 pub use read::changes::{StateChange, StateChanges};
 pub use read::closes::{ClosedPart, Closes};

@@ -33,6 +33,27 @@ impl Default for StateOptions {
     }
 }
 
+/// All settings of the state database. Every new setting belongs here: programs construct
+/// [`StateOptions`], so a new field there would break them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StateSettings {
+    /// The settings that have no field of their own here.
+    pub base: StateOptions,
+    /// Maximum memory for the filter of transfer ids, in bytes. An id takes 2. The filter always
+    /// gets 8 MiB.
+    pub id_filter_bytes: u64,
+}
+
+impl From<StateOptions> for StateSettings {
+    fn from(base: StateOptions) -> StateSettings {
+        StateSettings {
+            base,
+            id_filter_bytes: 512 << 20,
+        }
+    }
+}
+
 /// Settings of the state, including those that users cannot change. Tests use small values.
 #[derive(Clone, Copy, Debug)]
 pub struct Tuning {
@@ -86,9 +107,14 @@ pub struct Tuning {
 
 impl Tuning {
     /// Returns the settings for production.
-    pub fn new(options: StateOptions) -> Tuning {
+    pub fn new(settings: impl Into<StateSettings>) -> Tuning {
+        /// Number of ids in the first segment of the filter. Older releases take a filter without
+        /// segments for a state without transfers, so this one is within every limit.
+        const FIRST_IDS: usize = 4 << 20;
         /// Approximate memory that a cached account id takes, in bytes.
         const NAME_BYTES: u64 = 64;
+        let settings: StateSettings = settings.into();
+        let options = settings.base;
         let key_cache_bytes = (options.cache_bytes / 16).min(32 << 20);
         let lease_cache_bytes = options.cache_bytes / 16;
         let amount_cache_bytes = (options.cache_bytes / 32).min(1 << 30);
@@ -107,9 +133,9 @@ impl Tuning {
             held_bytes_max: 512 << 10,
             list_row_max: 1024,
             filter: Sizes {
-                first: 4 << 20,
+                first: FIRST_IDS,
                 largest: 32 << 20,
-                bytes_max: 512 << 20,
+                bytes_max: as_index(settings.id_filter_bytes).max(2 * FIRST_IDS),
             },
             names_max: as_index(name_cache_bytes / NAME_BYTES),
             key_cache_bytes: as_index(key_cache_bytes),

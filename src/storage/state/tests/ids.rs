@@ -7,9 +7,9 @@ use quorate_machine::{AccountRef, Command, Limits, Memory};
 use tempfile::TempDir;
 
 use super::{open, tuning, unsynced_dir};
-use crate::state::State;
 use crate::state::db::Table;
 use crate::state::options::Tuning;
+use crate::state::{State, StateOptions, StateSettings};
 use crate::testing::commands;
 
 /// The machine's memory, which gets the same entries as a state, and the directory of that state.
@@ -139,5 +139,15 @@ fn no_id_is_posted_again_after_the_filter_is_given_up() {
         let mut roomy = by_hand();
         roomy.filter.bytes_max = 1 << 20;
         state = open(&model.root(), roomy, None);
+    }
+}
+
+#[test]
+fn the_limit_of_the_filter_is_a_setting_that_leaves_room_for_one_segment() {
+    let mut settings = StateSettings::from(StateOptions::default());
+    assert_eq!(Tuning::new(settings).filter.bytes_max, 512 << 20);
+    for (bytes, limit) in [(0, 8 << 20), (1 << 30, 1 << 30)] {
+        settings.id_filter_bytes = bytes;
+        assert_eq!(Tuning::new(settings).filter.bytes_max, limit);
     }
 }
