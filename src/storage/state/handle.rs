@@ -16,7 +16,7 @@ use super::db::layout::REPLIES_END;
 use super::db::{Access, Db, SCAN_CACHE_BYTES, Table, dirs, meta, table_checksum};
 use super::engine::Engine;
 use super::load::Stamps;
-use super::options::{StateOptions, Tuning};
+use super::options::{StateOptions, StateSettings, Tuning};
 use super::stats::Stats;
 use crate::checksummed::FileEntry;
 use crate::identity::DataDir;
@@ -47,7 +47,15 @@ impl State {
     /// # Errors
     /// Returns an error in the same cases as [`State::open`].
     pub fn open_checked(dir: &Path, options: StateOptions) -> Result<State, Unusable> {
-        State::open_tuned(dir, Tuning::new(options), None)
+        State::open_with(dir, options.into())
+    }
+
+    /// Does the same as [`State::open_checked`] with all settings.
+    ///
+    /// # Errors
+    /// Returns an error in the same cases as [`State::open`].
+    pub fn open_with(dir: &Path, settings: StateSettings) -> Result<State, Unusable> {
+        State::open_tuned(dir, Tuning::new(settings), None)
     }
 
     /// Moves a damaged state out of the way: renames `dir` within its parent directory, and marks the state as damaged for the
@@ -174,6 +182,17 @@ impl State {
         Ok(self.core().read()?.account_count())
     }
 
+    /// Returns the memory of the filter of transfer ids in bytes, or `None` once the filter has
+    /// reached its limit and is given up.
+    ///
+    /// # Errors
+    /// If an earlier entry failed while it was being applied.
+    pub fn id_filter_bytes(&self) -> Result<Option<u64>, Fault> {
+        let core = self.core();
+        let live = core.read()?;
+        Ok(live.filter.complete.then(|| live.filter.bytes() as u64))
+    }
+
     /// Returns the number of ledgers whose total debits and total credits differ. The number is 0 unless memory is corrupt. All
     /// ledgers are checked when the database is opened, and after each entry, the ledgers that it has changed are checked again.
     ///
@@ -219,8 +238,7 @@ impl State {
     }
 
     /// Archives the entries up to the next truncation. Returns false if there is none, if an index
-    /// flush must end first, if the work must begin again with a higher priority, or if `goes_on`
-    /// has returned false. This call blocks the thread.
+    /// flush must end first, or if `goes_on` has returned false. This call blocks the thread.
     ///
     /// # Errors
     /// If a file cannot be written, or if the state is damaged. In the first case, a later call can succeed.

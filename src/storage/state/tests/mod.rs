@@ -25,6 +25,7 @@ mod crashes;
 mod damage;
 mod hold_costs;
 mod holds;
+mod ids;
 mod journal_reader;
 mod key_costs;
 mod key_history;

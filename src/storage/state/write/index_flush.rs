@@ -44,6 +44,7 @@ use super::hold_flush::{write_holds, write_pending};
 use super::ids::write_ids;
 use super::lists::write_transfer_lists;
 use super::pacing::Backlog;
+use super::sort_space::SortSpace;
 use crate::state::core::{ApplierState, Core};
 use crate::state::db::layout::{PAGE_ACCOUNTS, page_key, push_page_row};
 use crate::state::db::meta::{BalancesTally, FlushPoint, IdsTally, Indexed, Indexing};
@@ -242,9 +243,11 @@ impl Flusher {
             self.core.point("seal:flushed")?;
         }
         let mut ids = flush_state.ids;
-        ids.merge(write_ids(&self.core, &job.transfer_index, large)?);
+        let space = &mut flush_state.sort_space;
+        ids.merge(write_ids(&self.core, &job.transfer_index, large, space)?);
         self.core.point("seal:ids")?;
-        write_transfer_lists(&self.core, &job.transfer_index, large)?;
+        write_transfer_lists(&self.core, &job.transfer_index, large, space)?;
+        space.trim();
         self.core.point("seal:history")?;
         write_holds(&self.core, &job.holds, job.flush_point.index, large)?;
         self.core.point("seal:holds")?;
@@ -317,6 +320,7 @@ pub struct FlushState {
     again: Option<Job>,
     /// Transfer index of an earlier index flush. The next index reuses its memory.
     spare: Option<TransferIndex>,
+    sort_space: SortSpace,
 }
 
 impl FlushState {
@@ -432,13 +436,22 @@ fn write_filter(
     stamp: &mut DbBatch<'_>,
 ) -> Result<(), Fault> {
     let seed = core.read()?.seed;
-    let hashes = transfer_index.ids().map(|(id, _)| seed.hash(id));
+    let count = u32::try_from(transfer_index.len()).expect("slot numbers have 32 bits");
+    let hashes = (0..count).map(|slot| seed.hash(transfer_index.id(slot)));
+    let was_complete = filter.complete;
     filter.add(hashes, core.tuning.filter, indexed, stamp, |key, value| {
         core.point("filters:part")?;
         let mut batch = core.db.batch();
         batch.put(Table::Filter, key, value);
         core.db.write(batch)
-    })
+    })?;
+    if was_complete && !filter.complete {
+        tracing::info!(
+            "the filter of transfer ids has reached id_filter_bytes, so each new id is looked up in the database from now on"
+        );
+        core.db.resize_cache(core.tuning.unfiltered_cache_bytes());
+    }
+    Ok(())
 }
 
 // Step of an index flush that writes the changed balances to their table, in pages of 32 accounts.
