@@ -4,10 +4,11 @@
 //! requests. The percentiles are valid for this number of clients, not for a fixed request rate. The option `--rate` sets a
 //! fixed rate.
 
+mod data;
 mod requests;
+mod wire;
 
 use std::collections::BTreeMap;
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -16,7 +17,7 @@ use clap::Args;
 use hdrhistogram::Histogram;
 use quorate_client::ledgers::NewLedger;
 use quorate_client::request::new_key;
-use quorate_client::{Ask, Client, Error, Problem, Rejection, Unavailable, Unknown, authority};
+use quorate_client::{Ask, Client, Error, authority};
 use quorate_machine::units::{nanos, parse_duration};
 use serde::Serialize;
 use serde_json::json;
@@ -27,16 +28,12 @@ use super::format::{Format, show};
 use super::global::asking;
 use super::output::{Failure, Progress, Result};
 use super::status::wait_leader;
-use requests::{Endpoint, Maker, Shape, Wire, Workload};
+use data::{fill, place_holds};
+use requests::{Maker, Shape, Workload};
+use wire::{Endpoint, PAUSE, attempt};
 
-/// Pause of a client after a failed request.
-const PAUSE: Duration = Duration::from_millis(20);
 /// Interval between updates of the progress bar.
 const WATCH: Duration = Duration::from_millis(20);
-/// Number of concurrent clients that create the keys before the measurement. Their values can be large.
-const KEY_CLIENTS: u16 = 32;
-/// The same for accounts, of which there can be many millions.
-const ACCOUNT_CLIENTS: u16 = 256;
 
 /// Measure throughput and latency.
 #[derive(Debug, Args)]
@@ -348,156 +345,6 @@ impl Pace {
         self.next += self.interval;
         tokio::time::sleep_until(due.into()).await;
         due
-    }
-}
-
-/// Sends one request, and connects to `endpoint` first if necessary.
-async fn attempt(
-    wire: &mut Option<Wire>,
-    endpoint: &Endpoint,
-    request: &[u8],
-) -> Result<(), Error> {
-    if wire.is_none() {
-        let connected = Wire::connect(endpoint).await;
-        let failed = |error: io::Error| unavailable(format!("connecting: {}", error.kind()), None);
-        *wire = Some(connected.map_err(failed)?);
-    }
-    let open = wire.as_mut().expect("connected above");
-    let response = match open.exchange(request).await {
-        Ok(response) => response,
-        Err(error) => {
-            *wire = None;
-            return Err(doubtful(request, format!("no answer: {}", error.kind())));
-        }
-    };
-    let verdict = match response.status {
-        200 | 201 => Ok(()),
-        status => {
-            let problem: Problem = serde_json::from_slice(open.body(&response)).unwrap_or_default();
-            Err(if !problem.is_not_applied() {
-                let code = match &*problem.code {
-                    "" => "some refused",
-                    code => code,
-                };
-                doubtful(request, format!("{status} {code}"))
-            } else if problem.retryable {
-                unavailable(problem.to_string(), Some(problem))
-            } else {
-                Error::Rejection(Box::new(Rejection {
-                    problem,
-                    attempts: 1,
-                }))
-            })
-        }
-    };
-    if response.is_last {
-        *wire = None;
-    }
-    verdict
-}
-
-fn unavailable(why: String, problem: Option<Problem>) -> Error {
-    Error::Unavailable(Box::new(Unavailable {
-        why,
-        problem,
-        attempts: 1,
-    }))
-}
-
-/// Returns the error for a request that may have been executed.
-fn doubtful(request: &[u8], why: String) -> Error {
-    match request.starts_with(b"GET ") {
-        true => unavailable(why, None),
-        false => Error::Unknown(Box::new(Unknown {
-            why,
-            idempotency_key: None,
-            check: None,
-            attempts: 1,
-        })),
-    }
-}
-
-/// Creates `count` accounts or keys with concurrent requests. Existing accounts are left unchanged.
-async fn fill(endpoints: &[Endpoint], shape: &Shape, count: u64) -> Result {
-    let mut running = JoinSet::new();
-    let are_keys = matches!(shape.workload, Workload::KvGet | Workload::KvPut);
-    let clients = if are_keys {
-        KEY_CLIENTS
-    } else {
-        ACCOUNT_CLIENTS
-    };
-    for client in 0..u64::from(clients).min(count) {
-        let (shape, endpoints) = (shape.clone(), endpoints.to_vec());
-        running.spawn(async move {
-            let mut maker = Maker::new(&shape, &endpoints[0].headers, client);
-            let (mut wire, mut request) = (None, Vec::new());
-            // A client creates its accounts in order. If its last one exists, an earlier run has created them all.
-            if !are_keys {
-                let last = count - 1 - (count - 1 - client) % u64::from(clients);
-                maker.get_account(last, &mut request);
-                if attempt(&mut wire, &endpoints[0], &request).await.is_ok() {
-                    return Ok(());
-                }
-            }
-            for number in (client..count).step_by(clients.into()) {
-                request.clear();
-                match are_keys {
-                    true => maker.put(number, &mut request),
-                    false => maker.account(number, &mut request),
-                }
-                persist(&mut wire, &endpoints, &request).await?;
-            }
-            Ok::<_, Error>(())
-        });
-    }
-    while let Some(filled) = running.join_next().await {
-        let filled = filled.expect("a client does not panic");
-        filled.map_err(|error| {
-            Failure::from(error).within("creating the data for the measurement failed")
-        })?;
-    }
-    Ok(())
-}
-
-/// Places the holds that `ops` requests of this `shape` capture.
-async fn place_holds(endpoints: &[Endpoint], shape: &Shape, ops: u64) -> Result {
-    /// Minimum size of a batch, so that the holds for single captures are placed quickly.
-    const BATCH_MIN: u64 = 100;
-    let holds = Shape {
-        workload: Workload::TransferBatch,
-        batch: shape.items().max(BATCH_MIN),
-        hold: true,
-        capture: false,
-        ..shape.clone()
-    };
-    let mut maker = Maker::new(&holds, &endpoints[0].headers, 0);
-    let (mut wire, mut request) = (None, Vec::new());
-    for number in 0..ops.saturating_mul(shape.items()).div_ceil(holds.batch) {
-        maker.seek(number);
-        maker.next(&mut request);
-        let placed = persist(&mut wire, endpoints, &request).await;
-        placed.map_err(|error| Failure::from(error).within("placing the holds failed"))?;
-    }
-    Ok(())
-}
-
-/// Sends a request until it succeeds or is refused for good, at most 50 times. It must be safe to send the request more than
-/// once.
-async fn persist(
-    wire: &mut Option<Wire>,
-    endpoints: &[Endpoint],
-    request: &[u8],
-) -> Result<(), Error> {
-    let mut turn = 0;
-    loop {
-        let attempt = attempt(wire, &endpoints[turn % endpoints.len()], request).await;
-        turn += 1;
-        match attempt {
-            Err(Error::Unavailable(_) | Error::Unknown(_)) if turn < 50 => {}
-            ended => return ended,
-        }
-        *wire = None;
-        tokio::time::sleep(PAUSE * 5).await;
     }
 }
 

@@ -1,15 +1,11 @@
-//! The requests of a benchmark, and a minimal HTTP/1.1 client. Requests are written directly as bytes. Both take little CPU time, because
-//! the measured nodes may run on the same machine.
+//! The requests of a benchmark. They are written directly as bytes, which takes little CPU time,
+//! because the measured nodes may run on the same machine.
 
-use std::io::{self, Write as _};
-use std::ops::Range;
+use std::io::Write as _;
 
 use clap::{Args, ValueEnum};
-use quorate_client::open;
 use quorate_machine::BATCH_LEN_MAX;
-use quorate_net::tls::{Connector, MaybeTls};
 use serde::Serialize;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const JSON: &str = "application/json";
 
@@ -233,104 +229,7 @@ fn digits(out: &mut Vec<u8>, mut number: u64, width: usize) {
     assert_eq!(number, 0, "the number has more than {width} digits");
 }
 
-/// Address of a node, with the means to encrypt connections if the address requires that.
-#[derive(Clone, Debug)]
-pub struct Endpoint {
-    /// `host:port`, or `https://host:port`.
-    pub address: String,
-    /// Encrypts connections.
-    pub connector: Option<Connector>,
-    /// The header lines that every request to this node has. Each of them ends with a line break.
-    pub headers: String,
-}
-
-impl Endpoint {
-    /// Creates the endpoint for `address`. Its requests contain `token`, if there is one.
-    pub fn new(address: String, connector: Option<Connector>, token: Option<&str>) -> Endpoint {
-        let host = address.rsplit('/').next().unwrap_or_default();
-        let authorization = token.map(|token| format!("authorization: Bearer {token}\r\n"));
-        Endpoint {
-            headers: format!("host: {host}\r\n{}", authorization.unwrap_or_default()),
-            address,
-            connector,
-        }
-    }
-}
-
-/// A persistent connection to a node.
-#[derive(Debug)]
-pub struct Wire {
-    stream: MaybeTls,
-    buffer: Vec<u8>,
-}
-
-/// An HTTP response: its status, and the position of its body in the buffer of the connection.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Response {
-    /// HTTP status.
-    pub status: u16,
-    body: Range<usize>,
-    /// Set if the server closes the connection after this response.
-    pub is_last: bool,
-}
-
-impl Wire {
-    /// Connects to `endpoint`.
-    pub async fn connect(endpoint: &Endpoint) -> io::Result<Wire> {
-        Ok(Wire {
-            stream: open(endpoint.connector.as_ref(), None, &endpoint.address).await?,
-            buffer: Vec::with_capacity(16 << 10),
-        })
-    }
-
-    /// Sends a complete request and reads the complete response.
-    pub async fn exchange(&mut self, request: &[u8]) -> io::Result<Response> {
-        self.stream.write_all(request).await?;
-        self.stream.flush().await?;
-        self.buffer.clear();
-        loop {
-            if self.stream.read_buf(&mut self.buffer).await? == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-            if let Some(response) = parse(&self.buffer)? {
-                return Ok(response);
-            }
-        }
-    }
-
-    /// Returns the body of `response`, which must be the last response on this connection.
-    pub fn body(&self, response: &Response) -> &[u8] {
-        &self.buffer[response.body.clone()]
-    }
-}
-
-/// Maximum number of headers in a response.
-const HEADERS_MAX: usize = 64;
-
-/// Parses the HTTP response in `bytes`. Returns `None` if the response is incomplete.
-fn parse(bytes: &[u8]) -> io::Result<Option<Response>> {
-    let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
-    let mut head = httparse::Response::new(&mut headers);
-    let parsed = head.parse(bytes).map_err(io::Error::other)?;
-    let httparse::Status::Complete(start) = parsed else {
-        return Ok(None);
-    };
-    let value = |name: &str| {
-        let mut headers = head.headers.iter();
-        let header = headers.find(|header| header.name.eq_ignore_ascii_case(name))?;
-        std::str::from_utf8(header.value).ok()
-    };
-    let length = value("content-length").and_then(|length| length.parse::<usize>().ok());
-    let length = length.ok_or_else(|| io::Error::other("an answer without a length"))?;
-    let body = start..start + length;
-    Ok((bytes.len() >= body.end).then_some(Response {
-        status: head.code.unwrap_or_default(),
-        body,
-        is_last: value("connection") == Some("close"),
-    }))
-}
-
-/// Appends an HTTP request to `out`. `headers` are those of its [`Endpoint`].
+/// Appends an HTTP request to `out`. `headers` are those of its endpoint.
 fn write_request(
     out: &mut Vec<u8>,
     headers: &str,

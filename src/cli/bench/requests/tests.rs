@@ -94,17 +94,3 @@ fn requests_are_what_the_api_takes() {
     assert_eq!(batch["transfers"].as_array().unwrap().len(), 3);
     assert_ne!(batch["transfers"][0]["id"], batch["transfers"][1]["id"]);
 }
-
-#[test]
-fn a_response_is_parsed_once_it_is_whole() {
-    let whole =
-        b"HTTP/1.1 207 Multi-Status\r\nA: b\r\nContent-Length: 3\r\nconnection: close\r\n\r\nabc";
-    for cut in 0..whole.len() {
-        assert_eq!(parse(&whole[..cut]).unwrap(), None, "{cut}");
-    }
-    let response = parse(whole).unwrap().unwrap();
-    assert_eq!((response.status, response.is_last), (207, true));
-    assert_eq!(&whole[response.body], b"abc");
-    assert!(parse(b"HTTP/1.1 200 OK\r\n\r\n").is_err());
-    assert!(parse(b"x\r\n\r\n").is_err());
-}
