@@ -5,6 +5,7 @@
 //! fixed rate.
 
 mod data;
+mod ids;
 mod requests;
 mod wire;
 
@@ -28,9 +29,9 @@ use super::format::{Format, show};
 use super::global::asking;
 use super::output::{Failure, Progress, Result};
 use super::status::wait_leader;
-use data::{fill, place_holds};
+use data::{create_fee_account, fill, place_holds};
 use requests::{Maker, Shape, Workload};
-use wire::{Endpoint, PAUSE, attempt};
+use wire::{Endpoint, PAUSE, execute};
 
 /// Interval between updates of the progress bar.
 const WATCH: Duration = Duration::from_millis(20);
@@ -42,8 +43,12 @@ const WATCH: Duration = Duration::from_millis(20);
   quorate bench kv-get -c lease --clients 64
   quorate bench transfer-batch --clients 4 --ops 100 --json
   quorate bench transfer-batch --clients 4 --ops 100 --capture
+  quorate bench payment --clients 64 --random-ids
+  quorate bench transfer-batch --clients 4 --ops 100 --run monday --hold
+  quorate bench transfer-batch --clients 4 --ops 100 --run monday --capture --scattered
 
-The command creates a ledger, accounts and keys first, which is not measured. The clients use all endpoints.")]
+The command creates a ledger, accounts and keys first, which is not measured. The clients use all endpoints.
+A request counts as an error if one of its transfers is refused or exists already.")]
 pub struct Bench {
     /// Number of concurrent clients, each with its own connection.
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u64).range(1..=99_999))]
@@ -54,7 +59,8 @@ pub struct Bench {
     /// Seconds to run before the measurement.
     #[arg(long, default_value_t = 1)]
     warmup_seconds: u64,
-    /// Number of requests to measure, instead of a duration.
+    /// Number of requests to measure, instead of a duration. The two requests of a payment count as
+    /// one, also for --rate.
     #[arg(long, conflicts_with_all = ["seconds", "warmup_seconds"])]
     ops: Option<u64>,
     /// Requests per second of all clients together. A client that still waits for an answer skips its next request. Latencies
@@ -63,6 +69,11 @@ pub struct Bench {
     rate: Option<u64>,
     #[command(flatten)]
     shape: Shape,
+    /// Derive the ids from this name instead of a random one. With --capture, take the holds that
+    /// an earlier call with --hold has placed under this name, with the same --ops, --batch and
+    /// --random-ids.
+    #[arg(long, value_name = "NAME", value_parser = run_name)]
+    run: Option<String>,
     /// Number of threads of this command.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=64))]
     threads: u8,
@@ -84,13 +95,29 @@ fn age(text: &str) -> Result<Duration, String> {
     parse_duration(text).map_err(|_| format!("{text:?} is not a duration such as 100ms or 1s"))
 }
 
+fn run_name(text: &str) -> Result<String, String> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+    if (1..=32).contains(&text.len()) && text.bytes().all(is_allowed) {
+        Ok(text.to_owned())
+    } else {
+        Err("a name has 1 to 32 letters, digits or hyphens".to_owned())
+    }
+}
+
 impl Bench {
     /// Creates the test data, runs the measurement and prints the report.
     pub fn run(self, global: &Global) -> Result {
+        if self.shape.workload.is_payment() && (self.shape.hold || self.shape.capture) {
+            return Err(Failure::usage(
+                "a payment has both steps, so it takes neither --hold nor --capture",
+            ));
+        }
+        let random_name = || new_key()[..8].to_owned();
         let shape = Shape {
             query: self.query(global),
             ack: if self.ack_all { "?ack=all" } else { "" },
-            run: new_key()[..8].to_owned(),
+            run: self.run.clone().unwrap_or_else(random_name),
+            captures: self.ops.unwrap_or(0).saturating_mul(self.shape.items()),
             ..self.shape.clone()
         };
         let endpoints = self.set_up(global, &shape)?;
@@ -149,7 +176,10 @@ impl Bench {
             match shape.workload {
                 Workload::KvPut => Ok(()),
                 Workload::KvGet => fill(&endpoints, shape, shape.keys).await,
-                Workload::Transfer | Workload::TransferBatch => {
+                Workload::Transfer
+                | Workload::TransferBatch
+                | Workload::Payment
+                | Workload::PaymentBatch => {
                     let ledger = NewLedger {
                         id: "bench".to_owned(),
                         asset: "BENCH".to_owned(),
@@ -157,10 +187,13 @@ impl Bench {
                     };
                     client.create_ledger(&ledger).await?;
                     fill(&endpoints, shape, shape.accounts).await?;
-                    match self.ops {
-                        Some(ops) if shape.capture => place_holds(&endpoints, shape, ops).await,
-                        _ => Ok(()),
+                    if shape.workload.is_payment() {
+                        create_fee_account(&endpoints, shape).await?;
                     }
+                    if shape.capture && self.run.is_none() {
+                        place_holds(&endpoints, shape).await?;
+                    }
+                    Ok(())
                 }
             }
         })?;
@@ -184,6 +217,7 @@ impl Bench {
             ops: self.ops.unwrap_or(u64::MAX),
             started: AtomicU64::new(0),
             interval: self.interval(),
+            shares_ids: shape.capture || self.run.is_some(),
         });
         let threads: Vec<_> = (0..self.threads)
             .map(|thread| {
@@ -231,7 +265,9 @@ impl Bench {
 #[derive(Debug)]
 struct Plan {
     shape: Shape,
-    /// Start of the measurement. Requests that were due earlier are not counted.
+    /// Start of the measurement. Requests that are answered earlier are not counted. Those that are
+    /// under way count, and make up for those at the end. Otherwise slow requests would get too low
+    /// a rate.
     from: Instant,
     /// End of the measurement. Requests that are answered later are not counted. Absent if the number of requests is
     /// limited instead.
@@ -243,6 +279,8 @@ struct Plan {
     started: AtomicU64,
     /// Time between two requests of the same client. Absent if `--rate` is not given.
     interval: Option<Duration>,
+    /// Whether the ids follow from the number of the request, whichever client sends it.
+    shares_ids: bool,
 }
 
 impl Plan {
@@ -287,13 +325,17 @@ async fn run_client(plan: Arc<Plan>, endpoint: Endpoint, client: u64) -> Tally {
             Some(pace) => pace.wait().await,
             None => Instant::now(),
         };
-        if plan.shape.capture {
+        if plan.shares_ids {
             maker.seek(number);
         }
         maker.next(&mut request);
-        let answered = attempt(&mut wire, &endpoint, &request).await;
+        let mut answered = execute(&mut wire, &endpoint, &request).await;
+        if answered.is_ok() && plan.shape.workload.is_payment() {
+            maker.complete_payments(&mut request);
+            answered = execute(&mut wire, &endpoint, &request).await;
+        }
         let ended = Instant::now();
-        let counts = due >= plan.from && plan.until.is_none_or(|until| ended <= until);
+        let counts = ended >= plan.from && plan.until.is_none_or(|until| ended <= until);
         match answered {
             Ok(()) if counts => record(&mut tally.latencies, ended - due),
             Ok(()) => {}
@@ -425,7 +467,7 @@ struct Report {
     workload: Workload,
     /// Number of concurrent clients.
     clients: u64,
-    /// Number of items per request: the transfers in a batch, or 1 for all other requests.
+    /// Number of items per request: the transfers or payments in a batch, or 1 for all other requests.
     items: u64,
     /// Number of requests per second that the user asked for with `--rate`.
     rate: Option<u64>,
@@ -449,6 +491,7 @@ impl Report {
             seconds: self.elapsed.as_secs_f64(),
             ops: latencies.len(),
             ops_per_s: self.per_second(),
+            item: self.workload.item(),
             items_per_s: self.per_second() * self.items as f64,
             latency_us: Latencies {
                 mean: latencies.mean() / 1000.0,
@@ -481,6 +524,8 @@ struct Figures<'a> {
     seconds: f64,
     ops: u64,
     ops_per_s: f64,
+    /// What `items_per_s` counts.
+    item: &'static str,
     items_per_s: f64,
     latency_us: Latencies,
     rate: Option<u64>,
@@ -511,6 +556,14 @@ mod tests {
     use quorate_client::{Problem, Rejection};
 
     use super::*;
+
+    #[test]
+    fn the_name_of_a_run_must_fit_into_an_id() {
+        assert!(run_name("monday-2").is_ok());
+        for name in ["", "a\"b", "a/2", &"a".repeat(33)] {
+            assert!(run_name(name).is_err(), "{name}");
+        }
+    }
 
     #[test]
     fn clients_are_added_up() {
@@ -548,6 +601,7 @@ mod tests {
         let json = json!(report.figures());
         assert_eq!(json["ops"], 200);
         assert_eq!(json["items_per_s"], 1000.0);
+        assert_eq!(json["item"], "transfer");
         assert_eq!(json["errors"]["503 no_leader"], 2);
         let p99 = json["latency_us"]["p99"].as_f64().unwrap();
         assert!((98.0..101.0).contains(&p99), "{p99}");

@@ -11,6 +11,8 @@ use crate::cli::output::{Failure, Result};
 const KEY_CLIENTS: u16 = 32;
 /// The same for accounts, of which there can be many millions.
 const ACCOUNT_CLIENTS: u16 = 256;
+/// The same for batches of holds. More clients would only fill the queue of writes.
+const HOLD_CLIENTS: u16 = 4;
 
 /// Creates `count` accounts or keys with concurrent requests. Existing accounts are left unchanged.
 pub async fn fill(endpoints: &[Endpoint], shape: &Shape, count: u64) -> Result {
@@ -45,33 +47,51 @@ pub async fn fill(endpoints: &[Endpoint], shape: &Shape, count: u64) -> Result {
             Ok::<_, Error>(())
         });
     }
-    while let Some(filled) = running.join_next().await {
-        let filled = filled.expect("a client does not panic");
-        filled.map_err(|error| {
-            Failure::from(error).within("creating the data for the measurement failed")
-        })?;
-    }
-    Ok(())
+    join(running, "creating the data for the measurement failed").await
 }
 
-/// Places the holds that `ops` requests of this `shape` capture.
-pub async fn place_holds(endpoints: &[Endpoint], shape: &Shape, ops: u64) -> Result {
+/// Creates the account for the fees of payments, unless it exists.
+pub async fn create_fee_account(endpoints: &[Endpoint], shape: &Shape) -> Result {
+    let mut request = Vec::new();
+    Maker::new(shape, &endpoints[0].headers, 0).fee_account(&mut request);
+    let created = persist(&mut None, endpoints, &request).await;
+    created.map_err(|error| Failure::from(error).within("creating the account for fees failed"))
+}
+
+/// Places the holds that the requests of this `shape` capture.
+pub async fn place_holds(endpoints: &[Endpoint], shape: &Shape) -> Result {
     /// Minimum size of a batch, so that the holds for single captures are placed quickly.
     const BATCH_MIN: u64 = 100;
+    let (count, batch) = (shape.captures, shape.items().max(BATCH_MIN));
     let holds = Shape {
-        workload: Workload::TransferBatch,
-        batch: shape.items().max(BATCH_MIN),
         hold: true,
         capture: false,
         ..shape.clone()
     };
-    let mut maker = Maker::new(&holds, &endpoints[0].headers, 0);
-    let (mut wire, mut request) = (None, Vec::new());
-    for number in 0..ops.saturating_mul(shape.items()).div_ceil(holds.batch) {
-        maker.seek(number);
-        maker.next(&mut request);
-        let placed = persist(&mut wire, endpoints, &request).await;
-        placed.map_err(|error| Failure::from(error).within("placing the holds failed"))?;
+    let mut running = JoinSet::new();
+    for client in 0..u64::from(HOLD_CLIENTS) {
+        let mut maker = Maker::new(&holds, &endpoints[0].headers, client);
+        maker.seek(0);
+        let endpoints = endpoints.to_vec();
+        running.spawn(async move {
+            let (mut wire, mut request) = (None, Vec::new());
+            for number in (client..count.div_ceil(batch)).step_by(HOLD_CLIENTS.into()) {
+                let first = number * batch;
+                request.clear();
+                maker.batch(first..count.min(first + batch), &mut request);
+                persist(&mut wire, &endpoints, &request).await?;
+            }
+            Ok::<_, Error>(())
+        });
+    }
+    join(running, "placing the holds failed").await
+}
+
+/// Waits for all clients. If one fails, the message of the failure begins with `what`.
+async fn join(mut running: JoinSet<Result<(), Error>>, what: &str) -> Result {
+    while let Some(ended) = running.join_next().await {
+        let ended = ended.expect("a client does not panic");
+        ended.map_err(|error| Failure::from(error).within(what))?;
     }
     Ok(())
 }

@@ -109,12 +109,21 @@ fn parse(bytes: &[u8]) -> io::Result<Option<Response>> {
     }))
 }
 
+/// What a successful request has done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Success {
+    /// The node has done all the work.
+    Executed,
+    /// An earlier request had already used at least one of the ids.
+    Repeated,
+}
+
 /// Sends one request, and connects to `endpoint` first if necessary.
 pub async fn attempt(
     wire: &mut Option<Wire>,
     endpoint: &Endpoint,
     request: &[u8],
-) -> Result<(), Error> {
+) -> Result<Success, Error> {
     if wire.is_none() {
         let connected = Wire::connect(endpoint).await;
         let failed = |error: io::Error| unavailable(format!("connecting: {}", error.kind()), None);
@@ -128,30 +137,70 @@ pub async fn attempt(
             return Err(doubtful(request, format!("no answer: {}", error.kind())));
         }
     };
-    let verdict = match response.status {
-        200 | 201 => Ok(()),
-        status => {
-            let problem: Problem = serde_json::from_slice(open.body(&response)).unwrap_or_default();
-            Err(if !problem.is_not_applied() {
-                let code = match &*problem.code {
-                    "" => "some refused",
-                    code => code,
-                };
-                doubtful(request, format!("{status} {code}"))
-            } else if problem.retryable {
-                unavailable(problem.to_string(), Some(problem))
-            } else {
-                Error::Rejection(Box::new(Rejection {
-                    problem,
-                    attempts: 1,
-                }))
-            })
-        }
-    };
+    let verdict = judge(request, response.status, open.body(&response));
     if response.is_last {
         *wire = None;
     }
     verdict
+}
+
+/// Sends one request like [`attempt`], but takes a repetition for an error. It costs a node less
+/// than a new transfer, so it must not be measured.
+pub async fn execute(
+    wire: &mut Option<Wire>,
+    endpoint: &Endpoint,
+    request: &[u8],
+) -> Result<(), Error> {
+    match attempt(wire, endpoint, request).await? {
+        Success::Executed => Ok(()),
+        Success::Repeated => Err(rejection(Problem {
+            status: 200,
+            code: "exists".to_owned(),
+            detail: "an earlier run has used these ids".to_owned(),
+            ..Problem::default()
+        })),
+    }
+}
+
+/// Returns the outcome of `request`. A batch with a refused row has the status 207, and is an error.
+fn judge(request: &[u8], status: u16, body: &[u8]) -> Result<Success, Error> {
+    if status == 200 && request.starts_with(b"POST ") && has_existing(body) {
+        return Ok(Success::Repeated);
+    }
+    if matches!(status, 200 | 201) {
+        return Ok(Success::Executed);
+    }
+    let problem: Problem = serde_json::from_slice(body).unwrap_or_default();
+    Err(if !problem.is_not_applied() {
+        let code = match &*problem.code {
+            "" => "some refused",
+            code => code,
+        };
+        doubtful(request, format!("{status} {code}"))
+    } else if problem.retryable {
+        unavailable(problem.to_string(), Some(problem))
+    } else {
+        rejection(problem)
+    })
+}
+
+/// Returns whether a response says that a transfer existed before. Parsing all results of a batch
+/// would take too long, and its summary comes first.
+fn has_existing(body: &[u8]) -> bool {
+    /// Enough for the summary of a batch, or for the id and the result of a single transfer.
+    const START_BYTES: usize = 160;
+    let start = String::from_utf8_lossy(&body[..body.len().min(START_BYTES)]);
+    match start.split_once("\"exists\":") {
+        Some((_, count)) => !count.starts_with('0'),
+        None => start.contains("\"result\":\"exists\""),
+    }
+}
+
+fn rejection(problem: Problem) -> Error {
+    Error::Rejection(Box::new(Rejection {
+        problem,
+        attempts: 1,
+    }))
 }
 
 fn unavailable(why: String, problem: Option<Problem>) -> Error {
@@ -188,7 +237,7 @@ pub async fn persist(
         turn += 1;
         match attempt {
             Err(Error::Unavailable(_) | Error::Unknown(_)) if turn < 50 => {}
-            ended => return ended,
+            ended => return ended.map(|_| ()),
         }
         *wire = None;
         tokio::time::sleep(PAUSE * 5).await;
@@ -211,5 +260,24 @@ mod tests {
         assert_eq!(&whole[response.body], b"abc");
         assert!(parse(b"HTTP/1.1 200 OK\r\n\r\n").is_err());
         assert!(parse(b"x\r\n\r\n").is_err());
+    }
+
+    #[test]
+    fn only_a_batch_of_new_transfers_counts_as_executed() {
+        let batch = |status: u16, exists: u32, refused: u32| {
+            let summary = format!(r#"{{"created":5,"exists":{exists},"refused":{refused}}}"#);
+            let body = format!(r#"{{"index":"9","summary":{summary},"results":[]}}"#);
+            judge(b"POST /", status, body.as_bytes()).ok()
+        };
+        assert_eq!(batch(200, 0, 0), Some(Success::Executed));
+        assert_eq!(batch(200, 10, 0), Some(Success::Repeated));
+        assert_eq!(batch(207, 0, 1), None);
+    }
+
+    #[test]
+    fn a_single_transfer_can_be_repeated_but_a_read_cannot() {
+        let body = br#"{"id":"a","result":"exists"}"#;
+        assert_eq!(judge(b"POST /", 200, body).ok(), Some(Success::Repeated));
+        assert_eq!(judge(b"GET /", 200, body).ok(), Some(Success::Executed));
     }
 }
