@@ -65,6 +65,9 @@ train() {
   load transfer-batch --leader-only --clients 2 --ops 10
   load transfer-batch --leader-only --clients 2 --ops 2 --metadata
   load transfer-batch --leader-only --clients 2 --ops 3 --capture
+  load transfer-batch --leader-only --clients 2 --ops 2 --capture --scattered --random-ids
+  load payment --leader-only --ops 20000 --random-ids
+  load payment-batch --leader-only --clients 2 --ops 2
   ask history set --age 1s >/dev/null
   wait_until 60 has_period || die "the nodes archive nothing"
   # A node writes its counts when it stops cleanly.
