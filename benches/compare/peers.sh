@@ -83,6 +83,9 @@ has_member() { [[ $(curl --silent --max-time 2 --data '{}' "$1/v3/cluster/member
 stop_single_etcd() { [[ -z ${PIDS[etcd]:-} ]] || { kill "${PIDS[etcd]}" && wait "${PIDS[etcd]}"; } 2>/dev/null || true; }
 
 # --- ZooKeeper: forceSync is the default, and is also set explicitly.
+#
+# With the usual syncLimit of 10 s, nodes that were frozen for longer give up on each other and drop their clients. The old leader still
+# calls itself the leader for a moment, so a load could begin just before the election. The limit is therefore a day.
 
 ZK_CLIENTS=("127.0.0.1:$((PEER_PORT + 31))" "127.0.0.1:$((PEER_PORT + 32))" "127.0.0.1:$((PEER_PORT + 33))")
 
@@ -101,7 +104,7 @@ start_zookeeper() {
     mkdir --parents "$dir/data" "$dir/conf"
     printf '%s\n' "$node" >"$dir/data/myid"
     {
-      printf 'tickTime=2000\ninitLimit=10\nsyncLimit=5\nmaxClientCnxns=0\nadmin.enableServer=false\n'
+      printf 'tickTime=2000\ninitLimit=10\nsyncLimit=43200\nmaxClientCnxns=0\nadmin.enableServer=false\n'
       printf 'dataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\n' "$dir/data" "$((PEER_PORT + 30 + node))"
       printf '4lw.commands.whitelist=srvr\n'
       for other in 1 2 3; do
@@ -117,16 +120,18 @@ start_zookeeper() {
   PIDS[zookeeper]=${pids[*]}
 }
 
+# zookeeper_leader: fails unless all nodes serve clients, because reads at level follower ask all of them.
 zookeeper_leader() {
-  local client answer
+  local client answer leader=''
   for client in "${ZK_CLIENTS[@]}"; do
     answer=$({ exec 3<>"/dev/tcp/${client/:/\/}" && printf srvr >&3 && timeout 2 cat <&3; } 2>/dev/null) || true
-    if [[ $answer == *"Mode: leader"* ]]; then
-      printf '%s' "$client"
-      return
-    fi
+    case $answer in
+      *"Mode: leader"*) leader=$client ;;
+      *"Mode: follower"*) ;;
+      *) return 1 ;;
+    esac
   done
-  return 1
+  [[ -n $leader ]] && printf '%s' "$leader"
 }
 
 leader_zookeeper() {
@@ -173,6 +178,9 @@ checkpoint_timeout = 15min
 wal_level = replica
 fsync = on
 synchronous_commit = on
+# The benchmark freezes the servers for minutes. They would then drop their connections, and commits would wait for new ones.
+wal_sender_timeout = 0
+wal_receiver_timeout = 0
 C
   pg_start 1
   for node in 2 3; do
@@ -190,36 +198,8 @@ leader_postgres() {
   postgres_ready && printf '127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d' "$PG_PORT" "$((PG_PORT + 1))" "$((PG_PORT + 2))"
 }
 
-# fill_postgres: creates a ledger as a careful user would write it. A transfer is one call, accounts are locked in a fixed order,
-# and a batch uses set operations.
 fill_postgres() {
-  sql <<'S'
-create table kv(key text primary key, value bytea not null);
-create table accounts(id bigint primary key, debits bigint not null default 0, credits bigint not null default 0) with (fillfactor = 40);
-create table transfers(id bigserial primary key, debit_id bigint not null, credit_id bigint not null, amount bigint not null, at timestamptz not null default now());
-create function transfer(d bigint, c bigint, amt bigint) returns bigint language plpgsql as $$
-declare n bigint;
-begin
-  insert into transfers(debit_id, credit_id, amount) values (d, c, amt) returning id into n;
-  if d < c then
-    update accounts set debits = debits + amt where id = d;
-    update accounts set credits = credits + amt where id = c;
-  else
-    update accounts set credits = credits + amt where id = c;
-    update accounts set debits = debits + amt where id = d;
-  end if;
-  return n;
-end $$;
-create function transfer_batch(ds bigint[], cs bigint[], am bigint[]) returns void language plpgsql as $$
-begin
-  perform 1 from accounts where id = any(ds || cs) order by id for update;
-  insert into transfers(debit_id, credit_id, amount) select * from unnest(ds, cs, am);
-  update accounts a set debits = debits + t.d, credits = credits + t.c
-    from (select id, sum(d)::bigint d, sum(c)::bigint c from (
-            select id, a d, 0 c from unnest(ds, am) u(id, a) union all select id, 0, a from unnest(cs, am) u(id, a)) y group by id) t
-    where a.id = t.id;
-end $$;
-S
+  sql --file "$ROOT/benches/compare/postgres.sql"
   sql --command "insert into accounts(id) select generate_series(0, $ACCOUNTS - 1)"
   fill_peer postgres "${1%%,*}"
 }

@@ -194,7 +194,8 @@ impl Tally {
     fn count(&mut self, plan: &Plan, begun: Instant, ended: Instant, why: Option<String>) {
         if let Some(why) = why {
             *self.errors.entry(why).or_default() += 1;
-        } else if begun >= plan.from && ended <= plan.until {
+        } else if (plan.from..=plan.until).contains(&ended) {
+            // A request that is under way at the start makes up for one at the end.
             let micros = (ended - begun).as_micros();
             self.micros.push(u32::try_from(micros).unwrap_or(u32::MAX));
         }
@@ -209,17 +210,13 @@ fn report(options: &Options, mut tally: Tally) -> Value {
         n => all[((n - 1) as f64 * quantile) as usize],
     };
     let per_second = all.len() as f64 / options.seconds as f64;
-    let items = match options.workload {
-        Workload::TransferBatch => options.batch as f64,
-        _ => 1.0,
-    };
     json!({
         "workload": options.name,
         "clients": options.clients,
         "seconds": options.seconds,
         "ops": all.len(),
         "ops_per_s": per_second,
-        "items_per_s": per_second * items,
+        "items_per_s": per_second * options.items() as f64,
         "latency_us": { "p50": at(0.5), "p90": at(0.9), "p99": at(0.99), "p99.9": at(0.999), "max": at(1.0) },
         "errors": tally.errors,
     })

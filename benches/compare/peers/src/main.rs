@@ -10,6 +10,7 @@ mod disk;
 mod drive;
 mod etcd;
 mod options;
+mod payments;
 mod postgres;
 mod table;
 mod zookeeper;
@@ -22,13 +23,13 @@ use options::{Options, System};
 const USAGE: &str = "usage:
   peers serve PORT
   peers load bare|etcd|zookeeper|postgres WORKLOAD --endpoints HOST:PORT,... [--clients N] [--connections N] [--seconds N]
-    [--warmup-seconds N] [--keys N] [--accounts N] [--value-bytes N] [--batch N]
+    [--warmup-seconds N] [--keys N] [--accounts N] [--value-bytes N] [--batch N] [--ids ascending|random]
   peers load disk kv-put --endpoints NEW-FILE --clients 1 [--seconds N] [--warmup-seconds N] [--value-bytes N]
   peers fill etcd|zookeeper|postgres --endpoints HOST:PORT,... [--keys N] [--value-bytes N]
   peers cpu SECONDS PID... <REPORT
   peers table FILE [--json [CONDITIONS]]
   peers check FILE COST_MAX
-workloads: kv-put, kv-get-leader, kv-get-follower, transfer, transfer-batch";
+workloads: kv-put, kv-get-leader, kv-get-follower, transfer, transfer-batch, payment, payment-batch";
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();

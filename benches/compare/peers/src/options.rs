@@ -32,6 +32,10 @@ pub(crate) enum Workload {
     Transfer,
     /// Many transfers at once.
     TransferBatch,
+    /// A hold, and in a second request its capture with a fee.
+    Payment,
+    /// Many holds at once, and then their captures.
+    PaymentBatch,
 }
 
 /// What was asked for on the command line.
@@ -51,8 +55,10 @@ pub(crate) struct Options {
     pub(crate) keys: u64,
     pub(crate) accounts: u64,
     pub(crate) value_bytes: usize,
-    /// Transfers in a batch.
+    /// Transfers or payments in a batch.
     pub(crate) batch: usize,
+    /// Whether the ids of payments have no order.
+    pub(crate) random_ids: bool,
 }
 
 fn bad(what: String) -> io::Error {
@@ -90,6 +96,8 @@ impl Options {
             "kv-get-follower" => Workload::GetFollower,
             "transfer" => Workload::Transfer,
             "transfer-batch" => Workload::TransferBatch,
+            "payment" => Workload::Payment,
+            "payment-batch" => Workload::PaymentBatch,
             other => return Err(bad(format!("no workload is called {other:?}"))),
         };
         let mut options = Options {
@@ -105,6 +113,7 @@ impl Options {
             accounts: 10_000,
             value_bytes: 256,
             batch: 8190,
+            random_ids: false,
         };
         while let Some(flag) = args.next() {
             let value = args
@@ -122,9 +131,25 @@ impl Options {
         Ok(options)
     }
 
+    /// Returns the number of transfers or payments in a batch, or 1 for all other requests.
+    pub(crate) fn items(&self) -> usize {
+        match self.workload {
+            Workload::TransferBatch | Workload::PaymentBatch => self.batch,
+            _ => 1,
+        }
+    }
+
     fn set(&mut self, flag: &str, value: &str) -> io::Result<()> {
         if flag == "--endpoints" {
             self.endpoints = value.split(',').map(str::to_owned).collect();
+            return Ok(());
+        }
+        if flag == "--ids" {
+            self.random_ids = match value {
+                "ascending" => false,
+                "random" => true,
+                _ => return Err(bad(format!("--ids {value}: ascending or random"))),
+            };
             return Ok(());
         }
         let number: u32 = value
@@ -156,6 +181,12 @@ impl Random {
     /// The generator of connection number `seed`.
     pub(crate) fn new(seed: usize) -> Random {
         Random((seed as u64 + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)
+    }
+
+    /// The two accounts of a transfer, which differ.
+    pub(crate) fn accounts(&mut self, count: u64) -> (u64, u64) {
+        let debit = self.below(count);
+        (debit, (debit + 1 + self.below(count - 1)) % count)
     }
 
     /// A number below `bound`.

@@ -1,9 +1,10 @@
-//! PostgreSQL's own protocol: one prepared statement a connection, one round trip a request.
+//! PostgreSQL's own protocol: prepared statements, and one round trip for each request.
 
 use std::io;
 
 use crate::drive::{Event, Protocol, broken};
 use crate::options::{Options, Random, Workload};
+use crate::payments::{Params, Payments};
 
 /// See the module.
 #[derive(Debug)]
@@ -12,8 +13,12 @@ pub(crate) struct Postgres {
     random: Random,
     ready: Ready,
     error: Option<String>,
+    /// The rows of the answer so far, and the last one of them.
     rows: u32,
-    params: Vec<Vec<u8>>,
+    row: Vec<u8>,
+    payments: Payments,
+    /// The second request of the payments whose holds are under way.
+    captures: Option<Params>,
 }
 
 /// How far a connection is; each step ends with "ready for query".
@@ -33,31 +38,42 @@ impl Postgres {
             ready: Ready::Starting,
             error: None,
             rows: 0,
-            params: Vec::new(),
+            row: Vec::new(),
+            payments: Payments::new(options, number),
+            captures: None,
         }
     }
 
-    fn statement(&self) -> &'static str {
+    /// Returns the statement of each step. Its name is its place.
+    fn statements(&self) -> &'static [&'static str] {
         match self.options.workload {
-            Workload::Fill | Workload::Put => {
-                "insert into kv values ($1, $2) on conflict (key) do update set value = excluded.value"
-            }
-            Workload::GetLeader | Workload::GetFollower => "select value from kv where key = $1",
-            Workload::Transfer => "select transfer($1, $2, $3)",
-            Workload::TransferBatch => "select transfer_batch($1, $2, $3)",
+            Workload::Fill | Workload::Put => &[
+                "insert into kv values ($1, $2) on conflict (key) do update set value = excluded.value",
+            ],
+            Workload::GetLeader | Workload::GetFollower => &["select value from kv where key = $1"],
+            Workload::Transfer => &["select transfer($1, $2, $3)"],
+            Workload::TransferBatch => &["select transfer_batch($1, $2, $3)"],
+            Workload::Payment => &["select hold($1, $2, $3, $4)", "select capture($1, $2)"],
+            Workload::PaymentBatch => &[
+                "select hold_batch($1, $2, $3, $4)",
+                "select capture_batch($1, $2)",
+            ],
         }
     }
 
     fn pair(&mut self) -> (u64, u64, u64) {
-        let accounts = self.options.accounts;
-        let debit = self.random.below(accounts);
-        let credit = (debit + 1 + self.random.below(accounts - 1)) % accounts;
+        let (debit, credit) = self.random.accounts(self.options.accounts);
         (debit, credit, 1 + self.random.below(1000))
     }
 
-    fn make_params(&mut self, number: u64) {
+    fn make_params(&mut self, number: u64) -> Params {
         let workload = self.options.workload;
-        self.params = match workload {
+        match workload {
+            Workload::Payment | Workload::PaymentBatch => {
+                let (holds, captures) = self.payments.next();
+                self.captures = Some(captures);
+                holds
+            }
             Workload::Transfer => {
                 let (debit, credit, amount) = self.pair();
                 [debit, credit, amount]
@@ -91,7 +107,37 @@ impl Postgres {
                 }
                 params
             }
-        };
+        }
+    }
+
+    /// Appends a request to `out` that executes the statement of this step.
+    fn execute(&mut self, step: usize, params: &[Vec<u8>], out: &mut Vec<u8>) {
+        self.rows = 0;
+        // To the nameless portal, from the statement, all parameters as text.
+        let mut bind = format!("\0{step}\0\0\0").into_bytes();
+        bind.extend_from_slice(&(params.len() as u16).to_be_bytes());
+        for param in params {
+            bind.extend_from_slice(&(param.len() as u32).to_be_bytes());
+            bind.extend_from_slice(param);
+        }
+        bind.extend_from_slice(&[0, 1, 0, 1]);
+        message(out, b'B', &[&bind]);
+        message(out, b'E', &[&[0; 5]]);
+        message(out, b'S', &[]);
+    }
+
+    /// Returns why an answer without an error is still not the expected one.
+    fn flaw(&self) -> Option<&'static str> {
+        match self.options.workload {
+            Workload::Fill | Workload::Put => None,
+            _ if self.rows != 1 => Some("no row"),
+            // Their functions return the number of new rows.
+            Workload::Payment | Workload::PaymentBatch => {
+                let all = (self.options.items() as u32).to_be_bytes();
+                (!self.row.ends_with(&all)).then_some("refused or repeated")
+            }
+            _ => None,
+        }
     }
 
     /// Notes what a message says of the request under way.
@@ -101,12 +147,17 @@ impl Postgres {
                 let text = String::from_utf8_lossy(body).replace('\0', " ");
                 self.error = Some(text.trim().to_owned());
             }
-            b'D' => self.rows += 1,
+            b'D' => {
+                self.rows += 1;
+                body.clone_into(&mut self.row);
+            }
             b'Z' => match self.ready {
                 Ready::Starting => {
                     self.ready = Ready::Preparing;
-                    let text = format!("s\0{}\0", self.statement());
-                    message(out, b'P', &[text.as_bytes(), &[0, 0]]);
+                    for (step, statement) in self.statements().iter().enumerate() {
+                        let text = format!("{step}\0{statement}\0");
+                        message(out, b'P', &[text.as_bytes(), &[0, 0]]);
+                    }
                     message(out, b'S', &[]);
                 }
                 Ready::Preparing => {
@@ -114,11 +165,11 @@ impl Postgres {
                     events.push(Event::Ready);
                 }
                 Ready::Yes => {
-                    let writes = matches!(self.options.workload, Workload::Fill | Workload::Put);
-                    let missing = !writes && self.rows != 1;
-                    let why = self.error.take();
-                    let why = why.or_else(|| missing.then(|| "no row".to_owned()));
-                    events.push(Event::Answer(0, why));
+                    let why = self.error.take().or_else(|| self.flaw().map(str::to_owned));
+                    match self.captures.take() {
+                        Some(captures) if why.is_none() => self.execute(1, &captures, out),
+                        _ => events.push(Event::Answer(0, why)),
+                    }
                 }
             },
             _ => {}
@@ -134,19 +185,8 @@ impl Protocol for Postgres {
     }
 
     fn request(&mut self, _slot: usize, number: u64, out: &mut Vec<u8>) -> io::Result<()> {
-        self.make_params(number);
-        self.rows = 0;
-        // To the nameless portal, from the statement, all parameters as text.
-        let mut bind = Vec::from(b"\0s\0\0\0");
-        bind.extend_from_slice(&(self.params.len() as u16).to_be_bytes());
-        for param in &self.params {
-            bind.extend_from_slice(&(param.len() as u32).to_be_bytes());
-            bind.extend_from_slice(param);
-        }
-        bind.extend_from_slice(&[0, 1, 0, 1]);
-        message(out, b'B', &[&bind]);
-        message(out, b'E', &[&[0; 5]]);
-        message(out, b'S', &[]);
+        let params = self.make_params(number);
+        self.execute(0, &params, out);
         Ok(())
     }
 

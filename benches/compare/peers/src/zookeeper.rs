@@ -103,7 +103,10 @@ impl Protocol for Zookeeper {
                 self.call(GET_DATA, &path, out);
             }
             Workload::GetFollower => self.call(GET_DATA, &path, out),
-            Workload::Transfer | Workload::TransferBatch => {
+            Workload::Transfer
+            | Workload::TransferBatch
+            | Workload::Payment
+            | Workload::PaymentBatch => {
                 return Err(io::Error::other("ZooKeeper has no transfers"));
             }
         }
