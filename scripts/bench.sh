@@ -8,18 +8,27 @@
 #                     server that answers every read with the same 256 bytes over HTTP; or `disk`, a write and an fdatasync for kv-put-one
 #   --grpc            measure Quorate on its port for clients of etcd, against etcd: kv-put and kv-get-leader, with 10,000 values of
 #                     256 bytes and with 2,000 of 8 KiB. Fails unless each rate is at least 1.5 times that of etcd
-#   --holds           measure batches of holds and of their captures against plain batches, each on a cluster of its own. Fails unless
-#                     both reach 0.4 of the plain rate without an error. A run has 10 batches for each of --seconds
+#   --payments        measure the workload payment against PostgreSQL. Fails unless it reaches 3 times that rate, without an error
+#   --holds           measure batches of holds, of their captures in order, and of captures in random order, against plain batches. Fails
+#                     unless they reach 0.5, 0.35 and 0.25 of the plain rate without an error. The nodes begin an index flush after 48 MiB
+#                     of journal instead of 512 MiB, so that a run of seconds has several. It also fails if a run has fewer than two, or
+#                     if fewer than two lie between holds and their captures. The CPU time includes the work after the load, until the
+#                     nodes are idle. Needs tens of gigabytes of disk
+#   --batches N       number of full batches in each run of --holds, which takes no --seconds (default 120)
 #   --sustained       post batches to one cluster without a pause, by default for 10 rounds of 60 s, and print each round. Fails unless
-#                     the last one reaches 0.75 of the rate of the first, without an election or an error but 429.
-#                     Needs tens of gigabytes of disk
+#                     the last one reaches 0.85 of the rate of the middle one (the fifth of ten), without an election or an error but
+#                     429. Needs tens of gigabytes of disk
+#   --idle            measure the CPU time of three nodes without clients, by default for 10 s in each round. Fails if they use more than
+#                     three nodes of etcd
 #   --backups         measure puts and batches with encrypted backups to a directory, against a cluster without. Fails unless both
 #                     keep 0.95 of their rate, and take at most 1.08 times the CPU time
-#   --earlier BINARY  also measure another version of Quorate
+#   --earlier BINARY  also measure another version of Quorate. If it refuses payments, a message says that they are left out
+#   --nodes BINARY    run this version of Quorate instead of the one that sends the load, to compare two runs of --sustained or --holds
 #   --cost-max RATIO  fail if a request costs more processor time than with the earlier version, by more than this ratio
 #   --window AGE      keep the journal only for this time, such as 5s, and cut it as often; not in the earlier version
-#   --workloads LIST  of kv-put, kv-put-one (from one client), kv-get-leader, kv-get-lease, kv-get-follower, transfer, transfer-batch
-#                     (default: all)
+#   --workloads LIST  of kv-put, kv-put-one (from one client), kv-get-leader, kv-get-lease, kv-get-follower, transfer, transfer-batch,
+#                     payment, payment-batch (default: all)
+#   --random-ids      give transfers and payments ids without an order, like UUIDs, instead of ascending ones
 #   --clients N       number of concurrent clients with one request each (default 64; a sixteenth of them for batches)
 #   --seconds N       duration of each run, after a warm-up of one second (default 5)
 #   --rounds N        number of times that everything is measured (default 5)
@@ -33,7 +42,8 @@
 # Runs are interleaved: each round measures each workload on each system, one after the other. All other systems are frozen
 # (SIGSTOP) meanwhile. A ratio in the table is the median of the ratios of all rounds. The load generator and the nodes share the
 # machine, so the results show how much work a request costs. "CPU of the nodes" is the processor time of all nodes for one request,
-# or for one transfer of a batch. "Other load" is the processor time that other programs used: keep it near zero.
+# or for one transfer of a batch, or for one payment. "Other load" is the processor time that other programs used: keep it near zero.
+# A run begins when its system is idle: when it uses little more processor time than it did after its start.
 #
 # Every system gets the same closed loop from one thread, in its native protocol and with persistent connections: HTTP/1.1 with
 # one connection per client for Quorate, gRPC over 16 connections for etcd (ETCD_CONNECTIONS), one session per client for
@@ -43,13 +53,20 @@
 # The reads of other systems: kv-get-leader is a linearizable range in etcd, sync and getData in ZooKeeper, and a select on the
 # primary in PostgreSQL (which a deposed primary would answer too). kv-get-follower is a serializable range in etcd, getData in
 # ZooKeeper, and a select on any node in PostgreSQL. Only Quorate has kv-get-lease.
+#
+# A payment is a hold and, in a second request, its capture with a fee. Rates and latencies are those of whole payments. The batches of
+# payment-batch have 1,000 of them. benches/compare/postgres.sql has the same job for PostgreSQL. Its plain transfers have serial
+# numbers as ids, also with --random-ids.
 set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 
 CLIENTS=64 SECONDS_EACH='' ROUNDS='' WARMUP=1 TO=leader JSON='' DIR='' AGAINST='' EARLIER='' COST_MAX='' WINDOW=''
-WORKLOADS='' MODE='' GRPC_RATE_MIN=1.5 HOLDS_RATE_MIN=0.4 SUSTAINED_RATE_MIN=0.75 BACKUPS_RATE_MIN=0.95 BACKUPS_COST_MAX=1.08
-ACCOUNTS=10000 BATCHES_PER_SECOND=10
+WORKLOADS='' MODE='' IDS=ascending BATCHES='' NODES=''
+ALL_WORKLOADS=kv-put,kv-put-one,kv-get-leader,kv-get-lease,kv-get-follower,transfer,transfer-batch,payment,payment-batch
+ACCOUNTS=10000
+# A full batch of payments can take so long that a short run would count only a few.
+PAYMENT_BATCH=1000
 # Each as KEYS:VALUE_BYTES.
 DATA_SETS=(10000:256)
 ETCD_CONNECTIONS=${ETCD_CONNECTIONS:-16}
@@ -60,13 +77,18 @@ while (($# > 0)); do
       usage
       exit
       ;;
-    --grpc | --holds | --sustained | --backups)
+    --grpc | --payments | --holds | --sustained | --idle | --backups)
       [[ -z $MODE || $MODE == "${1#--}" ]] || die "--$MODE excludes $1"
       MODE=${1#--}
       shift
       continue
       ;;
-    --against | --earlier | --cost-max | --window | --workloads | --clients | --seconds | --rounds | --to | --json | --dir)
+    --random-ids)
+      IDS=random
+      shift
+      continue
+      ;;
+    --against | --earlier | --nodes | --cost-max | --window | --workloads | --clients | --seconds | --batches | --rounds | --to | --json | --dir)
       (($# > 1)) || die "$1 wants a value"
       ;;
     *) die "$1 is not an option; see --help" ;;
@@ -74,11 +96,13 @@ while (($# > 0)); do
   case $1 in
     --against) AGAINST=$2 ;;
     --earlier) EARLIER=$(realpath "$2") ;;
+    --nodes) NODES=$(realpath "$2") ;;
     --cost-max) COST_MAX=$2 ;;
     --window) WINDOW=$2 ;;
     --workloads) WORKLOADS=$2 ;;
     --clients) CLIENTS=$2 ;;
     --seconds) SECONDS_EACH=$2 ;;
+    --batches) BATCHES=$2 ;;
     --rounds) ROUNDS=$2 ;;
     --to) TO=$2 ;;
     --json) JSON=$2 ;;
@@ -87,35 +111,44 @@ while (($# > 0)); do
   shift 2
 done
 [[ -z $MODE || -z $AGAINST$EARLIER$COST_MAX$WORKLOADS ]] || die "--$MODE excludes --against, --earlier, --cost-max and --workloads"
+[[ $MODE != holds || -z $SECONDS_EACH ]] || die "--holds takes --batches instead of --seconds"
+[[ $MODE == holds || -z $BATCHES ]] || die "--batches needs --holds"
 case $MODE in
+  payments) AGAINST=postgres WORKLOADS=payment ;;
+  idle) AGAINST=etcd WORKLOADS=idle SECONDS_EACH=${SECONDS_EACH:-10} ;;
   grpc) AGAINST=etcd WORKLOADS=kv-put,kv-get-leader DATA_SETS+=(2000:8192) ;;
   backups) WORKLOADS=kv-put,transfer-batch ;;
   holds) WORKLOADS=transfer-batch ;;
   sustained) WORKLOADS=transfer-batch WARMUP=0 ROUNDS=${ROUNDS:-10} SECONDS_EACH=${SECONDS_EACH:-60} ;;
 esac
-ROUNDS=${ROUNDS:-5} SECONDS_EACH=${SECONDS_EACH:-5}
-for number in "$CLIENTS" "$SECONDS_EACH" "$ROUNDS"; do
+ROUNDS=${ROUNDS:-5} SECONDS_EACH=${SECONDS_EACH:-5} BATCHES=${BATCHES:-120}
+for number in "$CLIENTS" "$SECONDS_EACH" "$BATCHES" "$ROUNDS"; do
   [[ $number =~ ^[1-9][0-9]*$ ]] || die "$number: a number from 1 up is wanted"
 done
 [[ $TO == leader || $TO == all ]] || die "--to $TO: leader or all"
-IFS=, read -r -a workloads <<<"${WORKLOADS:-kv-put,kv-put-one,kv-get-leader,kv-get-lease,kv-get-follower,transfer,transfer-batch}"
+IFS=, read -r -a workloads <<<"${WORKLOADS:-$ALL_WORKLOADS}"
 IFS=, read -r -a peers <<<"$AGAINST"
 for workload in "${workloads[@]}"; do
-  [[ $workload =~ ^(kv-put|kv-put-one|kv-get-(leader|lease|follower)|transfer|transfer-batch)$ ]] || die "no workload is called $workload"
+  [[ $MODE == idle || ,$ALL_WORKLOADS, == *,"$workload",* ]] || die "no workload is called $workload"
 done
 for peer in "${peers[@]}"; do
   [[ $peer =~ ^(bare|disk|etcd|zookeeper|postgres)$ ]] || die "no system is called $peer"
 done
 
-if [[ -n $EARLIER ]]; then
-  [[ -x $EARLIER && -f $EARLIER ]] || die "$EARLIER is not a program"
-  peers+=(earlier)
-fi
-[[ $MODE != holds ]] || peers+=(holds captures)
+for program in "$EARLIER" "$NODES"; do
+  [[ -z $program || (-x $program && -f $program) ]] || die "$program is not a program"
+done
+[[ -z $EARLIER ]] || peers+=(earlier)
 [[ $MODE != backups ]] || peers+=(backups)
 
 # shellcheck source=benches/compare/peers.sh
 source "$ROOT/benches/compare/peers.sh"
+# shellcheck source=benches/compare/clusters.sh
+source "$ROOT/benches/compare/clusters.sh"
+# shellcheck source=benches/compare/holds.sh
+source "$ROOT/benches/compare/holds.sh"
+# shellcheck source=benches/compare/bounds.sh
+source "$ROOT/benches/compare/bounds.sh"
 
 if [[ -n $DIR ]]; then
   mkdir --parents "$DIR"
@@ -127,8 +160,7 @@ fi
 RUNS=$DIR/runs
 QUORATE_PORT=${QUORATE_PORT:-$PEER_PORT}
 # The clusters of Quorate, each with the port before those of its nodes.
-declare -A PORTS=([quorate]=$QUORATE_PORT [earlier]=$((QUORATE_PORT + 200)) [holds]=$((QUORATE_PORT + 400)) [captures]=$((QUORATE_PORT + 600))
-  [backups]=$((QUORATE_PORT + 800)))
+declare -A PORTS=([quorate]=$QUORATE_PORT [earlier]=$((QUORATE_PORT + 200)) [backups]=$((QUORATE_PORT + 400)))
 endpoints_of() { printf 'http://127.0.0.1:%d\n' $((PORTS[$1] + 1)) $((PORTS[$1] + 2)) $((PORTS[$1] + 3)) | paste --serial --delimiters ,; }
 [[ $MODE != grpc ]] || export QUORATE_ETCD_PORT=$((QUORATE_PORT + 80))
 
@@ -169,82 +201,6 @@ clean_up() {
 # shellcheck disable=SC2329  # called by wait_until
 not_running() { [[ ! -d /proc/$1 ]] || [[ $(cut --delimiter=' ' --fields=3 "/proc/$1/stat" 2>/dev/null) == Z ]]; }
 
-# --- Quorate: the functions a peer has too.
-
-start_cluster() {
-  QUORATE_DIR=$DIR/$1 QUORATE_PORT=${PORTS[$1]} "$ROOT/scripts/cluster.sh" up >&2
-  PIDS[$1]=$(cat "$DIR/$1"/node[123].pid | paste --serial --delimiters ' ')
-}
-
-start_quorate() {
-  QUORATE_FLAGS="${QUORATE_FLAGS:-} ${WINDOW:+--cut-every $WINDOW}" start_cluster quorate
-  [[ -z $WINDOW ]] || QUORATE_ENDPOINTS=$(endpoints_of quorate) "$(binary)" history set --age "$WINDOW" >&2
-}
-
-# leader_quorate: whether there is a leader with a majority. The read succeeds only with both. With --grpc, it prints the endpoints.
-leader_quorate() {
-  local status leader
-  status=$(curl --silent --max-time 2 --output /dev/null --write-out '%{http_code}' \
-    "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/kv/none")
-  [[ $status == 404 ]] || return 1
-  [[ $MODE == grpc ]] || return 0
-  leader=$(curl --silent --max-time 2 "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/cluster" | jq --exit-status --raw-output .leader.id) &&
-    leader_first "$(grpc_endpoint "$leader")" "$(grpc_endpoint 1)" "$(grpc_endpoint 2)" "$(grpc_endpoint 3)"
-}
-term_of_quorate() { curl --silent --max-time 10 "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/cluster" | jq --exit-status --raw-output .term; }
-grpc_endpoint() { printf '127.0.0.1:%d' "$((QUORATE_ETCD_PORT + $1))"; }
-# fill_quorate ENDPOINTS: has work only with --grpc, because `quorate bench` creates its own data.
-fill_quorate() { [[ $MODE != grpc ]] || fill_etcd "$1"; }
-
-# --- Another version of Quorate. It gets its load from this version, as the other one does.
-
-install_earlier() { VERSIONS[earlier]="earlier $("$EARLIER" --version)"; }
-start_earlier() { QUORATE_BIN=$EARLIER start_cluster earlier; }
-leader_earlier() { QUORATE_PORT=${PORTS[earlier]} leader_quorate; }
-fill_earlier() { :; }
-
-# --- Holds and captures. They have their own clusters, because open holds make the plain transfers of their accounts slower.
-
-install_holds() { VERSIONS[holds]="the same with holds"; }
-start_holds() { start_cluster holds; }
-leader_holds() { QUORATE_PORT=${PORTS[holds]} leader_quorate; }
-fill_holds() { :; }
-
-install_captures() { VERSIONS[captures]="the same with captures"; }
-start_captures() { start_cluster captures; }
-leader_captures() { QUORATE_PORT=${PORTS[captures]} leader_quorate; }
-fill_captures() { :; }
-
-# --- Continuous backups to the same disk.
-
-install_backups() { VERSIONS[backups]="the same with backups"; }
-start_backups() {
-  mkdir "$DIR/target"
-  "$(binary)" backup new-key "$DIR/backup.key" >/dev/null 2>&1
-  QUORATE_BACKUP_TARGET=$DIR/target QUORATE_BACKUP_KEY_FILE=$DIR/backup.key start_cluster backups
-}
-leader_backups() { QUORATE_PORT=${PORTS[backups]} leader_quorate; }
-fill_backups() { :; }
-
-# --- A server that only answers: the least that a request over HTTP can cost on this machine.
-
-install_bare() { VERSIONS[bare]="a bare HTTP server"; }
-start_bare() {
-  "$PEERS" serve "$((PEER_PORT + 90))" &
-  PIDS[bare]=$!
-}
-leader_bare() {
-  curl --silent --fail --max-time 2 --output /dev/null "http://127.0.0.1:$((PEER_PORT + 90))/" && printf '127.0.0.1:%d' "$((PEER_PORT + 90))"
-}
-fill_bare() { :; }
-
-# --- The disk alone. It has no process, and its endpoint is a file.
-
-install_disk() { VERSIONS[disk]="fdatasync"; }
-start_disk() { PIDS[disk]=''; }
-leader_disk() { printf '%s' "$DIR/synced"; }
-fill_disk() { :; }
-
 # --- Measuring.
 
 ticks_of() {
@@ -272,7 +228,8 @@ applies() {
   case $2:$1 in
     disk:kv-put-one) return 0 ;;
     disk:* | bare:kv-put*) return 1 ;;
-    quorate:* | earlier:* | holds:* | captures:* | backups:* | *:kv-put* | *:kv-get-leader | *:kv-get-follower | postgres:transfer*) return 0 ;;
+    earlier:*) [[ -z ${REFUSED[$1]:-} ]] ;;
+    quorate:* | backups:* | *:idle | *:kv-put* | *:kv-get-leader | *:kv-get-follower | postgres:transfer* | postgres:payment*) return 0 ;;
     *) return 1 ;;
   esac
 }
@@ -285,39 +242,55 @@ clients_of() {
   esac
 }
 
+# quorate_load SYSTEM TO ARGUMENT...: runs `quorate bench` against the leader or all nodes of a cluster, and prints its report as JSON.
+quorate_load() {
+  local flags=(--accounts "$ACCOUNTS" --json)
+  [[ $2 == all ]] || flags+=(--leader-only)
+  [[ $IDS == ascending ]] || flags+=(--random-ids)
+  QUORATE_ENDPOINTS=$(endpoints_of "$1") "$(binary)" bench "${@:3}" "${flags[@]}"
+}
+
 # load WORKLOAD SYSTEM ENDPOINTS: runs a workload and prints its report as JSON. The first endpoint is that of the leader.
 load() {
+  if [[ $1 == idle ]]; then
+    # With one item a second, the CPU time for an item is that for a second.
+    sleep "$SECONDS_EACH"
+    say '{"items_per_s": 1}'
+    return
+  fi
   local flags=(--clients "$(clients_of "$1")" --value-bytes "$VALUE_BYTES")
   local to=$TO kind=${1%-one}
   [[ $1 != kv-get-follower ]] || to=all
-  flags+=(--keys "$KEYS" --accounts "$ACCOUNTS")
-  if [[ $MODE == holds ]]; then
-    # A batch can take a second, so a fixed time would leave out much of the work at its edges. Captures also need their number in
-    # advance, because their holds are placed first.
-    flags+=(--ops "$((SECONDS_EACH * BATCHES_PER_SECOND))")
-  else
-    flags+=(--seconds "$SECONDS_EACH" --warmup-seconds "$WARMUP")
-  fi
+  flags+=(--keys "$KEYS" --seconds "$SECONDS_EACH" --warmup-seconds "$WARMUP")
+  [[ $1 != payment-batch ]] || flags+=(--batch "$PAYMENT_BATCH")
   if [[ -n ${PORTS[$2]:-} ]]; then
-    [[ $2 != holds ]] || flags+=(--hold)
-    [[ $2 != captures ]] || flags+=(--capture)
     [[ $1 != kv-get-* ]] || flags+=(--consistency "${1#kv-get-}") kind=kv-get
-    [[ $to == all ]] || flags+=(--leader-only)
-    QUORATE_ENDPOINTS=$(endpoints_of "$2") "$(binary)" bench "$kind" "${flags[@]}" --json
+    quorate_load "$2" "$to" "$kind" "${flags[@]}"
   else
     local endpoints=$3
     [[ $to == all && ! ($2 == postgres && $1 != kv-get-follower) ]] || endpoints=${3%%,*}
-    "$PEERS" load "$2" "$kind" --endpoints "$endpoints" "${flags[@]}" --connections "$ETCD_CONNECTIONS"
+    "$PEERS" load "$2" "$kind" --endpoints "$endpoints" "${flags[@]}" --accounts "$ACCOUNTS" --ids "$IDS" --connections "$ETCD_CONNECTIONS"
   fi
 }
 
-# is_idle SYSTEM: whether the system uses less than a tenth of a core for half a second.
-is_idle() {
+# ticks_in_a_second SYSTEM: the processor time that the system uses in the next second, in clock ticks.
+ticks_in_a_second() {
   local before
   before=$(ticks_of "$1")
-  sleep 0.5
-  (($(ticks_of "$1") - before < $(getconf CLK_TCK) / 20))
+  sleep 1
+  printf '%s\n' "$(($(ticks_of "$1") - before))"
 }
+
+# The base load of each system, in clock ticks a second. It differs so much between systems and machines that no fixed limit fits all.
+declare -A BASE_TICKS=()
+
+# measure_base_load SYSTEM: takes the quietest of three seconds, because the start may have left work.
+measure_base_load() { BASE_TICKS[$1]=$(for _ in 1 2 3; do ticks_in_a_second "$1"; done | sort --numeric-sort | sed --quiet 1p); }
+
+# is_idle SYSTEM: whether the system stays near its base load for a second. The margin of a twentieth of a core covers rounded ticks.
+is_idle() { (($(ticks_in_a_second "$1") <= ${BASE_TICKS[$1]} * 3 / 2 + $(getconf CLK_TCK) / 20)); }
+
+wait_until_idle() { wait_until "$PEER_SECONDS" is_idle "$1" || say "bench: $1 is still busy" >&2; }
 
 # wake SYSTEM: continues a frozen system, waits until it is idle, and prints its endpoints, the leader first.
 wake() {
@@ -325,28 +298,39 @@ wake() {
   signal_all "$system" CONT
   # A frozen leader may be a deposed one for a moment: let elections settle. And what an earlier workload left to be done,
   # tables to merge above all, is that one's cost.
-  sleep 1.5
-  wait_until "$PEER_SECONDS" is_idle "$system" || say "bench: $system is still busy" >&2
+  sleep 1
+  wait_until_idle "$system"
   wait_until "$PEER_SECONDS" "leader_$system" || die "$system has no leader: see $DIR"
 }
 
 # measure ROUND WORKLOAD SYSTEM: wakes the system, runs the load, freezes it again.
 measure() {
-  local round=$1 workload=$2 system=$3 protocol=$3 label=$2 found leader=''
+  local round=$1 workload=$2 system=$3 protocol=$3 label=$2 leader=''
   [[ $MODE != grpc ]] || protocol=etcd label="$workload, gRPC, $VALUE_BYTES bytes"
-  say "bench: round $round of $ROUNDS, $label, $system" >&2
   [[ $MODE == sustained && $round -gt 1 ]] || leader=$(wake "$system")
   [[ $MODE != sustained || $round -gt 1 ]] || FIRST_TERM=$(term_of_quorate)
-  local before after machine_before machine_after start=$EPOCHREALTIME
+  record "$round" "$label" "$system" "$system" timed_load "$system" "$workload" "$protocol" "$leader"
+  [[ $MODE == sustained ]] || signal_all "$system" STOP
+}
+
+# timed_load SYSTEM ARGUMENT...: runs `load`, and adds the processor time of the system to its report.
+timed_load() {
+  # shellcheck disable=SC2086  # several process ids
+  load "${@:2}" | "$PEERS" cpu "$SECONDS_EACH" ${PIDS[$1]}
+}
+
+# record ROUND LABEL NAME SYSTEM COMMAND...: runs a command that loads the system and prints a report. Adds the report to the runs, for the
+# row of the table with this label and name. Sets REPORT.
+record() {
+  local round=$1 label=$2 name=$3 system=$4 before after machine_before machine_after start=$EPOCHREALTIME
+  say "bench: round $round of $ROUNDS, $label, $name" >&2
   before=$(($(ticks_of "$system") + $(own_children_ticks)))
   machine_before=$(machine_ticks)
-  # shellcheck disable=SC2086  # several process ids
-  found=$(load "$workload" "$protocol" "$leader" | "$PEERS" cpu "$SECONDS_EACH" ${PIDS[$system]})
+  REPORT=$("${@:5}")
   machine_after=$(machine_ticks)
   after=$(($(ticks_of "$system") + $(own_children_ticks)))
-  [[ $MODE == sustained ]] || signal_all "$system" STOP
-  printf '%s\t%s\t%s\t%s\t%s\n' "$round" "$label" "$system" \
-    "$(noise "$machine_before" "$machine_after" "$((after - before))" "$start")" "$(tr --delete '\n' <<<"$found")" >>"$RUNS"
+  printf '%s\t%s\t%s\t%s\t%s\n' "$round" "$label" "$name" \
+    "$(noise "$machine_before" "$machine_after" "$((after - before))" "$start")" "$(tr --delete '\n' <<<"$REPORT")" >>"$RUNS"
 }
 
 # noise BEFORE AFTER OWN START: the number of cores that other programs used, and the number of stolen cores, tab-separated.
@@ -360,16 +344,17 @@ noise() {
 
 build_fast_binary
 build_peers
-[[ -z $MODE ]] || has jq || install_packages jq
+[[ -z $MODE$EARLIER ]] || has jq || install_packages jq
 
 trap clean_up EXIT
 trap 'exit 130' INT TERM
-VERSIONS[quorate]=$("$(binary)" --version)
+VERSIONS[quorate]=$("${NODES:-$(binary)}" --version)
 systems=(quorate "${peers[@]}")
 for peer in "${peers[@]}"; do "install_$peer"; done
 for system in "${systems[@]}"; do
   "start_$system"
   wait_until "$PEER_SECONDS" "leader_$system" >/dev/null || die "$system did not start: see $DIR"
+  measure_base_load "$system"
   signal_all "$system" STOP
 done
 for data_set in "${DATA_SETS[@]}"; do
@@ -380,6 +365,10 @@ for data_set in "${DATA_SETS[@]}"; do
     signal_all "$system" STOP
   done
   for ((round = 1; round <= ROUNDS; round++)); do
+    if [[ $MODE == holds ]]; then
+      measure_holds "$round"
+      continue
+    fi
     for workload in "${workloads[@]}"; do
       for system in "${systems[@]}"; do
         applies "$workload" "$system" || continue
@@ -390,16 +379,18 @@ for data_set in "${DATA_SETS[@]}"; do
 done
 
 conditions() {
-  local system versions=''
+  local system workload versions='' length="$SECONDS_EACH s"
+  [[ $MODE != holds ]] || length="$BATCHES batches, with an index flush after $HOLDS_JOURNAL"
   for system in "${systems[@]}"; do versions+=${versions:+, }${VERSIONS[$system]}; done
-  printf '%s; %s, %s cores, %s, kernel %s; clients ask %s; %s rounds of %s s\n' \
+  printf '%s; %s, %s cores, %s, kernel %s; clients ask %s; %s ids; %s rounds of %s\n' \
     "$versions" "$(sed --quiet 's/^model name.*: //p' /proc/cpuinfo | head -1)" "$(nproc)" \
-    "$(findmnt --noheadings --output FSTYPE --target "$DIR")" "$(uname --kernel-release)" "$TO" "$ROUNDS" "$SECONDS_EACH"
+    "$(findmnt --noheadings --output FSTYPE --target "$DIR")" "$(uname --kernel-release)" "$TO" "$IDS" "$ROUNDS" "$length"
+  for workload in "${!REFUSED[@]}"; do say "${REFUSED[$workload]}"; done
 }
 
 if [[ $JSON != - ]]; then
   conditions
-  "$PEERS" table "$RUNS"
+  [[ $MODE == idle ]] || "$PEERS" table "$RUNS"
 fi
 if [[ $JSON == - ]]; then
   "$PEERS" table "$RUNS" --json "$(conditions)"
@@ -408,40 +399,5 @@ elif [[ -n $JSON ]]; then
 fi
 [[ -z $COST_MAX ]] || "$PEERS" check "$RUNS" "$COST_MAX" >&2
 
-# figures FILTER: prints a part of the results.
-figures() { "$PEERS" table "$RUNS" --json | jq --raw-output "$1"; }
-
-# check_rates LEAST FILTER: checks the ratios that the filter prints, each followed by its name.
-check_rates() {
-  local ratios ratio name
-  ratios=$(figures "$2")
-  while read -r ratio name; do
-    check_row "$name (at least $1)" "$(LC_ALL=C printf %.2f "$ratio")" "$ratio >= $1"
-  done <<<"$ratios"
-}
-
-case $MODE in
-  grpc) check_rates "$GRPC_RATE_MIN" '.rows[] | select(.system == "etcd") | "\(.quorate_times.rate) \(.workload): times etcd"' ;;
-  holds)
-    check_rates "$HOLDS_RATE_MIN" '.rows[] | select(.quorate_times) | "\(1 / .quorate_times.rate) \(.system): times the plain rate"'
-    errors=$(figures '[.rows[].errors] | add')
-    check_row "errors" "$errors" "$errors == 0"
-    ;;
-  backups)
-    check_rates "$BACKUPS_RATE_MIN" '.rows[] | select(.quorate_times) | "\(1 / .quorate_times.rate) \(.workload): times the plain rate"'
-    costs=$(figures '.rows[] | select(.quorate_times) | "\(1 / .quorate_times.cpu) \(.workload)"')
-    while read -r cost name; do
-      check_row "$name: times the plain CPU time (at most $BACKUPS_COST_MAX)" "$(LC_ALL=C printf %.3f "$cost")" "$cost <= $BACKUPS_COST_MAX"
-    done <<<"$costs"
-    ;;
-  sustained)
-    figures '.runs[] | "  round \(.round): " + (.found |
-      "\(.items_per_s | round) a second, p99 \(.latency_us.p99 / 1000 | round) ms, CPU \(.cpu_us * 10 | round / 10) us")'
-    check_rates "$SUSTAINED_RATE_MIN" '[.runs[].found.items_per_s] | "\(last / first) last round: times the first"'
-    term=$(term_of_quorate)
-    check_row "elections (term before and after)" "$FIRST_TERM, $term" "$FIRST_TERM == $term"
-    errors=$(figures '[.runs[].found.errors | to_entries[] | select(.key | startswith("429") | not) | .value] | add // 0')
-    check_row "errors other than 429" "$errors" "$errors == 0"
-    ;;
-esac >&2
+[[ -z $MODE ]] || "check_$MODE" >&2
 all_hold

@@ -1,0 +1,96 @@
+# shellcheck shell=bash
+# Runs the clusters of Quorate for scripts/bench.sh, and the bare server and the disk that show the limits of the machine. Each has the
+# functions that benches/compare/peers.sh describes.
+#
+# bench.sh reads PIDS and VERSIONS. Their keys are names of systems, not variables.
+# shellcheck disable=SC2034,SC2154
+
+# --- Quorate.
+
+start_cluster() {
+  QUORATE_DIR=$DIR/$1 QUORATE_PORT=${PORTS[$1]} "$ROOT/scripts/cluster.sh" up >&2
+  PIDS[$1]=$(cat "$DIR/$1"/node[123].pid | paste --serial --delimiters ' ')
+}
+
+start_quorate() {
+  local flags="${QUORATE_FLAGS:-} ${WINDOW:+--cut-every $WINDOW}"
+  [[ $MODE != holds ]] || flags+=" --seal-journal-bytes $HOLDS_JOURNAL"
+  QUORATE_BIN=${NODES:-$(binary)} QUORATE_FLAGS=$flags start_cluster quorate
+  [[ -z $WINDOW ]] || QUORATE_ENDPOINTS=$(endpoints_of quorate) "$(binary)" history set --age "$WINDOW" >&2
+}
+
+# leader_quorate: whether there is a leader with a majority. The read succeeds only with both. With --grpc, it prints the endpoints.
+leader_quorate() {
+  local status leader
+  status=$(curl --silent --max-time 2 --output /dev/null --write-out '%{http_code}' \
+    "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/kv/none")
+  [[ $status == 404 ]] || return 1
+  [[ $MODE == grpc ]] || return 0
+  leader=$(curl --silent --max-time 2 "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/cluster" | jq --exit-status --raw-output .leader.id) &&
+    leader_first "$(grpc_endpoint "$leader")" "$(grpc_endpoint 1)" "$(grpc_endpoint 2)" "$(grpc_endpoint 3)"
+}
+term_of_quorate() { curl --silent --max-time 10 "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/cluster" | jq --exit-status --raw-output .term; }
+grpc_endpoint() { printf '127.0.0.1:%d' "$((QUORATE_ETCD_PORT + $1))"; }
+
+# fill_quorate ENDPOINTS: mostly has no work, because `quorate bench` creates its own data before it measures.
+fill_quorate() {
+  case $MODE in
+    grpc) fill_etcd "$1" ;;
+    # The same keys as in etcd.
+    idle) quorate_load quorate leader kv-get --keys "$KEYS" --value-bytes "$VALUE_BYTES" --ops 1 >/dev/null ;;
+    # These runs count all CPU time, which would include that for creating the accounts.
+    holds) quorate_load quorate leader transfer --ops 1 >/dev/null ;;
+  esac
+}
+
+# --- Another version of Quorate. It gets its load from this version, as the other one does.
+
+install_earlier() { VERSIONS[earlier]="earlier $("$EARLIER" --version)"; }
+start_earlier() { QUORATE_BIN=$EARLIER start_cluster earlier; }
+leader_earlier() { QUORATE_PORT=${PORTS[earlier]} leader_quorate; }
+
+# For each workload that the earlier version refuses, the message that says so.
+declare -A REFUSED=()
+
+# fill_earlier: tries one payment of each kind, because old versions have no holds or no fees. They have all other workloads.
+fill_earlier() {
+  local workload report refusal
+  for workload in payment payment-batch; do
+    [[ ,${WORKLOADS:-$ALL_WORKLOADS}, == *,"$workload",* ]] || continue
+    report=$(quorate_load earlier leader "$workload" --ops 1 --batch 1) && continue
+    refusal=$(jq --raw-output '.errors | keys[] | select(test("^(400|404|405|422) "))' <<<"$report")
+    [[ -n $refusal ]] || die "$workload fails with the earlier version, but is not refused"
+    REFUSED[$workload]="$workload is left out for the earlier version, which answers $refusal"
+    say "bench: ${REFUSED[$workload]}" >&2
+  done
+}
+
+# --- Continuous backups to the same disk.
+
+install_backups() { VERSIONS[backups]="the same with backups"; }
+start_backups() {
+  mkdir "$DIR/target"
+  "$(binary)" backup new-key "$DIR/backup.key" >/dev/null 2>&1
+  QUORATE_BACKUP_TARGET=$DIR/target QUORATE_BACKUP_KEY_FILE=$DIR/backup.key start_cluster backups
+}
+leader_backups() { QUORATE_PORT=${PORTS[backups]} leader_quorate; }
+fill_backups() { :; }
+
+# --- A server that only answers: the least that a request over HTTP can cost on this machine.
+
+install_bare() { VERSIONS[bare]="a bare HTTP server"; }
+start_bare() {
+  "$PEERS" serve "$((PEER_PORT + 90))" &
+  PIDS[bare]=$!
+}
+leader_bare() {
+  curl --silent --fail --max-time 2 --output /dev/null "http://127.0.0.1:$((PEER_PORT + 90))/" && printf '127.0.0.1:%d' "$((PEER_PORT + 90))"
+}
+fill_bare() { :; }
+
+# --- The disk alone. It has no process, and its endpoint is a file.
+
+install_disk() { VERSIONS[disk]="fdatasync"; }
+start_disk() { PIDS[disk]=''; }
+leader_disk() { printf '%s' "$DIR/synced"; }
+fill_disk() { :; }
