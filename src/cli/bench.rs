@@ -4,10 +4,12 @@
 //! requests. The percentiles are valid for this number of clients, not for a fixed request rate. The option `--rate` sets a
 //! fixed rate.
 
+mod data;
+mod ids;
 mod requests;
+mod wire;
 
 use std::collections::BTreeMap;
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -16,7 +18,7 @@ use clap::Args;
 use hdrhistogram::Histogram;
 use quorate_client::ledgers::NewLedger;
 use quorate_client::request::new_key;
-use quorate_client::{Ask, Client, Error, Problem, Rejection, Unavailable, Unknown, authority};
+use quorate_client::{Ask, Client, Error, authority};
 use quorate_machine::units::{nanos, parse_duration};
 use serde::Serialize;
 use serde_json::json;
@@ -27,16 +29,12 @@ use super::format::{Format, show};
 use super::global::asking;
 use super::output::{Failure, Progress, Result};
 use super::status::wait_leader;
-use requests::{Endpoint, Maker, Shape, Wire, Workload};
+use data::{create_fee_account, fill, place_holds};
+use requests::{Maker, Shape, Workload};
+use wire::{Endpoint, PAUSE, execute};
 
-/// Pause of a client after a failed request.
-const PAUSE: Duration = Duration::from_millis(20);
 /// Interval between updates of the progress bar.
 const WATCH: Duration = Duration::from_millis(20);
-/// Number of concurrent clients that create the keys before the measurement. Their values can be large.
-const KEY_CLIENTS: u16 = 32;
-/// The same for accounts, of which there can be many millions.
-const ACCOUNT_CLIENTS: u16 = 256;
 
 /// Measure throughput and latency.
 #[derive(Debug, Args)]
@@ -45,8 +43,12 @@ const ACCOUNT_CLIENTS: u16 = 256;
   quorate bench kv-get -c lease --clients 64
   quorate bench transfer-batch --clients 4 --ops 100 --json
   quorate bench transfer-batch --clients 4 --ops 100 --capture
+  quorate bench payment --clients 64 --random-ids
+  quorate bench transfer-batch --clients 4 --ops 100 --run monday --hold
+  quorate bench transfer-batch --clients 4 --ops 100 --run monday --capture --scattered
 
-The command creates a ledger, accounts and keys first, which is not measured. The clients use all endpoints.")]
+The command creates a ledger, accounts and keys first, which is not measured. The clients use all endpoints.
+A request counts as an error if one of its transfers is refused or exists already.")]
 pub struct Bench {
     /// Number of concurrent clients, each with its own connection.
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u64).range(1..=99_999))]
@@ -57,7 +59,8 @@ pub struct Bench {
     /// Seconds to run before the measurement.
     #[arg(long, default_value_t = 1)]
     warmup_seconds: u64,
-    /// Number of requests to measure, instead of a duration.
+    /// Number of requests to measure, instead of a duration. The two requests of a payment count as
+    /// one, also for --rate.
     #[arg(long, conflicts_with_all = ["seconds", "warmup_seconds"])]
     ops: Option<u64>,
     /// Requests per second of all clients together. A client that still waits for an answer skips its next request. Latencies
@@ -66,6 +69,11 @@ pub struct Bench {
     rate: Option<u64>,
     #[command(flatten)]
     shape: Shape,
+    /// Derive the ids from this name instead of a random one. With --capture, take the holds that
+    /// an earlier call with --hold has placed under this name, with the same --ops, --batch and
+    /// --random-ids.
+    #[arg(long, value_name = "NAME", value_parser = run_name)]
+    run: Option<String>,
     /// Number of threads of this command.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=64))]
     threads: u8,
@@ -87,13 +95,29 @@ fn age(text: &str) -> Result<Duration, String> {
     parse_duration(text).map_err(|_| format!("{text:?} is not a duration such as 100ms or 1s"))
 }
 
+fn run_name(text: &str) -> Result<String, String> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+    if (1..=32).contains(&text.len()) && text.bytes().all(is_allowed) {
+        Ok(text.to_owned())
+    } else {
+        Err("a name has 1 to 32 letters, digits or hyphens".to_owned())
+    }
+}
+
 impl Bench {
     /// Creates the test data, runs the measurement and prints the report.
     pub fn run(self, global: &Global) -> Result {
+        if self.shape.workload.is_payment() && (self.shape.hold || self.shape.capture) {
+            return Err(Failure::usage(
+                "a payment has both steps, so it takes neither --hold nor --capture",
+            ));
+        }
+        let random_name = || new_key()[..8].to_owned();
         let shape = Shape {
             query: self.query(global),
             ack: if self.ack_all { "?ack=all" } else { "" },
-            run: new_key()[..8].to_owned(),
+            run: self.run.clone().unwrap_or_else(random_name),
+            captures: self.ops.unwrap_or(0).saturating_mul(self.shape.items()),
             ..self.shape.clone()
         };
         let endpoints = self.set_up(global, &shape)?;
@@ -152,7 +176,10 @@ impl Bench {
             match shape.workload {
                 Workload::KvPut => Ok(()),
                 Workload::KvGet => fill(&endpoints, shape, shape.keys).await,
-                Workload::Transfer | Workload::TransferBatch => {
+                Workload::Transfer
+                | Workload::TransferBatch
+                | Workload::Payment
+                | Workload::PaymentBatch => {
                     let ledger = NewLedger {
                         id: "bench".to_owned(),
                         asset: "BENCH".to_owned(),
@@ -160,10 +187,13 @@ impl Bench {
                     };
                     client.create_ledger(&ledger).await?;
                     fill(&endpoints, shape, shape.accounts).await?;
-                    match self.ops {
-                        Some(ops) if shape.capture => place_holds(&endpoints, shape, ops).await,
-                        _ => Ok(()),
+                    if shape.workload.is_payment() {
+                        create_fee_account(&endpoints, shape).await?;
                     }
+                    if shape.capture && self.run.is_none() {
+                        place_holds(&endpoints, shape).await?;
+                    }
+                    Ok(())
                 }
             }
         })?;
@@ -187,6 +217,7 @@ impl Bench {
             ops: self.ops.unwrap_or(u64::MAX),
             started: AtomicU64::new(0),
             interval: self.interval(),
+            shares_ids: shape.capture || self.run.is_some(),
         });
         let threads: Vec<_> = (0..self.threads)
             .map(|thread| {
@@ -234,7 +265,9 @@ impl Bench {
 #[derive(Debug)]
 struct Plan {
     shape: Shape,
-    /// Start of the measurement. Requests that were due earlier are not counted.
+    /// Start of the measurement. Requests that are answered earlier are not counted. Those that are
+    /// under way count, and make up for those at the end. Otherwise slow requests would get too low
+    /// a rate.
     from: Instant,
     /// End of the measurement. Requests that are answered later are not counted. Absent if the number of requests is
     /// limited instead.
@@ -246,6 +279,8 @@ struct Plan {
     started: AtomicU64,
     /// Time between two requests of the same client. Absent if `--rate` is not given.
     interval: Option<Duration>,
+    /// Whether the ids follow from the number of the request, whichever client sends it.
+    shares_ids: bool,
 }
 
 impl Plan {
@@ -290,13 +325,17 @@ async fn run_client(plan: Arc<Plan>, endpoint: Endpoint, client: u64) -> Tally {
             Some(pace) => pace.wait().await,
             None => Instant::now(),
         };
-        if plan.shape.capture {
+        if plan.shares_ids {
             maker.seek(number);
         }
         maker.next(&mut request);
-        let answered = attempt(&mut wire, &endpoint, &request).await;
+        let mut answered = execute(&mut wire, &endpoint, &request).await;
+        if answered.is_ok() && plan.shape.workload.is_payment() {
+            maker.complete_payments(&mut request);
+            answered = execute(&mut wire, &endpoint, &request).await;
+        }
         let ended = Instant::now();
-        let counts = due >= plan.from && plan.until.is_none_or(|until| ended <= until);
+        let counts = ended >= plan.from && plan.until.is_none_or(|until| ended <= until);
         match answered {
             Ok(()) if counts => record(&mut tally.latencies, ended - due),
             Ok(()) => {}
@@ -348,156 +387,6 @@ impl Pace {
         self.next += self.interval;
         tokio::time::sleep_until(due.into()).await;
         due
-    }
-}
-
-/// Sends one request, and connects to `endpoint` first if necessary.
-async fn attempt(
-    wire: &mut Option<Wire>,
-    endpoint: &Endpoint,
-    request: &[u8],
-) -> Result<(), Error> {
-    if wire.is_none() {
-        let connected = Wire::connect(endpoint).await;
-        let failed = |error: io::Error| unavailable(format!("connecting: {}", error.kind()), None);
-        *wire = Some(connected.map_err(failed)?);
-    }
-    let open = wire.as_mut().expect("connected above");
-    let response = match open.exchange(request).await {
-        Ok(response) => response,
-        Err(error) => {
-            *wire = None;
-            return Err(doubtful(request, format!("no answer: {}", error.kind())));
-        }
-    };
-    let verdict = match response.status {
-        200 | 201 => Ok(()),
-        status => {
-            let problem: Problem = serde_json::from_slice(open.body(&response)).unwrap_or_default();
-            Err(if !problem.is_not_applied() {
-                let code = match &*problem.code {
-                    "" => "some refused",
-                    code => code,
-                };
-                doubtful(request, format!("{status} {code}"))
-            } else if problem.retryable {
-                unavailable(problem.to_string(), Some(problem))
-            } else {
-                Error::Rejection(Box::new(Rejection {
-                    problem,
-                    attempts: 1,
-                }))
-            })
-        }
-    };
-    if response.is_last {
-        *wire = None;
-    }
-    verdict
-}
-
-fn unavailable(why: String, problem: Option<Problem>) -> Error {
-    Error::Unavailable(Box::new(Unavailable {
-        why,
-        problem,
-        attempts: 1,
-    }))
-}
-
-/// Returns the error for a request that may have been executed.
-fn doubtful(request: &[u8], why: String) -> Error {
-    match request.starts_with(b"GET ") {
-        true => unavailable(why, None),
-        false => Error::Unknown(Box::new(Unknown {
-            why,
-            idempotency_key: None,
-            check: None,
-            attempts: 1,
-        })),
-    }
-}
-
-/// Creates `count` accounts or keys with concurrent requests. Existing accounts are left unchanged.
-async fn fill(endpoints: &[Endpoint], shape: &Shape, count: u64) -> Result {
-    let mut running = JoinSet::new();
-    let are_keys = matches!(shape.workload, Workload::KvGet | Workload::KvPut);
-    let clients = if are_keys {
-        KEY_CLIENTS
-    } else {
-        ACCOUNT_CLIENTS
-    };
-    for client in 0..u64::from(clients).min(count) {
-        let (shape, endpoints) = (shape.clone(), endpoints.to_vec());
-        running.spawn(async move {
-            let mut maker = Maker::new(&shape, &endpoints[0].headers, client);
-            let (mut wire, mut request) = (None, Vec::new());
-            // A client creates its accounts in order. If its last one exists, an earlier run has created them all.
-            if !are_keys {
-                let last = count - 1 - (count - 1 - client) % u64::from(clients);
-                maker.get_account(last, &mut request);
-                if attempt(&mut wire, &endpoints[0], &request).await.is_ok() {
-                    return Ok(());
-                }
-            }
-            for number in (client..count).step_by(clients.into()) {
-                request.clear();
-                match are_keys {
-                    true => maker.put(number, &mut request),
-                    false => maker.account(number, &mut request),
-                }
-                persist(&mut wire, &endpoints, &request).await?;
-            }
-            Ok::<_, Error>(())
-        });
-    }
-    while let Some(filled) = running.join_next().await {
-        let filled = filled.expect("a client does not panic");
-        filled.map_err(|error| {
-            Failure::from(error).within("creating the data for the measurement failed")
-        })?;
-    }
-    Ok(())
-}
-
-/// Places the holds that `ops` requests of this `shape` capture.
-async fn place_holds(endpoints: &[Endpoint], shape: &Shape, ops: u64) -> Result {
-    /// Minimum size of a batch, so that the holds for single captures are placed quickly.
-    const BATCH_MIN: u64 = 100;
-    let holds = Shape {
-        workload: Workload::TransferBatch,
-        batch: shape.items().max(BATCH_MIN),
-        hold: true,
-        capture: false,
-        ..shape.clone()
-    };
-    let mut maker = Maker::new(&holds, &endpoints[0].headers, 0);
-    let (mut wire, mut request) = (None, Vec::new());
-    for number in 0..ops.saturating_mul(shape.items()).div_ceil(holds.batch) {
-        maker.seek(number);
-        maker.next(&mut request);
-        let placed = persist(&mut wire, endpoints, &request).await;
-        placed.map_err(|error| Failure::from(error).within("placing the holds failed"))?;
-    }
-    Ok(())
-}
-
-/// Sends a request until it succeeds or is refused for good, at most 50 times. It must be safe to send the request more than
-/// once.
-async fn persist(
-    wire: &mut Option<Wire>,
-    endpoints: &[Endpoint],
-    request: &[u8],
-) -> Result<(), Error> {
-    let mut turn = 0;
-    loop {
-        let attempt = attempt(wire, &endpoints[turn % endpoints.len()], request).await;
-        turn += 1;
-        match attempt {
-            Err(Error::Unavailable(_) | Error::Unknown(_)) if turn < 50 => {}
-            ended => return ended,
-        }
-        *wire = None;
-        tokio::time::sleep(PAUSE * 5).await;
     }
 }
 
@@ -578,7 +467,7 @@ struct Report {
     workload: Workload,
     /// Number of concurrent clients.
     clients: u64,
-    /// Number of items per request: the transfers in a batch, or 1 for all other requests.
+    /// Number of items per request: the transfers or payments in a batch, or 1 for all other requests.
     items: u64,
     /// Number of requests per second that the user asked for with `--rate`.
     rate: Option<u64>,
@@ -602,6 +491,7 @@ impl Report {
             seconds: self.elapsed.as_secs_f64(),
             ops: latencies.len(),
             ops_per_s: self.per_second(),
+            item: self.workload.item(),
             items_per_s: self.per_second() * self.items as f64,
             latency_us: Latencies {
                 mean: latencies.mean() / 1000.0,
@@ -634,6 +524,8 @@ struct Figures<'a> {
     seconds: f64,
     ops: u64,
     ops_per_s: f64,
+    /// What `items_per_s` counts.
+    item: &'static str,
     items_per_s: f64,
     latency_us: Latencies,
     rate: Option<u64>,
@@ -664,6 +556,14 @@ mod tests {
     use quorate_client::{Problem, Rejection};
 
     use super::*;
+
+    #[test]
+    fn the_name_of_a_run_must_fit_into_an_id() {
+        assert!(run_name("monday-2").is_ok());
+        for name in ["", "a\"b", "a/2", &"a".repeat(33)] {
+            assert!(run_name(name).is_err(), "{name}");
+        }
+    }
 
     #[test]
     fn clients_are_added_up() {
@@ -701,6 +601,7 @@ mod tests {
         let json = json!(report.figures());
         assert_eq!(json["ops"], 200);
         assert_eq!(json["items_per_s"], 1000.0);
+        assert_eq!(json["item"], "transfer");
         assert_eq!(json["errors"]["503 no_leader"], 2);
         let p99 = json["latency_us"]["p99"].as_f64().unwrap();
         assert!((98.0..101.0).contains(&p99), "{p99}");

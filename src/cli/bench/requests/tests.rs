@@ -11,10 +11,13 @@ fn shape(workload: Workload) -> Shape {
         batch: 3,
         hold: false,
         capture: false,
+        scattered: false,
+        random_ids: false,
         metadata: false,
         query: "?consistency=lease".to_owned(),
         ack: "?ack=all",
         run: "r".to_owned(),
+        captures: 0,
     }
 }
 
@@ -73,6 +76,85 @@ fn a_client_captures_the_holds_that_another_one_has_placed() {
     assert!(others.iter().all(|id| !holds.contains(id)), "{others:?}");
 }
 
+/// Returns `field` of all transfers in the first ten batches of a run.
+fn fields(shape: &Shape, field: &str) -> Vec<String> {
+    let mut all = Vec::new();
+    for number in 0..10 {
+        let mut maker = Maker::new(shape, "", number % 4);
+        maker.seek(number);
+        maker.next(&mut Vec::new());
+        let batch: Value = serde_json::from_slice(&maker.body).unwrap();
+        for transfer in batch["transfers"].as_array().unwrap() {
+            all.push(transfer[field].as_str().unwrap().to_owned());
+        }
+    }
+    all
+}
+
+#[test]
+fn scattered_captures_take_every_hold_once_in_another_order() {
+    for random_ids in [false, true] {
+        let plain = Shape {
+            random_ids,
+            ..shape(Workload::TransferBatch)
+        };
+        let holds = Shape {
+            hold: true,
+            ..plain.clone()
+        };
+        let captures = Shape {
+            capture: true,
+            scattered: true,
+            captures: 30,
+            ..plain
+        };
+        let (mut placed, mut captured) = (fields(&holds, "id"), fields(&captures, "of"));
+        assert_eq!(placed.is_sorted(), !random_ids);
+        assert_ne!(captured, placed);
+        placed.sort_unstable();
+        captured.sort_unstable();
+        assert_eq!(captured, placed);
+    }
+}
+
+#[test]
+fn a_payment_is_a_hold_and_its_capture_with_a_fee() {
+    for (workload, path, hold, capture) in [
+        (Workload::Payment, "/v1/transactions", "", ""),
+        (
+            Workload::PaymentBatch,
+            "/v1/transactions/batch",
+            "/transfers/2",
+            "/transactions/2",
+        ),
+    ] {
+        let mut maker = Maker::new(&shape(workload), "", 7);
+        let mut out = Vec::new();
+        for _ in 0..2 {
+            maker.next(&mut out);
+            let holds: Value = serde_json::from_slice(&maker.body).unwrap();
+            maker.complete_payments(&mut out);
+            let captures: Value = serde_json::from_slice(&maker.body).unwrap();
+            assert!(out.starts_with(format!("POST {path}?ack=all ").as_bytes()));
+            let hold = holds.pointer(hold).unwrap();
+            let capture = captures.pointer(capture).unwrap();
+            assert_eq!(hold["kind"], "hold");
+            assert_ne!(capture["id"], hold["id"]);
+            assert_eq!(capture["postings"][0]["of"], hold["id"]);
+            assert_eq!(capture["postings"][0]["fee"]["account"], FEE_ACCOUNT);
+        }
+    }
+}
+
+#[test]
+fn a_batch_of_payments_has_room_for_their_fees() {
+    let full = Shape {
+        batch: 8190,
+        ..shape(Workload::PaymentBatch)
+    };
+    assert_eq!(full.items(), 4095);
+}
+
 #[test]
 fn requests_are_what_the_api_takes() {
     let (head, body) = request(Workload::KvPut);
@@ -93,18 +175,4 @@ fn requests_are_what_the_api_takes() {
     let batch: Value = serde_json::from_slice(&body).unwrap();
     assert_eq!(batch["transfers"].as_array().unwrap().len(), 3);
     assert_ne!(batch["transfers"][0]["id"], batch["transfers"][1]["id"]);
-}
-
-#[test]
-fn a_response_is_parsed_once_it_is_whole() {
-    let whole =
-        b"HTTP/1.1 207 Multi-Status\r\nA: b\r\nContent-Length: 3\r\nconnection: close\r\n\r\nabc";
-    for cut in 0..whole.len() {
-        assert_eq!(parse(&whole[..cut]).unwrap(), None, "{cut}");
-    }
-    let response = parse(whole).unwrap().unwrap();
-    assert_eq!((response.status, response.is_last), (207, true));
-    assert_eq!(&whole[response.body], b"abc");
-    assert!(parse(b"HTTP/1.1 200 OK\r\n\r\n").is_err());
-    assert!(parse(b"x\r\n\r\n").is_err());
 }
