@@ -185,3 +185,16 @@ pub async fn blocking<T: Send + 'static>(
         .await
         .expect("a read does not panic")?)
 }
+
+/// Runs `read` on this thread if it `is_small`, and as [`blocking`] does otherwise. Two changes of
+/// thread cost more than a few reads of single transfers. If one of these must wait for the disk,
+/// the storage moves the other tasks of this thread away first.
+pub async fn blocking_unless<T: Send + 'static>(
+    is_small: bool,
+    read: impl FnOnce() -> Result<T, quorate_machine::Fault> + Send + 'static,
+) -> Result<T> {
+    if is_small {
+        return Ok(read()?);
+    }
+    blocking(read).await
+}

@@ -10,7 +10,7 @@ use quorate_machine::{Fault, refusal};
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{At, TransferRow, View};
 
-use crate::app::{Shared, blocking};
+use crate::app::{Shared, blocking, blocking_unless};
 use crate::core::{Code, Problem, Result};
 use crate::ledger::draft::{Draft, Referable};
 
@@ -91,7 +91,7 @@ pub async fn read_named(
     look_up(app, names, detail).await
 }
 
-/// Calls [`rows_of`] on another thread, and in a turn if there is much to read.
+/// Calls [`rows_of`] on another thread unless there is one name, and in a turn if there is much to read.
 async fn look_up(
     app: &Shared,
     names: Arc<[String]>,
@@ -99,7 +99,7 @@ async fn look_up(
 ) -> Result<Vec<Vec<Referable>>> {
     if names.len() <= LIGHT_MAX {
         let (view, names) = (app.raft.view(), names.clone());
-        let unless_long = blocking(move || {
+        let unless_long = blocking_unless(names.len() == 1, move || {
             for name in names.iter() {
                 if view
                     .transfer(&posting(name, LIGHT_MAX + 1))?

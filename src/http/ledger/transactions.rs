@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use tokio::sync::MutexGuard;
 
 use crate::access::{READ_LEDGER, WRITE_LEDGER};
-use crate::app::{Shared, blocking};
+use crate::app::{Shared, blocking, blocking_unless};
 use crate::core::{
     ApiError, BodyLimit, ClientRequest, Code, Place, Repeat, Response, Result, Rules,
     ValidationErrors, created_status, location,
@@ -38,6 +38,8 @@ use crate::openapi::Operation;
 use crate::routes::Routes;
 
 pub const TRANSACTIONS: &str = "/v1/transactions/";
+/// Maximum number of postings whose answer is read on the thread of the request.
+const SMALL_POSTINGS_MAX: usize = 8;
 /// Maximum number of postings whose answer needs no turn.
 const LIGHT_POSTINGS_MAX: usize = 32;
 /// Maximum number of postings for which a step does not count as a large write.
@@ -231,7 +233,8 @@ async fn posted(
         .filter_map(TransferResult::position)
         .collect();
     let view = app.raft.view();
-    let (notes, mut postings) = blocking(move || {
+    let is_small = positions.len() <= SMALL_POSTINGS_MAX;
+    let (notes, mut postings) = blocking_unless(is_small, move || {
         let rows = view.transfers_at(&positions)?;
         Ok((view.notes(&rows)?, rows))
     })

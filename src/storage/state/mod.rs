@@ -2,9 +2,9 @@
 //!
 //! Applying a log entry adds records of its results to the *journal*. New accounts and changed keys
 //! are written to their tables in the same batch as these records, which can contain the results of
-//! several entries. Balances and recent transfers are kept in memory. From time to time, a
+//! several entries. Balances, holds and recent transfers are kept in memory. From time to time, a
 //! background task called an *index flush* writes them to further tables. These tables contain
-//! transfer ids, transfer lists of accounts and metadata, pages of balances, and filters over the
+//! transfer ids, transfer lists of accounts and metadata, pages of balances and holds, and filters over the
 //! transfer ids. The index flush also records the last log entry that these tables include. When a
 //! database is opened, the changes after that entry are derived from the journal, by the same code
 //! that applies entries. The journal has retention limits: its old part is *archived*, which moves

@@ -72,7 +72,7 @@ use super::db::layout::{
     AccountFixed, PAGE_ACCOUNTS, account_id_key, after_prefix, as_index, ledger_account_key,
     page_key, parse_page, reply_key,
 };
-use super::db::{Range, Table};
+use super::db::{Range, Table, wait_for_disk};
 use super::handle::State;
 use super::memory::accounts::slot;
 use super::memory::live::{LedgerState, Live};
@@ -267,7 +267,7 @@ impl Core {
                     )?;
                 }
             } else if some[0].index <= self.floor() || !self.journal_records(some, &mut whole)? {
-                done = self.archived_records(positions, each)?;
+                done = wait_for_disk(|| self.archived_records(positions, each))?;
             }
             positions = &positions[done..];
         }
