@@ -265,7 +265,7 @@ impl<'a> Record<'a> {
             return HoldChange::of_step(step, at);
         }
         if let Record::Ended(ended) = self {
-            return Some(HoldChange::of_expiry(ended));
+            return Some(HoldChange::of_expiry(ended, at));
         }
         None
     }

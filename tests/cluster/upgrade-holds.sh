@@ -6,7 +6,7 @@
 set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
-help_if_asked "$@"
+[[ ${1:-} != @(help|--help|-h) ]] || help_if_asked "$@"
 (($# == 1)) || die "the program of a release is wanted"
 
 OLD=$(realpath "$1")

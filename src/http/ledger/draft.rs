@@ -13,7 +13,7 @@ use quorate_machine::notes::{Label, Role};
 use quorate_machine::postings::{PostingTerms, Tie};
 use quorate_machine::units::nanos;
 use quorate_machine::{AccountRef, Left, NO_MAXIMUM, NewTransfer, Position, Step, id, reply};
-use quorate_storage::state::TransferRow;
+use quorate_storage::state::{SimpleHold, TransferRow};
 
 pub use self::amounts::resolve_amounts;
 use self::amounts::{Unresolved, field_of};
@@ -21,11 +21,13 @@ pub use self::groups::{Referable, command, drop_skipped, link, place_in_request,
 pub use self::reasons::find_units;
 use self::reasons::{Referred, Unit};
 pub use self::version4::as_version4;
+use crate::core::{ClientRequest, Result};
 use crate::input::amount::{SentAmount, TransferAmount};
 use crate::input::fields::Fields;
 use crate::ledger::describe_differences;
 use crate::ledger::metadata::{original_metadata, read_metadata, shown};
 use crate::ledger::parts::{self, Part};
+use crate::ledger::transfer_row::check_accounts_writable;
 
 /// The transfer that a request body describes. Its strings borrow from the body, unless they contain escape sequences.
 #[derive(Clone, Debug, Default)]
@@ -471,6 +473,31 @@ impl Draft<'_> {
                 .as_ref()
                 .is_none_or(|unresolved| unresolved.amount.is_zero())
             && !matches!(self.step, Step::Capture { keep: true, .. })
+    }
+
+    /// Returns the id in `of` if this is a capture or a void that can stand for one transfer only.
+    pub fn hold_id(&self) -> Option<&str> {
+        let is_of_hold = matches!(self.step, Step::Capture { .. } | Step::Void { .. });
+        let is_possible = is_of_hold && self.part_count() < id::POSTINGS_MAX;
+        self.of
+            .as_deref()
+            .filter(|of| is_possible && !of.contains('/'))
+    }
+
+    /// Does what [`Draft::expand`] does if `of` names this `hold`.
+    pub fn refer_to_hold(&mut self, call: &ClientRequest, hold: SimpleHold) -> Result<()> {
+        let [debit, credit] = hold.accounts;
+        check_accounts_writable(
+            call,
+            self.of.as_deref().unwrap_or_default(),
+            [&debit, &credit],
+        )?;
+        self.referred = Some(Box::new(Referred::hold(hold.amount)));
+        (self.debit, self.credit) = (debit.into(), credit.into());
+        if let Step::Capture { of, .. } | Step::Void { of } = &mut self.step {
+            *of = hold.position;
+        }
+        Ok(())
     }
 
     /// Gives the step the position and the accounts of the `earlier` transfer.

@@ -7,7 +7,7 @@ use quorate_machine::BATCH_LEN_MAX;
 use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Place, Result, too_many};
 use crate::ledger::draft::{Draft, as_version4, mark_shared, renumber, resolve_amounts};
-use crate::ledger::references::read_earlier;
+use crate::ledger::references::{read_earlier, read_simple_holds};
 
 /// The meaning of linked transfers in a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,11 +59,14 @@ async fn find_earlier<'a>(
     drafts: Vec<Draft<'a>>,
     deadline: Instant,
 ) -> Result<Vec<Draft<'a>>> {
-    let earlier = read_earlier(app, &drafts, deadline).await?;
+    let holds = read_simple_holds(app, &drafts).await?;
+    let others = drafts.iter().zip(&holds).filter(|(_, hold)| hold.is_none());
+    let others = Vec::from_iter(others.map(|(draft, _)| draft));
+    let earlier = read_earlier(app, &others, deadline).await?;
     let mut found = earlier.of_steps();
     let mut all: Vec<Draft<'a>> = Vec::with_capacity(drafts.len());
     let mut parts = 0;
-    for (place, draft) in drafts.into_iter().enumerate() {
+    for (place, (mut draft, hold)) in drafts.into_iter().zip(holds).enumerate() {
         let wrong = |field: &str, detail: String| {
             ApiError::invalid(
                 Place::Pointer(format!("{}/{field}", pointer(place))),
@@ -72,7 +75,10 @@ async fn find_earlier<'a>(
         };
         let (start, of) = (all.len(), draft.of.clone());
         let is_chained = draft.linked || all.last().is_some_and(|last| last.linked);
-        if of.is_some() {
+        if let Some(hold) = hold {
+            draft.refer_to_hold(call, hold)?;
+            all.push(draft);
+        } else if of.is_some() {
             draft.expand(
                 call,
                 found.next().unwrap_or_default(),

@@ -8,7 +8,7 @@ use std::time::Instant;
 use quorate_machine::id::{POSTINGS_MAX, named_transfer, posting, split_name};
 use quorate_machine::{Fault, refusal};
 use quorate_raft::ReadLevel;
-use quorate_storage::state::{At, TransferRow, View};
+use quorate_storage::state::{At, SimpleHold, TransferRow, View};
 
 use crate::app::{Shared, blocking, blocking_unless};
 use crate::core::{Code, Problem, Result};
@@ -42,11 +42,36 @@ impl EarlierTransfers {
     }
 }
 
+/// Returns for each of `drafts` the hold that it captures or voids, if that is a [`SimpleHold`]. Most
+/// are, and reading them costs a fraction of [`read_earlier`].
+pub async fn read_simple_holds(
+    app: &Shared,
+    drafts: &[Draft<'_>],
+) -> Result<Vec<Option<SimpleHold>>> {
+    let ids = Vec::from_iter(drafts.iter().filter_map(Draft::hold_id).map(str::to_owned));
+    let count = ids.len();
+    if count == 0 {
+        return Ok(vec![None; drafts.len()]);
+    }
+    let read = async move {
+        let view = app.raft.view();
+        let read = move || view.simple_holds(&Vec::from_iter(ids.iter().map(String::as_str)));
+        blocking_unless(count == 1, read).await
+    };
+    let mut holds = app
+        .budget
+        .run_if(count > LIGHT_MAX, read)
+        .await?
+        .into_iter();
+    let of_draft = |draft: &Draft<'_>| draft.hold_id().and_then(|_| holds.next().flatten());
+    Ok(drafts.iter().map(of_draft).collect())
+}
+
 /// Reads the earlier transfers that the steps in `drafts` refer to. The rows lack their metadata: steps do
 /// not need it, and that of a whole batch could take more than 100 MB.
 pub async fn read_earlier(
     app: &Shared,
-    drafts: &[Draft<'_>],
+    drafts: &[&Draft<'_>],
     deadline: Instant,
 ) -> Result<EarlierTransfers> {
     let (mut names, mut known, mut places) = (Vec::new(), HashMap::new(), Vec::new());

@@ -192,11 +192,14 @@ fn refusal_name(number: u16) -> Option<&'static str> {
 
 /// Checks that the client may write to both accounts of an existing transfer.
 pub fn check_writable(call: &ClientRequest, row: &TransferRow) -> Result<()> {
-    let check = |account: &str| call.check_access(Scope::Ledger, Access::Write, account);
-    let checked = check(&row.debit_account).and_then(|()| check(&row.credit_account));
+    check_accounts_writable(call, &row.id, [&row.debit_account, &row.credit_account])
+}
+
+/// Does the same as [`check_writable`] for the transfer `id` between these `accounts`.
+pub fn check_accounts_writable(call: &ClientRequest, id: &str, accounts: [&str; 2]) -> Result<()> {
+    let check = |account| call.check_access(Scope::Ledger, Access::Write, account);
     // The error must not name an account of a hidden transfer.
-    checked.map_err(|_| {
-        let id = &row.id;
+    accounts.into_iter().try_for_each(check).map_err(|_| {
         let detail = format!("the token does not permit writes to both accounts of {id}");
         ApiError::new(Code::Forbidden, detail)
     })

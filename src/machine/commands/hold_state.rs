@@ -5,21 +5,29 @@
 
 use super::holds::{HOLD, encode_sums, hold_row_key, position_bytes};
 use super::timers::{Clock, Timer};
-use super::{Balance, Ending, Left, Past, Step, StepRecord};
+use super::{Balance, EndedRecord, Ending, Left, Past, Step, StepRecord};
 use crate::id::AccountNumber;
+use crate::position::Position;
 use crate::row_write::{RowBefore, RowKey, RowValue, RowWrite};
 use crate::store::{HELD, mark_row_key};
-use crate::{EndedRecord, Position};
 
 /// How far the steps of a hold have come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HoldStatus {
     /// The hold is open, and has had no step.
-    Whole,
+    Whole {
+        /// Set if it is linked to the next transfer, so that it may begin a transaction.
+        is_linked: bool,
+    },
     /// The hold is open, and a part of it was captured.
     Partial,
     /// The hold has ended.
-    Ended(Ending),
+    Ended {
+        /// The way in which it has ended.
+        how: Ending,
+        /// Position of the record that has ended it.
+        by: Position,
+    },
 }
 
 /// All that a later step needs to know about an accepted hold.
@@ -41,15 +49,30 @@ impl Hold {
     /// Returns true if the hold has not ended.
     #[inline]
     pub fn is_open(&self) -> bool {
-        !matches!(self.status, HoldStatus::Ended(_))
+        !matches!(self.status, HoldStatus::Ended { .. })
+    }
+
+    /// Returns true if the hold has had no step.
+    #[inline]
+    pub fn is_whole(&self) -> bool {
+        matches!(self.status, HoldStatus::Whole { .. })
+    }
+
+    /// Returns the position of the capture or the void that has ended the hold.
+    #[inline]
+    pub fn last_step(&self) -> Option<Position> {
+        match self.status {
+            HoldStatus::Ended { how, by } if how != Ending::Expired => Some(by),
+            HoldStatus::Whole { .. } | HoldStatus::Partial | HoldStatus::Ended { .. } => None,
+        }
     }
 
     /// Returns the remainder of the hold.
     #[inline]
     pub fn left(&self) -> Left {
         let ended = match self.status {
-            HoldStatus::Whole | HoldStatus::Partial => None,
-            HoldStatus::Ended(how) => Some(how),
+            HoldStatus::Whole { .. } | HoldStatus::Partial => None,
+            HoldStatus::Ended { how, .. } => Some(how),
         };
         let amount = self.amount;
         Left { ended, amount }
@@ -58,9 +81,10 @@ impl Hold {
     /// Returns the writes that bring the auxiliary rows of the hold into this state.
     pub fn row_writes(&self) -> Vec<RowWrite> {
         // The keys contain the position of the hold, so their rows exist exactly while it is open.
-        let before = match self.status {
-            HoldStatus::Whole => RowBefore::Absent,
-            HoldStatus::Partial | HoldStatus::Ended(_) => RowBefore::Empty,
+        let before = if self.is_whole() {
+            RowBefore::Absent
+        } else {
+            RowBefore::Empty
         };
         let while_open = |key| {
             let value = self.is_open().then(|| RowValue::new(&[]));
@@ -72,7 +96,7 @@ impl Hold {
         if self.ends_ns != 0 {
             rows.push(while_open(timer_key(self.ends_ns, self.at)));
         }
-        if self.status != HoldStatus::Whole {
+        if !self.is_whole() {
             rows.push(self.left().row(self.at));
         }
         rows
@@ -110,18 +134,20 @@ impl HoldChange {
     /// Returns the effect of the `record` at `at`, or `None` if it changes no hold.
     #[inline]
     pub(crate) fn of_step(record: &StepRecord<'_>, at: Position) -> Option<HoldChange> {
+        let ended = |how| HoldStatus::Ended { how, by: at };
         let (at, amount, status) = match record.step {
             _ if record.transfer.refusal != 0 => return None,
             Step::Transfer | Step::Sweep | Step::Refund { .. } => return None,
             // The field `left` of a sweep has its maximum.
             Step::Hold { .. } | Step::SweepHold { .. } => {
-                (at, record.transfer.amount, HoldStatus::Whole)
+                let is_linked = record.transfer.linked;
+                (at, record.transfer.amount, HoldStatus::Whole { is_linked })
             }
             Step::Capture { of, .. } | Step::Void { of } if record.left > 0 => {
                 (of, record.left, HoldStatus::Partial)
             }
-            Step::Capture { of, .. } => (of, 0, HoldStatus::Ended(Ending::Captured)),
-            Step::Void { of } => (of, 0, HoldStatus::Ended(Ending::Voided)),
+            Step::Capture { of, .. } => (of, 0, ended(Ending::Captured)),
+            Step::Void { of } => (of, 0, ended(Ending::Voided)),
         };
         let hold = Hold {
             at,
@@ -134,14 +160,17 @@ impl HoldChange {
         Some(HoldChange { hold, pending })
     }
 
-    /// Returns the effect of an expiry.
-    pub(crate) fn of_expiry(record: &EndedRecord) -> HoldChange {
+    /// Returns the effect of the expiry at `at`.
+    pub(crate) fn of_expiry(record: &EndedRecord, at: Position) -> HoldChange {
         let hold = Hold {
             at: record.hold,
             accounts: record.accounts,
             ends_ns: record.ends_ns,
             amount: 0,
-            status: HoldStatus::Ended(Ending::Expired),
+            status: HoldStatus::Ended {
+                how: Ending::Expired,
+                by: at,
+            },
         };
         let pending = record.pending;
         HoldChange { hold, pending }

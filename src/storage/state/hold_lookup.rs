@@ -11,8 +11,9 @@ use quorate_machine::store::HELD;
 use quorate_machine::{Balance, Fault, Left, Position, left_key, parse_pending};
 
 use super::core::Core;
-use super::db::hold_rows::{PageTimer, bit_of, page_key, page_of, positions_in, read_page};
+use super::db::hold_rows::{PAGE_RECORDS, PageTimer, bit_of, read_holds};
 use super::db::{Range, Table};
+use super::memory::holds::Holds;
 use super::memory::live::Live;
 
 impl Core {
@@ -38,11 +39,8 @@ impl Core {
         if recent.is_some() || at.index > live.holds.stored_to {
             return Ok(recent);
         }
-        let page = page_of(at);
         live.stored_rows.misses.add(1);
-        let row = self.db.get(Table::History, &page_key(page))?;
-        let row = row.as_deref().unwrap_or_default();
-        Ok(read_page(&self.db, page, row, bit_of(at))?.pop())
+        Ok(read_holds(&self.db, &[at])?.pop())
     }
 
     /// Returns the remainder of the accepted hold at `at`, which has reserved `amount`.
@@ -57,32 +55,45 @@ impl Core {
     }
 
     /// Returns the ends and the positions of the first `max` open holds in pages that end within
-    /// `due_ns`, in order.
+    /// `due_ns`, in order. No change of a hold may be undone after this call.
     pub fn ending_holds(
         &self,
-        live: &Live,
+        holds: &mut Holds,
+        due_ns: ops::Range<u64>,
+        max: usize,
+    ) -> Result<Vec<(u64, Position)>, Fault> {
+        if holds.paged.is_none() || max == 0 {
+            return Ok(Vec::new());
+        }
+        let older_ns = due_ns.start.max(holds.older_due_ns)..due_ns.end;
+        let mut found = self.ending_older_holds(holds, older_ns, max)?;
+        if due_ns.contains(&holds.older_due_ns) {
+            holds.older_due_ns = found.first().map_or(due_ns.end, |(first_ns, _)| *first_ns);
+        }
+        let recent = holds.recent.timers(timer_range(&due_ns));
+        found.extend(recent.flat_map(|timer| still_open(holds, timer)).take(max));
+        Ok(found.into_iter().take(max).collect())
+    }
+
+    /// Returns at least the first `max` of the frozen and the stored holds that end within `due_ns`.
+    fn ending_older_holds(
+        &self,
+        holds: &Holds,
         due_ns: ops::Range<u64>,
         max: usize,
     ) -> Result<BTreeSet<(u64, Position)>, Fault> {
-        let mut found = BTreeSet::new();
-        if live.holds.paged.is_none() || due_ns.is_empty() {
+        let (mut found, range) = (BTreeSet::new(), timer_range(&due_ns));
+        if due_ns.is_empty() {
             return Ok(found);
         }
-        // A timer keeps the bits of the holds that have ended since it was written.
-        let still_open = |(timer, bits): (PageTimer, u32)| {
-            let open = positions_in(timer.page, bits).filter(|at| live.holds.open.contains(*at));
-            open.map(move |at| (timer.due_ns, at))
-        };
-        let range = [due_ns.start, due_ns.end].map(PageTimer::first_at);
-        for holds in live.holds.generations() {
-            found.extend(holds.timers(range).flat_map(still_open).take(max));
-        }
-        let [from, to] = range.map(PageTimer::key);
+        let frozen = holds.frozen.iter().flat_map(|frozen| frozen.timers(range));
+        found.extend(frozen.flat_map(|timer| still_open(holds, timer)).take(max));
         let open_in_row = |(key, value): (&[u8], &[u8])| {
             let timer = PageTimer::read(&self.db, key, value);
-            let open = timer.map(|timer| Vec::from_iter(still_open(timer)));
+            let open = timer.map(|timer| Vec::from_iter(still_open(holds, timer)));
             (!open.as_ref().is_ok_and(Vec::is_empty)).then_some(open)
         };
+        let [from, to] = range.map(PageTimer::key);
         let range = Range::from(&from).to(&to);
         for open in self
             .db
@@ -90,6 +101,24 @@ impl Core {
         {
             found.extend(open?);
         }
-        Ok(found.into_iter().take(max).collect())
+        Ok(found)
     }
+}
+
+fn timer_range(due_ns: &ops::Range<u64>) -> [PageTimer; 2] {
+    [due_ns.start, due_ns.end].map(PageTimer::first_at)
+}
+
+/// Returns the end and the position of each hold of a timer that has not ended since it was set.
+fn still_open(
+    holds: &Holds,
+    (timer, bits): (PageTimer, u32),
+) -> impl Iterator<Item = (u64, Position)> {
+    let end = Position {
+        record: timer.page.record.saturating_add(PAGE_RECORDS),
+        ..timer.page
+    };
+    let open = holds.open.range(timer.page, end);
+    open.filter(move |at| bits & bit_of(*at) != 0)
+        .map(move |at| (timer.due_ns, at))
 }

@@ -12,7 +12,7 @@ use quorate_machine::{
 
 use super::core::{ApplierState, Loaded};
 use super::db::classes::ClassLists;
-use super::db::hold_rows::{self, HoldList};
+use super::db::hold_rows::{self, HoldList, PagedHolds};
 use super::db::journal::{CHUNK_RECORDS, Chunk, Trail};
 use super::db::layout::{
     KvCell, LedgerFixed, as_index, auxiliary_row_key, journal_key, page_key,
@@ -44,6 +44,7 @@ pub struct Stamps {
     pub searchable: Option<Searchable>,
     pub step_lists: Option<StepLists>,
     pub class_lists: Option<ClassLists>,
+    pub paged_holds: Option<PagedHolds>,
     pub indexed: Indexed,
     pub indexing: Option<Indexing>,
     pub floor: Floor,
@@ -67,6 +68,7 @@ impl Stamps {
             searchable: meta::get(db)?,
             step_lists: meta::get(db)?,
             class_lists: meta::get(db)?,
+            paged_holds: meta::get(db)?,
             indexed: meta::get(db)?.unwrap_or_default(),
             indexing: meta::get(db)?,
             floor: meta::get(db)?.unwrap_or_default(),
@@ -96,6 +98,7 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
     live.class_lists = stamps.class_lists;
     live.anchored_after = stamps.anchored_after;
     live.holds = load_holds(db, tuning)?;
+    live.holds.paged = stamps.paged_holds;
     let counter = db.get(Table::KeyedCommand, &auxiliary_row_key(COUNTER_KEY))?;
     live.stored_counter = counter.map(|row| row.to_vec());
     load_ledgers(db, &stamps.indexed.balances, &mut live)?;
@@ -137,7 +140,6 @@ fn load_access(db: &Db) -> Result<Option<ModIndex>, Fault> {
 /// Loads the set of the open holds in pages, as of their stamp.
 fn load_holds(db: &Db, tuning: &Tuning) -> Result<Holds, Fault> {
     let mut holds = Holds::new(tuning.pending_max);
-    holds.paged = meta::get(db)?;
     holds.stored_to = hold_rows::stamp(db, None)?.to;
     // Unlike the pages, the lists have nothing of the holds that have ended.
     let range = Range::whole(&hold_rows::LISTS).to(&hold_rows::STAMP);

@@ -58,6 +58,7 @@ pub use options::{StateOptions, StateSettings};
 pub use read::balances::BalanceReader;
 pub use read::changes::{StateChange, StateChanges};
 pub use read::closes::{ClosedPart, Closes};
+pub use read::holds::SimpleHold;
 pub use read::inheritance::Inheritance;
 pub use read::key_history::{KeyChanges, KeyLog};
 pub use read::key_ranges::{CountedKeys, When};

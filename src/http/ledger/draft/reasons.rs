@@ -37,6 +37,17 @@ impl Referred {
         }
     }
 
+    /// Describes an accepted hold of this `amount`. No refusal names its duration.
+    pub(super) fn hold(amount: u128) -> Referred {
+        Referred {
+            step: Step::Hold { lasts_ns: 0 },
+            amount,
+            is_refused: false,
+            is_shared: false,
+            left: None,
+        }
+    }
+
     /// Explains why a step does not fit this transfer, whose name is `of`, and what the client can do instead.
     fn wrong_kind(&self, of: &str) -> String {
         let why = match self.step {

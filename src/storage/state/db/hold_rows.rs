@@ -6,17 +6,18 @@
 //!
 //! | key | value |
 //! |---|---|
-//! | `0xd0`, page | for each hold its place u8 and its status u8; if it is open, also its accounts u32 and u32, its end u64 and its amount u128 |
+//! | `0xd0`, page | for each hold its place u8 and its status u8. An open one has its accounts u32 and u32, its end u64 and its amount u128, and any other the position of the record that has ended it |
 //! | `0xd1`, log time u64, page | a bit for each open hold of the page that ends at this time u32 |
 //! | `0xd2`, account u64, position | open holds of the account, in the form of a transfer list. They lie after the position of the previous row, and not after this one |
 //! | `0xd3` | [`HoldsStamp`] |
 //!
-//! The status is 0 for a whole hold, 1 captured, 2 voided, 3 expired, and 4 for an open rest.
+//! The status is 0 for a whole hold, 1 captured, 2 voided, 3 expired, 4 for an open rest, and 5 for a
+//! whole hold that is linked. The step that ends such a hold is in no transfer list of steps.
 //! One atomic write changes these rows and their stamp, so they are always as of one log entry.
 
 use quorate_machine::hold_state::{Hold, HoldStatus};
 use quorate_machine::id::AccountNumber;
-use quorate_machine::{Ending, Fault, Position};
+use quorate_machine::{Ending, Fault, Position, Record};
 use rocksdb::Snapshot;
 use serde::{Deserialize, Serialize};
 
@@ -43,6 +44,16 @@ pub struct PagedHolds {
     /// Log index of the last entry whose holds are auxiliary rows, and whose pending sums were
     /// written with its records.
     pub after: u64,
+}
+
+impl PagedHolds {
+    /// Returns whether the `record` at `at` is a step that ends a hold in a page. The page then has its position,
+    /// which saves a row in a transfer list for nearly every capture.
+    #[inline]
+    pub fn has_step(self, record: &Record<'_>, at: Position) -> bool {
+        let hold = record.hold_change(at).map(|change| change.hold);
+        hold.is_some_and(|hold| hold.at.index > self.after && hold.last_step().is_some())
+    }
 }
 
 impl MetaRow for PagedHolds {
@@ -114,12 +125,15 @@ const TERMS_LEN: usize = 32;
 pub fn push_hold(hold: &Hold, row: &mut Vec<u8>) {
     let place = u8::try_from(hold.at.record % PAGE_RECORDS).expect("a page is small");
     let status = match hold.status {
-        HoldStatus::Whole => 0,
-        HoldStatus::Ended(how) => how as u8,
+        HoldStatus::Whole { is_linked: false } => 0,
+        HoldStatus::Ended { how, .. } => how as u8,
         HoldStatus::Partial => 4,
+        HoldStatus::Whole { is_linked: true } => 5,
     };
     row.extend_from_slice(&[place, status]);
-    if hold.is_open() {
+    if let HoldStatus::Ended { by, .. } = hold.status {
+        row.extend_from_slice(&position_bytes(by));
+    } else {
         let number = |account| u32::try_from(account).expect("checked when it was created");
         let [debit, credit] = hold.accounts.map(|account| number(account).to_le_bytes());
         let (ends, amount) = (hold.ends_ns.to_le_bytes(), hold.amount.to_le_bytes());
@@ -133,6 +147,10 @@ pub fn push_hold(hold: &Hold, row: &mut Vec<u8>) {
 fn take_hold(page: Position, rest: &mut &[u8]) -> Option<Hold> {
     let [place, status] = *take(rest)?;
     let record = Some(u32::from(place)).filter(|place| *place < PAGE_RECORDS)?;
+    let mut ended = |how| {
+        let by = parse_position(take::<12>(rest)?)?;
+        Some(HoldStatus::Ended { how, by })
+    };
     let mut hold = Hold {
         at: Position {
             record: page.record + record,
@@ -142,11 +160,12 @@ fn take_hold(page: Position, rest: &mut &[u8]) -> Option<Hold> {
         ends_ns: 0,
         amount: 0,
         status: match status {
-            0 => HoldStatus::Whole,
-            1 => HoldStatus::Ended(Ending::Captured),
-            2 => HoldStatus::Ended(Ending::Voided),
-            3 => HoldStatus::Ended(Ending::Expired),
+            0 => HoldStatus::Whole { is_linked: false },
+            1 => ended(Ending::Captured)?,
+            2 => ended(Ending::Voided)?,
+            3 => ended(Ending::Expired)?,
             4 => HoldStatus::Partial,
+            5 => HoldStatus::Whole { is_linked: true },
             _ => return None,
         },
     };
@@ -172,6 +191,39 @@ pub fn read_page(db: &Db, page: Position, mut row: &[u8], wanted: u32) -> Result
             left &= !bit_of(hold.at);
             holds.push(hold);
         }
+    }
+    Ok(holds)
+}
+
+/// Returns the stored holds at the sorted `positions`, in order. Each page is read once.
+pub fn read_holds(db: &Db, positions: &[Position]) -> Result<Vec<Hold>, Fault> {
+    let mut holds = Vec::with_capacity(positions.len());
+    // One read does not pay for the change of thread in `Db::map_sorted`.
+    if let [at] = *positions {
+        let row = db.get(Table::History, &page_key(page_of(at)))?;
+        return read_page(
+            db,
+            page_of(at),
+            row.as_deref().unwrap_or_default(),
+            bit_of(at),
+        );
+    } else if positions.is_empty() {
+        return Ok(holds);
+    }
+    let pages = Vec::from_iter(positions.chunk_by(|a, b| page_of(*a) == page_of(*b)));
+    let keys = Vec::from_iter(pages.iter().map(|page| page_key(page_of(page[0]))));
+    let read = |place: usize, row: Option<&[u8]>| {
+        let wanted = pages[place].iter().fold(0, |bits, at| bits | bit_of(*at));
+        read_page(
+            db,
+            page_of(pages[place][0]),
+            row.unwrap_or_default(),
+            wanted,
+        )
+    };
+    let keys = keys.iter().map(|key| &key[..]);
+    for found in db.map_sorted(Table::History, keys, None, read)? {
+        holds.extend(found?);
     }
     Ok(holds)
 }

@@ -1,8 +1,8 @@
 //! Files of sorted rows that RocksDB adds to a table as a whole. Their rows bypass the memtables,
 //! and are on the disk at once.
 
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use quorate_machine::Fault;
 use rocksdb::{IngestExternalFileOptions, SstFileWriter};
@@ -93,6 +93,21 @@ impl Db {
                 .ingest_external_file_cf_opts(self.handle(table), &options, paths.clone())
                 .map_err(|error| self.fault(format_args!("ingest into {}", table.name()), error))
         })
+    }
+
+    /// Removes the files that a crash has left before they were ingested.
+    pub(super) fn remove_stale_files(&self) -> Result<(), Fault> {
+        let failed = |error: io::Error| self.fault("list of files to ingest", error.to_string());
+        for entry in fs::read_dir(&self.path).map_err(failed)? {
+            let path = entry.map_err(failed)?.path();
+            if path
+                .extension()
+                .is_some_and(|extension| extension == "ingest")
+            {
+                self.remove_name(&path)?;
+            }
+        }
+        Ok(())
     }
 
     fn remove_name(&self, path: &Path) -> Result<(), Fault> {

@@ -161,17 +161,19 @@ pub struct StepLists(pub(crate) Searchable);
 
 impl StepLists {
     /// Calls `each` with the number of each such list that contains the record `step` at `at`.
+    /// If the step `is_in_page` of its hold, the list of that hold lacks it.
     pub fn each_of(
         self,
         seed: Seed,
         step: &StepRecord<'_>,
         at: Position,
+        is_in_page: bool,
         mut each: impl FnMut(u64),
     ) {
         if step.transfer.refusal != 0 || !self.0.covers(at) {
             return;
         }
-        if let Some(of) = step.step.of() {
+        if !is_in_page && let Some(of) = step.step.of() {
             each(seed.step_list(of));
         }
         if !step.step.moves() {

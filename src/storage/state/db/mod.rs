@@ -125,7 +125,7 @@ impl Db {
         write_options.disable_wal(true);
         let mut cached_only = ReadOptions::default();
         cached_only.set_read_tier(ReadTier::BlockCache);
-        Ok(Db {
+        let db = Db {
             db,
             path: path.to_owned(),
             cache,
@@ -133,7 +133,11 @@ impl Db {
             cached_only,
             sst_options,
             alarm: Mutex::default(),
-        })
+        };
+        if access == Access::Existing {
+            db.remove_stale_files()?;
+        }
+        Ok(db)
     }
 
     /// Opens a database for reading only. Its block cache is small, because nearly all reads of such a database are scans.

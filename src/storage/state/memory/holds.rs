@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_machine::Position;
-use quorate_machine::hold_state::{Hold, HoldStatus};
+use quorate_machine::hold_state::Hold;
 
 use super::bit_sets::PositionSet;
 use super::pending_sums::PendingSums;
@@ -23,6 +23,9 @@ pub struct Holds {
     pub frozen: Option<Arc<RecentHolds>>,
     /// Log index up to which the pages have all changes. They may already have the frozen ones, too.
     pub stored_to: u64,
+    /// Log time before which no frozen or stored hold ends. Their timers stay until an index flush
+    /// although the holds are captured, and each search for the next end would pass them again.
+    pub older_due_ns: u64,
     pub pending: PendingSums,
 }
 
@@ -35,6 +38,7 @@ impl Holds {
             recent: RecentHolds::default(),
             frozen: None,
             stored_to: 0,
+            older_due_ns: 0,
             pending: PendingSums::new(accounts),
         }
     }
@@ -47,7 +51,7 @@ impl Holds {
     }
 
     /// Returns the changes that are in memory, the newest first.
-    pub fn generations(&self) -> impl Iterator<Item = &RecentHolds> {
+    pub fn generations(&self) -> impl DoubleEndedIterator<Item = &RecentHolds> {
         std::iter::once(&self.recent).chain(self.frozen.as_deref())
     }
 
@@ -67,12 +71,14 @@ impl Holds {
     /// Reverses the last call of [`Holds::set`], which got `hold` and returned `before`.
     pub fn undo(&mut self, hold: &Hold, before: Option<Hold>) {
         // Only an open hold can have a step.
-        self.open.set(hold.at, hold.status != HoldStatus::Whole);
+        self.open.set(hold.at, !hold.is_whole());
         self.recent.undo(hold, before);
     }
 
     /// Hands the recent changes to an index flush that begins.
     pub fn freeze(&mut self) -> Arc<RecentHolds> {
+        let first_due_ns = self.recent.first_due_ns().unwrap_or(u64::MAX);
+        self.older_due_ns = self.older_due_ns.min(first_due_ns);
         let frozen = Arc::new(std::mem::take(&mut self.recent));
         Arc::clone(self.frozen.insert(frozen))
     }

@@ -224,7 +224,11 @@ impl Live {
             Record::Step(step) => {
                 self.derive_transfer(&step.transfer, step.sides(), at, reach);
                 if let Some(lists) = self.step_lists.filter(|_| reach.transfer_index) {
-                    lists.each_of(self.seed, step, at, |list| {
+                    let is_in_page = self
+                        .holds
+                        .paged
+                        .is_some_and(|paged| paged.has_step(record, at));
+                    lists.each_of(self.seed, step, at, is_in_page, |list| {
                         self.transfer_index.push_pair(list)
                     });
                 }

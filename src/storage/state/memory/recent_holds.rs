@@ -7,7 +7,7 @@ use std::collections::btree_map::Entry;
 
 use hashbrown::HashMap;
 use quorate_machine::Position;
-use quorate_machine::hold_state::{Hold, HoldStatus};
+use quorate_machine::hold_state::Hold;
 
 use crate::state::db::hold_rows::{PageTimer, bit_of};
 
@@ -18,7 +18,7 @@ pub struct RecentHolds {
     placed: Vec<Hold>,
     /// The earlier holds that these entries have changed.
     changed: HashMap<Position, Hold>,
-    /// The bits of the placed holds that end by themselves. A bit stays when its hold ends earlier.
+    /// The bits of the placed holds that are open and end by themselves.
     timers: BTreeMap<PageTimer, u32>,
 }
 
@@ -52,6 +52,11 @@ impl RecentHolds {
         timers.map(|(timer, bits)| (*timer, *bits))
     }
 
+    /// Returns the time of the first timer.
+    pub fn first_due_ns(&self) -> Option<u64> {
+        self.timers.keys().next().map(|timer| timer.due_ns)
+    }
+
     #[inline]
     fn is_earlier(&self, at: Position) -> bool {
         self.placed.first().is_none_or(|first| at < first.at)
@@ -74,10 +79,8 @@ impl RecentHolds {
     /// Adds a new hold, or the new state of an earlier one. Returns the state that was here before.
     #[inline]
     pub fn set(&mut self, hold: Hold) -> Option<Hold> {
-        if hold.status == HoldStatus::Whole {
-            if let Some(timer) = PageTimer::of(&hold) {
-                *self.timers.entry(timer).or_default() |= bit_of(hold.at);
-            }
+        if hold.is_whole() {
+            self.set_timer(&hold, true);
             self.placed.push(hold);
             return None;
         }
@@ -85,6 +88,7 @@ impl RecentHolds {
             return self.changed.insert(hold.at, hold);
         }
         let place = self.place_of(hold.at).expect("a step refers to a hold");
+        self.set_timer(&hold, hold.is_open());
         Some(std::mem::replace(&mut self.placed[place], hold))
     }
 
@@ -95,18 +99,23 @@ impl RecentHolds {
             Some(before) => {
                 let place = self.place_of(hold.at).expect("set() found it");
                 self.placed[place] = before;
+                self.set_timer(&before, true);
             }
-            None if hold.status == HoldStatus::Whole => self.remove_newest(),
+            None if hold.is_whole() => {
+                self.placed.pop();
+                self.set_timer(hold, false);
+            }
             None => drop(self.changed.remove(&hold.at)),
         }
     }
 
-    fn remove_newest(&mut self) {
-        let hold = self.placed.pop().expect("set() added it");
-        // Another hold may get the same position, and another end.
-        if let Some(timer) = PageTimer::of(&hold)
-            && let Entry::Occupied(mut bits) = self.timers.entry(timer)
-        {
+    fn set_timer(&mut self, hold: &Hold, is_set: bool) {
+        let Some(timer) = PageTimer::of(hold) else {
+            return;
+        };
+        if is_set {
+            *self.timers.entry(timer).or_default() |= bit_of(hold.at);
+        } else if let Entry::Occupied(mut bits) = self.timers.entry(timer) {
             *bits.get_mut() &= !bit_of(hold.at);
             if *bits.get() == 0 {
                 bits.remove();

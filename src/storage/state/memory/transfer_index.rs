@@ -72,6 +72,16 @@ struct Entry {
     slot: u32,
 }
 
+/// The newest pair of a transfer list. It repeats the fields of that pair, because reading them
+/// would be a cache miss for each new pair.
+#[derive(Clone, Copy, Debug)]
+struct NewestPair {
+    list: u64,
+    /// Index in [`TransferIndex::pairs`].
+    place: u32,
+    slot: u32,
+}
+
 /// Index of recent transfers, in the order of their journal positions.
 #[derive(Debug)]
 pub struct TransferIndex {
@@ -82,8 +92,7 @@ pub struct TransferIndex {
     by_id: HashTable<Entry>,
     /// Pairs of the transfers, in the order of the slots.
     pairs: Vec<PairSlot>,
-    /// Newest pair of each transfer list. In these entries, `slot` is an index of `pairs`.
-    newest_pairs: HashTable<Entry>,
+    newest_pairs: HashTable<NewestPair>,
 }
 
 impl TransferIndex {
@@ -200,11 +209,15 @@ impl TransferIndex {
             let place = u32::try_from(self.pairs.len()).expect("push_pair() checked it");
             let entry = self
                 .newest_pairs
-                .find_entry(spread(pair_hash(pair.list)), |entry| entry.slot == place);
+                .find_entry(spread(pair_hash(pair.list)), |entry| entry.place == place);
             let mut entry = entry.expect("push_pair() added it");
             match pair.back {
                 0 => drop(entry.remove()),
-                back => entry.get_mut().slot = place - back,
+                back => {
+                    let older = entry.get_mut();
+                    older.place = place - back;
+                    older.slot = self.pairs[as_index(older.place)].slot;
+                }
             }
         }
         slot.back
@@ -225,17 +238,15 @@ impl TransferIndex {
             slot,
             back: 0,
         };
-        let (hash, pairs) = (pair_hash(list), &self.pairs);
-        let known = |entry: &Entry| pairs[as_index(entry.slot)].list == list;
-        match self.newest_pairs.find_mut(spread(hash), known) {
+        let (hash, new) = (spread(pair_hash(list)), NewestPair { list, place, slot });
+        match self.newest_pairs.find_mut(hash, |entry| entry.list == list) {
             // Two pairs of the transfer have the same hash, which practically never happens. Their
             // transfer list contains it once.
-            Some(newest) if pairs[as_index(newest.slot)].slot == slot => return,
-            Some(newest) => pair.back = place - std::mem::replace(&mut newest.slot, place),
+            Some(newest) if newest.slot == slot => return,
+            Some(newest) => pair.back = place - std::mem::replace(newest, new).place,
             None => {
-                let entry = Entry { hash, slot: place };
-                self.newest_pairs
-                    .insert_unique(spread(hash), entry, |entry| spread(entry.hash));
+                let hasher = |entry: &NewestPair| spread(pair_hash(entry.list));
+                self.newest_pairs.insert_unique(hash, new, hasher);
             }
         }
         self.pairs.push(pair);
@@ -327,10 +338,10 @@ impl TransferIndex {
     /// Returns the journal positions of the transfers in the transfer list of a pair, newest first.
     pub fn with_pair(&self, list: u64) -> impl Iterator<Item = Position> {
         let hash = pair_hash(list);
-        let newest = self.newest_pairs.find(spread(hash), |entry| {
-            self.pairs[as_index(entry.slot)].list == list
-        });
-        let mut next = newest.map(|entry| entry.slot);
+        let newest = self
+            .newest_pairs
+            .find(spread(hash), |entry| entry.list == list);
+        let mut next = newest.map(|entry| entry.place);
         std::iter::from_fn(move || {
             let place = next?;
             let pair = self.pairs[as_index(place)];

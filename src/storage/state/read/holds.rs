@@ -1,22 +1,81 @@
-//! The open holds of an account. They come from three places, in this order: the auxiliary rows of
-//! the holds from before cluster version 5, the stored lists, and the recent transfers.
+//! Reads of holds: those that the steps of a request name, and the open ones of an account. The
+//! latter come from three places, in this order: the auxiliary rows of the holds from before cluster
+//! version 5, the stored lists, and the recent transfers.
 
+use quorate_machine::hold_state::{Hold, HoldStatus};
 use quorate_machine::id::AccountNumber;
+use quorate_machine::notes::ByPosition;
 use quorate_machine::{Fault, Position, hold_key, holds_key, parse_hold_key};
 
 use super::transfers::recent;
 use super::{At, Order, TransferRow, View};
 use crate::state::core::Core;
 use crate::state::db::classes::Class;
-use crate::state::db::hold_rows::HoldList;
+use crate::state::db::hold_rows::{HoldList, read_holds};
 use crate::state::db::layout::{FIRST, LAST, next_position};
 use crate::state::db::{Range, Table, wait_for_disk};
 use crate::state::memory::live::Live;
 
-/// Number of recent holds, voids and refusals of an account that are examined together.
-const RECENT_AT_ONCE: usize = 8192;
+/// A hold that is no part of a chain and has no note, so that a step needs nothing but these fields.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SimpleHold {
+    /// Position of its record.
+    pub position: Position,
+    /// Ids of the debit account and of the credit account.
+    pub accounts: [String; 2],
+    /// Amount that it has reserved.
+    pub amount: u128,
+}
 
 impl View {
+    /// Returns for each of `ids` its hold, if that is simple and a page or the memory still has all its
+    /// fields. This reads no record. The fields never change, so the result belongs to no log index.
+    #[doc(hidden)]
+    pub fn simple_holds(&self, ids: &[&str]) -> Result<Vec<Option<SimpleHold>>, Fault> {
+        let core = &self.core;
+        let positions = core.transfer_positions(ids)?;
+        let (mut holds, mut stored) = (Vec::new(), Vec::new());
+        {
+            let live = core.read()?;
+            for &at in positions.iter().flatten() {
+                match live.holds.get(at) {
+                    Some(hold) => holds.push(hold),
+                    None if live.holds.is_paged(at) && at.index <= live.holds.stored_to => {
+                        stored.push(at)
+                    }
+                    None => {}
+                }
+            }
+        }
+        stored.sort_unstable();
+        holds.extend(read_holds(&core.db, &stored)?);
+        holds.retain(|hold| hold.status == HoldStatus::Whole { is_linked: false });
+        holds.sort_by_key(|hold| hold.at);
+        let note_key = |at| ByPosition::Notes.key(at);
+        let may_have_notes = core.may_have_rows(holds.iter().map(|hold| hold.at), note_key)?;
+        let simple = |at: Option<Position>| {
+            let place = at.and_then(|at| holds.binary_search_by_key(&at, |hold| hold.at).ok());
+            let Some(hold) = place.map(|place| &holds[place]) else {
+                return Ok(None);
+            };
+            if may_have_notes
+                && core
+                    .auxiliary_row(&*core.read()?, &note_key(hold.at))?
+                    .is_some()
+            {
+                return Ok(None);
+            }
+            let [debit, credit] = hold.accounts;
+            Ok(Some(SimpleHold {
+                position: hold.at,
+                accounts: [core.fixed(debit)?.id, core.fixed(credit)?.id],
+                amount: hold.amount,
+            }))
+        };
+        positions.into_iter().map(simple).collect()
+    }
+
     /// Returns up to `limit` open holds of an account, the oldest first, beginning after the journal position `after`. Returns
     /// `None` if there is no such account.
     pub fn holds_of(
@@ -35,7 +94,8 @@ impl View {
             let mut open = self.core.holds_in_rows(&live, number, from, limit)?;
             let missing = limit - open.len();
             open.extend(self.core.holds_in_lists(&live, number, from, missing)?);
-            open.extend(recent_holds(&live, number, after, limit - open.len()));
+            let (missing, listed_max) = (limit - open.len(), self.core.tuning.list_row_max);
+            open.extend(recent_holds(&live, number, after, missing, listed_max));
             live.at(open)
         };
         let value = Some(self.rows(&value)?);
@@ -88,29 +148,35 @@ impl Core {
 }
 
 /// Returns the open holds of `account` that are newer than the stored lists. The transfer index has
-/// them in the list of the account's holds, voids and refusals.
+/// them in the list of the account's holds, voids and refusals. Beyond `listed_max` of these, a scan
+/// of all recent holds is faster: it takes about 10 ms for a million.
 fn recent_holds(
     live: &Live,
     account: AccountNumber,
-    mut after: Option<Position>,
+    after: Option<Position>,
     limit: usize,
+    listed_max: usize,
 ) -> Vec<Position> {
-    let list = Class::Unposted(account).list(live.seed);
-    // The number of a list is a hash, so two accounts can share it.
-    let is_wanted = |at: &Position| {
-        let hold = live.holds.get(*at);
-        at.index > live.holds.stored_to
-            && hold.is_some_and(|hold| hold.is_open() && hold.accounts.contains(&account))
-    };
-    let mut open = Vec::new();
-    while open.len() < limit {
-        let some = recent(live, list, Order::Ascending, after, RECENT_AT_ONCE);
-        let missing = limit - open.len();
-        open.extend(some.iter().copied().filter(is_wanted).take(missing));
-        if some.len() < RECENT_AT_ONCE {
-            break;
-        }
-        after = some.last().copied();
+    let holds = &live.holds;
+    if limit == 0 {
+        return Vec::new();
     }
-    open
+    // The number of a list is a hash, so two accounts can share it.
+    let is_wanted = |hold: &Hold| {
+        hold.accounts.contains(&account)
+            && hold.is_open()
+            && hold.at.index > holds.stored_to
+            && holds.open.contains(hold.at)
+    };
+    let list = Class::Unposted(account).list(live.seed);
+    let listed = recent(live, list, Order::Ascending, after, listed_max);
+    let first = listed.iter().filter_map(|at| holds.get(*at));
+    let last = listed.get(listed_max - 1).copied();
+    let later = holds.generations().rev().flat_map(|recent| {
+        let placed = recent.placed();
+        let start = last.map(|last| placed.partition_point(|hold| hold.at <= last));
+        start.map_or(&[][..], |start| &placed[start..])
+    });
+    let open = first.chain(later.copied()).filter(is_wanted);
+    open.map(|hold| hold.at).take(limit).collect()
 }

@@ -14,7 +14,7 @@
 //! | `closes.rs` | the closes of a ledger |
 //! | `standing.rs` | accounts that are below zero, frozen or closed |
 //! | `transfers.rs` | single transfers, and the transfer lists of accounts |
-//! | `holds.rs` | the open holds of an account |
+//! | `holds.rs` | the holds that steps name, and the open holds of an account |
 //! | `search.rs` | transfers by ledger, time and metadata |
 //! | `sources.rs`, `inheritance.rs` | transfers by kind, status, author, prefix and inherited metadata |
 //! | `provenance.rs` | the authors of records |
@@ -32,7 +32,7 @@ pub mod balances;
 pub mod changes;
 pub mod closes;
 mod first_changes;
-mod holds;
+pub mod holds;
 pub mod inheritance;
 pub mod key_history;
 pub mod key_ranges;

@@ -7,7 +7,6 @@
 
 use std::collections::BTreeSet;
 
-use quorate_machine::hold_state::HoldStatus;
 use quorate_machine::notes::{ByPosition, Note};
 use quorate_machine::store::parse_row;
 use quorate_machine::{Fault, Left, Position, Record, id, left_key};
@@ -90,7 +89,9 @@ impl View {
     /// transfer that moved no money. Until an upgrade has ended, later refunds count too.
     #[doc(hidden)]
     pub fn refunded(&self, rows: &[TransferRow], last: u64) -> Result<Vec<Option<u128>>, Fault> {
-        let may_have_refunds = self.core.may_have_rows(rows, left_key)?;
+        let may_have_refunds = self
+            .core
+            .may_have_rows(rows.iter().map(|row| row.position), left_key)?;
         let refunded = |row: &TransferRow| {
             if row.is_posted() && may_have_refunds {
                 return self.core.refunded(row, last).map(Some);
@@ -104,7 +105,10 @@ impl View {
     #[doc(hidden)]
     pub fn notes(&self, rows: &[TransferRow]) -> Result<Vec<Note>, Fault> {
         let key = |at| ByPosition::Notes.key(at);
-        if !self.core.may_have_rows(rows, key)? {
+        if !self
+            .core
+            .may_have_rows(rows.iter().map(|row| row.position), key)?
+        {
             return Ok(vec![Note::default(); rows.len()]);
         }
         let note = |row: &TransferRow| {
@@ -206,8 +210,17 @@ impl Core {
         after: Option<Position>,
         limit: usize,
     ) -> Result<Vec<LaterStep>, Fault> {
-        let list = self.read()?.seed.step_list(of);
-        let positions = self.positions_of(list, Order::Ascending, after, limit)?;
+        // The end of a hold is read first, so that the list has all steps before it.
+        let (list, hold) = {
+            let live = self.read()?;
+            (live.seed.step_list(of), self.paged_hold(&live, of)?)
+        };
+        let mut positions = self.positions_of(list, Order::Ascending, after, limit)?;
+        let last = hold.and_then(|hold| hold.last_step());
+        positions
+            .value
+            .extend(last.filter(|last| Some(*last) > after));
+        positions.value.truncate(limit);
         let mut steps = Vec::new();
         self.records(&positions.value, &mut |at, _, found| {
             let record = match &found {
@@ -231,7 +244,7 @@ impl Core {
     pub(super) fn has_steps(&self, at: Position) -> Result<bool, Fault> {
         let live = self.read()?;
         Ok(match self.paged_hold(&live, at)? {
-            Some(hold) => hold.status != HoldStatus::Whole,
+            Some(hold) => !hold.is_whole(),
             None => self.auxiliary_row(&live, &left_key(at))?.is_some(),
         })
     }
@@ -242,15 +255,14 @@ impl Core {
         Ok(live.at(self.auxiliary_row(&live, &left_key(at))?))
     }
 
-    /// Returns false if one seek shows that none of `rows` has an auxiliary row with this `key`. A list of
+    /// Returns false if one seek shows that no transfer at `positions` has an auxiliary row with this `key`. A list of
     /// plain transfers then needs no look-up for each of them.
-    fn may_have_rows(
+    pub(super) fn may_have_rows(
         &self,
-        rows: &[TransferRow],
+        positions: impl Iterator<Item = Position> + Clone,
         key: impl Fn(Position) -> Vec<u8>,
     ) -> Result<bool, Fault> {
-        let positions = || rows.iter().map(|row| row.position);
-        let ends = positions().min().zip(positions().max());
+        let ends = positions.clone().min().zip(positions.max());
         let Some((first, last)) = ends.filter(|(first, last)| first < last) else {
             return Ok(true);
         };

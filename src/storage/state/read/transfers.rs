@@ -361,7 +361,7 @@ impl Core {
 
     /// Returns the journal position of each of `ids`. Those that are not in memory are read together
     /// and in order, which costs far less than reading them one by one.
-    fn transfer_positions(&self, ids: &[&str]) -> Result<Vec<Option<Position>>, Fault> {
+    pub(super) fn transfer_positions(&self, ids: &[&str]) -> Result<Vec<Option<Position>>, Fault> {
         /// Fewer ids do not pay for the change of thread in [`wait_for_disk`](crate::state::db::wait_for_disk).
         const TOGETHER_MIN: usize = 32;
         if ids.len() < TOGETHER_MIN {

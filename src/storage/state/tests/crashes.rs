@@ -219,8 +219,11 @@ fn a_file_to_ingest_that_a_crash_left_is_not_written_to() {
         std::fs::hard_link(&table_file, &kept).unwrap();
         tables.push((std::fs::read(&kept).unwrap(), kept));
     }
+    let unused = database.join("ids-99.ingest");
+    std::fs::write(&unused, "no later file has this name").unwrap();
     let last = memory(&entries).dump();
     check_restart(&root, tuning(true), &entries, &last, "after the crash");
+    assert!(!unused.exists());
     for (bytes, path) in tables {
         assert!(std::fs::read(&path).unwrap() == bytes, "it was written to");
     }

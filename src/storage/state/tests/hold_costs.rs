@@ -165,6 +165,21 @@ fn holds_in_pages_need_no_auxiliary_row_and_their_captures_no_journal() {
 }
 
 #[test]
+fn the_timers_of_captured_holds_are_passed_only_once() {
+    let mut twins = Twins::with_pages();
+    let stored = twins.post("stored", 9, |_| HOLD);
+    twins.state.seal().unwrap();
+    let recent = twins.post("recent", 9, |_| HOLD);
+    twins.post("first", 0, |place| capture(stored[place], false));
+    twins.post("second", 0, |place| capture(recent[place], false));
+    assert_eq!(twins.state.next_due().unwrap(), None);
+    let core = twins.state.core();
+    let holds = &core.read().unwrap().holds;
+    assert_eq!(holds.recent.first_due_ns(), None);
+    assert_eq!(holds.older_due_ns, u64::MAX);
+}
+
+#[test]
 fn captures_read_each_chunk_of_their_holds_once() {
     let mut twins = Twins::new();
     let small = twins.post("small", 1, |_| HOLD);

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use quorate_machine::hold_state::Referred;
 use quorate_machine::timers::Clock;
-use quorate_machine::{Memory, Position, Store as _, holds_key, parse_hold_key};
+use quorate_machine::{Memory, Position, Record, Store as _, holds_key, left_key, parse_hold_key};
 
 use super::workload::Workload;
 use super::{memory, open, tuning, unsynced_dir};
@@ -43,6 +43,20 @@ fn compare(state: &State, memory: &mut Memory, seen: &mut BTreeSet<Position>) {
         }
         assert_eq!(found, open_holds(memory, number), "{id}");
         seen.extend(found);
+    }
+    for &at in seen.iter() {
+        let bytes = memory.record(at).unwrap();
+        let record = Record::decode(&bytes).unwrap();
+        let hold = record.transfer().unwrap();
+        let found = view.simple_holds(&["missing", hold.id]).unwrap().remove(1);
+        let is_whole = memory.row(&left_key(at)).unwrap().is_none();
+        // The cluster version rises with entry 9.
+        let is_simple = at.index > 9 && is_whole && !hold.linked;
+        let accounts = [hold.debit, hold.credit].map(|number| memory.account_id(number).unwrap());
+        assert_eq!(
+            found.map(|found| (found.position, found.accounts, found.amount)),
+            is_simple.then_some((at, accounts, hold.amount))
+        );
     }
     let mut live = core.write().unwrap();
     let mut applier = Applier::new(&core, &mut live, EntryRows::default());

@@ -39,19 +39,23 @@ pub fn each_keyed_row(
     for (account, sums) in pinned {
         set(pending_row(account, sums));
     }
-    let mut set_present = |hold: &Hold| {
-        let present = live.holds.get(hold.at).unwrap_or(*hold);
-        present.row_writes().into_iter().for_each(&mut set);
-    };
+    each_hold(db, live, |hold| {
+        hold.row_writes().into_iter().for_each(&mut set)
+    })
+}
+
+/// Calls `each` with the present state of every hold that belongs in a page.
+pub fn each_hold(db: &Db, live: &Live, mut each: impl FnMut(&Hold)) -> Result<(), Fault> {
+    let mut each_present = |hold: &Hold| each(&live.holds.get(hold.at).unwrap_or(*hold));
     let stored_to = live.holds.stored_to;
     // A running index flush may have added the frozen holds.
     each_stored_hold(db, |hold| {
         if hold.at.index <= stored_to {
-            set_present(hold);
+            each_present(hold);
         }
     })?;
     for holds in live.holds.generations() {
-        holds.placed().iter().for_each(&mut set_present);
+        holds.placed().iter().for_each(&mut each_present);
     }
     Ok(())
 }
@@ -76,6 +80,18 @@ pub struct OpenHolds {
 
 fn hash(seed: Seed, number: u64, at: Position) -> u64 {
     seed.row(&number.to_le_bytes(), &position(at))
+}
+
+/// Checksum of the steps that have ended holds in pages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LastSteps(TableChecksum);
+
+impl LastSteps {
+    pub fn add(&mut self, hold: &Hold, seed: Seed) {
+        if let Some(step) = hold.last_step() {
+            self.0.add(seed.row(&position(hold.at), &position(step)));
+        }
+    }
 }
 
 impl OpenHolds {

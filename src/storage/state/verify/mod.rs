@@ -46,7 +46,7 @@ use quorate_machine::{
     TransferRecord, metadata,
 };
 
-use self::holds::{OpenHolds, each_keyed_row};
+use self::holds::{LastSteps, OpenHolds, each_hold, each_keyed_row};
 use super::archive::periods::{Folders, Period};
 use super::archive::rows::{StubRows, after, kept_reply};
 use super::core::Loaded;
@@ -314,6 +314,7 @@ struct Rebuilt<'a> {
     list: Vec<Sequence>,
     /// Checksum of the journal positions in the transfer lists of metadata and steps.
     pairs: TableChecksum,
+    last_steps: LastSteps,
     /// Position of the newest transfer so far.
     newest: Position,
     /// Checksum of the anchors of keys.
@@ -350,6 +351,7 @@ impl<'a> Rebuilt<'a> {
             },
             list: Vec::new(),
             pairs: TableChecksum::default(),
+            last_steps: LastSteps::default(),
             anchors: TableChecksum::default(),
             segments: Vec::new(),
             segment_ids: Sequence::default(),
@@ -593,12 +595,17 @@ impl<'a> Rebuilt<'a> {
                     .add(seed.row(&class.list(seed).to_be_bytes(), &position(self.newest)));
             });
         }
+        let paged = self.stamps.paged_holds;
+        let is_in_page = paged.is_some_and(|paged| paged.has_step(record, at));
+        if is_in_page && let Some(change) = record.hold_change(at) {
+            self.last_steps.add(&change.hold, self.live.seed);
+        }
         if let Record::Step(step) = record
             && let Some(lists) = self.stamps.step_lists
             && at.index <= self.stamps.indexed.transfers.index
         {
             let seed = self.live.seed;
-            lists.each_of(seed, step, at, |list| {
+            lists.each_of(seed, step, at, is_in_page, |list| {
                 self.pairs.add(seed.row(&list.to_be_bytes(), &position(at)));
             });
         }
@@ -758,6 +765,16 @@ impl<'a> Rebuilt<'a> {
         let (found, wanted) = (OpenHolds::stored(db, seed)?, OpenHolds::of_pages(db, seed)?);
         self.report
             .compare("timers and lists of holds", found, wanted);
+        if let Some(loaded) = loaded {
+            let mut found = LastSteps::default();
+            each_hold(db, &loaded.live, |hold| {
+                if hold.last_step().is_some_and(|at| !self.is_in_gap(at)) {
+                    found.add(hold, seed);
+                }
+            })?;
+            self.report
+                .compare("last steps of holds", found, self.last_steps);
+        }
         Ok(())
     }
 

@@ -834,7 +834,7 @@ impl Store for Applier<'_> {
     ) -> Result<Vec<RowKey>, Fault> {
         let mut keys = timers::in_rows(self, clock, due_ns.clone(), max)?;
         if clock == Clock::Log {
-            let ending = self.core.ending_holds(self.live, due_ns, max)?;
+            let ending = self.core.ending_holds(&mut self.live.holds, due_ns, max)?;
             keys.extend(ending.into_iter().map(|(due_ns, at)| timer_key(due_ns, at)));
             keys.sort();
             keys.truncate(max);

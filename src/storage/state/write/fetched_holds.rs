@@ -4,8 +4,8 @@ use hashbrown::HashMap;
 use quorate_machine::hold_state::Hold;
 use quorate_machine::{Fault, Position};
 
-use crate::state::db::hold_rows::{bit_of, page_key, page_of, read_page};
-use crate::state::db::{Db, Table};
+use crate::state::db::Db;
+use crate::state::db::hold_rows::read_holds;
 use crate::state::memory::holds::Holds;
 
 /// Holds as they are in their pages. A change in memory takes precedence.
@@ -13,25 +13,12 @@ use crate::state::memory::holds::Holds;
 pub struct FetchedHolds(HashMap<Position, Hold>);
 
 impl FetchedHolds {
-    /// Reads those of the sorted positions `open` whose hold is not in memory. Each page is read once.
+    /// Reads those of the sorted positions `open` whose hold is not in memory.
     pub fn fetch(&mut self, db: &Db, holds: &Holds, mut open: Vec<Position>) -> Result<(), Fault> {
         open.retain(|at| holds.get(*at).is_none());
-        if open.is_empty() {
-            return Ok(());
-        }
-        let pages = Vec::from_iter(open.chunk_by(|a, b| page_of(*a) == page_of(*b)));
-        let keys = Vec::from_iter(pages.iter().map(|page| page_key(page_of(page[0]))));
-        let read = |place: usize, row: Option<&[u8]>| {
-            let wanted = pages[place].iter().fold(0, |bits, at| bits | bit_of(*at));
-            let page = page_of(pages[place][0]);
-            read_page(db, page, row.unwrap_or_default(), wanted)
-        };
-        self.0.reserve(open.len());
-        let keys = keys.iter().map(|key| &key[..]);
-        for found in db.map_sorted(Table::History, keys, None, read)? {
-            self.0
-                .extend(found?.into_iter().map(|hold| (hold.at, hold)));
-        }
+        let stored = read_holds(db, &open)?;
+        self.0
+            .extend(stored.into_iter().map(|hold| (hold.at, hold)));
         Ok(())
     }
 
