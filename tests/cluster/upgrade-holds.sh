@@ -63,7 +63,7 @@ for id in captured voided; do expect "the hold \"$id\" of the older version" "$i
 expect "its hold with a short time" expired transfers/expires .status
 expect "the capture of the rest" 900 transfers/second .amount
 expect "the open holds" stays,new 'transfers?account=shop&status=held' '[.data[].id] | join(",")'
-expect "posted and pending debits" 1000,50030 accounts/card '"\(.debits_posted),\(.debits_pending)"'
+expect "posted and pending debits" 1000,50030 accounts/card '"\(.balance.debits_posted),\(.debits_pending)"'
 node "$BIN" down
 IS_INTACT=0
 ! "$BIN" verify "$WORK/cluster/node1" >"$WORK/verified" 2>&1 || IS_INTACT=1
