@@ -1,21 +1,28 @@
 //! Holds in pages, against the auxiliary rows of the machine's memory.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Barrier, Mutex};
 
 use quorate_machine::hold_state::Referred;
+use quorate_machine::store::{HELD, mark_key};
+use quorate_machine::testing::{account, ledger, transfer};
 use quorate_machine::timers::Clock;
-use quorate_machine::{Memory, Position, Record, Store as _, holds_key, left_key, parse_hold_key};
+use quorate_machine::{
+    AccountRef, Command, Limits, Memory, NewTransfer, Position, Record, Step, Store as _, entry,
+    holds_key, left_key, parse_hold_key, parse_pending,
+};
 
 use super::workload::Workload;
 use super::{memory, open, tuning, unsynced_dir};
-use crate::state::core::Hook;
+use crate::state::core::{Crash, Hook};
 use crate::state::db::journal::EntryRows;
+use crate::state::db::layout::auxiliary_row_key;
 use crate::state::db::meta::HoldsStamp;
 use crate::state::db::{Range, Table, hold_rows, table_checksum};
 use crate::state::handle::State;
-use crate::state::options::Tuning;
+use crate::state::options::{StateOptions, Tuning};
 use crate::state::write::apply::Applier;
+use crate::testing::commands;
 use crate::{Kind, LogEntry};
 
 fn open_holds(memory: &mut Memory, account: u64) -> Vec<Position> {
@@ -149,6 +156,60 @@ fn holds_equal_the_model_while_an_index_flush_stands_still() {
         assert_eq!(state.dump().unwrap(), memory.dump(), "{point}");
         state.close().unwrap();
     }
+}
+
+#[test]
+fn pending_sums_reach_the_disk_only_with_the_records_that_they_include() {
+    let dir = unsynced_dir();
+    let root = dir.path().join("state");
+    let [a, b] = ["a", "b"].map(|id| account(id, "usd", Limits::default()));
+    let hold = |index, id| {
+        let step = Step::Hold { lasts_ns: 0 };
+        let hold = transfer(id, AccountRef::Id("a"), AccountRef::Id("b"), 5);
+        commands(
+            index,
+            &[Command::Transfers(vec![NewTransfer { step, ..hold }])],
+        )
+    };
+    let raise = LogEntry {
+        body: entry::switch(entry::CLUSTER_VERSION).into(),
+        ..commands(2, &[ledger("usd")])
+    };
+    let first = commands(1, &[ledger("usd"), a, b]);
+    let entries = [first, raise, hold(3, "early"), hold(4, "late")];
+    // The index flush waits for the late hold before it copies the sums, and ends soon after.
+    let meeting = Arc::new(Barrier::new(2));
+    let other = Arc::clone(&meeting);
+    let hook: Hook = Arc::new(move |name| {
+        if name == "seal:holds" {
+            other.wait();
+            other.wait();
+        }
+        (name == "seal:filters").then_some(Crash::Keep)
+    });
+    // Writing the balances would also write the records.
+    let tuning = Tuning {
+        balances_every: u64::MAX,
+        ..Tuning::new(StateOptions::default())
+    };
+    let state = open(&root, tuning, Some(hook));
+    state.apply(&entries[..3]).unwrap();
+    std::thread::scope(|scope| {
+        scope.spawn(|| state.seal().unwrap_err());
+        meeting.wait();
+        state.apply(&entries[3..]).unwrap();
+        meeting.wait();
+    });
+    drop(state);
+    let state = open(&root, tuning, None);
+    let applied = state.applied().log_id.unwrap().index;
+    let stored = state
+        .core()
+        .db
+        .get(Table::KeyedCommand, &auxiliary_row_key(&mark_key(HELD, 1)))
+        .unwrap()
+        .map(|row| row.to_vec());
+    assert_eq!((applied, parse_pending(stored.as_deref()).debits), (4, 10));
 }
 
 /// Returns a state with open holds in pages, and the first row whose key begins with `kind`.
