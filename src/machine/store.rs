@@ -392,6 +392,7 @@ pub trait Store {
         Ok(parse_pending(row.as_deref()))
     }
     /// Returns the keys of the first `max` timers of `clock` that are due within `due_ns`, in order.
+    /// None is due before this range.
     #[doc(hidden)]
     fn timers(
         &mut self,

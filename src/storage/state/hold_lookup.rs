@@ -55,7 +55,8 @@ impl Core {
     }
 
     /// Returns the ends and the positions of the first `max` open holds in pages that end within
-    /// `due_ns`, in order. No change of a hold may be undone after this call.
+    /// `due_ns`, in order. No open hold may end before this range, and no change of a hold may be
+    /// undone after this call.
     pub fn ending_holds(
         &self,
         holds: &mut Holds,
@@ -67,7 +68,7 @@ impl Core {
         }
         let older_ns = due_ns.start.max(holds.older_due_ns)..due_ns.end;
         let mut found = self.ending_older_holds(holds, older_ns, max)?;
-        if due_ns.contains(&holds.older_due_ns) {
+        if holds.older_due_ns < due_ns.end {
             holds.older_due_ns = found.first().map_or(due_ns.end, |(first_ns, _)| *first_ns);
         }
         let recent = holds.recent.timers(timer_range(&due_ns));

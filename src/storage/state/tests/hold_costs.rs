@@ -1,6 +1,7 @@
 //! Batches of holds and of their steps: the work that they cost, and their results against the
 //! machine's memory.
 
+use quorate_machine::postings::{Posting, PostingTerms};
 use quorate_machine::testing::{account, ledger, transfer};
 use quorate_machine::{
     AccountRef, Command, Limits, Memory, NewTransfer, Position, Reply, Step, entry,
@@ -177,6 +178,29 @@ fn the_timers_of_captured_holds_are_passed_only_once() {
     let holds = &core.read().unwrap().holds;
     assert_eq!(holds.recent.first_due_ns(), None);
     assert_eq!(holds.older_due_ns, u64::MAX);
+}
+
+#[test]
+fn a_hold_with_a_name_is_not_simple() {
+    let mut twins = Twins::with_pages();
+    let [a, b] = ["a", "b"].map(AccountRef::Id);
+    let hold = |id, name: Option<&str>| {
+        let mut terms = PostingTerms::default();
+        terms.label.name = name.map(str::to_owned);
+        let transfer = NewTransfer {
+            step: HOLD,
+            ..transfer(id, a, b, 9)
+        };
+        Posting { transfer, terms }
+    };
+    let holds = vec![hold("named", Some("books")), hold("plain", None)];
+    twins.apply(&[Command::Postings(holds)]);
+    let found = twins
+        .state
+        .view()
+        .simple_holds(&["named", "plain"])
+        .unwrap();
+    assert_eq!([found[0].is_some(), found[1].is_some()], [false, true]);
 }
 
 #[test]
