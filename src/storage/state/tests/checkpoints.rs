@@ -108,6 +108,8 @@ fn an_index_flush_of_the_replaced_state_ends_with_it() {
     let entries = Workload::new(10).entries(40);
     let other = open(&dir.path().join("other"), tuning(true), None);
     other.apply(&entries).unwrap();
+    // The new state would repeat an unfinished index flush, whose hook would keep the old one alive.
+    other.seal().unwrap();
     other.checkpoint(&dir.path().join("checkpoint")).unwrap();
     let (reached, begun) = std::sync::mpsc::sync_channel(1);
     let replaced = Arc::new(OnceLock::<Weak<Core>>::new());
