@@ -524,7 +524,7 @@ struct Figures<'a> {
     seconds: f64,
     ops: u64,
     ops_per_s: f64,
-    /// What `items_per_s` counts.
+    /// Name of the unit of `items_per_s`.
     item: &'static str,
     items_per_s: f64,
     latency_us: Latencies,

@@ -38,9 +38,10 @@ pub async fn fill(endpoints: &[Endpoint], shape: &Shape, count: u64) -> Result {
             }
             for number in (client..count).step_by(clients.into()) {
                 request.clear();
-                match are_keys {
-                    true => maker.put(number, &mut request),
-                    false => maker.account(number, &mut request),
+                if are_keys {
+                    maker.put(number, &mut request);
+                } else {
+                    maker.account(number, &mut request);
                 }
                 persist(&mut wire, &endpoints, &request).await?;
             }

@@ -109,7 +109,7 @@ fn parse(bytes: &[u8]) -> io::Result<Option<Response>> {
     }))
 }
 
-/// What a successful request has done.
+/// The effect of a successful request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Success {
     /// The node has done all the work.
@@ -213,15 +213,15 @@ fn unavailable(why: String, problem: Option<Problem>) -> Error {
 
 /// Returns the error for a request that may have been executed.
 fn doubtful(request: &[u8], why: String) -> Error {
-    match request.starts_with(b"GET ") {
-        true => unavailable(why, None),
-        false => Error::Unknown(Box::new(Unknown {
-            why,
-            idempotency_key: None,
-            check: None,
-            attempts: 1,
-        })),
+    if request.starts_with(b"GET ") {
+        return unavailable(why, None);
     }
+    Error::Unknown(Box::new(Unknown {
+        why,
+        idempotency_key: None,
+        check: None,
+        attempts: 1,
+    }))
 }
 
 /// Sends a request until it succeeds or is refused for good, at most 50 times. It must be safe to send the request more than

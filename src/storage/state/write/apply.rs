@@ -444,7 +444,7 @@ fn put_journal(batch: &mut DbBatch<'_>, overlay: &Overlay) -> u64 {
     bytes
 }
 
-/// What reverses one effect of a record, other than on ids and balances.
+/// The reversal of one change to an auxiliary row, a hold or pending sums.
 enum Undo {
     Row(RowWrite),
     /// The arguments of [`Holds::undo`](crate::state::memory::holds::Holds::undo).
@@ -463,7 +463,7 @@ pub(in crate::state) struct Applier<'a> {
     refused: u64,
     /// Set once the state machine has asked for a mark. Earlier records are never undone.
     may_undo: Cell<bool>,
-    /// What undoes the later changes, with the number of the record.
+    /// The reversals of the later changes. Each has the number of its record.
     undos: Vec<(u32, Undo)>,
     fetched: FetchedHolds,
     /// The chunk with the earlier transfer that was read last.
