@@ -6,8 +6,7 @@
 #
 #   --against LIST    also measure etcd, zookeeper, postgres (comma-separated; Debian packages, installed if missing); `bare`, a
 #                     server that answers every read with the same 256 bytes over HTTP; or `disk`, a write and an fdatasync for kv-put-one
-#   --grpc            measure Quorate on its port for clients of etcd, against etcd: kv-put and kv-get-leader, with 10,000 values of
-#                     256 bytes and with 2,000 of 8 KiB. Fails unless each rate is at least 1.5 times that of etcd
+#   --grpc            measure the workloads grpc-* against etcd. Fails unless each rate is at least 1.5 times that of etcd
 #   --payments        measure the workload payment against PostgreSQL. Fails unless it reaches 3 times that rate, without an error
 #   --holds           measure batches of holds, of their captures in order, and of captures in random order, against plain batches. Fails
 #                     unless they reach 0.5, 0.35 and 0.25 of the plain rate without an error. The nodes begin an index flush after 48 MiB
@@ -22,12 +21,12 @@
 #                     three nodes of etcd
 #   --backups         measure puts and batches with encrypted backups to a directory, against a cluster without. Fails unless both
 #                     keep 0.95 of their rate, and take at most 1.08 times the CPU time
-#   --earlier BINARY  also measure another version of Quorate. If it refuses payments, a message says that they are left out
+#   --earlier BINARY  also measure another version or build of Quorate. A message names the workloads that it lacks
 #   --nodes BINARY    run this version of Quorate instead of the one that sends the load, to compare two runs of --sustained or --holds
 #   --cost-max RATIO  fail if a request costs more processor time than with the earlier version, by more than this ratio
 #   --window AGE      keep the journal only for this time, such as 5s, and cut it as often; not in the earlier version
 #   --workloads LIST  of kv-put, kv-put-one (from one client), kv-get-leader, kv-get-lease, kv-get-follower, transfer, transfer-batch,
-#                     payment, payment-batch (default: all)
+#                     payment, payment-batch, grpc-put, grpc-get, grpc-put-large, grpc-get-large (default: all)
 #   --random-ids      give transfers and payments ids without an order, like UUIDs, instead of ascending ones
 #   --clients N       number of concurrent clients with one request each (default 64; a sixteenth of them for batches)
 #   --seconds N       duration of each run, after a warm-up of one second (default 5)
@@ -50,6 +49,9 @@
 # ZooKeeper, and prepared statements with one connection per client for PostgreSQL. There are 10,000 keys, each with a value of
 # 256 bytes.
 #
+# The workloads grpc-* send the requests of etcd to both Quorate and etcd: puts, and linearizable ranges of one key. Those that end in
+# -large use 2,000 keys with values of 8 KiB. Their rounds come last, because they replace the values of the others.
+#
 # The reads of other systems: kv-get-leader is a linearizable range in etcd, sync and getData in ZooKeeper, and a select on the
 # primary in PostgreSQL (which a deposed primary would answer too). kv-get-follower is a serializable range in etcd, getData in
 # ZooKeeper, and a select on any node in PostgreSQL. Only Quorate has kv-get-lease.
@@ -63,12 +65,11 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 
 CLIENTS=64 SECONDS_EACH='' ROUNDS='' WARMUP=1 TO=leader JSON='' DIR='' AGAINST='' EARLIER='' COST_MAX='' WINDOW=''
 WORKLOADS='' MODE='' IDS=ascending BATCHES='' NODES=''
-ALL_WORKLOADS=kv-put,kv-put-one,kv-get-leader,kv-get-lease,kv-get-follower,transfer,transfer-batch,payment,payment-batch
+GRPC_WORKLOADS=grpc-put,grpc-get,grpc-put-large,grpc-get-large
+ALL_WORKLOADS=kv-put,kv-put-one,kv-get-leader,kv-get-lease,kv-get-follower,transfer,transfer-batch,payment,payment-batch,$GRPC_WORKLOADS
 ACCOUNTS=10000
 # A full batch of payments can take so long that a short run would count only a few.
 PAYMENT_BATCH=1000
-# Each as KEYS:VALUE_BYTES.
-DATA_SETS=(10000:256)
 ETCD_CONNECTIONS=${ETCD_CONNECTIONS:-16}
 
 while (($# > 0)); do
@@ -116,7 +117,7 @@ done
 case $MODE in
   payments) AGAINST=postgres WORKLOADS=payment ;;
   idle) AGAINST=etcd WORKLOADS=idle SECONDS_EACH=${SECONDS_EACH:-10} ;;
-  grpc) AGAINST=etcd WORKLOADS=kv-put,kv-get-leader DATA_SETS+=(2000:8192) ;;
+  grpc) AGAINST=etcd WORKLOADS=$GRPC_WORKLOADS ;;
   backups) WORKLOADS=kv-put,transfer-batch ;;
   holds) WORKLOADS=transfer-batch ;;
   sustained) WORKLOADS=transfer-batch WARMUP=0 ROUNDS=${ROUNDS:-10} SECONDS_EACH=${SECONDS_EACH:-60} ;;
@@ -162,7 +163,6 @@ QUORATE_PORT=${QUORATE_PORT:-$PEER_PORT}
 # The clusters of Quorate, each with the port before those of its nodes.
 declare -A PORTS=([quorate]=$QUORATE_PORT [earlier]=$((QUORATE_PORT + 200)) [backups]=$((QUORATE_PORT + 400)))
 endpoints_of() { printf 'http://127.0.0.1:%d\n' $((PORTS[$1] + 1)) $((PORTS[$1] + 2)) $((PORTS[$1] + 3)) | paste --serial --delimiters ,; }
-[[ $MODE != grpc ]] || export QUORATE_ETCD_PORT=$((QUORATE_PORT + 80))
 
 # family NAME: the process ids of a system: those of its nodes and of their child processes.
 family() {
@@ -229,7 +229,7 @@ applies() {
     disk:kv-put-one) return 0 ;;
     disk:* | bare:kv-put*) return 1 ;;
     earlier:*) [[ -z ${REFUSED[$1]:-} ]] ;;
-    quorate:* | backups:* | *:idle | *:kv-put* | *:kv-get-leader | *:kv-get-follower | postgres:transfer* | postgres:payment*) return 0 ;;
+    quorate:* | backups:* | etcd:grpc-* | *:idle | *:kv-put* | *:kv-get-leader | *:kv-get-follower | postgres:transfer* | postgres:payment*) return 0 ;;
     *) return 1 ;;
   esac
 }
@@ -259,17 +259,22 @@ load() {
     return
   fi
   local flags=(--clients "$(clients_of "$1")" --value-bytes "$VALUE_BYTES")
-  local to=$TO kind=${1%-one}
-  [[ $1 != kv-get-follower ]] || to=all
+  local to=$TO kind=${1%-one} protocol=$2
+  case $1 in
+    grpc-put*) kind=kv-put protocol=etcd ;;
+    grpc-get*) kind=kv-get-leader protocol=etcd ;;
+    kv-get-follower) to=all ;;
+    payment-batch) flags+=(--batch "$PAYMENT_BATCH") ;;
+  esac
   flags+=(--keys "$KEYS" --seconds "$SECONDS_EACH" --warmup-seconds "$WARMUP")
-  [[ $1 != payment-batch ]] || flags+=(--batch "$PAYMENT_BATCH")
-  if [[ -n ${PORTS[$2]:-} ]]; then
+  if [[ -n ${PORTS[$protocol]:-} ]]; then
     [[ $1 != kv-get-* ]] || flags+=(--consistency "${1#kv-get-}") kind=kv-get
     quorate_load "$2" "$to" "$kind" "${flags[@]}"
   else
     local endpoints=$3
     [[ $to == all && ! ($2 == postgres && $1 != kv-get-follower) ]] || endpoints=${3%%,*}
-    "$PEERS" load "$2" "$kind" --endpoints "$endpoints" "${flags[@]}" --accounts "$ACCOUNTS" --ids "$IDS" --connections "$ETCD_CONNECTIONS"
+    "$PEERS" load "$protocol" "$kind" --endpoints "$endpoints" "${flags[@]}" --accounts "$ACCOUNTS" --ids "$IDS" \
+      --connections "$ETCD_CONNECTIONS"
   fi
 }
 
@@ -296,27 +301,25 @@ wait_until_idle() { wait_until "$PEER_SECONDS" is_idle "$1" || say "bench: $1 is
 wake() {
   local system=$1
   signal_all "$system" CONT
-  # A frozen leader may be a deposed one for a moment: let elections settle. And what an earlier workload left to be done,
-  # tables to merge above all, is that one's cost.
-  sleep 1
+  # What an earlier workload left to be done, tables to merge above all, is that one's cost. The wait takes at least a second, in
+  # which a leader that was deposed while it was frozen learns this.
   wait_until_idle "$system"
   wait_until "$PEER_SECONDS" "leader_$system" || die "$system has no leader: see $DIR"
 }
 
 # measure ROUND WORKLOAD SYSTEM: wakes the system, runs the load, freezes it again.
 measure() {
-  local round=$1 workload=$2 system=$3 protocol=$3 label=$2 leader=''
-  [[ $MODE != grpc ]] || protocol=etcd label="$workload, gRPC, $VALUE_BYTES bytes"
+  local round=$1 workload=$2 system=$3 leader=''
   [[ $MODE == sustained && $round -gt 1 ]] || leader=$(wake "$system")
   [[ $MODE != sustained || $round -gt 1 ]] || FIRST_TERM=$(term_of_quorate)
-  record "$round" "$label" "$system" "$system" timed_load "$system" "$workload" "$protocol" "$leader"
+  record "$round" "$workload" "$system" "$system" timed_load "$workload" "$system" "$leader"
   [[ $MODE == sustained ]] || signal_all "$system" STOP
 }
 
-# timed_load SYSTEM ARGUMENT...: runs `load`, and adds the processor time of the system to its report.
+# timed_load WORKLOAD SYSTEM ENDPOINTS: runs `load`, and adds the processor time of the system to its report.
 timed_load() {
   # shellcheck disable=SC2086  # several process ids
-  load "${@:2}" | "$PEERS" cpu "$SECONDS_EACH" ${PIDS[$1]}
+  load "$@" | "$PEERS" cpu "$SECONDS_EACH" ${PIDS[$2]}
 }
 
 # record ROUND LABEL NAME SYSTEM COMMAND...: runs a command that loads the system and prints a report. Adds the report to the runs, for the
@@ -342,9 +345,41 @@ noise() {
   }'
 }
 
+# fill SYSTEM WORKLOAD...: creates the data of these workloads, unless the system runs none of them.
+fill() {
+  local system=$1 workload own=() endpoints
+  for workload in "${@:2}"; do
+    if applies "$workload" "$system"; then own+=("$workload"); fi
+  done
+  ((${#own[@]} > 0)) || return 0
+  endpoints=$(wake "$system")
+  "fill_$system" "$endpoints" "${own[@]}"
+  signal_all "$system" STOP
+}
+
+# measure_rounds KEYS VALUE_BYTES WORKLOAD...: gives all systems these keys, and measures the workloads on them.
+measure_rounds() {
+  local round workload system
+  KEYS=$1 VALUE_BYTES=$2
+  shift 2
+  for system in "${systems[@]}"; do fill "$system" "$@"; done
+  for ((round = 1; round <= ROUNDS; round++)); do
+    if [[ $MODE == holds ]]; then
+      measure_holds "$round"
+      continue
+    fi
+    for workload in "$@"; do
+      for system in "${systems[@]}"; do
+        applies "$workload" "$system" || continue
+        measure "$round" "$workload" "$system"
+      done
+    done
+  done
+}
+
 build_fast_binary
 build_peers
-[[ -z $MODE$EARLIER ]] || has jq || install_packages jq
+has jq || install_packages jq
 
 trap clean_up EXIT
 trap 'exit 130' INT TERM
@@ -357,26 +392,12 @@ for system in "${systems[@]}"; do
   measure_base_load "$system"
   signal_all "$system" STOP
 done
-for data_set in "${DATA_SETS[@]}"; do
-  KEYS=${data_set%:*} VALUE_BYTES=${data_set#*:}
-  for system in "${systems[@]}"; do
-    endpoints=$(wake "$system")
-    "fill_$system" "$endpoints"
-    signal_all "$system" STOP
-  done
-  for ((round = 1; round <= ROUNDS; round++)); do
-    if [[ $MODE == holds ]]; then
-      measure_holds "$round"
-      continue
-    fi
-    for workload in "${workloads[@]}"; do
-      for system in "${systems[@]}"; do
-        applies "$workload" "$system" || continue
-        measure "$round" "$workload" "$system"
-      done
-    done
-  done
+small=() large=()
+for workload in "${workloads[@]}"; do
+  if [[ $workload == *-large ]]; then large+=("$workload"); else small+=("$workload"); fi
 done
+((${#small[@]} == 0)) || measure_rounds 10000 256 "${small[@]}"
+((${#large[@]} == 0)) || measure_rounds 2000 8192 "${large[@]}"
 
 conditions() {
   local system workload versions='' length="$SECONDS_EACH s"

@@ -7,8 +7,16 @@
 
 # --- Quorate.
 
+# A cluster serves clients of etcd on the ports after this distance from its own.
+GRPC_OFFSET=80
+
+# serves_grpc PROGRAM: whether this version has a port for clients of etcd.
+serves_grpc() { [[ $("$1" serve --help) == *--etcd-listen* ]]; }
+
 start_cluster() {
-  QUORATE_DIR=$DIR/$1 QUORATE_PORT=${PORTS[$1]} "$ROOT/scripts/cluster.sh" up >&2
+  local etcd_port=''
+  if serves_grpc "$(binary)"; then etcd_port=$((PORTS[$1] + GRPC_OFFSET)); fi
+  QUORATE_DIR=$DIR/$1 QUORATE_PORT=${PORTS[$1]} QUORATE_ETCD_PORT=$etcd_port "$ROOT/scripts/cluster.sh" up >&2
   PIDS[$1]=$(cat "$DIR/$1"/node[123].pid | paste --serial --delimiters ' ')
 }
 
@@ -19,23 +27,26 @@ start_quorate() {
   [[ -z $WINDOW ]] || QUORATE_ENDPOINTS=$(endpoints_of quorate) "$(binary)" history set --age "$WINDOW" >&2
 }
 
-# leader_quorate: whether there is a leader with a majority. The read succeeds only with both. With --grpc, it prints the endpoints.
+# leader_quorate: whether there is a leader with a majority. The read succeeds only with both. It prints the endpoints of gRPC,
+# because `quorate bench` finds the leader by itself.
 leader_quorate() {
   local status leader
   status=$(curl --silent --max-time 2 --output /dev/null --write-out '%{http_code}' \
     "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/kv/none")
   [[ $status == 404 ]] || return 1
-  [[ $MODE == grpc ]] || return 0
   leader=$(curl --silent --max-time 2 "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/cluster" | jq --exit-status --raw-output .leader.id) &&
     leader_first "$(grpc_endpoint "$leader")" "$(grpc_endpoint 1)" "$(grpc_endpoint 2)" "$(grpc_endpoint 3)"
 }
 term_of_quorate() { curl --silent --max-time 10 "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/cluster" | jq --exit-status --raw-output .term; }
-grpc_endpoint() { printf '127.0.0.1:%d' "$((QUORATE_ETCD_PORT + $1))"; }
+grpc_endpoint() { printf '127.0.0.1:%d' "$((QUORATE_PORT + GRPC_OFFSET + $1))"; }
 
-# fill_quorate ENDPOINTS: mostly has no work, because `quorate bench` creates its own data before it measures.
+# fill_grpc ENDPOINTS WORKLOAD...: creates the keys if a workload uses gRPC.
+fill_grpc() { [[ ${*:2} != *grpc-* ]] || fill_etcd "$1"; }
+
+# fill_quorate ENDPOINTS WORKLOAD...: has little work, because `quorate bench` creates its own data before it measures.
 fill_quorate() {
+  fill_grpc "$@"
   case $MODE in
-    grpc) fill_etcd "$1" ;;
     # The same keys as in etcd.
     idle) quorate_load quorate leader kv-get --keys "$KEYS" --value-bytes "$VALUE_BYTES" --ops 1 >/dev/null ;;
     # These runs count all CPU time, which would include that for creating the accounts.
@@ -49,20 +60,34 @@ install_earlier() { VERSIONS[earlier]="earlier $("$EARLIER" --version)"; }
 start_earlier() { QUORATE_BIN=$EARLIER start_cluster earlier; }
 leader_earlier() { QUORATE_PORT=${PORTS[earlier]} leader_quorate; }
 
-# For each workload that the earlier version refuses, the message that says so.
+# For each workload that the earlier version lacks, the message that says so.
 declare -A REFUSED=()
 
-# fill_earlier: tries one payment of each kind, because old versions have no holds or no fees. They have all other workloads.
+# leave_out WORKLOAD REASON
+leave_out() {
+  REFUSED[$1]="$1 is left out for the earlier version, which $2"
+  say "bench: ${REFUSED[$1]}" >&2
+}
+
+# try_payment WORKLOAD: leaves the workload out if the earlier version refuses one such payment.
+try_payment() {
+  local report refusal
+  report=$(quorate_load earlier leader "$1" --ops 1 --batch 1) && return
+  refusal=$(jq --raw-output '.errors | keys[] | select(test("^(400|404|405|422) "))' <<<"$report")
+  [[ -n $refusal ]] || die "$1 fails with the earlier version, but is not refused"
+  leave_out "$1" "answers $refusal"
+}
+
+# fill_earlier ENDPOINTS WORKLOAD...: old versions have no holds, no fees or no gRPC. They have all other workloads.
 fill_earlier() {
-  local workload report refusal
-  for workload in payment payment-batch; do
-    [[ ,${WORKLOADS:-$ALL_WORKLOADS}, == *,"$workload",* ]] || continue
-    report=$(quorate_load earlier leader "$workload" --ops 1 --batch 1) && continue
-    refusal=$(jq --raw-output '.errors | keys[] | select(test("^(400|404|405|422) "))' <<<"$report")
-    [[ -n $refusal ]] || die "$workload fails with the earlier version, but is not refused"
-    REFUSED[$workload]="$workload is left out for the earlier version, which answers $refusal"
-    say "bench: ${REFUSED[$workload]}" >&2
+  local workload
+  for workload in "${@:2}"; do
+    case $workload in
+      payment*) try_payment "$workload" ;;
+      grpc-*) serves_grpc "$EARLIER" || leave_out "$workload" "has no port for clients of etcd" ;;
+    esac
   done
+  if serves_grpc "$EARLIER"; then fill_grpc "$@"; fi
 }
 
 # --- Continuous backups to the same disk.

@@ -4,7 +4,7 @@
 # this file. Other scripts use it to install etcd and PostgreSQL, or to run a single etcd.
 #
 # Each system NAME has the functions install_NAME, start_NAME (which sets PIDS[NAME]), leader_NAME (prints the endpoints, the
-# leader first; fails while there is no leader) and fill_NAME ENDPOINTS (creates the data that the workloads read).
+# leader first; fails while there is no leader) and fill_NAME ENDPOINTS WORKLOAD... (creates the data that these workloads read).
 
 # shellcheck disable=SC2034  # read by bench.sh
 declare -A PIDS=() VERSIONS=()
