@@ -301,8 +301,8 @@ wait_until_idle() { wait_until "$PEER_SECONDS" is_idle "$1" || say "bench: $1 is
 wake() {
   local system=$1
   signal_all "$system" CONT
-  # What an earlier workload left to be done, tables to merge above all, is that one's cost. The wait takes at least a second, in
-  # which a leader that was deposed while it was frozen learns this.
+  # The system first ends the compactions of the previous workload. They must not count for the next one.
+  # A thawed cluster can elect another leader, so the script asks for the leader after this wait.
   wait_until_idle "$system"
   wait_until "$PEER_SECONDS" "leader_$system" || die "$system has no leader: see $DIR"
 }
