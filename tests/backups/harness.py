@@ -7,7 +7,7 @@ import tempfile
 import threading
 import time
 import unittest
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from gateway import Gateway, Rules
@@ -152,6 +152,7 @@ class Load:
         for name in ("bank", "shop"):
             request(case.url, "POST", "/v1/accounts", {"id": name, "ledger": "usd"})
         self.times, self.stopping = [], threading.Event()
+        self.is_paused = False
         self.thread = threading.Thread(target=self.run)
         self.thread.start()
         case.addCleanup(self.stop)
@@ -159,6 +160,8 @@ class Load:
     def run(self):
         attempt = 0
         while not self.stopping.wait(0.005):
+            if self.is_paused:
+                continue
             attempt += 1
             number, url = len(self.times), self.urls[attempt % 3]
             rows = [{"id": f"t{number}-{n}", "debit_account": "bank", "credit_account": "shop", "amount": "1"} for n in range(self.BATCH)]
@@ -171,6 +174,15 @@ class Load:
         """Waits for a write that is acknowledged after this time."""
         until = time.time() + seconds
         wait_for("writes", lambda: self.times and self.times[-1] > until)
+
+    @contextmanager
+    def paused(self):
+        """Begins no further batch inside the block."""
+        self.is_paused = True
+        try:
+            yield
+        finally:
+            self.is_paused = False
 
     def stop(self):
         self.stopping.set()

@@ -82,8 +82,10 @@ class Disturbed(Case):
             return any(backup["restorable_at"] and int(backup["restorable_index"]) >= index for backup in backups)
 
         wait_for("current backups", is_current, timers=120)
-        for backup in promises.values():
-            self.check_promise(load, backup)
+        # Writes during a restore would make the next restores longer, which on a slow machine would let in ever more writes.
+        with load.paused():
+            for backup in promises.values():
+                self.check_promise(load, backup)
 
     def test_each_time_that_the_status_calls_restorable_is_restored(self):
         self.target, self.ports = Bucket(self), {node: (spare_port(), spare_port()) for node in NODES}
