@@ -323,7 +323,8 @@ fn arguments(by: &By, seed: u64, left: u64) -> Vec<String> {
         }
         By::Corruption(flips) => {
             numbers = vec![flips.to_string()];
-            words.extend(["--flips", &numbers[0]]);
+            // A later trial could crash RocksDB, and the findings would be lost with the process.
+            words.extend(["--flips", &numbers[0], "--until-red"]);
             "flips"
         }
         By::Sim(scenario, seeds) => {

@@ -46,6 +46,9 @@ pub struct Options {
     /// manifests of snapshots and a small log has one, however many that takes.
     #[arg(long, default_value_t = 40_000)]
     flips: usize,
+    /// Ends at the first silent corruption.
+    #[arg(long)]
+    until_red: bool,
     /// Everything random is drawn from it.
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -116,6 +119,11 @@ impl Table {
         self.rows.entry((kind, harm.kind())).or_default()[place] += 1;
     }
 
+    /// Whether no further trial is wanted.
+    fn ends_the_run(&self, options: &Options) -> bool {
+        options.until_red && !self.silent.is_empty()
+    }
+
     fn sum(&self, of: impl Fn(&'static str) -> bool) -> [usize; 4] {
         let mut sum = [0; 4];
         for ((_, harm), row) in self.rows.iter().filter(|((_, harm), _)| of(harm)) {
@@ -162,7 +170,10 @@ pub fn play(options: &Options, say: fn(&str)) -> anyhow::Result<bool> {
         let wanted = options.flips * share / 100;
         let is_long = options.flips >= LONG;
         let harms = harm::draw(&**subject, wanted, is_long, &mut random);
-        try_all(&**subject, &harms, &dir, &mut table, say)?;
+        try_all(&**subject, &harms, &dir, &mut table, options, say)?;
+        if table.ends_the_run(options) {
+            break;
+        }
     }
     std::panic::set_hook(hook);
     let flips = table.sum(|harm| harm == harm::FLIP);
@@ -218,6 +229,7 @@ fn try_all(
     harms: &[Harm],
     dir: &Path,
     table: &mut Table,
+    options: &Options,
     say: fn(&str),
 ) -> anyhow::Result<()> {
     let next = AtomicUsize::new(0);
@@ -241,6 +253,9 @@ fn try_all(
                             shared.1 = Some(error.context(harm.to_string()));
                             next.store(harms.len(), Ordering::Relaxed);
                         }
+                    }
+                    if shared.0.ends_the_run(options) {
+                        break;
                     }
                 }
             });
