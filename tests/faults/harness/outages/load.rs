@@ -53,6 +53,29 @@ pub(super) struct Load {
     findings: Mutex<Vec<Finding>>,
 }
 
+/// The counts of the clients, over all clusters of a run.
+#[derive(Default)]
+pub(super) struct Tally {
+    /// Acknowledged transfers.
+    pub(super) acked: u64,
+    doubts: u64,
+    resent: u64,
+    doomed: u64,
+    no_room: u64,
+}
+
+impl Tally {
+    /// Returns a summary for the report of a run whose batches have `batch` transfers.
+    pub(super) fn told(&self, batch: u64) -> Value {
+        let Tally { acked, doubts, .. } = self;
+        json!({
+            "acknowledged": acked, "unknown_attempts": doubts, "batches_sent_again": self.resent, "no_room": self.no_room,
+            "batch": batch, "doomed_chains": self.doomed,
+            "told": format!("{acked} transfers acknowledged in batches of {batch}, after {doubts} attempts of unknown outcome"),
+        })
+    }
+}
+
 /// The header of a forwarded request. The receiver does not forward it again.
 const FORWARDED: &str = "quorate-forwarded";
 
@@ -158,15 +181,13 @@ impl Load {
         lock(&self.findings).push(Finding::new(kind, what));
     }
 
-    /// Returns a summary for the report.
-    pub(super) fn told(&self) -> Value {
-        let (acked, doubts) = (self.acked(), self.doubts.load(Ordering::Relaxed));
-        let resent = self.resent.load(Ordering::Relaxed);
-        json!({
-            "acknowledged": acked, "unknown_attempts": doubts, "batches_sent_again": resent, "no_room": self.no_room(),
-            "batch": self.batch, "doomed_chains": self.doomed.load(Ordering::Relaxed),
-            "told": format!("{acked} transfers acknowledged in batches of {}, after {doubts} attempts of unknown outcome", self.batch),
-        })
+    /// Adds the counts of these clients to `tally`.
+    pub(super) fn add_to(&self, tally: &mut Tally) {
+        tally.acked += self.acked();
+        tally.doubts += self.doubts.load(Ordering::Relaxed);
+        tally.resent += self.resent.load(Ordering::Relaxed);
+        tally.doomed += self.doomed.load(Ordering::Relaxed);
+        tally.no_room += self.no_room();
     }
 
     /// The transfers of a batch.

@@ -7,7 +7,8 @@
 //! contain it exactly once ([`audit`]).
 //!
 //! The seed determines the outages ([`schedule`]): one node, a majority or all nodes are killed, lose their power, have a full disk, or end
-//! at a crash point, between two steps that make something durable.
+//! at a crash point, between two steps that make something durable. A run of crash points uses several clusters, one after the other, and
+//! audits each.
 
 mod audit;
 mod load;
@@ -25,7 +26,7 @@ use clap::Args;
 use quorate_checkers::statistics::Snapshots;
 use serde_json::{Value, json};
 
-use self::load::Load;
+use self::load::{Load, Tally};
 use self::schedule::Schedule;
 use super::nodes::{Nodes, Pace};
 use super::{Common, disks};
@@ -177,10 +178,53 @@ pub fn play(outage: Outage, options: &Options, say: impl Fn(&str)) -> anyhow::Re
         dir.display()
     ));
     let binary = options.common.binary();
+    let start = Instant::now();
+    let mut schedule = Schedule::new(outage, seed, aim);
+    let (mut tally, mut all_outputs, mut clusters) = (Tally::default(), BTreeMap::new(), 0);
+    let findings = loop {
+        let Some(mut nodes) = prepare_nodes(outage, options, &dir, &binary, &say)? else {
+            return Ok(true);
+        };
+        clusters += 1;
+        let findings = under_load(
+            &mut schedule,
+            &mut tally,
+            options,
+            seed,
+            &mut nodes,
+            &binary,
+            &say,
+        );
+        for (name, output) in outputs(&nodes) {
+            all_outputs.insert(format!("{clusters}/{name}"), output);
+        }
+        drop(nodes);
+        if !findings.is_empty() || schedule.is_done() {
+            break findings;
+        }
+        // The audit of the next cluster must read only the output of its own nodes.
+        fs::rename(dir.join("logs"), dir.join(format!("logs-{clusters}")))?;
+        super::tidy_up(&dir)?;
+    };
+    let told = json!({
+        "outages": schedule.told(), "load": tally.told(options.batch), "snapshots": Snapshots::of(&all_outputs), "clusters": clusters,
+    });
+    let about = json!({"seed": seed, "nodes": options.nodes, "about": super::plan::about(&binary)});
+    conclude(command, about, &told, &findings, start.elapsed(), &dir, say)
+}
+
+/// Returns the nodes of a new cluster with their disks, or `None` if this machine cannot cause the outage.
+fn prepare_nodes(
+    outage: Outage,
+    options: &Options,
+    dir: &Path,
+    binary: &Path,
+    say: &impl Fn(&str),
+) -> anyhow::Result<Option<Nodes>> {
     let pace = Pace::of_lease(Duration::from_millis(options.lease_ms));
     let flush_abort = format!("--flush-abort={}ms", FLUSH_ABORT.as_millis());
     let flags = Vec::from_iter((outage == Outage::Point).then_some(flush_abort));
-    let mut nodes = Nodes::new(&dir, &binary, options.nodes, pace, &flags)?;
+    let mut nodes = Nodes::new(dir, binary, options.nodes, pace, &flags)?;
     let (flags, size) = match outage {
         // The load continues while the harness waits for crash points, so it needs more space.
         Outage::Point => (SMALL, "3G"),
@@ -193,17 +237,12 @@ pub fn play(outage: Outage, options: &Options, say: impl Fn(&str)) -> anyhow::Re
         let without =
             format!("no disks of the nodes' own ({error:#}); that takes root and loop devices");
         if outage != Outage::Point {
-            say(&format!("skipped: {command}: {without}"));
-            return Ok(true);
+            say(&format!("skipped: {}: {without}", outage.command()));
+            return Ok(None);
         }
         say(&format!("skipped: power cuts at crash points: {without}"));
     }
-    let start = Instant::now();
-    let (told, findings) = under_load(outage, options, seed, aim, &mut nodes, &binary, &say);
-    let took = start.elapsed();
-    drop(nodes);
-    let about = json!({"seed": seed, "nodes": options.nodes, "about": super::plan::about(&binary)});
-    conclude(command, about, &told, &findings, took, &dir, say)
+    Ok(Some(nodes))
 }
 
 /// The numbers of hits and transfers to reach.
@@ -236,30 +275,29 @@ fn check_points(outage: Outage, options: &Options) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Forms the cluster, plays the outages under the load, and audits. Returns a summary and the findings.
+/// Forms the cluster, plays the outages under the load, and audits. Returns the findings.
 fn under_load(
-    outage: Outage,
+    schedule: &mut Schedule,
+    tally: &mut Tally,
     options: &Options,
     seed: u64,
-    aim: Aim,
     nodes: &mut Nodes,
     binary: &Path,
     say: &impl Fn(&str),
-) -> (Value, Vec<Finding>) {
+) -> Vec<Finding> {
     let failed = |error: anyhow::Error| Finding::new("failure", format!("{error:#}"));
-    let mut schedule = Schedule::new(outage, seed, aim);
     let begun = schedule
         .begin(nodes)
         .and_then(|()| super::form(nodes))
         .and_then(|()| load::open(nodes))
         .and_then(|()| super::finish::set_retention(nodes, "1s"));
     if let Err(error) = begun {
-        return (json!({}), vec![failed(error)]);
+        return vec![failed(error)];
     }
     let load = Arc::new(Load::new(nodes, seed, options.batch, options.think_ms));
     let clients = load::start(&load, options.clients);
     let mut findings: Vec<Finding> = schedule
-        .play(nodes, &load, say)
+        .play(nodes, &load, tally.acked, say)
         .map_err(failed)
         .err()
         .into_iter()
@@ -277,10 +315,8 @@ fn under_load(
         findings.extend(audit::of_books(nodes, &load, &sent).unwrap_or_else(|e| vec![failed(e)]));
     }
     findings.extend(audit::of_nodes(nodes, binary).unwrap_or_else(|e| vec![failed(e)]));
-    let told = json!({
-        "outages": schedule.told(), "load": load.told(), "snapshots": Snapshots::of(&outputs(nodes)),
-    });
-    (told, findings)
+    load.add_to(tally);
+    findings
 }
 
 /// The output of all nodes, by file name. Removed nodes are included.
@@ -323,8 +359,8 @@ fn conclude(
         "{} {command}, seed {}: {}; {}; {} lost, {} doubled, {} other findings; {:.0} s",
         if is_green { "GREEN" } else { "RED" },
         about["seed"],
-        told["outages"]["told"].as_str().unwrap_or("not begun"),
-        told["load"]["told"].as_str().unwrap_or("no load"),
+        told["outages"]["told"].as_str().unwrap_or_default(),
+        told["load"]["told"].as_str().unwrap_or_default(),
         count("lost"),
         count("doubled"),
         findings.len() - count("lost") - count("doubled"),

@@ -17,6 +17,9 @@ use crate::nodes::Nodes;
 
 /// How long a node that was started again is watched, whether it ends once more.
 const LOOP: Duration = Duration::from_secs(2);
+/// The transfers after which the crash points continue on a new cluster. The load goes on while a node approaches its point. In one
+/// cluster, starts and snapshots would therefore take ever longer, until no node reaches its point in time.
+const CLUSTER_TRANSFERS: u64 = 200_000;
 /// The poll interval.
 const LOOK: Duration = Duration::from_millis(2);
 /// The message of a node that ends because its log seems to hang.
@@ -78,18 +81,23 @@ impl Schedule {
         })
     }
 
-    /// Goes on until enough nodes were hit and enough was acknowledged.
+    /// Goes on until enough nodes were hit and enough was acknowledged, or until a new cluster is due. Earlier clusters have
+    /// acknowledged `acked_before` transfers.
     pub(super) fn play(
         &mut self,
         nodes: &mut Nodes,
         load: &Load,
+        acked_before: u64,
         say: &impl Fn(&str),
     ) -> anyhow::Result<()> {
         let mut said = Instant::now();
-        while self.hits < self.aim.hits || !self.is_once_through() {
+        while !self.is_done() {
+            if self.outage == Outage::Point && load.acked() >= CLUSTER_TRANSFERS {
+                return Ok(());
+            }
             // The load keeps pace with the outages, so that it meets all of them.
             let due = self.aim.transfers * self.hits.min(self.aim.hits) / self.aim.hits.max(1);
-            wait(load, due)?;
+            wait(load, due.saturating_sub(acked_before))?;
             thread::sleep(Duration::from_millis(self.random.below(250)));
             if !load.findings().is_empty() || !self.findings.is_empty() {
                 return Ok(());
@@ -102,16 +110,17 @@ impl Schedule {
                     "{} of {} hits, {} transfers",
                     self.hits,
                     self.aim.hits,
-                    load.acked()
+                    acked_before + load.acked()
                 ));
             }
         }
-        wait(load, self.aim.transfers)
+        wait(load, self.aim.transfers.saturating_sub(acked_before))
     }
 
-    /// Whether every crash point has had its turn, if they are tested.
-    fn is_once_through(&self) -> bool {
-        self.outage != Outage::Point || self.points.is_once_through()
+    /// Whether enough nodes were hit, and every crash point has had its turn if they are tested.
+    pub(super) fn is_done(&self) -> bool {
+        self.hits >= self.aim.hits
+            && (self.outage != Outage::Point || self.points.is_once_through())
     }
 
     /// Causes one outage, and brings all nodes back.
@@ -180,7 +189,8 @@ impl Schedule {
     pub(super) fn findings(&self, load: &Load) -> Vec<Finding> {
         let mut findings = self.findings.clone();
         let [_, some, all] = self.sizes;
-        if self.outage == Outage::Point {
+        // A later cluster can still reach a missing point.
+        if self.outage == Outage::Point && self.is_done() {
             findings.extend(self.points.missing());
         }
         if self.outage == Outage::Fill && some + all > 0 && load.no_room() == 0 {

@@ -27,9 +27,6 @@ const AWAY: Duration = Duration::from_secs(15);
 const MADE: Duration = Duration::from_secs(30);
 /// Times that a point is tried in a turn.
 const TRIES: u64 = 3;
-/// The ranges for the pass at which a point triggers: for points that every write passes, and for
-/// the others.
-const PASSES: [u64; 2] = [200, 2];
 
 /// A crash point, and the action there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,8 +90,7 @@ impl Points {
                 thread::sleep(Duration::from_millis(50));
             }
         }
-        let is_frequent = point.starts_with("log:");
-        let pass = 1 + random.below(PASSES[usize::from(!is_frequent)]);
+        let pass = 1 + random.below(passes_max(point));
         let met = self.spring(random, nodes, chosen, trap, pass)?;
         for (trying, left) in &mut self.turn {
             if *trying == trap {
@@ -155,11 +151,8 @@ impl Points {
         self.turns > 0 && self.turn.is_empty() || self.turns > 1
     }
 
-    /// Traps that no node reached. An aborted run is red for another reason.
+    /// Traps that no node reached.
     pub(super) fn missing(&self) -> Vec<Finding> {
-        if !self.is_once_through() {
-            return Vec::new();
-        }
         let missing = traps().filter(|trap| self.met(*trap) == 0);
         missing
             .map(|Trap { point, is_sleep }| {
@@ -199,9 +192,9 @@ impl Points {
 }
 
 impl Schedule {
-    /// Tests the points before the cluster is formed: a node ends or sleeps while it makes its directory, and then serves from it.
+    /// Tests the points before the first cluster is formed: a node ends or sleeps while it makes its directory, and then serves from it.
     pub(in super::super) fn begin(&mut self, nodes: &mut Nodes) -> anyhow::Result<()> {
-        if self.outage != Outage::Point {
+        if self.outage != Outage::Point || self.hits > 0 {
             return Ok(());
         }
         let node = *nodes.ids().last().context("a cluster without nodes")?;
@@ -228,6 +221,19 @@ impl Schedule {
 fn traps() -> impl Iterator<Item = Trap> {
     let points = CRASH_POINTS.iter().map(|(point, _)| *point);
     points.flat_map(|point| [false, true].map(|is_sleep| Trap { point, is_sleep }))
+}
+
+/// Returns the latest pass at which a point may trigger.
+fn passes_max(point: &str) -> u64 {
+    if point.starts_with("log:") {
+        // Every write passes these points.
+        200
+    } else if is_of_return(point) && point != "staging:file" {
+        // A returning node installs only one snapshot, so the harness would wait in vain for a second pass.
+        1
+    } else {
+        2
+    }
 }
 
 /// Points that a node passes when it makes its directory.
