@@ -372,7 +372,8 @@ def main():
         if number % 10 == 0:
             print(f"{number} of {len(faults)} faults, {sum(counts[kind, 'shared'] for kind in KINDS)} holders")
     before = counts.copy()
-    wait_for("a holder of each kind after the faults", lambda: all(counts[kind, "shared"] > before[kind, "shared"] for kind in KINDS))
+    for kind in KINDS:
+        wait_for(f"a holder of the kind {kind.__name__} after the faults", lambda key=(kind, "shared"): counts[key] > before[key])
     finished.set()
     for thread in keepers:
         thread.join(TTL)

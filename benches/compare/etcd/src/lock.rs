@@ -25,10 +25,10 @@ pub async fn run(endpoints: &[&str], name: &str, ttl: Duration) -> Result<()> {
     };
     let lease = ask(endpoints, ATTEMPT, grant).await;
     let hold = async {
-        // A repeated call with the same lease keeps its place in the queue.
+        // A call that gives up leaves the queue, so this one waits however long the queue is.
         let options = LockOptions::new().with_lease(lease);
         let lock = async |client: &mut Client| Ok(client.lock(name, Some(options.clone())).await?);
-        let locked = ask(endpoints, ttl, lock).await;
+        let locked = ask(endpoints, Duration::MAX, lock).await;
         println!("{}", String::from_utf8_lossy(locked.key()));
         std::future::pending::<Infallible>().await
     };
