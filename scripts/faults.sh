@@ -28,8 +28,7 @@
 #                                          serve reads meanwhile, report the full disk, and accept writes again by themselves
 #   scripts/faults.sh points [OPTION...]   the same with nodes that end or sleep at each crash point of src/machine/mutants.rs, between
 #                                          two steps that make something durable: 400 (with root, half of those that end also lose
-#                                          their power); builds a binary of its own. Red if a point was not reached in both ways. For a
-#                                          rarely used point this can happen by chance: run it again
+#                                          their power); builds a binary of its own. Red if a point was not reached in both ways
 #   scripts/faults.sh sim [--seeds N] [--seed S] [--scenario NAME] [--twice N] [--count]
 #                                          runs the cluster in a simulation that a seed determines: N seeds on all cores. Checks the
 #                                          committed log, the votes and the digests after every simulated millisecond;

@@ -2,8 +2,10 @@
 //!
 //! Each point is tried with a crash and with a sleep before any is repeated. The seed determines
 //! the order, and the pass at which a point triggers. A node that does not reach its point in time
-//! is killed, and the point is tried again. Where possible, half of the crashes also cut the power.
-//! A point without both a crash and a sleep in the whole run is a finding.
+//! is killed, and the point is tried again. A point that no node has reached yet gets ever more
+//! time, so that the verdict does not depend on the speed of the machine. Where possible, half of
+//! the crashes also cut the power. A point without both a crash and a sleep in the whole run is a
+//! finding.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -14,19 +16,19 @@ use quorate_machine::mutants::CRASH_POINTS;
 use quorate_test_support::http;
 use quorate_test_support::random::Random;
 
-use crate::finish;
 use crate::nodes::Nodes;
 use crate::outages::schedule::{HUNG, LOOK, Schedule};
 use crate::outages::{FLUSH_ABORT, Finding, Outage};
+use crate::{PATIENCE, finish};
 
-/// How long an armed node may take to come to its point.
+/// How long an armed node usually may take to come to its point.
 const ARMED: Duration = Duration::from_secs(8);
-/// The longest time until the others have purged the missing entries of a node.
+/// How long the others usually may take to purge the missing entries of a node.
 const AWAY: Duration = Duration::from_secs(15);
-/// How long a node that ended in the making of its directory may take to serve.
-const MADE: Duration = Duration::from_secs(30);
-/// Times that a point is tried in a turn.
-const TRIES: u64 = 3;
+/// Times that a trap is tried in a turn.
+const TRIES: u32 = 3;
+/// Further tries for a trap that no node has reached yet. Each lasts twice as long as the last.
+const EXTRA_TRIES: u32 = 4;
 
 /// A crash point, and the action there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,12 +39,38 @@ pub(super) struct Trap {
     is_sleep: bool,
 }
 
+/// The conditions of one try of a trap.
+#[derive(Clone, Copy, Debug)]
+struct Try {
+    /// The pass of the point at which the trap triggers.
+    pass: u64,
+    /// How long a node may take to get there.
+    limit: Duration,
+}
+
+impl Try {
+    /// Returns the try that follows `misses` tries in vain.
+    fn after(misses: u32, point: &str, random: &mut Random) -> Try {
+        match misses.checked_sub(TRIES) {
+            None => Try {
+                pass: 1 + random.below(passes_max(point)),
+                limit: ARMED,
+            },
+            // No time is enough for a later pass that never comes, such as a second vote.
+            Some(extra) => Try {
+                pass: 1,
+                limit: ARMED * 2_u32.pow(extra + 1),
+            },
+        }
+    }
+}
+
 /// The result of each point.
 #[derive(Debug, Default)]
 pub(super) struct Points {
     counts: BTreeMap<&'static str, Count>,
-    /// Traps that have their turn before any is tried again, with the tries that each has left.
-    turn: Vec<(Trap, u64)>,
+    /// Traps that have their turn before any is tried again, each with its tries in vain.
+    turn: Vec<(Trap, u32)>,
     /// Turns begun.
     turns: u64,
 }
@@ -67,7 +95,7 @@ impl Points {
         if self.turn.is_empty() {
             self.turns += 1;
             let later = traps().filter(|trap| !is_first_only(trap.point));
-            self.turn = later.map(|trap| (trap, TRIES)).collect();
+            self.turn = later.map(|trap| (trap, 0)).collect();
         }
         let at = usize::try_from(random.below(self.turn.len() as u64)).expect("below a length");
         self.turn[at].0
@@ -82,22 +110,25 @@ impl Points {
         trap: Trap,
     ) -> anyhow::Result<u64> {
         let point = trap.point;
+        let place = self.turn.iter().position(|(waiting, _)| *waiting == trap);
+        let place = place.context("a trap out of its turn")?;
+        let (_, misses) = self.turn[place];
+        let this_try = Try::after(misses, point, random);
         chosen.iter().try_for_each(|id| nodes.kill(*id))?;
         if let (true, [id]) = (is_of_return(point), chosen) {
             let lacks = nodes.last_index().unwrap_or(0) + 1;
             let gone = Instant::now();
-            while !nodes.all_purged(*id, lacks) && gone.elapsed() < AWAY {
+            while !nodes.all_purged(*id, lacks) && gone.elapsed() < AWAY.max(this_try.limit) {
                 thread::sleep(Duration::from_millis(50));
             }
         }
-        let pass = 1 + random.below(passes_max(point));
-        let met = self.spring(random, nodes, chosen, trap, pass)?;
-        for (trying, left) in &mut self.turn {
-            if *trying == trap {
-                *left = if met > 0 { 0 } else { *left - 1 };
-            }
+        let met = self.spring(random, nodes, chosen, trap, this_try)?;
+        let extra_tries = if self.met(trap) == 0 { EXTRA_TRIES } else { 0 };
+        if met == 0 && misses + 1 < TRIES + extra_tries {
+            self.turn[place] = (trap, misses + 1);
+        } else {
+            self.turn.remove(place);
         }
-        self.turn.retain(|(_, left)| *left > 0);
         Ok(met)
     }
 
@@ -109,18 +140,17 @@ impl Points {
         nodes: &mut Nodes,
         chosen: &[u64],
         trap: Trap,
-        pass: u64,
+        Try { pass, limit }: Try,
     ) -> anyhow::Result<u64> {
         let named = format!("{}={pass}", trap.point);
-        let slept = match trap.is_sleep {
-            true => play(random, nodes, chosen, &named)?,
-            false => {
-                chosen
-                    .iter()
-                    .try_for_each(|id| nodes.start_armed(*id, &named))?;
-                wait_ended(nodes, chosen)?;
-                Vec::new()
-            }
+        let slept = if trap.is_sleep {
+            play(random, nodes, chosen, &named, limit)?
+        } else {
+            chosen
+                .iter()
+                .try_for_each(|id| nodes.start_armed(*id, &named))?;
+            wait_ended(nodes, chosen, limit)?;
+            Vec::new()
         };
         let is_down = |id: &u64| !nodes.is_running(*id);
         let ended: Vec<u64> = chosen.iter().copied().filter(is_down).collect();
@@ -199,10 +229,17 @@ impl Schedule {
         }
         let node = *nodes.ids().last().context("a cluster without nodes")?;
         let rounds = (self.aim.hits / CRASH_POINTS.len() as u64 / 2).max(1);
+        // Every first start passes these points, so only a hang reaches the limit.
+        let first_pass = Try {
+            pass: 1,
+            limit: PATIENCE,
+        };
         for _ in 0..rounds {
             for trap in traps().filter(|trap| is_first(trap.point)) {
                 let random = &mut self.random;
-                let met = self.points.spring(random, nodes, &[node], trap, 1)?;
+                let met = self
+                    .points
+                    .spring(random, nodes, &[node], trap, first_pass)?;
                 anyhow::ensure!(met == 1, "node {node} does not come to {trap:?}");
                 self.hits += 1;
                 if !nodes.is_running(node) {
@@ -229,7 +266,7 @@ fn passes_max(point: &str) -> u64 {
         // Every write passes these points.
         200
     } else if is_of_return(point) && point != "staging:file" {
-        // A returning node installs only one snapshot, so the harness would wait in vain for a second pass.
+        // A returning node rarely installs a second snapshot, so the harness would wait in vain.
         1
     } else {
         2
@@ -254,9 +291,9 @@ pub(super) fn is_of_return(point: &str) -> bool {
 }
 
 /// Waits until armed nodes have ended, or should have.
-fn wait_ended(nodes: &mut Nodes, armed: &[u64]) -> anyhow::Result<()> {
+fn wait_ended(nodes: &mut Nodes, armed: &[u64], limit: Duration) -> anyhow::Result<()> {
     let start = Instant::now();
-    while armed.iter().any(|id| nodes.is_running(*id)) && start.elapsed() < ARMED {
+    while armed.iter().any(|id| nodes.is_running(*id)) && start.elapsed() < limit {
         thread::sleep(LOOK);
         let dead = nodes.look_for_dead()?;
         anyhow::ensure!(dead.is_empty(), "nodes {dead:?} ended by themselves");
@@ -291,7 +328,7 @@ fn wait_serving(nodes: &mut Nodes, node: u64) -> anyhow::Result<()> {
         let dead = nodes.look_for_dead()?;
         let waited = start.elapsed();
         anyhow::ensure!(
-            dead.is_empty() && waited < MADE,
+            dead.is_empty() && waited < PATIENCE,
             "node {node} does not serve after {waited:?}"
         );
         thread::sleep(LOOK);
@@ -305,8 +342,6 @@ fn wait_serving(nodes: &mut Nodes, node: u64) -> anyhow::Result<()> {
 
 /// How long they sleep, in percent of the lease.
 const LENGTHS: [u32; 4] = [50, 90, 110, 150];
-/// How much later than it was told to a node may wake up.
-const LATE: Duration = Duration::from_secs(5);
 /// The message of a node before it sleeps.
 const ASLEEP: &str = ": asleep for ";
 /// The message after that.
@@ -320,12 +355,13 @@ struct Sleeper {
 }
 
 /// Starts these nodes so that they sleep at a point, and waits until they are awake. Returns those
-/// that slept.
-pub(super) fn play(
+/// that fell asleep within `limit`.
+fn play(
     random: &mut Random,
     nodes: &mut Nodes,
     chosen: &[u64],
     point: &str,
+    limit: Duration,
 ) -> anyhow::Result<Vec<u64>> {
     let length = match random.percent(20) {
         true => FLUSH_ABORT * 3 / 2,
@@ -348,8 +384,8 @@ pub(super) fn play(
             let id = sleeper.id;
             match sleeper.look(nodes)? {
                 Some(true) => slept.push(id),
-                Some(false) if start.elapsed() > ARMED => {}
-                None if start.elapsed() > ARMED + length + LATE => {
+                Some(false) if start.elapsed() > limit => {}
+                None if start.elapsed() > limit + length + PATIENCE => {
                     anyhow::bail!("node {id} was to sleep at {point} for {length:?}, and sleeps on")
                 }
                 _ => left.push(sleeper),
