@@ -166,8 +166,9 @@ long_steps() {
     'scripts/faults.sh runs 201 40'
   program_step long-waits all '' "the tests of gRPC and of backups that wait for a minute" \
     'tests/clients/grpc.sh release; tests/backups/backups.sh release'
-  program_step long-clients 2 unit-build "the clients under 20 killed leaders, and 4,000 generated requests" \
-    "$RECIPES tests/clients/client-check.sh release; tests/compat/schemathesis.sh release"
+  # The other tests of the clients have no long form, and the step clients runs them.
+  program_step long-clients 2 '' "the clients under 20 killed leaders, and 4,000 generated requests" \
+    'tests/clients/client-check.sh release -k leaders_are_killed; tests/compat/schemathesis.sh release'
   program_step long-undo 2 '' "10,000 wrong transfers among 100,000 good ones are reversed while the leader is killed" \
     'QUORATE_UNDO_TRANSFERS=10000 tests/undo/undo.sh ThreeNodes'
   program_step all-limits 1 '' "the most expensive request to every route neither ends nor stalls a node" \
