@@ -6,7 +6,8 @@
 #                                                  leader and a restart, with default settings (4 min)
 #   tests/compat/kubernetes.sh control [CHECK...]  the same checks on three members of a real etcd
 #   tests/compat/kubernetes.sh lists               a consistent list after a write to another type
-#                                                  may take twice as long as with etcd (1 min)
+#                                                  may take twice as long as with etcd, and less
+#                                                  than a second, also as a stream (1 min)
 #   tests/compat/kubernetes.sh soak [MINUTES]      steady changes, truncations of the journal, and a
 #                                                  killed leader for every 3 minutes (default 60).
 #                                                  Watches must miss no event. Memory and disk must

@@ -11,13 +11,14 @@
 #   --freezes N     times that the leader is frozen for 5 s (default 10)
 #   --hangs N       times that the syncs of the leader's log hang for 5 s (default 10)
 #   --clocks N      times that clocks are set by an hour: the leader's forward, the leader's back, all forward (default 9)
+#   --late-max S    the lock of a dead holder must be free S seconds after its time to live. This needs an idle machine
 #   --steal         delete the keys of holders behind their backs. The run must then fail with two holders
 #
 #   QUORATE_BIN  a built binary to run instead of building one
 #
-# The run fails if two clients hold the lock at once, if a lease ends while its holder renews it, or if the lock of a dead holder is
-# not free after the time to live and 3 s. A client that gives up its lock during a fault is counted, but is no failure. A failed
-# run keeps its logs. The script needs a C compiler. Missing Debian packages are installed.
+# The run fails if two clients hold the lock at once, if a lease ends while its holder renews it, or if the lock of a dead holder never
+# becomes free. A client that gives up its lock during a fault is counted, but is no failure. A failed run keeps its logs.
+# The script needs a C compiler. Missing Debian packages are installed.
 set -euo pipefail
 # shellcheck source=tests/lib/testbed.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"

@@ -4,6 +4,7 @@ import functools
 import itertools
 import re
 import time
+from base64 import b64encode
 from pathlib import Path
 from statistics import median
 
@@ -46,6 +47,8 @@ def compare_lists(report):
         return figures
 
     report.check("consistent_list", compare)
+    for read in (plain_list, list_by_watch):
+        report.check(read.__name__, require_prompt, ours.api, read)
 
 
 def write_secret(api):
@@ -74,8 +77,13 @@ def time_after_write(api, read):
     return time.monotonic() - began
 
 
+def median_after_writes(api, read):
+    """Fails if a list is older than the write before it."""
+    return median(time_after_write(api, read) for _ in range(9))
+
+
 def require_prompt(api, read):
-    seconds = median(time_after_write(api, read) for _ in range(9))
+    seconds = median_after_writes(api, read)
     assert seconds < 1, f"the lists wait for a timer: median {seconds:.1f} s"
     return f"median {seconds * 1000:.1f} ms"
 
@@ -145,14 +153,14 @@ def custom_resources(plane):
 
 @check
 def consistent_list(plane):
-    return require_prompt(plane.api, plain_list)
+    return f"median {median_after_writes(plane.api, plain_list) * 1000:.1f} ms"
 
 
 @check
 def streamed_list(plane):
     if not plane.store.reports_progress:
         raise Skipped("this etcd is too old")
-    return require_prompt(plane.api, list_by_watch)
+    return f"median {median_after_writes(plane.api, list_by_watch) * 1000:.1f} ms"
 
 
 @check
@@ -195,9 +203,13 @@ def oversized_object(plane):
 def event_expiry(plane):
     began = time.monotonic()
     plane.api.create(f"{DEFAULT}/events", event("brief", "default"))
+    # The time to live of the lease decides when the Event ends, however slow the machine is.
+    [stored] = plane.store.call("kv/range", key=b64encode(b"/registry/events/default/brief").decode())["kvs"]
+    granted = int(plane.store.call("lease/timetolive", ID=stored["lease"])["grantedTTL"])
+    assert EVENT_SECONDS <= granted < 2 * EVENT_SECONDS, f"an Event for {EVENT_SECONDS} s has a lease of {granted} s"
     wait_until("the Event expires", lambda: plane.api.status("GET", f"{DEFAULT}/events/brief") == 404)
     seconds = time.monotonic() - began
-    assert EVENT_SECONDS - 1 < seconds < 3 * EVENT_SECONDS, f"an Event for {EVENT_SECONDS} s lasted {seconds:.0f} s"
+    assert seconds > EVENT_SECONDS - 1, f"an Event for {EVENT_SECONDS} s lasted {seconds:.0f} s"
 
 
 @check

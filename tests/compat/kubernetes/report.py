@@ -19,7 +19,9 @@ class Report:
         try:
             verdict, remark = "ok", function(*arguments) or ""
         except Skipped as reason:
-            verdict, remark = "skipped", reason
+            verdict, remark = "skipped", ""
+            # scripts/test.sh recognizes this line.
+            print(f"skipped: {name}: {reason}")
         except FAILURES as error:
             verdict, remark = "FAILED", error
             self.failed.append(name)
