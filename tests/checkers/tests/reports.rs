@@ -21,7 +21,7 @@ fn report(evidence: &Evidence) -> Report {
 }
 
 #[test]
-fn the_sample_of_real_nodes_is_green_and_that_of_a_known_bug_is_red() {
+fn the_sample_of_real_nodes_is_green_and_that_of_an_injected_bug_is_red() {
     let real = Evidence::load(&sample("real")).expect("the sample keeps the format");
     let none: [&str; 0] = [];
     assert_eq!(red(&real), none);

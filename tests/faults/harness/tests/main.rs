@@ -183,7 +183,7 @@ fn a_hole_between_the_pieces_of_a_log_is_found() {
 }
 
 #[test]
-fn each_known_bug_has_a_run_that_must_find_it() {
+fn each_injected_bug_has_a_run_that_must_find_it() {
     assert_eq!(mutants::forgotten(), Vec::<&str>::new());
 }
 
