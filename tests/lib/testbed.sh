@@ -36,7 +36,7 @@ reserve_system() {
 
 # tolerate_load: gives all nodes times that a busy machine does not exceed. A connection between nodes must open within a heartbeat.
 tolerate_load() {
-  export QUORATE_TIMEOUT_DEFAULT=1m QUORATE_QUEUE_WAIT_MAX=1m QUORATE_FLUSH_ABORT=2m QUORATE_HEAD_TIMEOUT=1m
+  export QUORATE_TIMEOUT_DEFAULT=1m QUORATE_QUEUE_WAIT_MAX=1m QUORATE_LAG_MAX=1m QUORATE_FLUSH_ABORT=2m QUORATE_HEAD_TIMEOUT=1m
   export QUORATE_HEARTBEAT=500ms QUORATE_ELECTION_MIN=10s QUORATE_ELECTION_MAX=11s
   export ETCDCTL_DIAL_TIMEOUT=1m ETCDCTL_COMMAND_TIMEOUT=1m
 }
