@@ -289,16 +289,21 @@ impl Nodes {
         if self.wiped.contains(&id) {
             return Ok(());
         }
-        self.start_with(id, None)
+        self.start_with(id, None, &[])
     }
 
     /// Starts a node that ends by itself at a crash point, `log:synced=17`, or sleeps there, `log:synced=17,sleep=800ms`. Takes a
-    /// build that has them.
-    pub(crate) fn start_armed(&mut self, id: u64, crash: &str) -> anyhow::Result<()> {
-        self.start_with(id, Some(crash))
+    /// build that has them. The `flags` apply only to this start.
+    pub(crate) fn start_armed(
+        &mut self,
+        id: u64,
+        crash: &str,
+        flags: &[String],
+    ) -> anyhow::Result<()> {
+        self.start_with(id, Some(crash), flags)
     }
 
-    fn start_with(&mut self, id: u64, crash: Option<&str>) -> anyhow::Result<()> {
+    fn start_with(&mut self, id: u64, crash: Option<&str>, flags: &[String]) -> anyhow::Result<()> {
         anyhow::ensure!(!self.is_running(id), "node {id} runs already");
         fs::create_dir_all(self.data_dir(id))?;
         let (listens, reached) = (self.net.listens(id), self.net.address(id));
@@ -318,7 +323,8 @@ impl Nodes {
             .args(["--election-max", &millis(self.pace.election_max)])
             // Without snapshots the checkers find every command from the first on in the log of any node.
             .args(self.snapshots.unwrap_or(&["--log-keep-bytes", "1TiB"]))
-            .args(&self.flags);
+            .args(&self.flags)
+            .args(flags);
         if let Some(crash) = crash {
             command.env(quorate_machine::mutants::CRASH_VARIABLE, crash);
         }

@@ -95,9 +95,6 @@ const FLAGS: &[&str] = &[
     "32MiB",
 ];
 
-/// The time for which nodes wait for a write of their log, in runs whose nodes sleep at crash points.
-const FLUSH_ABORT: Duration = Duration::from_secs(2);
-
 /// The same, so small that every crash point is passed within seconds.
 const SMALL: &[&str] = &[
     "--log-segment-bytes",
@@ -222,9 +219,7 @@ fn prepare_nodes(
     say: &impl Fn(&str),
 ) -> anyhow::Result<Option<Nodes>> {
     let pace = Pace::of_lease(Duration::from_millis(options.lease_ms));
-    let flush_abort = format!("--flush-abort={}ms", FLUSH_ABORT.as_millis());
-    let flags = Vec::from_iter((outage == Outage::Point).then_some(flush_abort));
-    let mut nodes = Nodes::new(dir, binary, options.nodes, pace, &flags)?;
+    let mut nodes = Nodes::new(dir, binary, options.nodes, pace, &[])?;
     let (flags, size) = match outage {
         // The load continues while the harness waits for crash points, so it needs more space.
         Outage::Point => (SMALL, "3G"),

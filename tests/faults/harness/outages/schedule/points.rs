@@ -18,7 +18,7 @@ use quorate_test_support::random::Random;
 
 use crate::nodes::Nodes;
 use crate::outages::schedule::{HUNG, LOOK, Schedule};
-use crate::outages::{FLUSH_ABORT, Finding, Outage};
+use crate::outages::{Finding, Outage};
 use crate::{PATIENCE, finish};
 
 /// How long an armed node usually may take to come to its point.
@@ -148,7 +148,7 @@ impl Points {
         } else {
             chosen
                 .iter()
-                .try_for_each(|id| nodes.start_armed(*id, &named))?;
+                .try_for_each(|id| nodes.start_armed(*id, &named, &[]))?;
             wait_ended(nodes, chosen, limit)?;
             Vec::new()
         };
@@ -342,6 +342,9 @@ fn wait_serving(nodes: &mut Nodes, node: u64) -> anyhow::Result<()> {
 
 /// How long they sleep, in percent of the lease.
 const LENGTHS: [u32; 4] = [50, 90, 110, 150];
+/// How long a node waits for its disk if it is to sleep for longer than that. Other nodes keep the
+/// default, because the disk of a busy machine can be this slow.
+const FLUSH_ABORT: Duration = Duration::from_secs(2);
 /// The message of a node before it sleeps.
 const ASLEEP: &str = ": asleep for ";
 /// The message after that.
@@ -363,14 +366,18 @@ fn play(
     point: &str,
     limit: Duration,
 ) -> anyhow::Result<Vec<u64>> {
-    let length = match random.percent(20) {
-        true => FLUSH_ABORT * 3 / 2,
-        false => nodes.pace().election_max * *random.pick(&LENGTHS) / 100,
+    let (length, flag) = if random.percent(20) {
+        let flag = format!("--flush-abort={}ms", FLUSH_ABORT.as_millis());
+        (FLUSH_ABORT * 3 / 2, Some(flag))
+    } else {
+        let percent = *random.pick(&LENGTHS);
+        (nodes.pace().election_max * percent / 100, None)
     };
+    let trap = format!("{point},sleep={}ms", length.as_millis());
     let mut sleepers = Vec::new();
     for id in chosen {
         let from = fs::metadata(nodes.log(*id)).map_or(0, |output| output.len());
-        nodes.start_armed(*id, &format!("{point},sleep={}ms", length.as_millis()))?;
+        nodes.start_armed(*id, &trap, flag.as_slice())?;
         sleepers.push(Sleeper { id: *id, from });
     }
     let mut slept = Vec::new();
