@@ -20,7 +20,7 @@
 #   scripts/faults.sh check DIR            checks the history of the run in DIR again
 #   scripts/faults.sh scenario NAME [--tries N] [--side-by-side CLUSTERS]
 #                                          repeats one fixed sequence of steps and looks for a stale read. A try whose steps
-#                                          were not in time does not count
+#                                          were not in time, or that did not reach the danger, is followed by another one
 #   scripts/faults.sh kills [OPTION...]    kills nodes while clients post batches: 1,000 kills and 1,000,000 transfers unless
 #                                          --hits and --transfers say otherwise; then compares the books with all transfers
 #   scripts/faults.sh cuts [OPTION...]     the same with power cuts: 300 (needs root, skipped without)
@@ -239,6 +239,7 @@ scenarios() {
   [[ -n $names ]] || die "the harness lists no scenarios"
   for name in $names; do
     if told=$(scenario "$name" --tries "${1:-9}" --side-by-side 3 2>&1); then
+      skips "$told"
       tail -1 <<<"$told"
     else
       say "$told"

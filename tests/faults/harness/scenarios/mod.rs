@@ -75,7 +75,7 @@ struct Tried {
     /// The steps were in time.
     is_set: bool,
     /// The try reached the critical state, usually a second leader while the first could still
-    /// respond. A working guard prevents that.
+    /// respond. Only such a try tests the guard.
     is_reached: bool,
     /// A description for reports.
     told: String,
@@ -100,7 +100,8 @@ impl Tried {
 pub struct Options {
     /// Which: a name.
     name: String,
-    /// How many tries must take their steps in time. Others prove nothing, and do not count.
+    /// How many tries must take their steps in time. One that is late or does not reach the danger
+    /// proves nothing, and another one follows.
     #[arg(long, default_value_t = 20)]
     tries: usize,
     /// On how many clusters at once: a try is mostly waiting.
@@ -129,8 +130,9 @@ impl Found {
     /// Returns the number of the next try, unless those that count and those in progress suffice.
     fn begin(&mut self, options: &Options) -> Option<usize> {
         let number = self.begun;
-        let late = self.tried.iter().filter(|one| !one.is_set).count();
-        let is_enough = number - late >= options.tries;
+        let is_in_vain = |one: &&Tried| !(one.is_set && one.is_reached);
+        let in_vain = self.tried.iter().filter(is_in_vain).count();
+        let is_enough = number - in_vain >= options.tries;
         let is_hopeless = number >= options.tries * TRIES_PER_GOOD_ONE_MAX;
         let is_red = self.tried.iter().any(|one| one.stale.is_some());
         if is_enough || is_hopeless || (is_red && options.until_red) {
@@ -237,6 +239,10 @@ fn conclude(
     let (set, reached) = (count(|one| one.is_set), count(|one| one.is_reached));
     let stale = count(|one| one.stale.is_some());
     let is_green = stale == 0 && found.failures.is_empty() && set >= tries.max(1);
+    if is_green && reached == 0 {
+        let name = scenario.name;
+        say(&format!("skipped: {name}: no try reached the danger"));
+    }
     say(&format!(
         "{} {}: {played} tries, {set} in time, {reached} reached the danger, {stale} with a stale read, {} failures; {:.0} s",
         if is_green { "GREEN" } else { "RED" },
