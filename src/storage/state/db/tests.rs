@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use super::tables::WRITE_BUFFERS_BYTES;
 use super::*;
 
 #[test]
