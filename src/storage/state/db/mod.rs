@@ -41,14 +41,15 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Fault, FaultKind};
 use rocksdb::{
     Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBPinnableSlice, DBRawIterator, ErrorKind,
-    FlushOptions, Options, ReadOptions, ReadTier, Snapshot, WriteBatch, WriteOptions,
+    FlushOptions, ReadOptions, ReadTier, Snapshot, WriteBatch, WriteOptions,
 };
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use self::dirs::{Alarm, Cause};
 pub use self::ingest::Sst;
+use self::ingest::SstOptions;
 pub use self::range::{Caching, Range};
-pub use self::tables::{Access, Table};
+pub use self::tables::{Access, BloomLayout, Table};
 use self::tables::{all_exist, database_options, table_options};
 use crate::{OpenError, directory};
 
@@ -75,7 +76,7 @@ pub struct Db {
     /// Options for a read that fails instead of waiting for the disk.
     cached_only: ReadOptions,
     /// Options for the files to ingest, in the order of [`Table::ALL`].
-    sst_options: Vec<Options>,
+    sst_options: Vec<SstOptions>,
     /// Alarm that is raised when damage is found or a write fails. `None` if failures must not raise an alarm.
     alarm: Mutex<Option<Arc<Alarm>>>,
 }
@@ -98,8 +99,8 @@ impl Db {
         let mut sst_options = Vec::with_capacity(Table::ALL.len());
         for table in Table::ALL {
             let options = table_options(table, &cache).map_err(failed)?;
-            tables.push(ColumnFamilyDescriptor::new(table.name(), options.clone()));
-            sst_options.push(options);
+            sst_options.push(SstOptions::new(table, &options, &cache));
+            tables.push(ColumnFamilyDescriptor::new(table.name(), options));
         }
         // A table can be missing only in a database of format 1, which no release has ever written.
         if access != Access::Create && !all_exist(path).map_err(failed)? {
@@ -355,6 +356,13 @@ impl Db {
             Ok(taken)
         };
         self.end_read(table, scan(ReadTier::BlockCache), || scan(ReadTier::All))
+    }
+
+    /// Returns whether `table` has a row with a key from `first` to `last`, both inclusive.
+    pub fn has_row_between(&self, table: Table, first: &[u8], last: &[u8]) -> Result<bool, Fault> {
+        let end = [last, &[0]].concat();
+        let rows = self.first_rows(table, Range::from(first).to(&end), 1, |_| Some(()))?;
+        Ok(!rows.is_empty())
     }
 
     fn cursor(&self, table: Table, range: Range<'_>, mut options: ReadOptions) -> Cursor<'_> {

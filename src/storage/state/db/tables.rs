@@ -3,7 +3,9 @@
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
 
-use rocksdb::{BlockBasedIndexType, BlockBasedOptions, Cache, DB, Options};
+use rocksdb::{
+    BlockBasedIndexType, BlockBasedOptions, BlockBasedTablePinningTier, Cache, DB, Options,
+};
 
 /// Mode for opening a database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,7 +124,7 @@ const TABLE_OPTIONS: &str = "paranoid_file_checks=true;memtable_protection_bytes
 /// three memtables per table wait for a flush. Even with a very slow disk, all memtables together therefore take at most two and
 /// a half times this size. Writes do not stop when this size is reached, because a reader can keep old memtables in memory, and
 /// applying entries must not wait for a reader.
-pub const WRITE_BUFFERS_BYTES: usize = 96 << 20;
+const WRITE_BUFFERS_BYTES: usize = 96 << 20;
 
 /// If a table has this many memtables, writes to the table wait for a flush.
 const WRITE_BUFFERS_MAX: i32 = 4;
@@ -179,24 +181,39 @@ fn staggered(bytes: usize) -> usize {
     bytes - bytes / 1024 * usize::try_from(drawn).expect("a number below 256")
 }
 
-/// Returns the options of one table.
-pub fn table_options(table: Table, cache: &Cache) -> Result<Options, rocksdb::Error> {
-    let mut options = Options::default().get_options_from_string(TABLE_OPTIONS)?;
+/// The form of the Bloom filter in a table file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BloomLayout {
+    /// A look-up reads only a few kilobytes, so the cache need not hold the filters of all files.
+    Partitioned,
+    /// A look-up need not search for a partition, which is most of its cost. The filter can take
+    /// megabytes and stays in the cache, so it suits only files that a compaction will replace.
+    Whole,
+}
+
+/// Returns the options for the blocks in the files of `table`.
+pub fn block_options(table: Table, cache: &Cache, layout: BloomLayout) -> BlockBasedOptions {
     let mut blocks = BlockBasedOptions::default();
     blocks.set_block_cache(cache);
     blocks.set_cache_index_and_filter_blocks(true);
     blocks.set_pin_l0_filter_and_index_blocks_in_cache(true);
-    // A filter for a whole file takes megabytes. If the cache cannot hold all filters, a single look-up may have to read several
-    // of them from the disk. Filters are therefore divided into partitions. A look-up then reads only a few kilobytes, and only
-    // the top-level index has to stay in the cache.
+    // Only the top level of a partitioned index or filter has to stay in the cache.
     blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
     blocks.set_metadata_block_size(METADATA_BLOCK_BYTES);
     blocks.set_pin_top_level_index_and_filter(true);
     if table.has_bloom() {
         blocks.set_bloom_filter(10.0, false);
-        blocks.set_partition_filters(true);
+        blocks.set_partition_filters(layout == BloomLayout::Partitioned);
+        // A whole filter can exceed a shard of the cache. Each look-up would then read it again.
+        blocks.set_unpartitioned_pinning_tier(BlockBasedTablePinningTier::All);
     }
-    options.set_block_based_table_factory(&blocks);
+    blocks
+}
+
+/// Returns the options of one table.
+pub fn table_options(table: Table, cache: &Cache) -> Result<Options, rocksdb::Error> {
+    let mut options = Options::default().get_options_from_string(TABLE_OPTIONS)?;
+    options.set_block_based_table_factory(&block_options(table, cache, BloomLayout::Partitioned));
     options.set_write_buffer_size(staggered(table.write_buffer_bytes()));
     options.set_max_write_buffer_number(WRITE_BUFFERS_MAX);
     if matches!(table, Table::Ids | Table::History) {

@@ -2,7 +2,6 @@
 
 use std::fs;
 
-use super::tables::WRITE_BUFFERS_BYTES;
 use super::*;
 
 #[test]
@@ -195,7 +194,7 @@ fn compactions_without_room_end_no_later_write() {
 fn compactions_without_room_end_no_later_ingestion() {
     survives_failed_compactions(|db| {
         flush_in_background(db);
-        let mut file = db.sst(Table::Kv, "rows").unwrap();
+        let mut file = db.sst(Table::Kv, "rows", BloomLayout::Partitioned).unwrap();
         file.put(b"a", b"3").unwrap();
         db.ingest(Table::Kv, vec![file]).unwrap();
     });
@@ -206,8 +205,8 @@ fn several_files_add_and_remove_rows_without_a_flush() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("state-0");
     let db = with_two_files(&path);
-    let [mut first, empty, mut last] =
-        ["first", "empty", "last"].map(|name| db.sst(Table::Kv, name).unwrap());
+    let [mut first, empty, mut last] = ["first", "empty", "last"]
+        .map(|name| db.sst(Table::Kv, name, BloomLayout::Partitioned).unwrap());
     first.delete(b"a").unwrap();
     first.put(b"b", b"3").unwrap();
     last.put(b"z", b"4").unwrap();
@@ -258,7 +257,7 @@ fn an_ingested_file_has_a_bloom_filter_only_if_its_table_uses_one() {
     let dir = tempfile::tempdir().unwrap();
     let db = Db::open(&dir.path().join("state-0"), Access::Create, 1 << 20).unwrap();
     let [with, without] = [Table::Ids, Table::History].map(|table| {
-        let mut file = db.sst(table, "rows").unwrap();
+        let mut file = db.sst(table, "rows", BloomLayout::Partitioned).unwrap();
         for row in 0..10_000_u32 {
             file.put(&row.to_be_bytes(), b"").unwrap();
         }
@@ -266,4 +265,22 @@ fn an_ingested_file_has_a_bloom_filter_only_if_its_table_uses_one() {
         db.property(table, "rocksdb.total-sst-files-size").unwrap()
     });
     assert!(with > without + 10_000, "{with}, {without}");
+}
+
+#[test]
+fn a_whole_bloom_filter_stays_in_a_cache_that_is_too_small_for_it() {
+    const ROWS: u64 = 100_000;
+    let [partitioned, whole] = [BloomLayout::Partitioned, BloomLayout::Whole].map(|layout| {
+        let dir = tempfile::tempdir().unwrap();
+        let db = Db::open(&dir.path().join("state-0"), Access::Create, 16 << 10).unwrap();
+        let mut file = db.sst(Table::Ids, "rows", layout).unwrap();
+        for row in 0..ROWS {
+            file.put(&row.to_be_bytes(), b"").unwrap();
+        }
+        db.ingest(Table::Ids, vec![file]).unwrap();
+        assert!(db.get(Table::Ids, &7_u64.to_be_bytes()).unwrap().is_some());
+        db.cache.get_pinned_usage() as u64
+    });
+    // A row takes ten bits of the filter.
+    assert!(partitioned < ROWS && whole > ROWS, "{partitioned}, {whole}");
 }

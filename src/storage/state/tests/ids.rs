@@ -3,10 +3,11 @@
 use std::path::PathBuf;
 
 use quorate_machine::testing::{account, ledger, transfer};
-use quorate_machine::{AccountRef, Command, Limits, Memory};
+use quorate_machine::{AccountRef, Command, Limits, Memory, entry};
 use tempfile::TempDir;
 
 use super::{open, tuning, unsynced_dir};
+use crate::LogEntry;
 use crate::state::db::Table;
 use crate::state::options::Tuning;
 use crate::state::{State, StateOptions, StateSettings};
@@ -35,7 +36,18 @@ impl Model {
     }
 
     fn apply(&mut self, state: &State, all: &[Command<'_>]) {
-        let entry = commands(state.view().index() + 1, all);
+        self.apply_entry(state, commands(state.view().index() + 1, all));
+    }
+
+    fn upgrade(&mut self, state: &State) {
+        let entry = LogEntry {
+            body: entry::switch(entry::CLUSTER_VERSION).into(),
+            ..commands(state.view().index() + 1, &[])
+        };
+        self.apply_entry(state, entry);
+    }
+
+    fn apply_entry(&mut self, state: &State, entry: LogEntry) {
         let (term, index) = (entry.id.term, entry.id.index);
         let wanted = self.memory.apply_in_term(term, index, &entry.body);
         let replies = state.apply(&[entry]).unwrap().remove(0);
@@ -140,6 +152,75 @@ fn no_id_is_posted_again_after_the_filter_is_given_up() {
         roomy.filter.bytes_max = 1 << 20;
         state = open(&model.root(), roomy, None);
     }
+}
+
+/// Returns the number of files of ids whose Bloom filter has no partitions.
+fn whole_filters(state: &State) -> usize {
+    // RocksDB names the blocks of a file at its end.
+    const BLOCK_NAME: &[u8] = b"fullfilter.";
+    let core = state.core();
+    let files = core.db.live().unwrap().into_iter();
+    files
+        .filter(|file| file.table == Table::Ids)
+        .map(|file| std::fs::read(core.db.path().join(file.file)).unwrap())
+        .filter(|bytes| {
+            bytes
+                .windows(BLOCK_NAME.len())
+                .any(|part| part == BLOCK_NAME)
+        })
+        .count()
+}
+
+/// Posts and flushes `count` ids, in an order like that of random ones. Ids with the same `prefix`
+/// span each other.
+fn flush_scattered(model: &mut Model, state: &State, prefix: &str, count: u64) -> Vec<String> {
+    let first = state.view().index() << 32;
+    let id = |number: u64| {
+        format!(
+            "{prefix}{:016x}",
+            number.wrapping_mul(0x9e37_79b9_7f4a_7c15)
+        )
+    };
+    let ids = Vec::from_iter((first..first + count).map(id));
+    model.post(state, &ids);
+    state.seal().unwrap();
+    ids
+}
+
+#[test]
+fn without_the_filter_in_memory_only_files_that_will_be_merged_get_whole_filters() {
+    let (mut model, state) = Model::new(by_hand());
+    model.upgrade(&state);
+    for count in [100, 100, 3000] {
+        flush_scattered(&mut model, &state, "a", count);
+    }
+    assert_eq!(state.id_filter_bytes().unwrap(), None);
+    assert_eq!(whole_filters(&state), 0, "the filter in memory was in use");
+    flush_scattered(&mut model, &state, "b", 300);
+    assert_eq!(whole_filters(&state), 0, "this file spans no older id");
+    let ids = flush_scattered(&mut model, &state, "a", 300);
+    assert_eq!(whole_filters(&state), 1);
+    model.close(state);
+    let state = open(&model.root(), by_hand(), None);
+    for count in [3, 40, 300] {
+        model.post(&state, &ids[..count]);
+    }
+    state.core().db.compact(Table::Ids, b"z");
+    assert_eq!(whole_filters(&state), 0);
+    model.post(&state, &ids);
+    model.close(state);
+}
+
+#[test]
+fn no_file_gets_a_whole_filter_while_an_older_release_may_read_it() {
+    let (mut model, state) = Model::new(by_hand());
+    for count in [3000, 300] {
+        flush_scattered(&mut model, &state, "a", count);
+    }
+    assert_eq!(whole_filters(&state), 0);
+    model.upgrade(&state);
+    flush_scattered(&mut model, &state, "a", 300);
+    assert_eq!(whole_filters(&state), 1);
 }
 
 #[test]

@@ -12,8 +12,8 @@ use hashbrown::HashTable;
 use quorate_machine::{AccountRef, Fault, NewTransfer, Position};
 
 use crate::state::core::Core;
+use crate::state::db::Table;
 use crate::state::db::layout::IdKey;
-use crate::state::db::{Range, Table};
 use crate::state::memory::live::Live;
 
 /// Fewer ids are looked up one by one, which needs no change of thread while the blocks are cached.
@@ -99,14 +99,12 @@ impl Ahead {
         keys.sort_unstable_by(|(a, _), (b, _)| a.as_bytes().cmp(b.as_bytes()));
         if keys.len() >= RANGE_MIN
             && let [(first, _), .., (last, _)] = keys[..]
+            && !core
+                .db
+                .has_row_between(Table::Ids, first.as_bytes(), last.as_bytes())?
         {
-            let end = [last.as_bytes(), &[0]].concat();
-            let range = Range::from(first.as_bytes()).to(&end);
-            let rows = core.db.first_rows(Table::Ids, range, 1, |_| Some(()))?;
-            if rows.is_empty() {
-                self.unused = Some([first, last]);
-                return Ok(());
-            }
+            self.unused = Some([first, last]);
+            return Ok(());
         }
         let sorted = keys.iter().map(|(key, _)| key.as_bytes());
         let values = core.db.get_sorted(Table::Ids, sorted)?;

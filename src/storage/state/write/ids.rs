@@ -1,14 +1,16 @@
 //! Step of an index flush that writes the transfer ids to their table, as sorted rows.
 
-use quorate_machine::Fault;
+use std::sync::atomic::Ordering;
+
+use quorate_machine::{Fault, since};
 
 use super::id_files::{SortedIds, common_len, files_max};
 use super::sink::Sink;
 use super::sort_space::SortSpace;
 use crate::state::core::Core;
-use crate::state::db::Table;
 use crate::state::db::layout::{ID_KEY_MAX, IdKey, position};
 use crate::state::db::table_checksum::TableChecksum;
+use crate::state::db::{BloomLayout, Table};
 use crate::state::memory::transfer_index::TransferIndex;
 
 #[cfg(test)]
@@ -40,6 +42,7 @@ pub fn write_ids(
     }
     let seed = core.read()?.seed;
     let items = sorted(transfer_index, space);
+    let key = |item: &Item| IdKey::new(transfer_index.id(slot_of(item)));
     let mut ends = Vec::new();
     if large {
         let files = core.db.live()?.into_iter();
@@ -48,7 +51,7 @@ pub fn write_ids(
         let ids = SortedIds {
             items,
             slot: slot_of,
-            key: |item: &Item| IdKey::new(transfer_index.id(slot_of(item))),
+            key,
         };
         let max = files_max(items.len(), core.tuning.ingest_transfers_min);
         ends = ids.cuts(&lasts, max);
@@ -57,6 +60,11 @@ pub fn write_ids(
     let mut sink = Sink::new(core, Table::Ids, "ids", large);
     let (mut rows, mut start) = (Vec::with_capacity(GATHERED), 0);
     for end in ends {
+        sink.begin_file(bloom_layout(
+            core,
+            &key(&items[start]),
+            &key(&items[end - 1]),
+        )?);
         for some in items[start..end].chunks(GATHERED) {
             let slots = some.iter().map(slot_of);
             rows.clear();
@@ -72,11 +80,28 @@ pub fn write_ids(
                 })?;
             }
         }
-        sink.cut();
         start = end;
     }
     sink.end()?;
     Ok(tally)
+}
+
+/// Returns the layout for a file with the ids from `first` to `last`.
+///
+/// Once the filter in memory is given up, each random id is looked up in the files of all recent
+/// index flushes. Only a file that spans older ids is merged later. The whole filter of any other
+/// file would take memory for ever.
+fn bloom_layout(core: &Core, first: &IdKey, last: &IdKey) -> Result<BloomLayout, Fault> {
+    let is_given_up = !core.read()?.filter.complete;
+    if is_given_up
+        && core.cluster_version.load(Ordering::Acquire) >= since::WHOLE_BLOOM_FILTERS
+        && core
+            .db
+            .has_row_between(Table::Ids, first.as_bytes(), last.as_bytes())?
+    {
+        return Ok(BloomLayout::Whole);
+    }
+    Ok(BloomLayout::Partitioned)
 }
 
 /// Calls `read` with the bytes of the [`IdKey`] of `id`. Most ids need no copy for this.
