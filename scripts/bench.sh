@@ -17,6 +17,9 @@
 #   --sustained       post batches to one cluster without a pause, by default for 10 rounds of 60 s, and print each round. Fails unless
 #                     the last one reaches 0.85 of the rate of the middle one (the fifth of ten), without an election or an error but
 #                     429. Needs tens of gigabytes of disk
+#   --full-filter     measure batches on a cluster whose filter of ids has reached a limit of 8 MiB, against one with the default limit.
+#                     Both first get five million transfers, and begin index flushes as with --holds. Fails unless the batches keep
+#                     half of their rate, without an error. Add --random-ids for the slow case
 #   --idle            measure the CPU time of three nodes without clients, by default for 10 s in each round. Fails if they use more than
 #                     three nodes of etcd
 #   --backups         measure puts and batches with encrypted backups to a directory, against a cluster without. Fails unless both
@@ -78,7 +81,7 @@ while (($# > 0)); do
       usage
       exit
       ;;
-    --grpc | --payments | --holds | --sustained | --idle | --backups)
+    --grpc | --payments | --holds | --sustained | --full-filter | --idle | --backups)
       [[ -z $MODE || $MODE == "${1#--}" ]] || die "--$MODE excludes $1"
       MODE=${1#--}
       shift
@@ -119,7 +122,7 @@ case $MODE in
   idle) AGAINST=etcd WORKLOADS=idle SECONDS_EACH=${SECONDS_EACH:-10} ;;
   grpc) AGAINST=etcd WORKLOADS=$GRPC_WORKLOADS ;;
   backups) WORKLOADS=kv-put,transfer-batch ;;
-  holds) WORKLOADS=transfer-batch ;;
+  holds | full-filter) WORKLOADS=transfer-batch ;;
   sustained) WORKLOADS=transfer-batch WARMUP=0 ROUNDS=${ROUNDS:-10} SECONDS_EACH=${SECONDS_EACH:-60} ;;
 esac
 ROUNDS=${ROUNDS:-5} SECONDS_EACH=${SECONDS_EACH:-5} BATCHES=${BATCHES:-120}
@@ -141,6 +144,7 @@ for program in "$EARLIER" "$NODES"; do
 done
 [[ -z $EARLIER ]] || peers+=(earlier)
 [[ $MODE != backups ]] || peers+=(backups)
+[[ $MODE != full-filter ]] || peers+=(unfiltered)
 
 # shellcheck source=benches/compare/peers.sh
 source "$ROOT/benches/compare/peers.sh"
@@ -161,7 +165,7 @@ fi
 RUNS=$DIR/runs
 QUORATE_PORT=${QUORATE_PORT:-$PEER_PORT}
 # The clusters of Quorate, each with the port before those of its nodes.
-declare -A PORTS=([quorate]=$QUORATE_PORT [earlier]=$((QUORATE_PORT + 200)) [backups]=$((QUORATE_PORT + 400)))
+declare -A PORTS=([quorate]=$QUORATE_PORT [earlier]=$((QUORATE_PORT + 200)) [backups]=$((QUORATE_PORT + 400)) [unfiltered]=$((QUORATE_PORT + 600)))
 endpoints_of() { printf 'http://127.0.0.1:%d\n' $((PORTS[$1] + 1)) $((PORTS[$1] + 2)) $((PORTS[$1] + 3)) | paste --serial --delimiters ,; }
 
 # family NAME: the process ids of a system: those of its nodes and of their child processes.
@@ -229,7 +233,8 @@ applies() {
     disk:kv-put-one) return 0 ;;
     disk:* | bare:kv-put*) return 1 ;;
     earlier:*) [[ -z ${REFUSED[$1]:-} ]] ;;
-    quorate:* | backups:* | etcd:grpc-* | *:idle | *:kv-put* | *:kv-get-leader | *:kv-get-follower | postgres:transfer* | postgres:payment*) return 0 ;;
+    quorate:* | backups:* | unfiltered:*) return 0 ;;
+    etcd:grpc-* | *:idle | *:kv-put* | *:kv-get-leader | *:kv-get-follower | postgres:transfer* | postgres:payment*) return 0 ;;
     *) return 1 ;;
   esac
 }
@@ -401,7 +406,7 @@ done
 
 conditions() {
   local system workload versions='' length="$SECONDS_EACH s"
-  [[ $MODE != holds ]] || length="$BATCHES batches, with an index flush after $HOLDS_JOURNAL"
+  [[ $MODE != holds ]] || length="$BATCHES batches, with an index flush after $SHORT_JOURNAL"
   for system in "${systems[@]}"; do versions+=${versions:+, }${VERSIONS[$system]}; done
   printf '%s; %s, %s cores, %s, kernel %s; clients ask %s; %s ids; %s rounds of %s\n' \
     "$versions" "$(sed --quiet 's/^model name.*: //p' /proc/cpuinfo | head -1)" "$(nproc)" \
@@ -420,5 +425,5 @@ elif [[ -n $JSON ]]; then
 fi
 [[ -z $COST_MAX ]] || "$PEERS" check "$RUNS" "$COST_MAX" >&2
 
-[[ -z $MODE ]] || "check_$MODE" >&2
+[[ -z $MODE ]] || "check_${MODE//-/_}" >&2
 all_hold

@@ -46,6 +46,11 @@ check_holds() {
   check_count "index flushes between holds and captures (at least 2)" '>= 2' '[.runs[].found.flushes_since_holds | values] | min'
 }
 
+check_full_filter() {
+  check_no_errors
+  check_share unfiltered 0.5
+}
+
 check_backups() {
   check_ratios 'at least' 0.95 '.rows[] | select(.quorate_times) | "\(1 / .quorate_times.rate) \(.workload): times the plain rate"'
   check_ratios 'at most' 1.08 '.rows[] | select(.quorate_times) | "\(1 / .quorate_times.cpu) \(.workload): times the plain CPU time"'

@@ -9,6 +9,8 @@
 
 # A cluster serves clients of etcd on the ports after this distance from its own.
 GRPC_OFFSET=80
+# An index flush after this much journal has some 200,000 holds. That is enough for it to ingest files, as it does with the default.
+SHORT_JOURNAL=48MiB
 
 # serves_grpc PROGRAM: whether this version has a port for clients of etcd.
 serves_grpc() { [[ $("$1" serve --help) == *--etcd-listen* ]]; }
@@ -22,7 +24,7 @@ start_cluster() {
 
 start_quorate() {
   local flags="${QUORATE_FLAGS:-} ${WINDOW:+--cut-every $WINDOW}"
-  [[ $MODE != holds ]] || flags+=" --seal-journal-bytes $HOLDS_JOURNAL"
+  [[ $MODE != @(holds|full-filter) ]] || flags+=" --seal-journal-bytes $SHORT_JOURNAL"
   QUORATE_BIN=${NODES:-$(binary)} QUORATE_FLAGS=$flags start_cluster quorate
   [[ -z $WINDOW ]] || QUORATE_ENDPOINTS=$(endpoints_of quorate) "$(binary)" history set --age "$WINDOW" >&2
 }
@@ -40,6 +42,14 @@ leader_quorate() {
 term_of_quorate() { curl --silent --max-time 10 "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/cluster" | jq --exit-status --raw-output .term; }
 grpc_endpoint() { printf '127.0.0.1:%d' "$((QUORATE_PORT + GRPC_OFFSET + $1))"; }
 
+# metric_of CLUSTER NAME: prints the value of a metric, with a line for each node.
+metric_of() {
+  local node
+  for node in 1 2 3; do
+    curl --silent --fail --max-time 10 "http://127.0.0.1:$((PORTS[$1] + node))/metrics" | sed --quiet "s/^$2 //p"
+  done
+}
+
 # fill_grpc ENDPOINTS WORKLOAD...: creates the keys if a workload uses gRPC.
 fill_grpc() { [[ ${*:2} != *grpc-* ]] || fill_etcd "$1"; }
 
@@ -51,6 +61,7 @@ fill_quorate() {
     idle) quorate_load quorate leader kv-get --keys "$KEYS" --value-bytes "$VALUE_BYTES" --ops 1 >/dev/null ;;
     # These runs count all CPU time, which would include that for creating the accounts.
     holds) quorate_load quorate leader transfer --ops 1 >/dev/null ;;
+    full-filter) fill_ids quorate ;;
   esac
 }
 
@@ -100,6 +111,23 @@ start_backups() {
 }
 leader_backups() { QUORATE_PORT=${PORTS[backups]} leader_quorate; }
 fill_backups() { :; }
+
+# --- A cluster that has given up its filter of ids.
+
+# fill_ids CLUSTER: posts more transfers than the smallest filter takes, and than two index flushes can leave in memory.
+fill_ids() { quorate_load "$1" leader transfer-batch --clients "$(clients_of transfer-batch)" --ops 620 >/dev/null; }
+
+install_unfiltered() { VERSIONS[unfiltered]="the same with a full filter of ids"; }
+start_unfiltered() {
+  local flags="${QUORATE_FLAGS:-} --seal-journal-bytes $SHORT_JOURNAL --id-filter-bytes 8MiB"
+  QUORATE_BIN=${NODES:-$(binary)} QUORATE_FLAGS=$flags start_cluster unfiltered
+}
+leader_unfiltered() { QUORATE_PORT=${PORTS[unfiltered]} leader_quorate; }
+are_filters_full() { [[ $(metric_of unfiltered quorate_id_filter_full | paste --serial --delimiters ' ') == '1 1 1' ]]; }
+fill_unfiltered() {
+  fill_ids unfiltered
+  wait_until "$PEER_SECONDS" are_filters_full || die "a node still has its filter of ids"
+}
 
 # --- A server that only answers: the least that a request over HTTP can cost on this machine.
 

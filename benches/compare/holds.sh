@@ -4,16 +4,10 @@
 # All runs use one cluster. On a cluster of their own, plain batches would have a fifth of the data, and so less work in the background.
 # They run while no hold is open, so that holds cannot lower the rate with which they are compared.
 
-# An index flush after this much journal has some 200,000 holds. That is enough for it to ingest files, as it does with the default.
-# shellcheck disable=SC2034  # read by bench.sh
-HOLDS_JOURNAL=48MiB
-
 # flush_counts: prints the number of finished index flushes of each node, as a JSON array.
 flush_counts() {
-  local node
-  for node in 1 2 3; do
-    curl --silent --fail --max-time 10 "http://127.0.0.1:$((QUORATE_PORT + node))/metrics" | sed --quiet 's/^quorate_seals_total //p'
-  done | jq --slurp --compact-output 'if length == 3 then . else error("a node does not count its index flushes") end'
+  metric_of quorate quorate_seals_total |
+    jq --slurp --compact-output 'if length == 3 then . else error("a node does not count its index flushes") end'
 }
 
 # flushes_since COUNTS: prints the number of index flushes that every node has finished since flush_counts printed this.
