@@ -59,6 +59,6 @@ pub const CLASS_LISTS: u8 = 5;
 pub const BYTE_KEYS: u8 = 5;
 /// The storage keeps holds in pages, and writes them and the pending sums at index flushes.
 pub const HOLD_PAGES: u8 = 5;
-/// Table files can have Bloom filters without partitions. Older releases read these, but may do so
-/// again for each look-up.
+/// Table files can have Bloom filters without partitions. Older releases do not pin these in the
+/// cache, so they must not get such files in a snapshot.
 pub const WHOLE_BLOOM_FILTERS: u8 = 5;

@@ -60,11 +60,10 @@ pub fn write_ids(
     let mut sink = Sink::new(core, Table::Ids, "ids", large);
     let (mut rows, mut start) = (Vec::with_capacity(GATHERED), 0);
     for end in ends {
-        sink.begin_file(bloom_layout(
-            core,
-            &key(&items[start]),
-            &key(&items[end - 1]),
-        )?);
+        if large {
+            let (first, last) = (key(&items[start]), key(&items[end - 1]));
+            sink.begin_file(bloom_layout(core, &first, &last)?);
+        }
         for some in items[start..end].chunks(GATHERED) {
             let slots = some.iter().map(slot_of);
             rows.clear();
