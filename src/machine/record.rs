@@ -43,7 +43,7 @@ use super::commands::{
 use super::idempotency::{ForgottenRecord, ReplyRecord};
 use super::store::{self, RowChange, Side};
 use crate::commands::hold_state::HoldChange;
-use crate::commands::timers;
+use crate::commands::{notes, timers};
 pub use crate::position::Position;
 use crate::row_write::RowWrite;
 
@@ -292,9 +292,11 @@ impl<'a> Record<'a> {
             | Record::LedgerAuthors(_)
             | Record::Answered(_)
             | Record::AnswerForgotten(_) => Vec::new(),
-            Record::Row(key, value) | Record::LedgerRow(key, value) => {
-                vec![RowWrite::copied(key, *value)]
-            }
+            Record::Row(key, value) => vec![RowWrite::copied(key, *value)],
+            Record::LedgerRow(key, value) => vec![RowWrite {
+                before: notes::row_before(key, at),
+                ..RowWrite::copied(key, *value)
+            }],
             Record::Step(step) => step.other_rows(at),
             Record::Changed(change) => copied(&change.rows()),
             Record::CreditLimit(limit) => copied(&limit.rows()),

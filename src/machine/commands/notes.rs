@@ -10,6 +10,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::holds::{Step, parse_position, position_bytes};
+use crate::row_write::RowBefore;
 use crate::store::parse_row;
 use crate::{Fault, Position, Store};
 
@@ -78,6 +79,17 @@ impl Note {
             Some(row) => parse_row(&row),
             None => Ok(Note::default()),
         }
+    }
+}
+
+/// Returns the state of the auxiliary row `key` before the record at `at` sets it. A posting gets
+/// its note once, in its own log entry.
+pub(crate) fn row_before(key: &[u8], at: Position) -> RowBefore {
+    let is_note = key.first() == Some(&(ByPosition::Notes as u8));
+    if is_note && ByPosition::position(key).is_some_and(|posting| posting.index == at.index) {
+        RowBefore::Absent
+    } else {
+        RowBefore::Unknown
     }
 }
 

@@ -16,6 +16,10 @@ use crate::state::archive::rows::Found;
 use crate::state::core::Core;
 use crate::state::db::layout::next_position;
 
+/// Number of look-ups of auxiliary rows that cost about as much as one seek. A seek opens every
+/// level of the table, whereas most look-ups end in memory or at a Bloom filter.
+const LOOK_UPS_PER_SEEK: usize = 4;
+
 /// The steps of one or more payments.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PaymentSteps {
@@ -259,11 +263,12 @@ impl Core {
     /// plain transfers then needs no look-up for each of them.
     pub(super) fn may_have_rows(
         &self,
-        positions: impl Iterator<Item = Position> + Clone,
+        positions: impl ExactSizeIterator<Item = Position> + Clone,
         key: impl Fn(Position) -> Vec<u8>,
     ) -> Result<bool, Fault> {
+        let is_worth_a_seek = positions.len() > LOOK_UPS_PER_SEEK;
         let ends = positions.clone().min().zip(positions.max());
-        let Some((first, last)) = ends.filter(|(first, last)| first < last) else {
+        let Some((first, last)) = ends.filter(|_| is_worth_a_seek) else {
             return Ok(true);
         };
         let [from, to] = [first, next_position(last)].map(key);

@@ -195,12 +195,34 @@ fn a_hold_with_a_name_is_not_simple() {
     };
     let holds = vec![hold("named", Some("books")), hold("plain", None)];
     twins.apply(&[Command::Postings(holds)]);
-    let found = twins
-        .state
-        .view()
-        .simple_holds(&["named", "plain"])
-        .unwrap();
-    assert_eq!([found[0].is_some(), found[1].is_some()], [false, true]);
+    // A few notes are looked up one by one, and many begin with a seek.
+    for copies in [1, 10] {
+        let ids = ["named", "plain"].repeat(copies);
+        let found = twins.state.view().simple_holds(&ids).unwrap();
+        assert_eq!([found[0].is_some(), found[1].is_some()], [false, true]);
+    }
+}
+
+#[test]
+fn a_new_note_needs_no_look_up() {
+    let mut twins = Twins::with_pages();
+    twins.post("first", 9, |_| Step::Transfer);
+    let start = twins.row_reads();
+    twins.post("plain", 9, |_| Step::Transfer);
+    let plain = twins.row_reads() - start;
+    let ([a, b], ids) = (["a", "b"].map(AccountRef::Id), ids("named"));
+    let mut terms = PostingTerms::default();
+    terms.label.name = Some("books".to_owned());
+    let named = ids.iter().map(|id| Posting {
+        transfer: transfer(id, a, b, 9),
+        terms: terms.clone(),
+    });
+    let named = Command::Postings(named.collect());
+    // The checksum of the table would be wrong if a repetition wrote a note as new again.
+    twins.apply(&[named.clone(), named.clone()]);
+    assert_eq!(twins.row_reads() - start, 2 * plain);
+    twins.apply(&[named]);
+    twins.check();
 }
 
 #[test]
