@@ -288,7 +288,8 @@ class AfterRestore(Case):
         created = int(self.quorate("transfer", "show", "old")["created_index"])
         wait_for("a period file", lambda: all(closed_index(url) >= created for url in self.cluster.urls))
         index = int(self.quorate("kv", "put", "key", "1")["index"])
-        wait_for("a full backup with it", lambda: any(int(done.name.split("-")[0]) >= index for done in self.target.folder.glob("*/done/*")))
+        # The pattern leaves out the temporary file of a running upload.
+        wait_for("a full backup with it", lambda: any(int(done.name.split("-")[0]) >= index for done in self.target.folder.glob("*/done/0*")))
         self.cluster.do("down")
         shutil.rmtree(next(self.target.folder.glob("*/periods")))
         self.assertIn("periods", self.restore(status=1)[1].stderr)
