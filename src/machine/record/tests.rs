@@ -1,5 +1,7 @@
 use super::*;
 use crate::commands::{Balance, Changed, KvMeta, Limits, ModIndex};
+use crate::notes::ByPosition;
+use crate::row_write::RowBefore;
 
 /// Length of the fixed part of a transfer record, in bytes.
 const TRANSFER_LEN: usize = 112;
@@ -130,4 +132,19 @@ fn the_layout_of_a_transfer_is_fixed() {
     );
     assert_eq!(&bytes[TRANSFER_LEN..], b"t1ghost{}");
     assert_eq!(Record::decode(&bytes), Ok(Record::Transfer(refused)));
+}
+
+/// A store that takes an existing row for absent computes a wrong checksum, and cannot undo the write.
+#[test]
+fn of_the_rows_of_a_ledger_only_a_note_of_the_same_entry_counts_as_absent() {
+    let at = |index, record| Position { index, record };
+    for (kind, posting, wanted) in [
+        (ByPosition::Notes, at(7, 0), RowBefore::Absent),
+        (ByPosition::Notes, at(6, 0), RowBefore::Unknown),
+        (ByPosition::Forced, at(7, 0), RowBefore::Unknown),
+    ] {
+        let key = kind.key(posting);
+        let writes = Record::LedgerRow(&key, Some(b"value")).row_writes(at(7, 3));
+        assert_eq!(writes[0].before, wanted, "{kind:?}, {posting:?}");
+    }
 }

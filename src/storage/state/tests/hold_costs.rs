@@ -204,6 +204,20 @@ fn a_hold_with_a_name_is_not_simple() {
 }
 
 #[test]
+fn a_seek_replaces_the_look_ups_of_notes_only_for_many_holds() {
+    let mut twins = Twins::with_pages();
+    twins.post("hold", 9, |_| HOLD);
+    let ids = ids("hold");
+    let ids = Vec::from_iter(ids.iter().map(String::as_str));
+    for (count, look_ups) in [(2, 2), (COUNT, 0)] {
+        let start = twins.row_reads();
+        let found = twins.state.view().simple_holds(&ids[..count]).unwrap();
+        assert_eq!(found.iter().flatten().count(), count);
+        assert_eq!(twins.row_reads() - start, look_ups, "{count} holds");
+    }
+}
+
+#[test]
 fn a_new_note_needs_no_look_up() {
     let mut twins = Twins::with_pages();
     twins.post("first", 9, |_| Step::Transfer);
