@@ -135,6 +135,11 @@ impl RaftHandle {
             filter_bytes.unwrap_or(0),
         );
         page.value(
+            "quorate_id_filter_max_bytes",
+            "Size to which the filter of transfer ids can grow within id_filter_bytes.",
+            state.id_filter_max_bytes(),
+        );
+        page.value(
             "quorate_id_filter_full",
             "1 if the filter of transfer ids has reached its limit, so that each new id is looked up in the database.",
             u64::from(filter_bytes.is_none()),

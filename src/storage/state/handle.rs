@@ -193,6 +193,13 @@ impl State {
         Ok(live.filter.complete.then(|| live.filter.bytes() as u64))
     }
 
+    /// Returns the largest value of [`State::id_filter_bytes`] that the settings permit. The filter
+    /// grows in steps, so this can be far below the limit.
+    #[doc(hidden)]
+    pub fn id_filter_max_bytes(&self) -> u64 {
+        self.core().tuning.filter.final_bytes() as u64
+    }
+
     /// Returns the number of ledgers whose total debits and total credits differ. The number is 0 unless memory is corrupt. All
     /// ledgers are checked when the database is opened, and after each entry, the ledgers that it has changed are checked again.
     ///

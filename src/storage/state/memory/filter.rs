@@ -198,6 +198,20 @@ impl Sizes {
         let doublings = u32::try_from(number).unwrap_or(u32::MAX).min(32);
         self.first.saturating_mul(1 << doublings).min(self.largest)
     }
+
+    /// Returns the size of a filter with all segments that fit into the limit, in bytes.
+    pub fn final_bytes(&self) -> usize {
+        let (mut bytes, mut number) = (0, 0);
+        while bytes + self.segment_bytes(number) <= self.bytes_max {
+            bytes += self.segment_bytes(number);
+            number += 1;
+        }
+        bytes
+    }
+
+    fn segment_bytes(&self, number: usize) -> usize {
+        FilterSegment::words_for(self.capacity(number)) * 8
+    }
 }
 
 // Stores and loads the filters over the ids of the transfers in the tables, and adds new ids to them.
@@ -273,10 +287,10 @@ impl Filter {
             return false;
         }
         if as_index(indexed.segments_full) == self.segments.len() {
-            let capacity = sizes.capacity(self.segments.len());
-            if self.bytes() + FilterSegment::words_for(capacity) * 8 > sizes.bytes_max {
+            if self.bytes() + sizes.segment_bytes(self.segments.len()) > sizes.bytes_max {
                 return false;
             }
+            let capacity = sizes.capacity(self.segments.len());
             Arc::make_mut(&mut self.segments).push(Arc::new(FilterSegment::new(capacity)));
         }
         true

@@ -232,3 +232,38 @@ fn the_limit_of_the_filter_is_a_setting_that_leaves_room_for_one_segment() {
         assert_eq!(Tuning::new(settings).filter.bytes_max, limit);
     }
 }
+
+/// The alert depends on this, also with a limit that lies between two steps.
+#[test]
+fn the_filter_reaches_its_announced_size_before_it_is_given_up() {
+    for bytes_max in [1000, 2500, 4096] {
+        let mut tuning = by_hand();
+        tuning.filter.bytes_max = bytes_max;
+        let (mut model, state) = Model::new(tuning);
+        let mut largest = 0;
+        while let Some(bytes) = state.id_filter_bytes().unwrap() {
+            assert!(bytes <= bytes_max as u64);
+            largest = bytes;
+            flush_scattered(&mut model, &state, "a", 50);
+        }
+        assert_eq!(largest, state.id_filter_max_bytes(), "limit {bytes_max}");
+    }
+}
+
+#[test]
+fn a_limit_that_is_raised_in_time_keeps_the_filter() {
+    let (mut model, state) = Model::new(by_hand());
+    let old_max = state.id_filter_max_bytes();
+    let mut ids = Vec::new();
+    while state.id_filter_bytes().unwrap().unwrap() < old_max {
+        ids.extend(flush_scattered(&mut model, &state, "a", 50));
+    }
+    model.close(state);
+    let mut roomy = by_hand();
+    roomy.filter.bytes_max = 1 << 20;
+    let state = open(&model.root(), roomy, None);
+    ids.extend(flush_scattered(&mut model, &state, "a", 3000));
+    assert!(state.id_filter_bytes().unwrap() > Some(old_max));
+    model.post(&state, &ids);
+    model.close(state);
+}
