@@ -12,7 +12,7 @@ use crate::nodes::{Answer, Nodes, run};
 
 /// The permissions in the manual: each request with the columns that say `yes`.
 fn manual() -> BTreeMap<String, Vec<&'static str>> {
-    let text = include_str!("../../docs/security.md");
+    let text = include_str!("../../docs/permissions.md");
     let mut rows = text
         .lines()
         .filter(|line| line.starts_with("| "))

@@ -40,7 +40,7 @@ fn table() -> String {
 
 #[test]
 fn the_manual_has_the_permissions_of_every_endpoint() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/security.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/permissions.md");
     let text = std::fs::read_to_string(&path).unwrap();
     let (before, rest) = text.split_once(BEGIN).expect("the beginning of the table");
     let (shown, after) = rest.split_once(END).expect("the end of the table");
@@ -51,7 +51,7 @@ fn the_manual_has_the_permissions_of_every_endpoint() {
     }
     assert!(
         shown == table,
-        "the permissions differ from docs/security.md. If that is meant, renew the table and review it:\n  \
+        "the permissions differ from docs/permissions.md. If that is meant, renew the table and review it:\n  \
              QUORATE_RENEW=1 cargo test -p quorate-server --lib the_manual_has_the_permissions"
     );
 }
